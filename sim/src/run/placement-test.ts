@@ -18,6 +18,8 @@ const PLACED_MS_MAX = 60_000;
  * shorter.
  */
 const QUIET_MS = 2 * REPAIR_AFTER_MS;
+/** A check reads the status of all nodes. After each step, that would take a tenth of a campaign. */
+const CHECK_EVERY_MS = 50;
 
 /** A healed world with placement controllers. */
 interface HealedWorld {
@@ -55,7 +57,12 @@ export async function testPlacement(
     placement.lastRoundMs > time.nowMs - QUIET_MS && time.nowMs - Math.max(healedMs, placement.lastChangeMs) > QUIET_MS;
   const findProblem = (): Misplacement | null =>
     placed.map((group) => findMisplacement(healed, group)).find((problem) => problem !== null) ?? null;
-  await runUntil(healedMs + PLACED_MS_MAX, () => isQuiet() && (findProblem() === null || isOutage(healed)));
+  let nextCheckMs = healedMs;
+  await runUntil(healedMs + PLACED_MS_MAX, () => {
+    if (time.nowMs < nextCheckMs || !isQuiet()) return false;
+    nextCheckMs = time.nowMs + CHECK_EVERY_MS;
+    return findProblem() === null || isOutage(healed);
+  });
   // If too many nodes are silent, the controllers wait for them.
   if (world.violation !== null || isOutage(healed)) return;
   if (placement.lastLossMs > time.nowMs - QUIET_MS) return;
