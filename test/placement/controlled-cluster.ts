@@ -24,6 +24,8 @@ export class ControlledCluster {
   holder = 0;
   /** How often a controller asked for the lock. */
   acquisitions = 0;
+  /** How many reports the nodes have made. */
+  reports = 0;
   /** Number of clients that the controllers have not closed. */
   openClients = 0;
   /** Nodes that run and send heartbeats, but do not answer the controllers. */
@@ -102,6 +104,7 @@ export class ControlledCluster {
     if (this.starting.has(node))
       return Promise.reject(new QuorateError("NOT_FORMED", "not-applied", `node ${node} does not serve yet`));
     if (topic === TOPICS.report) {
+      this.reports++;
       const { report } = this.model.view().nodes.find((each) => each.node === node)!;
       return Promise.resolve(nodeReportCodec.encode(report!));
     }

@@ -188,3 +188,29 @@ test("without keyed groups, no node takes the lock, until one is drained", async
   await cluster.run(15_000);
   assert.notEqual(main!.leader, drained.node);
 });
+
+/** Returns a cluster with 1,000 idle groups, right after a round of its controller. */
+async function startLargeIdleCluster(): Promise<ControlledCluster> {
+  const groups = Array.from({ length: 1_000 }, () => ({ bytes: 0, commandsPerSecond: 0 }));
+  const cluster = new ControlledCluster({ zones: ["", "", ""], groups });
+  do await cluster.run(5_000);
+  while (cluster.status().steps.length > 0 || cluster.status().planAgeMs! < 10_000);
+  for (const before = cluster.reports; cluster.reports === before;) await cluster.run(1_000);
+  return cluster;
+}
+
+test("while nothing has to move, 1,000 groups are reported only twice a minute", async () => {
+  const cluster = await startLargeIdleCluster();
+  const before = cluster.reports;
+  await cluster.run(MINUTE);
+  assert.equal(cluster.reports - before, 2 * cluster.model.nodes.length);
+});
+
+test("a controller that leaves out rounds still drains a node in its next round", async () => {
+  const cluster = await startLargeIdleCluster();
+  const countLed = (): number => cluster.model.groups.filter(({ leader }) => leader === 2).length;
+  const before = countLed();
+  cluster.nodeOf(2).state = "drained";
+  await cluster.run(7_000);
+  assert.ok(countLed() < before, `node 2 still leads ${countLed()} of ${before} groups`);
+});

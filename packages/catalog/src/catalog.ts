@@ -16,28 +16,37 @@ const NEXT_STATES: Readonly<Record<NodeState, readonly NodeState[]>> = {
 };
 
 /**
+ * `null` reads the whole catalog. `"without-groups"` leaves `groups` empty, because that list is long
+ * and never changes.
+ */
+export type CatalogQuery = null | "without-groups";
+
+/**
  * The machine that records which nodes and keyed groups a cluster has. It runs in the main group.
  *
  * The keyed groups work without it. They need neither the addresses of nodes, which the nodes
  * announce to each other, nor a list of members, which is in the log of each group.
  */
-export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogCommand, CatalogResult> = fromReducer({
-  // Applications may have machines of their own, so no short name such as "catalog" is used here.
-  name: "quorate.catalog",
-  version: 1,
-  initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
-  checkCommand: checkCatalogCommand,
-  apply(state: CatalogState, command: CatalogCommand): readonly [CatalogState, CatalogResult] {
-    switch (command.kind) {
-      case "register":
-        return register(state, command.node);
-      case "create-groups":
-        return createGroups(state, command);
-      case "change-state":
-        return changeState(state, command);
-    }
-  },
-});
+export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogCommand, CatalogResult, CatalogQuery> =
+  fromReducer({
+    // Applications may have machines of their own, so no short name such as "catalog" is used here.
+    name: "quorate.catalog",
+    version: 1,
+    initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
+    checkCommand: checkCatalogCommand,
+    apply(state: CatalogState, command: CatalogCommand): readonly [CatalogState, CatalogResult] {
+      switch (command.kind) {
+        case "register":
+          return register(state, command.node);
+        case "create-groups":
+          return createGroups(state, command);
+        case "change-state":
+          return changeState(state, command);
+      }
+    },
+    query: (state: CatalogState, query: CatalogQuery) =>
+      query === "without-groups" ? { ...state, groups: [] } : state,
+  });
 
 /**
  * Returns the map that says which group owns which keys; null if the keyed groups do not exist yet.

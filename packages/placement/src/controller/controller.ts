@@ -8,6 +8,7 @@ import { plan } from "../plan.ts";
 import { findEmptiedNodes } from "../removal.ts";
 import type { Plan, Step } from "../view.ts";
 import { NodeRequests } from "./node-requests.ts";
+import { PlanPause } from "./plan-pause.ts";
 import { type AskNode, type CatalogClient, readView, TOPICS } from "./read-cluster.ts";
 
 /** Only the controller that holds this lock plans and sends steps. */
@@ -17,6 +18,7 @@ const ROUNDS_UNTIL_REPAIR = 60;
 const ROUND_MS_MIN = 500;
 const ROUND_MS_MAX = 5_000;
 const TIME_LIMIT = { timeoutMs: 5_000 };
+const STALE_READ = { ...TIME_LIMIT, level: "stale" } as const;
 /**
  * Milliseconds between two steps of the same round. If a node must hand over many groups, their
  * elections then do not delay each other.
@@ -53,6 +55,7 @@ interface Control {
   readonly client: ControllerClient;
   readonly held: HeldLock;
   readonly requests: NodeRequests;
+  readonly pause: PlanPause;
 }
 
 interface SentStep {
@@ -156,26 +159,30 @@ export class PlacementController {
         const { occupantCount } = await client.lock.describe(CONTROLLER_LOCK, { ...TIME_LIMIT, level });
         return occupantCount === 0;
       };
-      const isNeeded = needsControl(await client.catalog.read(null, { ...TIME_LIMIT, level: "stale" }));
+      const isNeeded = (await isFree("stale")) && needsControl(await client.catalog.read(null, STALE_READ));
       const value = new TextEncoder().encode(`node ${this.#options.node}`);
-      if (isNeeded && (await isFree("stale")) && (await isFree("linearizable")))
+      if (isNeeded && (await isFree("linearizable")))
         // The lock needs no delay, because two active controllers do no harm.
         held = await client.lock.tryAcquire(CONTROLLER_LOCK, { ...TIME_LIMIT, value, delayMs: 0 });
       if (held === null) return null;
       const { node, ask, clock } = this.#options;
-      return { client, held, requests: new NodeRequests(node, ask, clock) };
+      return { client, held, requests: new NodeRequests(node, ask, clock), pause: new PlanPause() };
     } finally {
       if (held === null) await client.close();
     }
   }
 
-  async #runRound({ client: { catalog: catalogClient }, requests }: Control): Promise<void> {
+  async #runRound({ client: { catalog: catalogClient }, requests, pause }: Control): Promise<void> {
     const { clock, repairAfterMs } = this.#options;
+    const readNodes = async (): Promise<CatalogState["nodes"]> =>
+      (await catalogClient.read("without-groups", STALE_READ)).nodes;
+    if (await pause.lasts(clock.nowMs(), readNodes)) return;
     const catalog = await catalogClient.read(null, TIME_LIMIT);
     const view = requests.addTo(await readView(catalog, requests.ask, repairAfterMs));
     const { steps: plannedSteps, notes } = plan(view);
     const nowMs = clock.nowMs();
     const steps = plannedSteps.map((step): SentStep => ({ step, sentMs: nowMs, refusal: NO_ANSWER }));
+    pause.afterPlan(nowMs, catalog.nodes, view, steps.length > 0);
     this.#lastPlan = { madeMs: nowMs, steps, notes };
     for (const sent of steps) this.#lastSteps.set(sent.step.group, sent);
     await Promise.all(steps.map((sent, index) => this.#sendAfter(index * STEP_INTERVAL_MS, sent, requests)));

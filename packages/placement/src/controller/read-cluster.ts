@@ -1,4 +1,4 @@
-import type { CatalogCommand, CatalogNode, CatalogResult, CatalogState } from "@quorate/catalog";
+import type { CatalogCommand, CatalogNode, CatalogQuery, CatalogResult, CatalogState } from "@quorate/catalog";
 import type { CallOptions, ReadOptions } from "@quorate/machine";
 import { nodeReportCodec } from "../messages/node-report.ts";
 import type { NodeReport, View, ViewedNode } from "../view.ts";
@@ -21,7 +21,7 @@ export const TOPICS = { report: "report", step: "step", placement: "placement", 
 /** The client of the catalog. A `MachineClient` of `catalogMachine` implements it. */
 export interface CatalogClient {
   call(command: CatalogCommand, options?: CallOptions): Promise<CatalogResult>;
-  read(query?: null, options?: ReadOptions): Promise<CatalogState>;
+  read(query?: CatalogQuery, options?: ReadOptions): Promise<CatalogState>;
 }
 
 /**

@@ -230,7 +230,7 @@ export class KeyedGroups {
       this.#saved = this.#file.read(incarnation);
       this.#knownGroups = this.#saved;
     }
-    if (this.#main !== null) this.#catalog = (await readCatalog(this.#main)) ?? this.#catalog;
+    if (this.#main !== null) this.#catalog = await readCatalog(this.#main, this.#catalog);
     if (this.#knownGroups === null && this.#catalog !== null) this.#knownGroups = knownGroupsOf(this.#catalog);
     if (this.#knownGroups === null || this.#hasOpenedGroups || !this.#mayOpen) return;
     this.#hasOpenedGroups = true;
