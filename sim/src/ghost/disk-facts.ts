@@ -34,6 +34,11 @@ export class DiskFacts {
    * new snapshot before it starts again.
    */
   hasLeft = false;
+  /**
+   * The slot in the latest record that says that the replica has left; -1 if there is none. Copies
+   * of this record do not count, because only the original makes recovery drop the earlier votes.
+   */
+  leftAt = -1;
   /** Complete snapshots cover every slot up to and including this one. */
   snapshotTo = 0;
   /** Slots whose votes the node has found unreadable, and has not repaired since. */
@@ -77,6 +82,7 @@ export class DiskFacts {
         if (record.base > this.trimmedTo) this.hasLeft = record.hasLeft;
         else if (record.base === this.trimmedTo) this.hasLeft ||= record.hasLeft;
         this.trimmedTo = Math.max(this.trimmedTo, record.base);
+        if (record.hasLeft && !moved) this.leftAt = Math.max(this.leftAt, record.base);
         if (this.hasLeft) this.#deleteData();
         this.promised = Math.max(this.promised, record.membership.floor);
         this.#recordLeaseOf(record.membership);

@@ -13,6 +13,12 @@ export interface WrittenVote {
   readonly writtenAt: number;
 }
 
+/** A vote that a replica deleted when it left its group. */
+interface DeletedVote extends WrittenVote {
+  /** The slot in the record that says that the replica has left. */
+  readonly leftAt: number;
+}
+
 const NO_VOTES: readonly WrittenVote[] = [];
 
 /**
@@ -75,6 +81,7 @@ export class GhostNode {
   highestVotedSlot = 0;
   #chosenDurableTo = 0;
   readonly #votesWritten = new BySlot<WrittenVote[]>();
+  #deletedVotes: DeletedVote[] = [];
 
   constructor(id: number) {
     this.id = id;
@@ -93,6 +100,21 @@ export class GhostNode {
   /** Returns the votes that the engine has recorded for a slot, oldest first. */
   votesWritten(slot: number): readonly WrittenVote[] {
     return this.#votesWritten.get(slot) ?? NO_VOTES;
+  }
+
+  /**
+   * Whether the replica deleted this vote when it left the group, and damage has undone that.
+   *
+   * A replica deletes its votes by appending one record. The votes stay in the log until their
+   * segment is removed. So if the disk loses this record, recovery reads them again.
+   */
+  isDeletionLost(ballot: number, value: Value): boolean {
+    return (
+      this.isDamaged &&
+      this.#deletedVotes.some(
+        (vote) => vote.ballot === ballot && vote.value === value && vote.leftAt > this.disk.leftAt,
+      )
+    );
   }
 
   addVote(slot: number, ballot: number, value: Value, writtenAt: number): void {
@@ -139,6 +161,7 @@ export class GhostNode {
     this.highestVotedSlot = 0;
     this.prepareReceivedAt.clear();
     this.#votesWritten.clear();
+    this.#deletedVotes = [];
   }
 
   /**
@@ -150,6 +173,8 @@ export class GhostNode {
     this.highestVotedSlot = 0;
     this.openBallot = 0;
     this.leader = 0;
+    const { leftAt } = this.everDurable;
+    for (const [, votes] of this.#votesWritten) for (const vote of votes) this.#deletedVotes.push({ ...vote, leftAt });
     this.#votesWritten.clear();
     this.#chosenDurableTo = 0;
   }

@@ -94,7 +94,10 @@ export class StorageChecker extends Checker {
     this.report("M1", `node ${node.id} reports ${unreadablePart} as unreadable, but its disk has lost no synced data`);
   }
 
-  /** Checks M1: this node wrote every vote that it recovers. */
+  /**
+   * Checks M1: this node wrote every vote that it recovers. Votes from before the replica left its
+   * group count only if the disk has lost the record of that.
+   */
   #checkVotesWereWritten(node: GhostNode, durable: DurableState): void {
     for (const entry of durable.accepted) {
       const value = this.ghost.values.valueOf(entry);
@@ -103,7 +106,7 @@ export class StorageChecker extends Checker {
       const written = node
         .votesWritten(entry.slot)
         .some((vote) => vote.ballot === entry.ballot && vote.value === value);
-      if (written) continue;
+      if (written || node.isDeletionLost(entry.ballot, value)) continue;
       const what = `${showValue(value)} of ballot ${showBallot(entry.ballot)} in slot ${entry.slot}`;
       this.report("M1", `node ${node.id} recovers ${what}, which it never wrote`);
       return;
