@@ -8,5 +8,5 @@ export { createPeerTransportOver, type PeerTransport, type PeerTransportOptions 
 export { type ClientPort, type ClientPortOptions, createClientPort } from "./server/client-port.ts";
 export { probeRead } from "./server/leader-check.ts";
 export type { AnswerNodeRequest, ServedReplica, ServedWatcher } from "./server/port-context.ts";
-export type { RelayCarrier, RelaySocketsOptions } from "./server/relay-sockets.ts";
+export type { RelayCarrier, RelayObserver, RelaySocketsOptions } from "./server/relay-sockets.ts";
 export type { OpenSocket, Socket, SocketEnd, SocketEvents } from "./socket.ts";

@@ -58,6 +58,7 @@ export const INVARIANTS = {
   J6: "A read of the store or of a keyed machine shows the keys as they were at the revision of its reply.",
   J7: "Replies about lock holders, election leaders and forced releases are correct and in order.",
   J8: "A watch survives every outage. Only its user ends it.",
+  J9: "A relayed connection between two nodes delivers its messages in the order in which they were sent, without repeats or gaps.",
   K1: "A healed cluster soon has an open leader, answers all calls, and its replicas agree.",
   K2: "A healed cluster elects its leader within a few ballots.",
   K3: "In a healed cluster, the number of messages, the queues and the logs stay in proportion to the work.",

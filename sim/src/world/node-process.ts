@@ -20,6 +20,7 @@ import type { MachinesUnderTest } from "./machines-under-test.ts";
 import { observedTransport } from "./observed-transport.ts";
 import { NodeGroups, type NodeGroupsOptions, type NodeGroupsWorld } from "./node-groups.ts";
 import type { Placement } from "./placement.ts";
+import type { RelayLedger } from "./relay-ledger.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -45,6 +46,7 @@ export interface NodeProcessWorld extends NodeGroupsWorld, NodePlacementWorld {
   readonly time: VirtualTime;
   readonly coverage: Coverage;
   readonly peers: MemoryNetwork;
+  readonly relays: RelayLedger;
   /** Called when a node hands a message to its transport. */
   sent(node: number, sender: Sender, to: readonly number[], message: PeerMessage, group: number): void;
 }
@@ -170,7 +172,7 @@ export class NodeProcess {
   }
 
   #createPort(): ClientPort {
-    const { config, nodes, seed } = this.#world;
+    const { config, nodes, relays, seed } = this.#world;
     const { node: id, start } = this.#options;
     return createClientPort({
       cluster: CLUSTER,
@@ -178,7 +180,11 @@ export class NodeProcess {
       endpoints: new Map(nodes.map((node) => [node.id, endpointOf(node.id)])),
       replica: (group) => this.groups.servedReplicaOf(group),
       leaders: () => this.#host.leaders(),
-      relays: { carrier: () => this.#host, seed: keyedSeed(seed, Purpose.relaySeed, id, start) },
+      relays: {
+        carrier: () => this.#host,
+        seed: keyedSeed(seed, Purpose.relaySeed, id, start),
+        observer: relays.observerOf(id),
+      },
       clock: this.#options.process.clock,
       limits: portLimitsOf(config),
       ...(this.#placement === null ? {} : { answerNodeRequest: this.#placement.answer }),

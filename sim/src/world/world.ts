@@ -21,6 +21,7 @@ import { type Observer, combineObservers } from "../facts/observer.ts";
 import { createObservedRun } from "./observed-run.ts";
 import type { Operator } from "./operator.ts";
 import { hasPlacement, Placement, zoneNameOf } from "./placement.ts";
+import { RelayLedger } from "./relay-ledger.ts";
 import { RollingHash } from "./rolling-hash.ts";
 import type { SimulatedClient } from "./simulated-client.ts";
 import { SimulatedGroup } from "./simulated-group.ts";
@@ -96,6 +97,7 @@ export class World {
   readonly report: Report = (invariant, witness) => {
     this.violation ??= { invariant, witness, atMs: this.time.nowMs };
   };
+  readonly relays: RelayLedger = new RelayLedger(this.report);
   /** Fires when a node sends accept messages. */
   readonly #acceptsTrigger = new Trigger<{ readonly leader: SimulatedNode; readonly parts: readonly FramePart[] }>();
   /** Fires when a node's disk begins an operation. */

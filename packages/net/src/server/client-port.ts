@@ -46,7 +46,7 @@ export interface ClientPortOptions {
    * node passes nothing on: while it does not lead, it refuses requests that only the leader can
    * answer.
    */
-  readonly relays?: Pick<RelaySocketsOptions, "carrier" | "seed">;
+  readonly relays?: Pick<RelaySocketsOptions, "carrier" | "seed" | "observer">;
   /**
    * Returns the answer to `status` requests. The default is the numbers and texts in the status of
    * the replica.

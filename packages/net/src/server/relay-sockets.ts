@@ -6,6 +6,16 @@ import { fitReason, type Socket, type SocketEvents } from "../socket.ts";
 /** The part of a host that carries connections between the client ports of two nodes. */
 export type RelayCarrier = Pick<Host, "relay" | "queuedBytes">;
 
+/**
+ * Sees the messages that enter and leave relayed connections, so that the simulator can check them.
+ * `connection` is the number that this node gave the connection.
+ */
+export interface RelayObserver {
+  sent(connection: number, bytes: Uint8Array): void;
+  /** @param remoteConnection - the number that the sender gave the connection. */
+  delivered(connection: number, remoteConnection: number, bytes: Uint8Array): void;
+}
+
 /** Options of {@link RelaySockets}. */
 export interface RelaySocketsOptions {
   readonly clock: Clock;
@@ -15,6 +25,7 @@ export interface RelaySocketsOptions {
   readonly carrier: () => RelayCarrier | null;
   /** Serves a connection that another node has opened. */
   readonly accept: (make: (events: SocketEvents) => Socket) => void;
+  readonly observer?: RelayObserver;
 }
 
 /** Milliseconds between two checks whether a socket is drained. */
@@ -80,13 +91,14 @@ export class RelaySockets {
   }
 
   #add(node: number, remoteConnectionId: number, events: SocketEvents): RelaySocket {
-    const { clock, seed, carrier } = this.#options;
+    const { clock, seed, carrier, observer } = this.#options;
     const socket: RelaySocket = new RelaySocket({
       id: keyedInteger(seed, ++this.#openedCount),
       node,
       remoteConnectionId,
       clock,
       events,
+      observer,
       send: (message) => this.#send(node, message),
       queuedBytes: () => carrier()?.queuedBytes(node) ?? 0,
       ended: () => this.#sockets.delete(socket.id),
@@ -107,6 +119,7 @@ interface RelaySocketOptions {
   readonly remoteConnectionId: number;
   readonly clock: Clock;
   readonly events: SocketEvents;
+  readonly observer: RelayObserver | undefined;
   send(message: Relay): void;
   queuedBytes(): number;
   ended(): void;
@@ -141,7 +154,7 @@ class RelaySocket implements Socket {
   }
 
   receive({ from, number, bytes }: Relay): void {
-    const { events } = this.#options;
+    const { events, observer } = this.#options;
     this.#remoteConnectionId = from;
     if (number === 0) return this.#end(new TextDecoder().decode(bytes));
     // Ignore a repeated message. The request in it may have been refused the first time, and the
@@ -150,12 +163,14 @@ class RelaySocket implements Socket {
     if (number <= this.#lastReceived) return;
     if (number > this.#lastReceived + 1) return this.#closeBothEnds("a message was lost between the nodes");
     this.#lastReceived = number;
+    observer?.delivered(this.id, from, bytes);
     events.alive();
     events.message(bytes);
   }
 
   send(message: Uint8Array): void {
     if (!this.#isOpen) return;
+    this.#options.observer?.sent(this.id, message);
     this.#lastSent += 1;
     this.#sendNumbered(this.#lastSent, message);
     this.#scheduleDrainCheck();

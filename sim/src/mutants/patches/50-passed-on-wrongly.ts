@@ -45,7 +45,7 @@ export const passedOnWrongly: readonly Mutant[] = [
         replacement: "",
       },
     ],
-    expects: ["J3"],
-    revealedBy: "contention",
+    expects: ["J9"],
+    revealedBy: ["duplicate"],
   },
 ];
