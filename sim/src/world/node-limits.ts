@@ -40,7 +40,15 @@ const BATCH_BYTES_MAX = 16 * 1024;
  * segments.
  */
 function walLimitsOf({ segmentBytes, sealMs }: RunConfig): WalLimits {
-  return { ...WAL_DEFAULTS, segmentBytes, sealMs, unitBytesMax: segmentBytes / 2, cacheBytesMax: segmentBytes / 4 };
+  // Simulated read errors last until the block is written again, so a retry would only add delay.
+  return {
+    ...WAL_DEFAULTS,
+    readRetryMs: 0,
+    segmentBytes,
+    sealMs,
+    unitBytesMax: segmentBytes / 2,
+    cacheBytesMax: segmentBytes / 4,
+  };
 }
 
 /** In a run with several groups, the log may have about this many segments. */

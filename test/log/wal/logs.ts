@@ -15,6 +15,7 @@ export const SMALL: WalLimits = {
   recycledMax: 1,
   unwrittenBytesMax: 1024 * 1024,
   fullRetryMs: 500,
+  readRetryMs: 10_000,
   liveFractionMax: 0.25,
 };
 

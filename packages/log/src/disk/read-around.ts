@@ -7,8 +7,16 @@ import { BLOCK_BYTES } from "./sector.ts";
  *
  * Errors: `LOG_CORRUPT` if the range has several blocks and none of them is readable; all other
  * errors of {@link DiskFile.read}.
+ *
+ * @param onBadBlock - called with the position of each block that is replaced by zeros.
  */
-export function readSkippingBadBlocks(file: DiskFile, position: number, bytes: number, done: Done<Uint8Array>): void {
+export function readSkippingBadBlocks(
+  file: DiskFile,
+  position: number,
+  bytes: number,
+  done: Done<Uint8Array>,
+  onBadBlock?: (position: number) => void,
+): void {
   file.read(position, bytes, (error, read) => {
     if (error === null || error.code !== "LOG_CORRUPT") return done(error, read);
     const result = new Uint8Array(Math.max(0, Math.min(bytes, file.bytes - position)));
@@ -26,6 +34,7 @@ export function readSkippingBadBlocks(file: DiskFile, position: number, bytes: n
           partsRead += 1;
         } else if (partError.code !== "LOG_CORRUPT") return done(partError, result);
         else if (end - from > BLOCK_BYTES || !isInOneBlock(from, end)) pending.push(...splitInHalves(from, end));
+        else onBadBlock?.(from);
         next();
       });
     };

@@ -39,6 +39,8 @@ export class DataFolder {
   #snapshots: Snapshots | null = null;
   #log: OpenedWal | null = null;
   #isOpening = false;
+  /** Whether another process took over the folder. */
+  #isClaimLost = false;
   /** The callback of a `close` that waits for the current step of `open`. */
   #onClosed: Done | null = null;
 
@@ -68,10 +70,14 @@ export class DataFolder {
       this.#isOpening = false;
       done(error, folder);
     };
+    const onClaimLost = (error: QuorateError): void => {
+      this.#isClaimLost = true;
+      this.#onFailed(error);
+    };
     this.#options.disk.claim((error, release) => {
       if (error === null) this.#release = release;
       this.#continueOpening(error, onOpened, () => this.#readIdentity(onOpened));
-    }, this.#onFailed);
+    }, onClaimLost);
   }
 
   /** Closes the log and releases the folder. */
@@ -131,6 +137,7 @@ export class DataFolder {
       limits: walLimits,
       openSlots: slotsAheadMax(protocol.limits),
       coveredTo: (group: number): number => snapshots.latest(group)?.slot ?? 0,
+      mayRetry: (): boolean => this.#onClosed === null && !this.#isClaimLost,
       onFailed: this.#onFailed,
     };
     openWal(options, (error, log) => {

@@ -41,6 +41,12 @@ export interface WalLimits {
   /** How long to wait before trying a full disk again, in milliseconds. The default is 500. */
   readonly fullRetryMs: number;
   /**
+   * A starting node treats blocks of its log as damaged only after they have been unreadable for
+   * this many milliseconds. So a shorter outage of the storage costs no votes, but a bad block
+   * delays the start by this time. The default is 10,000.
+   */
+  readonly readRetryMs: number;
+  /**
    * If at most this fraction of the oldest segment is still needed, the log appends the needed
    * records again and frees the segment. The default is 0.25.
    */
@@ -56,6 +62,7 @@ export const WAL_DEFAULTS: WalLimits = {
   recycledMax: 4,
   unwrittenBytesMax: 64 * 1024 * 1024,
   fullRetryMs: 500,
+  readRetryMs: 10_000,
   liveFractionMax: 0.25,
 };
 

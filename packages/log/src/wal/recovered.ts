@@ -19,6 +19,12 @@ export interface RecoveryOptions {
    * no snapshot. Recovery keeps no entry up to this slot in memory.
    */
   readonly coveredTo: (group: number) => number;
+  /**
+   * Called after the first pass with a text that names all unreadable places; empty if there are
+   * none. If it returns false, recovery fails before it repairs anything. By default, all read
+   * errors count as damage.
+   */
+  readonly confirmDamage?: (places: string) => boolean;
 }
 
 /** A place in the log that was synced and is damaged now. */

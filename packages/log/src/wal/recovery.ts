@@ -4,8 +4,15 @@ import { diskFailed } from "../disk/disk-errors.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logNewer, wrongCluster } from "../errors.ts";
 import { getSegmentHeader, parseSegmentName, segmentPath, WAL_FOLDER, WAL_VERSION, CONTENT_BYTES } from "./format.ts";
-import { fileOffset, type SectorStates, SegmentContent, type UnexpectedStamp, findWrittenEnd } from "./sector-stamp.ts";
-import { FIRST_UNIT_OFFSET, readContent, type Segment, segmentOf, UNFINISHED_SUFFIX } from "./segment.ts";
+import {
+  fileOffset,
+  type SectorStates,
+  type SegmentContent,
+  type UnexpectedStamp,
+  findWrittenEnd,
+} from "./sector-stamp.ts";
+import { FIRST_UNIT_OFFSET, type Segment, segmentOf, UNFINISHED_SUFFIX } from "./segment.ts";
+import { SegmentReader, unconfirmedReadErrors } from "./segment-reader.ts";
 import { StraySectors } from "./stray-sectors.ts";
 import { repairSegment } from "./repair-segment.ts";
 import type { Recovery, RecoveryOptions } from "./recovered.ts";
@@ -24,6 +31,7 @@ export function recover(options: RecoveryOptions, done: Done<Recovery>): void {
 }
 
 class Recoverer {
+  readonly #options: RecoveryOptions;
   readonly #disk: Disk;
   readonly #cluster: string;
   readonly #done: Done<Recovery>;
@@ -32,7 +40,7 @@ class Recoverer {
   readonly #units = new Map<number, readonly FoundUnit[]>();
   readonly #steps = new Map<number, RecoveryStep[]>();
   readonly #groups: RecoveredGroups;
-  readonly #openSlots: number;
+  readonly #reader = new SegmentReader();
   /** Numbers of the segments whose file header must be rewritten. */
   readonly #segmentsWithDamagedHeader = new Set<number>();
   /**
@@ -67,14 +75,12 @@ class Recoverer {
    * Whether the last unit was torn, and was therefore cut off (its sectors are marked as unused).
    */
   #isTornUnitCut = false;
-  /** Numbers of the segments in which no block can be read. */
-  readonly #unreadable = new Set<number>();
 
-  constructor({ disk, cluster, openSlots, coveredTo }: RecoveryOptions, done: Done<Recovery>) {
-    this.#groups = new RecoveredGroups(coveredTo);
-    this.#openSlots = openSlots;
-    this.#disk = disk;
-    this.#cluster = cluster;
+  constructor(options: RecoveryOptions, done: Done<Recovery>) {
+    this.#options = options;
+    this.#groups = new RecoveredGroups(options.coveredTo);
+    this.#disk = options.disk;
+    this.#cluster = options.cluster;
     this.#done = done;
   }
 
@@ -101,19 +107,22 @@ class Recoverer {
         this.#disk.open(segmentPath(number), (error, file) => {
           if (error?.code === "LOG_CORRUPT") {
             // Continue without this segment, as if its file were missing.
+            this.#reader.noteOpenError(number);
             this.#groups.faults.push({ file: segmentPath(number), offset: 0, why: "the disk cannot open the segment" });
             return next(null, undefined);
           }
           if (error !== null) return next(error, undefined);
           const segment = segmentOf(this.#cluster, number, file);
           this.#segments.push(segment);
-          this.#read(segment, (readError, content) => {
+          this.#reader.read(segment, this.#firstSegmentNumber, (readError, content) => {
             next(readError ?? this.#findUnitsIn(segment, content), undefined);
           });
         });
       },
       this.#onSuccess(() => {
-        if (numbers.length > 0 && this.#unreadable.size === this.#segments.length) {
+        if (this.#options.confirmDamage?.(this.#reader.unreadablePlaces) === false)
+          return this.#fail(unconfirmedReadErrors());
+        if (numbers.length > 0 && !this.#reader.hasReadAnyBlock) {
           // Fail instead of repairing: a repair would lose the votes permanently, although the disk
           // may only be unplugged.
           const why = "not one block of the log can be read";
@@ -122,15 +131,6 @@ class Recoverer {
         this.#plan();
       }),
     );
-  }
-
-  #read(segment: Segment, done: Done<SegmentContent>): void {
-    const onRead: Done<SegmentContent> = (error, content) => {
-      if (error?.code !== "LOG_CORRUPT") return done(error, content);
-      this.#unreadable.add(segment.number);
-      done(null, new SegmentContent(new Uint8Array(segment.bytes), segment.key, 0, this.#firstSegmentNumber));
-    };
-    readContent(segment, 0, segment.contentBytes, onRead, this.#firstSegmentNumber);
   }
 
   /** First pass: checks the file header, and finds the units with intact headers. */
@@ -248,7 +248,7 @@ class Recoverer {
   /** Second pass: replays the records of a segment in log order, then repairs the segment. */
   #replay(segment: Segment, next: Done): void {
     const steps = this.#steps.get(segment.number)!;
-    this.#read(segment, (readError, content) => {
+    this.#reader.read(segment, this.#firstSegmentNumber, (readError, content) => {
       if (readError !== null) return next(readError, undefined);
       const cutOff: { from: number; end: number }[] = [];
       let unitToRewrite: FoundUnit | null = null;
@@ -350,7 +350,7 @@ class Recoverer {
 
   #finish(): void {
     this.#done(null, {
-      ...this.#groups.finish(this.#openSlots),
+      ...this.#groups.finish(this.#options.openSlots),
       segments: this.#segments.slice(0, this.#currentIndex + 1),
       spares: this.#segments.slice(this.#currentIndex + 1),
       position: this.#position,
@@ -366,6 +366,11 @@ class Recoverer {
   }
 
   #fail(error: QuorateError): void {
-    this.#done(error, undefined as unknown as Recovery);
+    this.#closeFiles(() => this.#done(error, undefined as unknown as Recovery));
+  }
+
+  /** Closes all segments, and ignores errors: the next attempt opens the files again. */
+  #closeFiles(closed: () => void): void {
+    runInOrder(this.#segments, ({ file }, next) => file.close(() => next(null, undefined)), closed);
   }
 }

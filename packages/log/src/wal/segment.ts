@@ -31,6 +31,7 @@ export function segmentOf(cluster: string, number: number, file: DiskFile): Segm
  * @param lowestSegment - the number of the oldest existing segment. If the stamp of a sector has a
  * lower segment number, the sector is left from an earlier use of the file. Only recovery passes
  * this argument, to recognize sectors that the disk wrote to the wrong place.
+ * @param onBadBlock - called with the file position of each block that the disk cannot read.
  */
 export function readContent(
   { file, key }: Segment,
@@ -38,13 +39,15 @@ export function readContent(
   end: number,
   done: Done<SegmentContent>,
   lowestSegment: number = key.segment,
+  onBadBlock?: (position: number) => void,
 ): void {
   const sectorFirst = Math.floor(from / CONTENT_BYTES);
   const sectors = Math.ceil(end / CONTENT_BYTES) - sectorFirst;
-  readSkippingBadBlocks(file, sectorFirst * SECTOR_BYTES, sectors * SECTOR_BYTES, (error, rawSectors) => {
+  const onRead: Done<Uint8Array> = (error, rawSectors) => {
     if (error === null) done(null, new SegmentContent(rawSectors, key, sectorFirst, lowestSegment));
     else done(error, undefined as unknown as SegmentContent);
-  });
+  };
+  readSkippingBadBlocks(file, sectorFirst * SECTOR_BYTES, sectors * SECTOR_BYTES, onRead, onBadBlock);
 }
 
 /** Returns the first sector of a segment file, which contains the file header. */

@@ -1,4 +1,4 @@
-import type { Clock, QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/machine";
 import type { DurableState } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
@@ -7,10 +7,10 @@ import { GroupCommit } from "./group-commit.ts";
 import { GroupFacts } from "./group-facts.ts";
 import type { GroupLog, RecoveredGroup, Wal } from "./group-log.ts";
 import { GroupPart, type SharedLog } from "./group-part.ts";
-import { entryBytesMax, type WalLimits } from "./limits.ts";
+import { entryBytesMax } from "./limits.ts";
 import { OpenSegments } from "./open-segments.ts";
-import type { Recovery, RecoveryOptions, WalFault } from "./recovered.ts";
-import { recover } from "./recovery.ts";
+import type { Recovery, WalFault } from "./recovered.ts";
+import { recoverWithRetries, type RetryOptions } from "./recovery-attempts.ts";
 import { fileOffset } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, createSegment, type Segment, SegmentSupply } from "./segment.ts";
 import { SlotIndex } from "./slot-index.ts";
@@ -19,9 +19,7 @@ import { Trimmer } from "./trim.ts";
 import { WriteBacklog } from "./write-backlog.ts";
 
 /** Options of {@link openWal}. The caller must have locked the data folder. */
-export interface WalOptions extends RecoveryOptions {
-  readonly clock: Clock;
-  readonly limits: WalLimits;
+export interface WalOptions extends RetryOptions {
   /**
    * Called once, when a write, a sync, or creating or removing a segment fails. The log then
    * accepts no more records and reports nothing more as durable.
@@ -61,7 +59,7 @@ export function openWal(options: WalOptions, done: Done<OpenedWal>): void {
   const fail = (error: QuorateError): void => {
     done(error, undefined as unknown as OpenedWal);
   };
-  recover(options, (error, recovery) => {
+  recoverWithRetries(options, (error, recovery) => {
     if (error !== null) return fail(error);
     if (recovery.segments.length > 0) {
       finishOpening(options, recovery, done);
