@@ -13,6 +13,7 @@ import {
 } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, type Segment, segmentOf, UNFINISHED_SUFFIX } from "./segment.ts";
 import { SegmentReader, unconfirmedReadErrors } from "./segment-reader.ts";
+import { findOldestNeeded, withStaleRemoval } from "./stale-segments.ts";
 import { StraySectors } from "./stray-sectors.ts";
 import { repairSegment } from "./repair-segment.ts";
 import type { Recovery, RecoveryOptions } from "./recovered.ts";
@@ -27,7 +28,7 @@ import { findUnits, type FoundUnit, readWithoutHeader, readUnit, findIntactRecor
  * synced.
  */
 export function recover(options: RecoveryOptions, done: Done<Recovery>): void {
-  new Recoverer(options, done).run();
+  new Recoverer(options, done).run(0);
 }
 
 class Recoverer {
@@ -63,6 +64,8 @@ class Recoverer {
   #end: LogEnd = { state: "clean", unitsMax: 0, resumesAt: { segment: 0, offset: 0 }, isInFirstTail: true };
   /** The lowest segment number. */
   #firstSegmentNumber = 0;
+  /** Segments with a lower number are stale. */
+  #oldestNeeded = 0;
   /**
    * Number of the last unit. Units that may have been lost at the end of the log count too, so that
    * their numbers are not used again.
@@ -84,13 +87,14 @@ class Recoverer {
     this.#done = done;
   }
 
-  run(): void {
+  /** Recovers the log from the segments whose number is above `lastStale`. */
+  run(lastStale: number): void {
     this.#disk.list(WAL_FOLDER, (error, names) => {
       if (error !== null) return this.#fail(error);
       const unfinishedPaths = names
         .filter((name) => name.endsWith(UNFINISHED_SUFFIX))
         .map((name) => `${WAL_FOLDER}/${name}`);
-      const numbers = names.map(parseSegmentName).filter((number) => number > 0);
+      const numbers = names.map(parseSegmentName).filter((number) => number > lastStale);
       runInOrder(
         unfinishedPaths,
         (path, next) => this.#disk.remove(path, next),
@@ -120,6 +124,8 @@ class Recoverer {
         });
       },
       this.#onSuccess(() => {
+        const stale = numbers.filter((number) => number < this.#oldestNeeded);
+        if (stale.length > 0) return this.#restartWithout(stale);
         if (this.#options.confirmDamage?.(this.#reader.unreadablePlaces) === false)
           return this.#fail(unconfirmedReadErrors());
         if (numbers.length > 0 && !this.#reader.hasReadAnyBlock) {
@@ -131,6 +137,12 @@ class Recoverer {
         this.#plan();
       }),
     );
+  }
+
+  /** Starts again, because the states of all sectors depend on the lowest segment number. */
+  #restartWithout(stale: readonly number[]): void {
+    const done = withStaleRemoval(this.#disk, stale, this.#done);
+    this.#closeFiles(() => new Recoverer(this.#options, done).run(stale.at(-1)!));
   }
 
   /** First pass: checks the file header, and finds the units with intact headers. */
@@ -147,6 +159,7 @@ class Recoverer {
     }
     const units = findUnits(content);
     this.#units.set(segment.number, units);
+    this.#oldestNeeded = findOldestNeeded(content, units) ?? this.#oldestNeeded;
     if (units.length > 0) this.#sectors.clear();
     this.#sectors.set(segment.number, content.sectors);
     if (content.unexpected.length > 0) this.#unexpected.set(segment.number, content.unexpected);
