@@ -129,6 +129,16 @@ export function tooStale(group: number, revision: number, wanted: number): Quora
   );
 }
 
+/** The replica has requested the entry of a chosen slot for too long, and so serves no watches. */
+export function cannotCatchUp(group: number, slot: number): QuorateError {
+  return new QuorateError(
+    "TOO_STALE",
+    "not-applied",
+    `this replica of group ${group} serves no watches, because it still lacks the chosen slot ${slot}: ask another node`,
+    { group, slot },
+  );
+}
+
 /** Creates the error for a request to a closed host, replica or watcher. */
 export function closed(what: string, outcome: Outcome, request: RequestId | null): QuorateError {
   return new QuorateError("CLOSED", outcome, `${what} is closed: retry here or at another node`, {}, request);

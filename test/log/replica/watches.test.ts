@@ -43,7 +43,7 @@ class Bench {
   }
 
   turn(nowMs: number = 0): void {
-    this.watches.endTurn(this.composite, nowMs);
+    this.watches.endTurn(this.composite, 0, nowMs);
     this.answers.flush();
   }
 }

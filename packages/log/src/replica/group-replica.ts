@@ -251,7 +251,7 @@ export class GroupReplica implements Replica {
     snapshotRequests.answer(applier.composite.revision, nowMs);
     reads.answerReady(nowMs);
     if (reads.hasUnrequestedReads || reads.hasPostponedReads) wake();
-    watches.endTurn(applier.composite, nowMs);
+    watches.endTurn(applier.composite, applier.appliedTo, nowMs);
     this.#reportLeader();
     const divergence = digestExchange.findDivergence();
     if (divergence !== null) this.end(divergence);

@@ -88,8 +88,9 @@ export function createReplicaParts(
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk);
   const send = (from: Sender, to: readonly number[], message: Message): void => {
-    if (message.kind !== "fetch") context.send(from, to, message);
-    else intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
+    if (message.kind !== "fetch") return context.send(from, to, message);
+    watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
+    intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
   };
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wake);
   const logClock = new LogClock(group, context);

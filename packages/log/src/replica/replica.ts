@@ -109,7 +109,8 @@ export interface Replica {
    */
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void;
   /**
-   * Opens a watcher once revision `minRevision` is applied here.
+   * Opens a watcher once revision `minRevision` is applied here. A replica that cannot catch up
+   * with its group closes its watchers, and refuses new ones with `TOO_STALE`.
    *
    * @param wake - called at the end of a turn in which the watcher got new events, or was closed by
    * the replica. Then call `pull`, which returns the events or throws `CLOSED`.

@@ -1,9 +1,15 @@
 import type { Composite, QuorateError, Watcher } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
-import { closed, overloaded, tooStale } from "../errors.ts";
+import { cannotCatchUp, closed, overloaded, tooStale } from "../errors.ts";
 import type { LogLimits } from "../limits.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import { queryError } from "./reads.ts";
+
+/**
+ * A replica serves no watches once it has requested the same chosen entry for this many
+ * milliseconds. Shorter delays are usual under load, and must not move all watches to the leader.
+ */
+const MISSING_ENTRY_MS_MAX = 2_000;
 
 interface PendingWatch {
   readonly minRevision: number;
@@ -16,7 +22,7 @@ interface PendingWatch {
 
 /**
  * A watcher for a client. It is open until its owner closes it, a snapshot replaces the state, or
- * the replica stops.
+ * the replica stops or cannot catch up.
  */
 class LiveWatch implements Watcher<Uint8Array> {
   readonly #watches: Watches;
@@ -36,7 +42,7 @@ class LiveWatch implements Watcher<Uint8Array> {
   /**
    * Returns the next events.
    *
-   * @throws QuorateError `CLOSED` once a snapshot has replaced the state. Then open a new watcher
+   * @throws QuorateError `CLOSED` once the replica has closed this watcher. Then open a new watcher
    * that starts after the last revision seen.
    */
   pull(bytesMax: number): readonly Uint8Array[] {
@@ -69,6 +75,11 @@ export class Watches {
   readonly #liveWatches = new Set<LiveWatch>();
   #pending: PendingWatch[] = [];
   #watchesWithNewEvents: LiveWatch[] = [];
+  /** The chosen slot that this replica last requested from a peer, and when it first did so. */
+  #missingSlot = 0;
+  #missingSinceMs = 0;
+  /** Whether the requests for `#missingSlot` have lasted for `MISSING_ENTRY_MS_MAX`. */
+  #isOverdue = false;
 
   constructor(group: number, limits: LogLimits, callbacks: CallbackQueue) {
     this.#group = group;
@@ -101,10 +112,27 @@ export class Watches {
   }
 
   /**
+   * Must be called each time that the engine requests the chosen entries from `slot` on. The engine
+   * repeats its request as long as it lacks them, so this class needs no timer.
+   */
+  noteMissingSlot(slot: number, nowMs: number): void {
+    if (slot !== this.#missingSlot) this.#missingSinceMs = nowMs;
+    this.#missingSlot = slot;
+    this.#isOverdue = nowMs - this.#missingSinceMs >= MISSING_ENTRY_MS_MAX;
+  }
+
+  /**
    * Opens the pending watchers whose `minRevision` this replica has reached, and notifies the
    * owners of watchers with new events. Call after the turn has applied its entries.
+   *
+   * If this replica cannot catch up, for example because its disk is full, its watchers get no more
+   * events. This method then closes and refuses all of them, so that another node serves them.
    */
-  endTurn(composite: Composite, nowMs: number): void {
+  endTurn(composite: Composite, appliedTo: number, nowMs: number): void {
+    if (this.#isOverdue && appliedTo < this.#missingSlot) {
+      if (this.hasPending) this.refuseAll(cannotCatchUp(this.#group, this.#missingSlot));
+      return this.closeAll();
+    }
     if (this.#pending.length > 0) this.#openReady(composite, nowMs);
     if (this.#watchesWithNewEvents.length === 0) return;
     const woken = this.#watchesWithNewEvents;
@@ -116,8 +144,8 @@ export class Watches {
   }
 
   /**
-   * Closes all watchers, since the state was replaced or the replica stops. Notifies their owners,
-   * whose next `pull` throws `CLOSED`.
+   * Closes all watchers, since the state was replaced, or the replica stops or cannot catch up.
+   * Notifies their owners, whose next `pull` throws `CLOSED`.
    */
   closeAll(): void {
     for (const watch of [...this.#liveWatches]) {
