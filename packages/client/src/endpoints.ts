@@ -112,7 +112,7 @@ export class Endpoints {
     for (const link of [...this.#links]) {
       if (lateMs > hedgeMs / 10) {
         if (link.state === "dialling") link.dialledAtMs = nowMs;
-        if (link.suspectedAtMs !== Infinity) link.suspectedAtMs = nowMs;
+        link.restartSuspicion(nowMs);
       }
       if (link !== this.current) link.closeIfUnused(nowMs);
       link.checkSilence(nowMs);
@@ -172,7 +172,8 @@ export class Endpoints {
     const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
     const times: number[] = [];
     for (const link of this.#links) {
-      if (link.isOpen) times.push(nowMs + (link.isBusy ? pingMs : silenceMs), link.suspectedAtMs + hedgeMs);
+      if (link.isOpen)
+        times.push(nowMs + (link.isBusy ? pingMs : silenceMs), link.silentFromMs, link.suspectedAtMs + hedgeMs);
       else if (isRequestWaiting) times.push(link.state === "dialling" ? link.dialledAtMs + hedgeMs : link.dialFromMs);
     }
     return Math.min(...times.filter((atMs) => atMs > nowMs));

@@ -109,6 +109,8 @@ export class Link {
   #unansweredSinceMs: number = Infinity;
   /** When `suspect` was called; Infinity if it was not, or if something has arrived since then. */
   suspectedAtMs: number = Infinity;
+  /** The value of `suspectedAtMs` before `restartSuspicion` changed it. */
+  #firstSuspectedAtMs = 0;
   #lastReceivedAtMs = 0;
   #lastCheckedAtMs = 0;
   /** The bytes that waited to be sent at the last check. */
@@ -145,8 +147,12 @@ export class Link {
    * watch alone does not make a connection silent, because there may be no events.
    */
   get isSilent(): boolean {
-    const waitsSinceMs = Math.max(this.#lastReceivedAtMs, this.#unansweredSinceMs);
-    return this.#lastCheckedAtMs - waitsSinceMs >= this.#options.limits.pingMs;
+    return this.#lastCheckedAtMs >= this.silentFromMs;
+  }
+
+  /** From this time on, a check finds the connection silent. Infinity if no reply is due. */
+  get silentFromMs(): number {
+    return Math.max(this.#lastReceivedAtMs, this.#unansweredSinceMs) + this.#options.limits.pingMs;
   }
 
   /** Whether so many bytes wait to be sent that new requests must wait in the client. */
@@ -271,7 +277,18 @@ export class Link {
   suspect(): void {
     if (!this.isOpen || !this.isBusy || this.suspectedAtMs !== Infinity) return;
     this.suspectedAtMs = this.#options.clock.nowMs();
+    this.#firstSuspectedAtMs = this.suspectedAtMs;
     this.send({ kind: "ping", id: this.#nextId++ });
+  }
+
+  /**
+   * Restarts the time limit of `suspect`, because this process was busy and the answer may wait in
+   * the socket. Does nothing once a check has run after the first limit: the process has read the
+   * socket since then. Otherwise, a process that is always busy would never reach the limit.
+   */
+  restartSuspicion(nowMs: number): void {
+    const wasCheckedAfterLimit = this.#lastCheckedAtMs - this.#firstSuspectedAtMs >= this.#options.limits.hedgeMs;
+    if (this.suspectedAtMs !== Infinity && !wasCheckedAfterLimit) this.suspectedAtMs = nowMs;
   }
 
   /**
