@@ -5,6 +5,12 @@ import { choosePauseMs } from "./keyed-random.ts";
 import type { ClientLimits } from "./limits.ts";
 import type { Link } from "./link.ts";
 
+/**
+ * While a group has no leader, a pause is at most this part of the time since the first refusal. So
+ * the client finds the new leader soon after the election, but asks rarely during a long outage.
+ */
+const NO_LEADER_PAUSE_SHARE = 0.2;
+
 /** Why a replica refused a request, and on which connection. */
 interface Reason {
   readonly why: string;
@@ -57,7 +63,9 @@ export class Refusals {
   /** Starts the pause after a refused call. */
   pause(): void {
     const { retryMsMin, retryMsMax } = this.#limits;
-    this.pausedToMs = this.#clock.nowMs() + choosePauseMs(retryMsMin, retryMsMax, this.count - 1, this.#seed, 1);
+    const limitMs = this.lastCode === "NO_LEADER" ? this.lastedMs * NO_LEADER_PAUSE_SHARE : Infinity;
+    const pauseMsMax = Math.min(retryMsMax, Math.max(retryMsMin, limitMs));
+    this.pausedToMs = this.#clock.nowMs() + choosePauseMs(retryMsMin, pauseMsMax, this.count - 1, this.#seed, 1);
   }
 
   /** Forgets all refused calls, because the replica at `link` has answered one. */

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { CLIENT_LIMITS, type ErrorFrame } from "@quorate/client";
+import { Refusals } from "../../packages/client/src/refusals.ts";
+import { TestTime } from "../log/test-time.ts";
+
+/** Returns the times of the attempts of a client whose calls are refused for `outageMs`. */
+function findAttemptsMs(code: string, outageMs: number, seed: number): readonly number[] {
+  const time = new TestTime();
+  const clock = time.clock();
+  const refusals = new Refusals(clock, seed, CLIENT_LIMITS);
+  const startMs = clock.nowMs();
+  const attemptsMs = [0];
+  while (attemptsMs.at(-1)! < outageMs) {
+    refusals.add({ code } as ErrorFrame);
+    refusals.pause();
+    time.run(refusals.pausedToMs - clock.nowMs());
+    attemptsMs.push(clock.nowMs() - startMs);
+  }
+  return attemptsMs;
+}
+
+test("after an election of 600 ms, a client tries again within 120 ms", () => {
+  for (let seed = 1; seed <= 50; seed++) assert.ok(findAttemptsMs("NO_LEADER", 600, seed).at(-1)! <= 720);
+});
+
+test("during a long outage, a client tries at most four times a second", () => {
+  assert.ok(findAttemptsMs("NO_LEADER", 20_000, 1).filter((atMs) => atMs >= 10_000).length <= 41);
+});
+
+test("a client tries at most nine times in the first second if the leader is overloaded", () => {
+  assert.ok(findAttemptsMs("OVERLOADED", 1_000, 1).filter((atMs) => atMs < 1_000).length <= 9);
+});
