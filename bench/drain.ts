@@ -21,14 +21,16 @@ export interface Drains {
 const NODES = 3;
 
 /**
- * Drains and restarts each of three nodes. Each node is a process of its own. Clients send half as
- * many calls as the cluster can answer.
+ * Drains and restarts each of three nodes. Each node is a process of its own.
+ *
+ * @param loadShare - the part of the highest possible rate that the clients send, from 0 to 1.
  */
 export async function measureDrains(
   folder: string,
   groups: number,
   keys: number,
   valueBytes: number,
+  loadShare: number,
   repairAfterSeconds: number,
   seconds: number,
 ): Promise<Drains> {
@@ -36,7 +38,7 @@ export async function measureDrains(
   await using writer = new KeyedWriter(cluster.endpoints, keys, valueBytes);
   await using quorate = connect(cluster.endpoints);
   await writer.writeAll(1);
-  const load = writer.start((await writer.measureHighestRate(seconds)) / 2);
+  const load = writer.start((await writer.measureHighestRate(seconds)) * loadShare);
   const drains: { readonly seconds: number; readonly longestMs: number }[] = [];
   const restarts: number[] = [];
   const before = await load.measure(seconds * 1_000);

@@ -10,7 +10,7 @@ export interface KillsUnderLoad {
   readonly keys: number;
   /** The cluster answers this many calls per second if it gets as many as possible. */
   readonly callsPerSecondMost: number;
-  /** Calls per second while nodes were killed. The clients send half of `callsPerSecondMost`. */
+  /** Calls per second while nodes were killed. The clients send a part of `callsPerSecondMost`. */
   readonly callsPerSecond: number;
   readonly kills: number;
   readonly p50Ms: number;
@@ -30,12 +30,15 @@ const FULL_LOAD_SECONDS = 8;
  * Writes to many keys for `seconds`, in a cluster of three separate processes. Every five seconds, a
  * random one of them is killed, and starts again. Three nodes can only compensate for the failure of
  * one. So if the replicas of this node need longer to catch up, the next node is killed later.
+ *
+ * @param loadShare - the part of the highest possible rate that the clients send, from 0 to 1.
  */
 export async function measureKills(
   folder: string,
   groups: number,
   keys: number,
   valueBytes: number,
+  loadShare: number,
   seconds: number,
 ): Promise<KillsUnderLoad> {
   await using cluster = await startTestCluster({ folder, groups, machines: [KEYED_VALUES_FILE] });
@@ -43,7 +46,7 @@ export async function measureKills(
   await using writer = new KeyedWriter(cluster.endpoints, keys, valueBytes);
   await writer.writeAll(1);
   const callsPerSecondMost = await writer.measureHighestRate(Math.min(seconds, FULL_LOAD_SECONDS));
-  const load = writer.start(callsPerSecondMost / 2);
+  const load = writer.start(callsPerSecondMost * loadShare);
   let kills = 0;
   const killed = killNodes(cluster, quorate, groups, performance.now() + seconds * 1_000, () => (kills += 1));
   const measured = await load.measure(killed);

@@ -9,8 +9,8 @@
 // npm run bench -- busy-groups [--groups N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- timers [--seconds N] [--folder PATH] [--json]
 // npm run bench -- log-size [--groups N] [--keys N] [--writes N] [--value-bytes N] [--folder PATH] [--json]
-// npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
-// npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
 // npm run bench -- recover [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- memory [--nodes N] [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
@@ -55,6 +55,7 @@ const { values, positionals } = parseArgs({
     keys: { type: "string" },
     groups: { type: "string" },
     rest: { type: "string" },
+    "load-percent": { type: "string" },
     "repair-after": { type: "string" },
     kill: { type: "boolean", default: false },
     folder: { type: "string", default: "." },
@@ -74,6 +75,8 @@ const seconds = numberOr("seconds", 8);
 const writes = numberOr("writes", 1_000_000);
 const valueBytes = numberOr("value-bytes", 256);
 const groups = numberOr("groups", 64);
+/** The part of the highest possible rate that clients send while nodes fail or restart. */
+const loadShare = numberOr("load-percent", 50) / 100;
 const restSeconds = numberOr("rest", 20);
 /** Values of 1 KiB, for the measurements of many groups. */
 const largeValueBytes = numberOr("value-bytes", 1_024);
@@ -96,10 +99,12 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   timers: () => measureTimers(folder, numberOr("seconds", 60)),
   "log-size": () =>
     measureLogSize(folder, groups, numberOr("keys", MEBI), numberOr("writes", 4 * MEBI), largeValueBytes),
-  kills: () => measureKills(folder, groups, numberOr("keys", 100_000), valueBytes, numberOr("seconds", 60)),
+  kills: () => measureKills(folder, groups, numberOr("keys", 100_000), valueBytes, loadShare, numberOr("seconds", 60)),
   // The dead node has three fifths of the data: 512 MiB.
-  repair: () => measureRepair(folder, groups, numberOr("keys", 875_000), largeValueBytes, repairAfter(), seconds),
-  drain: () => measureDrains(folder, groups, numberOr("keys", 100_000), largeValueBytes, repairAfter(), seconds),
+  repair: () =>
+    measureRepair(folder, groups, numberOr("keys", 875_000), largeValueBytes, loadShare, repairAfter(), seconds),
+  drain: () =>
+    measureDrains(folder, groups, numberOr("keys", 100_000), largeValueBytes, loadShare, repairAfter(), seconds),
   join: () =>
     measureJoins(folder, groups, numberOr("keys", 500_000), largeValueBytes, repairAfter(), numberOr("seconds", 120)),
   wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
@@ -131,6 +136,10 @@ function show(result: object): void {
       process.stdout.write(`${key.padEnd(25)}${typeof row === "string" ? row : JSON.stringify(row)}\n`);
   }
 }
+
+// Nodes get the options of this process. With its loader for TypeScript, they would start more slowly
+// and need more memory than in production.
+process.execArgv = [];
 
 const [name = ""] = positionals;
 const bench = benches[name];

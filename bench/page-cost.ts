@@ -55,7 +55,7 @@ interface Compared {
 export async function pageCost(folder: string, seconds: number): Promise<Record<string, number>> {
   const cluster = await startTestCluster({ folder });
   const program = fileURLToPath(new URL("page-visitors.ts", import.meta.url));
-  const visitors = fork(program, [cluster.endpoints[0]!, String(PAGES)]);
+  const visitors = fork(program, [cluster.endpoints[0]!, String(PAGES)], { execArgv: ["--import", "tsx"] });
 
   const measure = async (mode: "off" | "on", work: () => Promise<number>): Promise<Period> => {
     visitors.send(mode);

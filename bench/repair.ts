@@ -29,14 +29,16 @@ const NODES = 5;
 const MIB = 1024 * 1024;
 
 /**
- * Kills one of five nodes for good. Each of them is a process of its own. Before and after that,
- * clients send half as many calls as the cluster can answer.
+ * Kills one of five nodes for good. Each of them is a process of its own.
+ *
+ * @param loadShare - the part of the highest possible rate that the clients send, from 0 to 1.
  */
 export async function measureRepair(
   folder: string,
   groups: number,
   keys: number,
   valueBytes: number,
+  loadShare: number,
   repairAfterSeconds: number,
   seconds: number,
 ): Promise<Repair> {
@@ -44,7 +46,7 @@ export async function measureRepair(
   await using writer = new KeyedWriter(cluster.endpoints, keys, valueBytes);
   await using quorate = connect(cluster.endpoints);
   await writer.writeAll(1);
-  const load = writer.start((await writer.measureHighestRate(seconds)) / 2);
+  const load = writer.start((await writer.measureHighestRate(seconds)) * loadShare);
   const before = await load.measure(seconds * 1_000);
   const healthy = await waitForGroups(quorate, (keyed) => areWhole(keyed, groups));
   await cluster.kill(NODES);

@@ -47,7 +47,7 @@ export interface SnapshotStall {
 export async function snapshotStall(folder: string, keys: number, valueBytes: number): Promise<SnapshotStall> {
   const nodeFolder = mkdtempSync(join(folder, "snapshot-stall-"));
   try {
-    const child = fork(fileURLToPath(new URL("snapshot-node.ts", import.meta.url)));
+    const child = fork(fileURLToPath(new URL("snapshot-node.ts", import.meta.url)), { execArgv: ["--import", "tsx"] });
     const exited = once(child, "exit");
     const measured = once(child, "message") as Promise<[SnapshotStall]>;
     const order: SnapshotOrder = { folder: nodeFolder, keys, valueBytes };
