@@ -40,10 +40,10 @@ const BATCH_BYTES_MAX = 16 * 1024;
  * segments.
  */
 function walLimitsOf({ segmentBytes, sealMs }: RunConfig): WalLimits {
-  // Simulated read errors last until the block is written again, so a retry would only add delay.
+  // Simulated read errors last until the block is written again, so long retries would only add delay.
   return {
     ...WAL_DEFAULTS,
-    readRetryMs: 0,
+    readRetryMs: 50,
     segmentBytes,
     sealMs,
     unitBytesMax: segmentBytes / 2,
