@@ -102,6 +102,11 @@ if (names.length === 0) {
   process.execArgv = process.execArgv.filter((argument) => argument !== "--conditions=quorate-source");
 }
 
+// Node reads this file at each start, which can take longer than a whole command. Only `npm install`
+// needs these certificates (see release/installed.ts).
+process.env["REGISTRY_CA_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"] ?? "";
+delete process.env["NODE_EXTRA_CA_CERTS"];
+
 /** A process with tests that takes longer is stopped, and counts as failed. */
 const FILE_TIMEOUT_MS = 600_000;
 

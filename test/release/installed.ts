@@ -10,7 +10,9 @@ export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 
 /** Runs a program in a folder, without the options that the tests themselves run with. */
 export async function runIn(folder: string, command: string, ...args: readonly string[]): Promise<Ended> {
-  return finished(spawn(command, args, { cwd: folder, env: { ...process.env, NODE_OPTIONS: "" } }));
+  const certificates = command === "npm" ? process.env["REGISTRY_CA_CERTS"] : undefined;
+  const env = { NODE_EXTRA_CA_CERTS: certificates, ...process.env, NODE_OPTIONS: "" };
+  return finished(spawn(command, args, { cwd: folder, env }));
 }
 
 async function succeeds(folder: string, command: string, ...args: readonly string[]): Promise<void> {
