@@ -1,6 +1,6 @@
 import { connect } from "quorate";
 import { GrowingCluster } from "./growing-cluster.ts";
-import { areWhole, waitForGroups } from "./keyed-groups.ts";
+import { waitForCatchUp } from "./keyed-groups.ts";
 import { KeyedWriter } from "./keyed-writer.ts";
 
 /** What clients notice while all nodes are drained and restarted, one after the other. */
@@ -45,7 +45,7 @@ export async function measureDrains(
   for (const node of cluster.nodes) {
     const drained = await load.measure(cluster.run("node", "drain", String(node), "--json"));
     drains.push({ seconds: drained.seconds, longestMs: drained.percentileMs(100) });
-    const restarted = cluster.restart(node).then(() => waitForGroups(quorate, (keyed) => areWhole(keyed, groups)));
+    const restarted = cluster.restart(node).then(() => waitForCatchUp(quorate, node, groups));
     restarts.push((await load.measure(restarted)).percentileMs(100));
   }
   const { failed } = await load.measure(seconds * 1_000);

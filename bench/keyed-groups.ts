@@ -1,6 +1,7 @@
 import type { GroupState } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "quorate";
+import { CatchUp } from "../packages/quorate/src/groups/catch-up.ts";
 import { type ClusterView, readClusterView } from "../packages/quorate/src/groups/cluster-view.ts";
 import { pause } from "../packages/quorate/src/cli/load.ts";
 
@@ -33,6 +34,17 @@ export async function waitForGroups(
     }
     await pause(pollMs);
   }
+}
+
+/**
+ * Waits until a node that was started again has all entries that it missed, as `quorate member wait`
+ * does. Until then, the failure of another node would be a second failure at the same time.
+ *
+ * @param count - the number of keyed groups.
+ */
+export async function waitForCatchUp(quorate: Quorate, node: number, count: number): Promise<void> {
+  const catchUp = new CatchUp(node);
+  await waitForGroups(quorate, (keyed) => areWhole(keyed, count) && catchUp.findIncomplete(keyed.view).length === 0);
 }
 
 /**

@@ -1,6 +1,6 @@
 import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
 import { pause } from "../packages/quorate/src/cli/load.ts";
-import { areWhole, waitForGroups } from "./keyed-groups.ts";
+import { waitForCatchUp } from "./keyed-groups.ts";
 import { KEYED_VALUES_FILE } from "./keyed-values.ts";
 import { KeyedWriter } from "./keyed-writer.ts";
 
@@ -79,7 +79,7 @@ async function killNodes(
     onKill();
     await cluster.kill(node);
     await cluster.start(node);
-    await waitForGroups(quorate, (keyed) => areWhole(keyed, groups));
+    await waitForCatchUp(quorate, node, groups);
     await pause(Math.max(0, startedMs + KILL_INTERVAL_MS - performance.now()));
   }
 }

@@ -1,7 +1,7 @@
 import { join } from "node:path";
-import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
+import { connect, startTestCluster, type TestCluster } from "quorate";
 import { bytesIn } from "./folder-size.ts";
-import { areWhole, type KeyedGroups, waitForGroups } from "./keyed-groups.ts";
+import { areWhole, type KeyedGroups, waitForCatchUp, waitForGroups } from "./keyed-groups.ts";
 import { KEYED_VALUES_FILE } from "./keyed-values.ts";
 import { KeyedWriter } from "./keyed-writer.ts";
 import { secondsSince } from "./seconds-since.ts";
@@ -44,14 +44,16 @@ export async function measureLogSize(
   const rounds = Math.max(1, Math.round(writes / keys));
   const logBytesMost = await watchLogs(cluster, () => writer.writeAll(rounds));
   await cluster.kill(1);
-  const restartSeconds = await measureStart(cluster, 1, quorate, (keyed) => haveAllEntries(keyed, groups));
+  const restartSeconds = await measureStart(cluster, 1, () =>
+    waitForGroups(quorate, (keyed) => haveAllEntries(keyed, groups)),
+  );
 
   await cluster.kill(1);
   await writer.writeAll(1);
   const load = writer.start();
   let restoreSeconds = 0;
   const restoreBytesMost = await watchLogs(cluster, async () => {
-    restoreSeconds = await measureStart(cluster, 1, quorate, (keyed) => areWhole(keyed, groups));
+    restoreSeconds = await measureStart(cluster, 1, () => waitForCatchUp(quorate, 1, groups));
   });
   await load.stop();
   return {
@@ -87,12 +89,11 @@ async function watchLogs({ folder, nodes }: TestCluster, work: () => Promise<voi
 async function measureStart(
   cluster: TestCluster,
   node: number,
-  quorate: Quorate,
-  isDone: (keyed: KeyedGroups) => boolean,
+  waitUntilDone: () => Promise<unknown>,
 ): Promise<number> {
   const startedMs = performance.now();
   await cluster.start(node);
-  await waitForGroups(quorate, isDone);
+  await waitUntilDone();
   return secondsSince(startedMs);
 }
 
