@@ -3,7 +3,7 @@ import { connect, type Quorate, startTestCluster } from "quorate";
 import { createAskNode } from "../packages/quorate/src/groups/cluster-view.ts";
 import { pause } from "../packages/quorate/src/cli/load.ts";
 import { waitForGroups } from "./keyed-groups.ts";
-import { KEYED_TIMERS_FILE, keyedTimers } from "./keyed-timers.ts";
+import { keyedTimers } from "./timers-machine.mjs";
 
 /** How late timers fire in an idle group whose leader changes again and again. */
 export interface TimerDelays {
@@ -17,6 +17,7 @@ export interface TimerDelays {
   readonly longestSeconds: number;
 }
 
+const KEYED_TIMERS_FILE = new URL("timers-machine.mjs", import.meta.url);
 /** Number of timers. They are started one after the other, during the first interval. */
 const TIMERS = 10;
 /** The leader changes a little earlier than a timer needs. */
