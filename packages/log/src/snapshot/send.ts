@@ -45,7 +45,11 @@ export interface SnapshotSender {
 interface Transfer {
   readonly slot: number;
   readonly release: () => void;
-  lastRequestMs: number;
+  /**
+   * When the last request arrived or the last chunk was sent. If only requests counted, a transfer
+   * would look abandoned after a delayed chunk, and the offer of a newer snapshot would end it.
+   */
+  activeMs: number;
   /**
    * Whether a chunk is being read, or waits because of the rate limit or a slow link. Also true while
    * the file is being checked.
@@ -80,8 +84,7 @@ class ChunkSender implements SnapshotSender {
     const head = snapshots.latest(group);
     const transfer = this.#transfers.get(transferName(group, to));
     if (this.#isClosed || head === null) return;
-    if (transfer !== undefined && (transfer.isBusy || clock.nowMs() - transfer.lastRequestMs < 2 * limits.retryMs))
-      return;
+    if (transfer !== undefined && (transfer.isBusy || clock.nowMs() - transfer.activeMs < 2 * limits.retryMs)) return;
     const bytesTotal = snapshots.fileBytes(group);
     send(group, to, { kind: "snapshot-chunk", slot: head.slot, position: 0, bytesTotal, checksum: 0, bytes: NO_BYTES });
   }
@@ -106,6 +109,7 @@ class ChunkSender implements SnapshotSender {
       if (error !== null || chunk === null) return this.#stop(group, from, transfer, error);
       this.#readyChunks.add(from, chunk.bytes.length, () => {
         transfer.isBusy = false;
+        transfer.activeMs = this.#options.clock.nowMs();
         this.#options.send(group, from, chunk);
       });
     });
@@ -164,14 +168,14 @@ class ChunkSender implements SnapshotSender {
     const nowMs = this.#options.clock.nowMs();
     const existing = this.#transfers.get(name);
     if (existing?.slot === slot) {
-      existing.lastRequestMs = nowMs;
+      existing.activeMs = nowMs;
       return existing;
     }
     this.#end(name);
     const transfer: Transfer = {
       slot,
       release: this.#options.snapshots.retain(group, slot),
-      lastRequestMs: nowMs,
+      activeMs: nowMs,
       isBusy: false,
     };
     this.#transfers.set(name, transfer);
@@ -180,8 +184,8 @@ class ChunkSender implements SnapshotSender {
 
   #endIdleTransfers(): void {
     const idleIfBeforeMs = this.#options.clock.nowMs() - this.#options.limits.giveUpMs;
-    for (const [name, { isBusy, lastRequestMs }] of this.#transfers)
-      if (!isBusy && lastRequestMs < idleIfBeforeMs) this.#end(name);
+    for (const [name, { isBusy, activeMs }] of this.#transfers)
+      if (!isBusy && activeMs < idleIfBeforeMs) this.#end(name);
   }
 
   #end(name: string): void {
