@@ -29,3 +29,23 @@ test("many snapshots for one node share a slow link, and let other messages pass
   assert.ok(pair.chunks <= 1.2 * 5 * groups.length, `${pair.chunks} chunks for ${5 * groups.length}`);
   assert.ok(queuedBytesMax <= 8 * LIMITS.chunkBytes, `${queuedBytesMax} bytes were queued`);
 });
+
+test("A transfer whose chunks wait for a busy link is not restarted for a newer snapshot.", () => {
+  const pair = new TransferPair();
+  const otherBytes = 2 * LIMITS.sendQueuedBytesMax;
+  pair.write(9, 20_000);
+  pair.sender.offer(1, 2);
+  pair.turns.advance(5);
+  pair.write(12, 20_000);
+  for (let round = 0; round < 30 && pair.installed.length === 0; round++) {
+    pair.queuedBytes += otherBytes;
+    pair.turns.advance(4 * LIMITS.retryMs);
+    pair.queuedBytes -= otherBytes;
+    // The receiver still lacks entries, so its requests for them cause offers all the time.
+    for (const chunksBefore = pair.chunks; pair.chunks === chunksBefore && pair.installed.length === 0;) {
+      pair.turns.advance(1);
+      pair.sender.offer(1, 2);
+    }
+  }
+  assert.equal(pair.installed[0]?.slot, 9);
+});
