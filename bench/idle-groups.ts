@@ -21,9 +21,6 @@ export interface IdleGroupsCost {
   readonly firstCallsLeaderSilent: FirstCalls;
 }
 
-/** After a node has started again, the cluster has this time to become idle. */
-const SETTLE_MS = 5_000;
-
 /** Measures clusters of three separate processes: one with a single group, and one with `groups`. */
 export async function measureIdleGroups(
   folder: string,
@@ -41,7 +38,8 @@ export async function measureIdleGroups(
   const firstCallsLeaderKilled = await caller.callGroupsOf(1, () => cluster.kill(1));
   const nodeDead = await measure(cluster);
   await cluster.start(1);
-  await pause(SETTLE_MS);
+  // The start has delayed heartbeats, so the election timeouts are longer than usual for 30 s.
+  await pause(restSeconds * 1_000);
   const pid = cluster.pid(2);
   const firstCallsLeaderSilent = await caller.callGroupsOf(2, () => process.kill(pid, "SIGSTOP"));
   process.kill(pid, "SIGCONT");

@@ -94,7 +94,8 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   lock: () => runLoad({ name: "lock", ...loadSizes(), oneNode }),
   call: () => runKeyedLoad({ ...loadSizes(), groups, keys: numberOr("keys", 10_000), killsNode: kill }),
   idle: () => measureIdleKeys(folder, groups, numberOr("keys", 100_000), valueBytes, restSeconds, seconds),
-  "idle-groups": () => measureIdleGroups(folder, numberOr("groups", 1_000), restSeconds, numberOr("seconds", 30)),
+  "idle-groups": () =>
+    measureIdleGroups(folder, numberOr("groups", 1_000), numberOr("rest", 60), numberOr("seconds", 60)),
   "busy-groups": () => measureBusyGroups(folder, groups, valueBytes, seconds),
   timers: () => measureTimers(folder, numberOr("seconds", 60)),
   "log-size": () =>
