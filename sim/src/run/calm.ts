@@ -50,7 +50,8 @@ function hasGroupConverged({ id, members, operator }: SimulatedGroup, core: read
     const state = node.checkStateIn(id);
     if (state === null || state.appliedTo !== state.chosenTo || state.undecided > 0) return false;
     first ??= state;
-    if (state.appliedTo !== first.appliedTo || state.leader === 0) return false;
+    // A leader outside the core cannot work, even if its followers have not noticed this yet.
+    if (state.appliedTo !== first.appliedTo || !core.some((each) => each.id === state.leader)) return false;
   }
   return first !== null;
 }
