@@ -102,8 +102,8 @@ if (names.length === 0) {
   process.execArgv = process.execArgv.filter((argument) => argument !== "--conditions=quorate-source");
 }
 
-// Node reads this file at each start, which can take longer than a whole command. Only `npm install`
-// needs these certificates (see release/installed.ts).
+// Each Node process parses the certificates in `NODE_EXTRA_CA_CERTS` when it starts, which can take
+// 0.2 s. Only `npm install` needs them (see release/installed.ts).
 process.env["REGISTRY_CA_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"] ?? "";
 delete process.env["NODE_EXTRA_CA_CERTS"];
 

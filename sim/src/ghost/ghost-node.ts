@@ -15,7 +15,7 @@ export interface WrittenVote {
 
 /** A vote that a replica deleted when it left its group. */
 interface DeletedVote extends WrittenVote {
-  /** The slot in the record that says that the replica has left. */
+  /** The slot at which the replica left its group, according to its log. */
   readonly leftAt: number;
 }
 

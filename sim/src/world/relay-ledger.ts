@@ -2,7 +2,7 @@ import type { RelayObserver } from "@quorate/net";
 import type { Report } from "../facts/catalogue.ts";
 import { valueIdentity } from "../ghost/value-identity.ts";
 
-/** The end of a relayed connection that sends messages. */
+/** One end of a relayed connection, and the messages that it has sent. */
 interface SendingEnd {
   readonly node: number;
   /** The hashes of its messages, in the order in which it sent them. */
@@ -18,10 +18,10 @@ interface SendingEnd {
  */
 export class RelayLedger {
   readonly #report: Report;
-  /** By the number that the sender gave the connection. */
+  /** The sending end of each connection, by the id that this end gave the connection. */
   readonly #senders = new Map<number, SendingEnd>();
   /**
-   * How many messages were delivered, by the number that the receiver gave the connection. A
+   * How many messages were delivered, by the id that the receiver gave the connection. A
    * repeated first message opens a second connection at the receiver, which has its own count.
    */
   readonly #deliveredCounts = new Map<number, number>();

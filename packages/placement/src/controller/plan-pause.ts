@@ -8,7 +8,7 @@ const PAUSE_MS_PER_REPLICA = 10;
 const REPAIR_DELAY_MAX = 0.1;
 
 /**
- * Lets the controller of a large cluster leave out rounds while nothing has to move. In each round,
+ * Lets the controller of a large cluster skip rounds while nothing has to move. In each round,
  * all nodes report all their replicas. That is almost the only work that idle groups cause.
  */
 export class PlanPause {
