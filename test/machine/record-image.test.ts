@@ -61,3 +61,14 @@ test("release runs once, at the end or before, and ends the image", () => {
   imageBytes(recordImage([].values(), () => released++));
   assert.equal(released, 2);
 });
+
+test("two images that are read in turn may encode their records in the same buffer", () => {
+  const shared = new Uint8Array(10);
+  function* fill(byte: number): Generator<Uint8Array> {
+    yield shared.fill(byte);
+  }
+  const [one, other] = [recordImage(fill(1)), recordImage(fill(2))];
+  one.next(6);
+  other.next(6);
+  assert.deepEqual(one.next(100), new Uint8Array(8).fill(1));
+});

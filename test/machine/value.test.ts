@@ -191,3 +191,8 @@ test("a codec returns only what its check returned", () => {
   assert.deepEqual(codec.decode(codec.encode([5, 0])), [5, 0]);
   assert.throws(() => codec.decode(encodeCbor([5, 1])), /an integer from 0 to 0, got 1/);
 });
+
+test("a long text with a byte that is not UTF-8 is refused, wherever the byte is", () => {
+  const encoded = encodeCbor("x".repeat(203));
+  for (let at = 2; at < encoded.length; at++) assert.throws(() => decodeCbor(encoded.with(at, 0x80)), TypeError);
+});

@@ -6,6 +6,9 @@ import type { Image, Restore } from "./state-machine.ts";
 /** Largest record of an image, in bytes. A greater length means that the image is damaged. */
 const RECORD_BYTES_MAX = 1 << 30;
 const LENGTH_BYTES = 4;
+/** A chunk grows by at least this many bytes, so that small records need few allocations. */
+const GROWTH_BYTES_MIN = 4 << 10;
+const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
  * Makes an image from records. Each record is written as its length (u32, little-endian) and its
@@ -23,8 +26,11 @@ export function recordImage(records: Iterator<Uint8Array>, release: () => void =
 class RecordImage implements Image {
   readonly #records: Iterator<Uint8Array>;
   readonly #onRelease: () => void;
-  #unreadBytes: Uint8Array = new Uint8Array(0);
-  #isAtEnd = false;
+  /** The record that is being read; null at the end of the image. */
+  #record: Uint8Array | null = NO_BYTES;
+  /** Position of the next unread byte of the record. The bytes of its length are at −4 to −1. */
+  #position = 0;
+  #isRecordCopied = false;
   #isReleased = false;
 
   constructor(records: Iterator<Uint8Array>, onRelease: () => void) {
@@ -33,47 +39,61 @@ class RecordImage implements Image {
   }
 
   next(bytesMax: number): Uint8Array | null {
-    const parts: Uint8Array[] = [];
-    let bytesTotal = 0;
-    while (bytesTotal < bytesMax && this.#fill()) {
-      const part = this.#unreadBytes.subarray(0, bytesMax - bytesTotal);
-      this.#unreadBytes = this.#unreadBytes.subarray(part.length);
-      parts.push(part);
-      bytesTotal += part.length;
+    let chunk = NO_BYTES;
+    let length = 0;
+    while (length < bytesMax) {
+      const record = this.#findUnreadRecord();
+      if (record === null) break;
+      const end = Math.min(bytesMax, length + record.length - this.#position);
+      if (end > chunk.length) chunk = grow(chunk, Math.min(bytesMax, length + end + GROWTH_BYTES_MIN));
+      for (; this.#position < 0 && length < end; this.#position++)
+        chunk[length++] = record.length >>> (8 * (LENGTH_BYTES + this.#position));
+      if (length === end) continue;
+      const count = end - length;
+      chunk.set(count === record.length ? record : record.subarray(this.#position, this.#position + count), length);
+      this.#position += count;
+      length = end;
     }
-    return bytesTotal === 0 ? null : concatenate(parts);
+    if (length === 0) return null;
+    this.#keepUnreadRecord();
+    return length === chunk.length ? chunk : chunk.slice(0, length);
   }
 
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
-    this.#isAtEnd = true;
-    this.#unreadBytes = new Uint8Array(0);
+    this.#record = null;
     this.#onRelease();
   }
 
-  /**
-   * Loads the next record if the last one was read completely. Returns false at the end of the
-   * image.
-   */
-  #fill(): boolean {
-    if (this.#unreadBytes.length > 0) return true;
-    if (this.#isAtEnd) return false;
+  /** Copies a record that the next chunk continues, because its memory may be reused until then. */
+  #keepUnreadRecord(): void {
+    if (this.#record === null || this.#isRecordCopied || this.#position === this.#record.length) return;
+    this.#record = plainBytes(this.#record).slice();
+    this.#isRecordCopied = true;
+  }
+
+  /** Loads the next record if the last one was read completely. Returns null at the end. */
+  #findUnreadRecord(): Uint8Array | null {
+    if (this.#record === null || this.#position < this.#record.length) return this.#record;
     const next = this.#records.next();
     if (next.done === true) {
       this.release();
-      return false;
+      return null;
     }
-    const record = next.value;
-    if (record.length > RECORD_BYTES_MAX)
-      throw new RangeError(`a record of ${record.length} bytes is above ${RECORD_BYTES_MAX}`);
-    const bytes = new Uint8Array(LENGTH_BYTES + record.length);
-    // This is faster than a new `DataView` for each record.
-    for (let index = 0; index < LENGTH_BYTES; index++) bytes[index] = record.length >>> (8 * index);
-    bytes.set(record, LENGTH_BYTES);
-    this.#unreadBytes = bytes;
-    return true;
+    if (next.value.length > RECORD_BYTES_MAX)
+      throw new RangeError(`a record of ${next.value.length} bytes is above ${RECORD_BYTES_MAX}`);
+    this.#position = -LENGTH_BYTES;
+    this.#record = next.value;
+    this.#isRecordCopied = false;
+    return next.value;
   }
+}
+
+function grow(bytes: Uint8Array, length: number): Uint8Array {
+  const grown = new Uint8Array(length);
+  grown.set(bytes);
+  return grown;
 }
 
 /**
@@ -85,6 +105,11 @@ class RecordImage implements Image {
  * @returns a restore that throws QuorateError `LOG_CORRUPT` if the image ends inside a record.
  */
 export function recordRestore<M>(record: (bytes: Uint8Array) => void, end: () => M): Restore<M> {
+  return new RecordRestore((bytes) => record(bytes.slice()), end);
+}
+
+/** Like {@link recordRestore}, but does not copy the records: `record` must not keep the bytes. */
+export function recordViewRestore<M>(record: (bytes: Uint8Array) => void, end: () => M): Restore<M> {
   return new RecordRestore(record, end);
 }
 
@@ -108,11 +133,13 @@ class RecordRestore<M> implements Restore<M> {
       const bytesWanted = this.#length < 0 ? LENGTH_BYTES : this.#length;
       const part = chunk.subarray(position, position + bytesWanted - this.#bufferedBytes);
       position += part.length;
-      // Copy the part: the caller may reuse the chunk.
-      if (part.length > 0) this.#parts.push(part.slice());
       this.#bufferedBytes += part.length;
-      if (this.#bufferedBytes < bytesWanted) return;
-      this.#handleCompletePart(concatenate(this.#parts));
+      if (this.#bufferedBytes < bytesWanted) {
+        // Copy the part: the caller may reuse the chunk.
+        if (part.length > 0) this.#parts.push(part.slice());
+        return;
+      }
+      this.#handleCompletePart(this.#parts.length === 0 ? part : concatenate([...this.#parts, part]));
     }
   }
 
@@ -129,7 +156,7 @@ class RecordRestore<M> implements Restore<M> {
       this.#onRecord(bytes);
       return;
     }
-    this.#length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
+    this.#length = (bytes[0]! | (bytes[1]! << 8) | (bytes[2]! << 16) | (bytes[3]! << 24)) >>> 0;
     if (this.#length > RECORD_BYTES_MAX) throw corruptImage(`a record claims ${this.#length} bytes`);
   }
 }

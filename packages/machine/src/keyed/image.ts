@@ -1,8 +1,9 @@
 import { checkInt, checkList, checkText, checkTuple } from "../check.ts";
-import { corruptImage, recordRestore } from "../record-image.ts";
+import { corruptImage, recordViewRestore } from "../record-image.ts";
 import { decodeDueMs, type TimedReducer, encodeDueMs } from "../reducer/timed-reducer.ts";
 import type { Restore } from "../state-machine.ts";
-import { cbor, decodeCbor, encodePrepared } from "../value/cbor.ts";
+import { cbor, decodeCbor, encodePreparedAsView } from "../value/cbor.ts";
+import { prepareValue } from "../value/prepare.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import { type FrozenKeyStates, KeyStates } from "./key-states.ts";
 
@@ -31,10 +32,11 @@ export function* keyStateRecords<State>(
   states: FrozenKeyStates<State>,
 ): Generator<Uint8Array> {
   yield countCodec.encode(states.size);
-  yield encodePrepared(reducer.prepare(initial));
+  yield encodePreparedAsView(reducer.prepare(initial));
   for (const { key, version, dueMs, sessions, state } of states.values()) {
-    yield keyCodec.encode([key, version, encodeDueMs(dueMs), sessions]);
-    yield encodePrepared(reducer.prepare(state));
+    // `prepareValue` is slow for arrays. Only the due time needs it, because cbor-x writes −0 as 0.
+    yield encodePreparedAsView([key, version, prepareValue(encodeDueMs(dueMs), Infinity), sessions]);
+    yield encodePreparedAsView(reducer.prepare(state));
   }
 }
 
@@ -47,7 +49,7 @@ export function restoreKeyStates<State, M>(make: (states: KeyStates<State>, init
   let keysLeft = -1;
   let initial: { readonly state: State } | null = null;
   let pendingKey: ReturnType<typeof keyCodec.decode> | null = null;
-  return recordRestore(
+  return recordViewRestore(
     (bytes) => {
       if (keysLeft < 0) keysLeft = countCodec.decode(bytes);
       else if (initial === null) initial = { state: decodeCbor(bytes) as State };

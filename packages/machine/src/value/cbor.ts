@@ -63,6 +63,14 @@ export function encodePrepared(prepared: unknown, bytesMax: number = Infinity): 
 }
 
 /**
+ * Like {@link encodePrepared}, but does not copy the bytes. Use the result at once: it is a view of
+ * a buffer of cbor-x.
+ */
+export function encodePreparedAsView(prepared: unknown): Uint8Array {
+  return encoder.encode(prepared);
+}
+
+/**
  * Decodes bytes that `encodeCbor` made. The value shares no memory with `bytes`. Its type is not
  * checked: pass it through a `Check`, or use `cbor`.
  *

@@ -81,7 +81,8 @@ class Scan {
         if ((tag === POSITIVE_BIGINT_TAG || tag === NEGATIVE_BIGINT_TAG) && argument > BIGINT_BITS_MAX / 8 + 1)
           throw malformedValueError("a bigint that is too long");
         if (argument > this.#bytes.length - position) throw malformedValueError("it ends too early");
-        if (major === TEXT) this.#checkText({ head: from, start: position, length: argument });
+        if (major === TEXT && !isAscii(this.#bytes, position, position + argument))
+          this.#checkText({ head: from, start: position, length: argument });
         return position + argument;
       case ARRAY:
       case MAP: {
@@ -110,11 +111,7 @@ class Scan {
    */
   #checkText(place: TextPlace): void {
     const text = this.#bytes.subarray(place.start, place.start + place.length);
-    for (let index = 0; index < text.length; index++) {
-      if (text[index]! < 0x80) continue;
-      if (utf8Decoder.decode(text).startsWith(BYTE_ORDER_MARK)) this.markedTexts.push(place);
-      return;
-    }
+    if (utf8Decoder.decode(text).startsWith(BYTE_ORDER_MARK)) this.markedTexts.push(place);
   }
 
   /** Reads the head at `from` into `#argument` and `#position`, and returns the major type. */
@@ -133,6 +130,20 @@ class Scan {
     this.#position = from + 1 + size;
     return major;
   }
+}
+
+/** From this length on, a `DataView` saves more time than its creation takes. */
+const DATA_VIEW_BYTES_MIN = 128;
+
+function isAscii(bytes: Uint8Array, from: number, end: number): boolean {
+  let bits = 0;
+  let at = from;
+  if (end - from >= DATA_VIEW_BYTES_MIN) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, end);
+    for (; at + 8 <= end; at += 8) bits |= view.getInt32(at, true) | view.getInt32(at + 4, true);
+  }
+  for (; at < end; at++) bits |= bytes[at]!;
+  return (bits & 0x80808080) === 0;
 }
 
 function malformedValueError(what: string): TypeError {
