@@ -82,7 +82,10 @@ export interface DiskFile {
   sync(done: Done): void;
   /** Shortens the file to this length, if it is longer. Durable after the next {@link sync}. */
   truncate(bytes: number, done: Done): void;
-  /** Reads `bytes` bytes from `position` on. Returns fewer only at the end of the file. */
+  /**
+   * Reads `bytes` bytes from `position` on. Returns fewer only at the end of the file. The caller
+   * may change the result.
+   */
   read(position: number, bytes: number, done: Done<Uint8Array>): void;
   close(done: Done): void;
 }

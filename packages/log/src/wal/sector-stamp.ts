@@ -8,7 +8,6 @@
  * stamps.
  */
 import { SECTOR_BYTES } from "../disk/sector.ts";
-import { zeros } from "../disk/zeros.ts";
 import { CONTENT_BYTES, type SegmentKey, STAMP_BYTES } from "./format.ts";
 
 /** The segment number in the stamps of unused sectors. */
@@ -126,7 +125,8 @@ export class SegmentContent {
   readonly unexpected: readonly UnexpectedStamp[];
 
   /**
-   * @param rawSectors - whole sectors of the file. The constructor copies their content.
+   * @param rawSectors - whole sectors of the file. The constructor overwrites them, so the caller
+   * must not use them afterwards.
    * @param sectorFirst - number of the first sector in `rawSectors`, counted from the beginning of
    * the file.
    * @param lowestSegment - the number of the oldest existing segment. If the stamp of a sector has
@@ -147,21 +147,27 @@ export class SegmentContent {
     }
     this.key = key;
     this.from = sectorFirst * CONTENT_BYTES;
-    this.bytes = zeros(sectorCount * CONTENT_BYTES);
     this.sectorsWithDamagedStamp = damaged.map((sector) => sectorFirst + sector);
-    for (let sector = 0; sector < sectorCount; sector++) {
-      if (states[sector] === "old") continue;
-      const at = sector * SECTOR_BYTES;
-      this.bytes.set(rawSectors.subarray(at, at + CONTENT_BYTES), sector * CONTENT_BYTES);
-    }
     this.sectors = new SectorStates(this.from, states);
     this.unexpected = findUnexpectedStamps(view, this.sectors);
+    this.bytes = removeStamps(rawSectors, states);
   }
 
   /** Offset of the end of the content. */
   get end(): number {
     return this.from + this.bytes.length;
   }
+}
+
+/** Moves the contents of the sectors together, in place. Old sectors become zeros. */
+function removeStamps(rawSectors: Uint8Array, states: readonly SectorState[]): Uint8Array {
+  for (let sector = 0; sector < states.length; sector++) {
+    const from = sector * SECTOR_BYTES;
+    const to = sector * CONTENT_BYTES;
+    if (states[sector] === "old") rawSectors.fill(0, to, to + CONTENT_BYTES);
+    else rawSectors.copyWithin(to, from, from + CONTENT_BYTES);
+  }
+  return rawSectors.subarray(0, states.length * CONTENT_BYTES);
 }
 
 /**

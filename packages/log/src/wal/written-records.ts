@@ -1,4 +1,5 @@
 import { SECTOR_BYTES } from "../disk/sector.ts";
+import { zeros } from "../disk/zeros.ts";
 import { type SegmentKey, segmentKey, parseSegmentName } from "./format.ts";
 import type { FoundRecord } from "./record-codec.ts";
 import { SegmentContent, findWrittenEnd } from "./sector-stamp.ts";
@@ -46,7 +47,11 @@ export function readWrittenRecords(
   from: number = 0,
   end: number = rawFile.length,
 ): WrittenRecords {
-  const segment = new SegmentContent(rawFile.subarray(from, end), key, from / SECTOR_BYTES);
+  const rawSectors = rawFile.subarray(from, end);
+  // `SegmentContent` overwrites its input.
+  const copy = zeros(rawSectors.length);
+  copy.set(rawSectors);
+  const segment = new SegmentContent(copy, key, from / SECTOR_BYTES);
   const isToEndOfFile = end === rawFile.length;
   const intact: FoundRecord[] = [];
   const damaged: FoundRecord[] = [];
