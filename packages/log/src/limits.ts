@@ -125,7 +125,7 @@ export interface LogLimits {
   readonly heldEntriesMax: number;
   /**
    * Target size of the whole log on disk, in bytes. The default is 1 GiB. The target is never lower
-   * than three times the total size of the newest snapshots.
+   * than the total size of the newest snapshots.
    *
    * If the log is larger, the groups that still need its oldest file (segment) take a checkpoint
    * early. Then this file can be deleted. Without this rule, an idle group would take no
@@ -133,8 +133,8 @@ export interface LogLimits {
    */
   readonly logBytesMax: number;
   /**
-   * How much larger than `logBytesMax` the log may become, in bytes, because it keeps entries for
-   * lagging peers. The default is 1 GiB.
+   * How much larger than its target size (`logBytesMax`) the log may become, in bytes, because it
+   * keeps entries for lagging peers. The default is 1 GiB.
    *
    * The log may always become four times as large as the newest snapshot of the group, even if that
    * is more. On a full disk, no entries are kept for lagging peers.

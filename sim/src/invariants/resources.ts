@@ -23,12 +23,6 @@ export interface ResourceUse {
 }
 
 /**
- * The log may be this many times as large as all snapshots together, even if that is more than the
- * target size.
- */
-const SNAPSHOTS_FACTOR = 3;
-
-/**
  * Checks K3 and W3 at the end of a healed run: the messages, queues and logs stayed within what the
  * work of all groups requires.
  *
@@ -82,8 +76,7 @@ export class ResourceChecker {
 
   #logBytesMax({ node, snapshotBytes }: ResourceUse): number {
     const neededBytes = this.#groups.reduce((sum, group) => sum + group.neededLogBytes(node), 0);
-    const targetBytes =
-      this.#groups.length === 1 ? 0 : Math.max(this.#logBytesTarget, SNAPSHOTS_FACTOR * snapshotBytes);
+    const targetBytes = this.#groups.length === 1 ? 0 : Math.max(this.#logBytesTarget, snapshotBytes);
     return SPARE_SEGMENTS_MAX * this.#segmentBytes + Math.max(neededBytes, targetBytes);
   }
 }

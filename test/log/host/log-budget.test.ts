@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { initialMembers, LOG_LIMITS, type Replica } from "@quorate/log";
 import { compose, encodeCbor } from "@quorate/machine";
+import type { OpenedFolder } from "../../../packages/log/src/host/data-folder.ts";
+import { LogBudget } from "../../../packages/log/src/host/log-budget.ts";
+import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
+import { Turns } from "../turns.ts";
 import { count, GroupClient } from "./group-client.ts";
 
 const KIB = 1024;
@@ -118,4 +122,18 @@ test("votes of an idle group that are never decided do not make the log of their
   cluster.time.run(20_000);
   const { walBytes } = cluster.node(id).host!.status();
   assert.ok(walBytes <= LOG_BYTES_MAX + 256 * KIB, `the log has ${walBytes} bytes`);
+});
+
+test("a log that is too long causes no checkpoint if the one in progress makes it short enough", () => {
+  const requestsWith = (checkpointingTo: number): readonly number[] => {
+    const requests: number[] = [];
+    const requestCheckpoint = (slot: number): number => requests.push(slot);
+    const replica = { failure: null, appliedTo: 50, checkpointingTo, requestCheckpoint };
+    const wal = { bytes: LOG_LIMITS.logBytesMax + 1, findPinningGroups: () => [{ group: 1, slot: 40 }] };
+    const folder = { log: { wal }, snapshots: { totalBytes: 0, latest: () => null } };
+    const replicas = new Map([[1, replica as unknown as GroupReplica]]);
+    new LogBudget(new Turns(), LOG_LIMITS, folder as unknown as OpenedFolder, replicas).requestCheckpoints();
+    return requests;
+  };
+  assert.deepEqual([39, 40].map(requestsWith), [[40], []]);
 });

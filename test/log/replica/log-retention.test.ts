@@ -12,12 +12,14 @@ class Bench {
   readonly cuts: number[] = [];
   logBytes = 0;
   snapshotBytes = 0;
+  totalSnapshotBytes = 0;
   diskFull = false;
   readonly held = new LogRetention({
     log: { trim: (base) => this.cuts.push(base) },
     limits: LOG_LIMITS,
     logBytes: () => this.logBytes,
     snapshotBytes: () => this.snapshotBytes,
+    totalSnapshotBytes: () => this.totalSnapshotBytes,
     isDiskFull: () => this.diskFull,
   });
 
@@ -123,6 +125,20 @@ describe("the log that is held back for peers", () => {
       Object.assign(bench, { logBytes, snapshotBytes, diskFull });
       bench.checkpoint(20);
       assert.deepEqual([bench.cuts, bench.held.earlyTrimCount], isHeld ? [[], 0] : [[20], 1]);
+    }
+  });
+
+  it("A log of many groups keeps entries for peers at its target size, however large the snapshots are together.", () => {
+    const totalSnapshotBytes = 10 * heldLogBytesMax;
+    for (const [logBytes, cuts] of [
+      [totalSnapshotBytes + LOG_LIMITS.heldLogBytesMax, []],
+      [totalSnapshotBytes + LOG_LIMITS.heldLogBytesMax + 1, [20]],
+    ] as const) {
+      const bench = new Bench();
+      bench.held.keepAbove(2, 10);
+      Object.assign(bench, { logBytes, totalSnapshotBytes });
+      bench.checkpoint(20);
+      assert.deepEqual(bench.cuts, cuts);
     }
   });
 

@@ -122,6 +122,19 @@ test("bug 26: at every moment of a checkpoint a power loss leaves a whole snapsh
   assert.ok(log.slotFirst > 10);
 });
 
+test("a snapshot keeps pace with a log that grows by several chunks in each turn", () => {
+  const turns = new Turns();
+  const disk = new MemoryDisk({ runLater: turns.later });
+  let logBytes = 0;
+  const options = { disk, cluster: CLUSTER, limits: LIMITS, logBytes: () => logBytes };
+  const snapshots = turns.finish<Snapshots>((done) => openSnapshots(options, done));
+  const imageSize = 400 * LIMITS.chunkBytes;
+  snapshots.write(head(7), new TextImage(7, imageSize), (error) => assert.equal(error, null));
+  while (snapshots.latest(1) === null && turns.step()) logBytes += 3 * LIMITS.chunkBytes;
+  assert.ok(logBytes < imageSize / 2, `the log grew by ${logBytes} bytes during a snapshot of ${imageSize}`);
+  assert.deepEqual(read({ turns, disk, snapshots }).bytes, Buffer.from(imageBytes(7, imageSize)));
+});
+
 test("every flipped bit of a snapshot is found, with file and offset", () => {
   const one = open();
   write(one, 7, 1_500);

@@ -24,6 +24,7 @@ export function createReplicaContext(
     limits,
     logBytes: () => wal.bytes,
     snapshotBytes: () => snapshots.fileBytes(group),
+    totalSnapshotBytes: () => snapshots.totalBytes,
     isDiskFull: () => wal.isDiskFull,
   });
   return {

@@ -4,12 +4,6 @@ import type { LogLimits } from "../limits.ts";
 import type { PinningGroup } from "../wal/group-log.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 
-/**
- * The log may be this many times as large as all snapshots together. With a lower factor, a large
- * state would be written again and again just to remove a little of the log.
- */
-const SNAPSHOTS_FACTOR = 3;
-
 /** How long the log may be too long before its oldest segments are copied, in milliseconds. */
 const CHECKPOINT_WAIT_MS = 30_000;
 
@@ -17,8 +11,9 @@ const CHECKPOINT_WAIT_MS = 30_000;
 const COPY_INTERVAL_MS = 5_000;
 
 /**
- * Keeps the log of all groups within its target size. This is `logBytesMax`, or three times the
- * total size of the newest snapshots if that is more.
+ * Keeps the log of all groups within its target size. This is `logBytesMax`, or the total size of
+ * the newest snapshots if that is more. With a lower target, a large state would be written again
+ * and again just to remove a little of the log.
  *
  * All groups write to the same log segments, which are deleted in order. A segment that contains
  * entries of a group is needed until the group takes a checkpoint. But an idle group takes none, so
@@ -55,7 +50,7 @@ export class LogBudget {
   requestCheckpoints(): void {
     const { wal } = this.#folder.log;
     const nowMs = this.#clock.nowMs();
-    if (!wal.isDiskFull && (wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#bytesMax())) {
+    if (!wal.isDiskFull && (wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#folder.snapshots.totalBytes)) {
       this.#copyAtMs = nowMs + CHECKPOINT_WAIT_MS;
       return;
     }
@@ -71,7 +66,8 @@ export class LogBudget {
       const replica = this.#replicas.get(group);
       if (replica === undefined || replica.appliedTo < slot || (this.#requestedSlots.get(group) ?? 0) >= slot) continue;
       this.#requestedSlots.set(group, slot);
-      if ((this.#folder.snapshots.latest(group)?.slot ?? 0) < slot) replica.requestCheckpoint(slot);
+      const coveredTo = Math.max(this.#folder.snapshots.latest(group)?.slot ?? 0, replica.checkpointingTo);
+      if (coveredTo < slot) replica.requestCheckpoint(slot);
     }
   }
 
@@ -90,11 +86,5 @@ export class LogBudget {
     let bytes = 0;
     for (const log of wal.groups) if (pinning.has(log.group) || !this.#isRunning(log.group)) bytes += log.liveBytes;
     if (bytes > 0 && 2 * bytes <= wal.bytes) wal.freeOldestSegment();
-  }
-
-  #bytesMax(): number {
-    let snapshotBytes = 0;
-    for (const group of this.#replicas.keys()) snapshotBytes += this.#folder.snapshots.fileBytes(group);
-    return Math.max(this.#limits.logBytesMax, SNAPSHOTS_FACTOR * snapshotBytes);
   }
 }

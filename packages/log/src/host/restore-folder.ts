@@ -4,6 +4,7 @@ import type { Disk, Done } from "../disk/disk.ts";
 import { writeSnapshotFile } from "../snapshot/snapshot-file.ts";
 import { snapshotPath } from "../snapshot/snapshot-format.ts";
 import { SnapshotReserve } from "../snapshot/snapshot-reserve.ts";
+import { WritePace } from "../snapshot/write-pace.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { type Identity, writeIdentity } from "./identity.ts";
 
@@ -60,7 +61,7 @@ export function beginRestore({ disk, identity, chunkBytes }: RestoreOptions, don
             snapshotPath(head.group, head.slot),
             head,
             image,
-            chunkBytes,
+            new WritePace(chunkBytes),
             new SnapshotReserve(disk, chunkBytes),
             (error) => written(error, undefined),
           ),

@@ -234,17 +234,12 @@ class NodeFile implements DiskFile {
 
   write(position: number, parts: readonly Uint8Array[], done: Done): void {
     if (this.#failure !== null) return this.#refuse(done);
-    const next = (index: number, at: number): void => {
-      const part = parts[index];
-      if (part === undefined) return done(null, undefined);
-      writeAll(this.#descriptor, part, at, (error) => {
-        const failure = this.#handleWriteEnd(at, part.length, error);
-        if (failure === null) next(index + 1, at + part.length);
-        else done(failure, undefined);
-      });
-    };
-    if (parts.length === 0) setImmediate(next, 0, position);
-    else next(0, position);
+    // Make only one system call. Each takes a turn of the event loop, which is long on a busy node.
+    const bytes = parts.length === 1 ? parts[0]! : Buffer.concat(parts);
+    if (bytes.length === 0) return void setImmediate(done, null, undefined);
+    writeAll(this.#descriptor, bytes, position, (error) =>
+      done(this.#handleWriteEnd(position, bytes.length, error), undefined),
+    );
   }
 
   writeThrough(position: number, bytes: Uint8Array, done: Done): void {

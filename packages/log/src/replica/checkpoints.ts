@@ -61,6 +61,8 @@ export class Checkpoints {
   #membersSlot: number;
   /** A received snapshot that is installed once the operation in progress has ended. */
   #arrivedSnapshot: SnapshotHead | null = null;
+  /** The last slot that the checkpoint in progress covers; 0 if none is being written. */
+  writingTo = 0;
   /** The last slot that the newest durable checkpoint covers. */
   savedTo: number;
   /**
@@ -201,8 +203,10 @@ export class Checkpoints {
       release: () => image.release(),
     };
     this.#isWriting = true;
+    this.writingTo = head.slot;
     context.snapshots.checkpoint(head, abortableImage, (error) => {
       this.#isWriting = false;
+      this.writingTo = 0;
       context.checkpointQueue.leave(context.group);
       if (error === null) this.#savedVersions = versions;
       const onWritten = this.#onWritten;

@@ -205,6 +205,11 @@ export class GroupReplica implements Replica {
     return this.#parts.checkpoints.isInstalling;
   }
 
+  /** The last slot that the checkpoint in progress covers; 0 if none is being written. */
+  get checkpointingTo(): number {
+    return this.#parts.checkpoints.writingTo;
+  }
+
   /** Takes a checkpoint in the next turn, if this replica has applied `slot`. */
   requestCheckpoint(slot: number): void {
     this.#parts.checkpoints.request(slot);

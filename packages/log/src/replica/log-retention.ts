@@ -10,6 +10,8 @@ export interface LogRetentionContext {
   logBytes(): number;
   /** Bytes of the group's newest snapshot. */
   snapshotBytes(): number;
+  /** Bytes of the newest snapshots of all groups together. */
+  totalSnapshotBytes(): number;
   isDiskFull(): boolean;
 }
 
@@ -134,7 +136,11 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
   }
 
   #isOverLimit(): boolean {
-    const { limits, logBytes, snapshotBytes, isDiskFull } = this.#context;
-    return isDiskFull() || logBytes() > Math.max(limits.logBytesMax + limits.heldLogBytesMax, 4 * snapshotBytes());
+    const { limits, logBytes, snapshotBytes, totalSnapshotBytes, isDiskFull } = this.#context;
+    if (isDiskFull()) return true;
+    const bytes = logBytes();
+    if (bytes <= Math.max(limits.logBytesMax + limits.heldLogBytesMax, 4 * snapshotBytes())) return false;
+    // Allow `heldLogBytesMax` above the target size of the log, which rises with the snapshots.
+    return bytes > totalSnapshotBytes() + limits.heldLogBytesMax;
   }
 }

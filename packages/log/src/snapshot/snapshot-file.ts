@@ -13,6 +13,7 @@ import {
   SNAPSHOT_VERSION,
 } from "./snapshot-format.ts";
 import type { SnapshotReserve } from "./snapshot-reserve.ts";
+import type { WritePace } from "./write-pace.ts";
 
 /** Suffix of the name of a snapshot file that is being written. */
 export const UNFINISHED_SNAPSHOT_SUFFIX = ".new";
@@ -40,7 +41,7 @@ export function writeSnapshotFile(
   path: string,
   head: SnapshotHead,
   image: Image,
-  chunkBytes: number,
+  pace: WritePace,
   reserve: SnapshotReserve,
   done: Done<number>,
 ): void {
@@ -68,30 +69,41 @@ export function writeSnapshotFile(
         });
       });
     };
-    const parts = snapshotParts(cluster, head, image, chunkBytes);
+    const parts = snapshotParts(cluster, head, image, pace.chunkBytes);
     const next = (position: number): void => {
-      let part: IteratorResult<readonly Uint8Array[], void>;
+      let buffers: readonly Uint8Array[];
       try {
-        part = parts.next();
+        buffers = takeParts(parts, pace.beginWrite());
       } catch (thrown) {
         if (thrown instanceof QuorateError) return abort(thrown);
         const why = `its image could not be encoded: ${String(thrown)}`;
         return abort(logCorrupt(unfinishedPath, position, why, thrown));
       }
-      if (part.done === true) {
+      if (buffers.length === 0) {
         return file.truncate(position, (error) => {
           if (error !== null) abort(error);
           else finish(position);
         });
       }
-      const end = part.value.reduce((at, bytes) => at + bytes.length, position);
-      file.write(position, part.value, (error) => {
+      const end = buffers.reduce((at, bytes) => at + bytes.length, position);
+      file.write(position, buffers, (error) => {
         if (error !== null) abort(error);
         else next(end);
       });
     };
     next(0);
   });
+}
+
+/** Returns the buffers of the next `count` parts of a file, or of all parts that are left. */
+function takeParts(parts: Iterator<readonly Uint8Array[], void>, count: number): readonly Uint8Array[] {
+  const buffers: Uint8Array[] = [];
+  for (let taken = 0; taken < count; taken++) {
+    const part = parts.next();
+    if (part.done === true) break;
+    buffers.push(...part.value);
+  }
+  return buffers;
 }
 
 /**
@@ -165,33 +177,33 @@ export function readSnapshotFile(
   };
   readSnapshotHead(file, cluster, (headError, found) => {
     if (headError !== null) return fail(headError);
-    const next = (position: number, previousChecksum: number): void => {
-      file.read(position, CHUNK_HEADER_BYTES, (chunkHeaderError, header) => {
-        if (chunkHeaderError !== null) return fail(chunkHeaderError);
-        if (header.length < CHUNK_HEADER_BYTES)
-          return fail(logCorrupt(file.path, position, "the snapshot is cut short"));
-        const length = viewOf(header).getUint32(0, true);
-        const from = position + CHUNK_HEADER_BYTES;
-        if (from + length > file.bytes)
-          return fail(logCorrupt(file.path, position, "the length of a chunk is damaged"));
-        file.read(from, length, (chunkError, chunk) => {
-          if (chunkError !== null) return fail(chunkError);
-          const checksum = chunkChecksum(previousChecksum, chunk);
-          if (checksum !== viewOf(header).getUint32(4, true))
-            return fail(logCorrupt(file.path, position, "a chunk is damaged"));
-          if (length === 0) {
-            if (from === file.bytes) return done(null, found.head);
-            return fail(logCorrupt(file.path, from, "something follows the end of the snapshot"));
-          }
-          try {
-            push(chunk);
-          } catch (thrown) {
-            return fail(logCorrupt(file.path, position, `the image cannot be restored: ${String(thrown)}`, thrown));
-          }
-          next(from + length, checksum);
-        });
+    // Each read returns a chunk together with the header of the next one.
+    const next = (position: number, header: Uint8Array, previousChecksum: number): void => {
+      if (header.length < CHUNK_HEADER_BYTES) return fail(logCorrupt(file.path, position, "the snapshot is cut short"));
+      const length = viewOf(header).getUint32(0, true);
+      const from = position + CHUNK_HEADER_BYTES;
+      if (from + length > file.bytes) return fail(logCorrupt(file.path, position, "the length of a chunk is damaged"));
+      file.read(from, length + CHUNK_HEADER_BYTES, (error, bytes) => {
+        if (error !== null) return fail(error);
+        const chunk = bytes.subarray(0, length);
+        const checksum = chunkChecksum(previousChecksum, chunk);
+        if (checksum !== viewOf(header).getUint32(4, true))
+          return fail(logCorrupt(file.path, position, "a chunk is damaged"));
+        if (length === 0) {
+          if (from === file.bytes) return done(null, found.head);
+          return fail(logCorrupt(file.path, from, "something follows the end of the snapshot"));
+        }
+        try {
+          push(chunk);
+        } catch (thrown) {
+          return fail(logCorrupt(file.path, position, `the image cannot be restored: ${String(thrown)}`, thrown));
+        }
+        next(from + length, bytes.slice(length), checksum);
       });
     };
-    next(found.bytes, found.checksum);
+    file.read(found.bytes, CHUNK_HEADER_BYTES, (error, header) => {
+      if (error !== null) fail(error);
+      else next(found.bytes, header, found.checksum);
+    });
   });
 }

@@ -8,12 +8,15 @@ import type { SnapshotLimits } from "./limits.ts";
 import { readSnapshotFile, readSnapshotHead, writeSnapshotFile } from "./snapshot-file.ts";
 import { parseSnapshotName, SNAPSHOT_FOLDER, snapshotPath } from "./snapshot-format.ts";
 import { groupOfFile, parseReserveName, SnapshotReserve } from "./snapshot-reserve.ts";
+import { WritePace } from "./write-pace.ts";
 
 /** Options of {@link openSnapshots}. */
 export interface SnapshotsOptions {
   readonly disk: Disk;
   readonly cluster: string;
   readonly limits: SnapshotLimits;
+  /** Returns the present size of the log. The faster it grows, the faster snapshots are written. */
+  readonly logBytes?: () => number;
 }
 
 /** A part of a snapshot file, to be sent to a peer or client. */
@@ -47,6 +50,8 @@ export interface Snapshots {
   latest(group: number): SnapshotHead | null;
   /** Returns the size of the group's newest snapshot file. 0 means that there is none. */
   fileBytes(group: number): number;
+  /** Total size of the newest snapshot files of all groups. */
+  readonly totalBytes: number;
   /**
    * Writes a snapshot, then removes older ones. Throws if a snapshot of the group is already being
    * written. After an error, nothing has changed. The image is always released.
@@ -156,6 +161,12 @@ class FolderSnapshots implements Snapshots {
     return this.#snapshots.get(group)?.at(-1)?.bytes ?? 0;
   }
 
+  get totalBytes(): number {
+    let bytes = 0;
+    for (const snapshots of this.#snapshots.values()) bytes += snapshots.at(-1)?.bytes ?? 0;
+    return bytes;
+  }
+
   reportDamaged(head: SnapshotHead, error: QuorateError): void {
     const snapshots = this.#snapshots.get(head.group) ?? [];
     this.#snapshots.set(
@@ -179,13 +190,14 @@ class FolderSnapshots implements Snapshots {
   }
 
   write(head: SnapshotHead, image: Image, done: Done): void {
-    const { disk, cluster, limits } = this.#options;
+    const { disk, cluster, limits, logBytes } = this.#options;
     const path = snapshotPath(head.group, head.slot);
     if (this.#groupsWriting.has(head.group))
       throw new RangeError(`a snapshot of group ${head.group} is being written already`);
     this.#groupsWriting.add(head.group);
     const { group } = head;
-    writeSnapshotFile(disk, cluster, path, head, image, limits.chunkBytes, this.reserve, (error, bytes) => {
+    const pace = new WritePace(limits.chunkBytes, logBytes);
+    writeSnapshotFile(disk, cluster, path, head, image, pace, this.reserve, (error, bytes) => {
       const end = (): void => {
         this.#groupsWriting.delete(group);
         done(error, undefined);

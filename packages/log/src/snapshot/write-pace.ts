@@ -1,0 +1,39 @@
+/**
+ * A snapshot grows this many times as fast as the log, up to `CHUNKS_PER_WRITE_MAX`. So during the
+ * checkpoints of all groups, the log grows only by a small part of their total size.
+ */
+const LOG_GROWTH_FACTOR = 4;
+
+/** Limits how long the encoding of one write blocks the event loop. */
+const CHUNKS_PER_WRITE_MAX = 16;
+
+/**
+ * Determines how much of a snapshot is written at a time.
+ *
+ * Each write takes one turn of the event loop. On a busy node, the log can grow by many chunks in
+ * such a turn. With one chunk per write, checkpoints could not keep the log within any limit.
+ */
+export class WritePace {
+  /** Bytes of the image in one chunk. */
+  readonly chunkBytes: number;
+  readonly #logBytes: () => number;
+  #lastLogBytes: number;
+  #growthBytes = 0;
+
+  /** @param logBytes - returns the present size of the log. Without it, a write has one chunk. */
+  constructor(chunkBytes: number, logBytes: () => number = () => 0) {
+    this.chunkBytes = chunkBytes;
+    this.#logBytes = logBytes;
+    this.#lastLogBytes = logBytes();
+  }
+
+  /** Begins a write, and returns how many chunks it may have: at least one. */
+  beginWrite(): number {
+    const logBytes = this.#logBytes();
+    // If a segment was deleted, the growth is unknown. It is probably the same as before.
+    if (logBytes >= this.#lastLogBytes) this.#growthBytes = logBytes - this.#lastLogBytes;
+    this.#lastLogBytes = logBytes;
+    const chunks = Math.ceil((LOG_GROWTH_FACTOR * this.#growthBytes) / this.chunkBytes);
+    return Math.max(1, Math.min(CHUNKS_PER_WRITE_MAX, chunks));
+  }
+}
