@@ -17,6 +17,11 @@ const TEXT_KEY_PREFIX = "tail-";
 const TEXT_BYTES_MAX = 200;
 /** Maximum lifetime of an expiring key, in milliseconds of log time. */
 const TTL_MS_MAX = 2500;
+/** Prefix and number of the keys that expire together. */
+const BRIEF_KEY_PREFIX = "brief-";
+const BRIEF_KEYS = 12;
+/** Maximum lifetime of these keys, in milliseconds of log time. About one round trip of a call. */
+const BRIEF_TTL_MS_MAX = 4;
 const READ_LEVELS: readonly ReadLevel[] = ["linearizable", "lease", "session", "stale"];
 
 /** The context of one store operation. */
@@ -182,7 +187,9 @@ export const STORE_IMPLEMENTATIONS: Readonly<Record<StoreOperation, (turn: Store
       return (await store.read(`${VALUE_KEY_PREFIX}${randomBits(3) % keyCount}`, { atRevision })).revision;
     return (await store.range({ prefix: VALUE_KEY_PREFIX }, { atRevision, limit: randomBits(4) % 3 })).revision;
   },
-  expiring: async ({ store, value, keyCount, randomBits }) => {
+  expiring: async (turn) => {
+    const { store, value, keyCount, randomBits } = turn;
+    if (randomBits(3) % 2 === 0) return expireTogether(turn);
     const ttlMs = 1 + (randomBits(2) % TTL_MS_MAX);
     return (await store.put(`${VALUE_KEY_PREFIX}${randomBits(1) % keyCount}`, value, { ttlMs })).revision;
   },
@@ -202,3 +209,20 @@ export const STORE_IMPLEMENTATIONS: Readonly<Record<StoreOperation, (turn: Store
   },
   compact: async ({ store, seen }) => (await store.compact(seen.revision)).revision,
 };
+
+/**
+ * Writes keys that expire at the same moment, and at once tries to delete one of them. In runs
+ * with low limits, the store needs several clock steps to delete them. The command may come between
+ * these steps, and must not see the remaining keys.
+ */
+async function expireTogether({ store, randomBits }: StoreTurn): Promise<number> {
+  const ttlMs = 1 + (randomBits(1) % BRIEF_TTL_MS_MAX);
+  const keys = Array.from({ length: BRIEF_KEYS }, (_, index) => `${BRIEF_KEY_PREFIX}${index}`);
+  const puts = keys.map((key) => operation.put(key, "", { ttlMs }));
+  await store
+    .transaction()
+    .do(...puts)
+    .commit();
+  const from = keys[randomBits(2) % keys.length]!;
+  return (await store.deleteRange({ from, end: `${BRIEF_KEY_PREFIX}~` }, { limit: 1 })).revision;
+}
