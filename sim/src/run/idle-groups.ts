@@ -119,13 +119,16 @@ export class IdleGroupTest {
       this.#world.network.cut(other.id, one.id);
       return { words: `the link between the nodes ${one.id} and ${other.id} is cut`, answerMsMax, invariant: "W2" };
     }
-    if (choice >= 2 && this.#has(RESTARTS) && canSpare(one)) {
+    // Only the loss of the leader needs an election, so the leader is the most frequent victim.
+    const leader = members.find((node) => node === this.#group.operator.leader());
+    const victim = (this.#bits >>> 26) % 2 === 0 ? (leader ?? one) : one;
+    if (choice >= 2 && this.#has(RESTARTS) && canSpare(victim)) {
       // If only the process dies, the other nodes notice it at once. If the machine loses power, they
       // notice only its silence.
-      const losesPower = this.#has(POWER_LOSSES) && (this.#bits >>> 24) % 2 === 0;
-      if (losesPower) one.losePower(this.#bits);
-      else one.kill();
-      return { words: `node ${one.id} has ${losesPower ? "lost power" : "died"}`, answerMsMax, invariant: "W2" };
+      const losesPower = this.#has(POWER_LOSSES) && (this.#bits >>> 27) % 4 !== 0;
+      if (losesPower) victim.losePower(this.#bits);
+      else victim.kill();
+      return { words: `node ${victim.id} has ${losesPower ? "lost power" : "died"}`, answerMsMax, invariant: "W2" };
     }
     return { words: "it was idle", answerMsMax, invariant: "W2" };
   }
