@@ -56,6 +56,8 @@ export class MembershipChecker extends Checker {
   readonly #heardMs = new Map<string, number>();
   /** By slot: when an entry was chosen there, in milliseconds. */
   readonly #chosenMs: number[] = [];
+  /** By node: the highest slot that it has ever reported to a leader as chosen. */
+  readonly #reportedChosenTo = new Map<number, number>();
 
   /**
    * Checks that a node uses the chosen membership (G1) and has promised at least the lowest ballot
@@ -173,6 +175,7 @@ export class MembershipChecker extends Checker {
       if (node !== leader.id && nowMs - heardMs > SILENCE_MS_MAX)
         reasons.push(`it has not heard from node ${node} for ${SILENCE_MS_MAX} ms`);
       else if (!this.#hasCaughtUp(voter)) reasons.push(`node ${node} lacks entries that were chosen long ago`);
+      else if (this.#lacksMembership(voter, slot)) reasons.push(`node ${node} has not confirmed the current members`);
       else readyVoterBits |= quorum.bit(node, incarnation);
     }
     if (quorum.isAcceptQuorum(readyVoterBits) && quorum.isPrepareQuorum(readyVoterBits)) return;
@@ -191,6 +194,16 @@ export class MembershipChecker extends Checker {
     let slot = log.chosenTo;
     while (slot > 0 && this.#chosenMs[slot]! > nowMs - CATCH_UP_MS_MAX) slot--;
     return node.chosenDurableTo(log) >= slot;
+  }
+
+  /**
+   * Whether a node is to become a voter in `slot`, but has never reported the members in force as
+   * chosen. It begins to catch up only after they are chosen, so it cannot have finished.
+   */
+  #lacksMembership({ node, incarnation }: Member, slot: number): boolean {
+    const current = this.ghost.log.membershipAt(slot);
+    const isVoter = current.members.voters.some((voter) => voter.node === node && voter.incarnation === incarnation);
+    return !isVoter && (this.#reportedChosenTo.get(node) ?? 0) < current.slot;
   }
 
   /** Checks that a replica that deletes its data is no member of the group (G9). */
@@ -230,6 +243,8 @@ export class MembershipChecker extends Checker {
    * one that the membership allows (G6).
    */
   override messageSentBy(node: GhostNode, sender: Sender, message: PeerMessage): void {
+    if (message.kind === "accepted" || message.kind === "heartbeat-answer")
+      this.#reportedChosenTo.set(node.id, Math.max(message.chosenTo, this.#reportedChosenTo.get(node.id) ?? 0));
     const knownMembership = node.membershipBefore;
     if (message.kind === "promise" && knownMembership !== null && message.ballot < knownMembership.floor) {
       const floor = `the membership of slot ${knownMembership.slot} allows no ballot below ${showBallot(knownMembership.floor)}`;

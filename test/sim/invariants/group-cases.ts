@@ -82,6 +82,15 @@ export const GROUP_CASES: readonly Case[] = [
     witness: /client 1025 queried .* and received .* at revision 9, but .* is correct/,
   },
   {
+    id: "G8",
+    before: (scene) => removed(scene),
+    broken: (scene) => {
+      const members = { kind: "members" as const, bytes: encodeMembers(membersOf(1, 3)) };
+      scene.accepts(1, [entryOf(3, B1, members)]);
+    },
+    witness: /node 1 proposes the members \{1, 3\} in slot 3, but node 3 has not confirmed the current members/,
+  },
+  {
     id: "G9",
     before: (scene) => removed(scene),
     broken: (scene) => leaves(scene, 1),
