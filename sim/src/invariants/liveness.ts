@@ -70,7 +70,7 @@ export class LivenessChecker extends Checker {
     this.#chosenAtHealing = this.ghost.log.chosenTo;
   }
 
-  /** Ends the checks of K1 and K2. */
+  /** Ends the checks of K1 to K3. */
   end(): void {
     this.#core = [];
   }
@@ -155,6 +155,7 @@ export class LivenessChecker extends Checker {
 
   /** Checks at the end of a healed run that the number of messages stayed within bounds (K3). */
   checkMessageCount(): void {
+    if (this.#core.length === 0) return;
     const seconds = (this.ghost.nowMs - this.#healedMs) / 1000;
     const linkCount = this.#core.length * Math.max(1, this.ghost.run.nodes - 1);
     const entryCount = this.ghost.log.chosenTo - this.#chosenAtHealing;
@@ -165,6 +166,15 @@ export class LivenessChecker extends Checker {
     const work = `${seconds.toFixed(1)} s, ${entryCount} entries, ${linkCount} links and ${this.#parts.size} parts of snapshots`;
     const problem = `the healed nodes sent ${this.#messageCount} messages, but at most ${Math.round(max)} are expected for ${work}`;
     this.report("K3", problem);
+  }
+
+  /**
+   * Whether a checkpoint would let a node trim its log at once. This is not certain if its disk was
+   * damaged, or if it retains entries below its snapshot for a peer.
+   */
+  canTrimLog(node: number): boolean {
+    const { isDamaged, everDurable } = this.ghost.node(node);
+    return !isDamaged && everDurable.snapshotTo <= everDurable.trimmedTo;
   }
 
   /**

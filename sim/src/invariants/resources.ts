@@ -7,6 +7,11 @@ import type { LivenessChecker } from "./liveness.ts";
  * current one, and those that are about to be deleted, preallocated or kept for reuse.
  */
 const SPARE_SEGMENTS_MAX = 8 + WAL_DEFAULTS.recycledMax;
+/**
+ * The target size of a log includes the segments that are kept for reuse. So a log that can be
+ * trimmed exceeds its target only by segments that are being created or deleted.
+ */
+const PENDING_SEGMENTS_MAX = 4;
 
 /** The size of a node's log and queues at the end of a run. */
 export interface ResourceUse {
@@ -20,6 +25,11 @@ export interface ResourceUse {
    * groups.
    */
   readonly waitingCount: number;
+  /**
+   * Whether each group with data on the node has a running replica there, and this replica is a
+   * member. The default is false.
+   */
+  readonly servesAllGroups?: boolean;
 }
 
 /**
@@ -27,7 +37,8 @@ export interface ResourceUse {
  * work of all groups requires.
  *
  * With several groups, an idle group may need old entries, so that the log cannot delete newer ones
- * of other groups. But the log must then stay within its target size (W3).
+ * of other groups. But the log must then stay within its target size (W3). Entries above the last
+ * checkpoints excuse a larger log only if a group may be unable to trim them.
  */
 export class ResourceChecker {
   readonly #groups: readonly LivenessChecker[];
@@ -74,9 +85,11 @@ export class ResourceChecker {
     return use.walBytes > this.#logBytesMax(use);
   }
 
-  #logBytesMax({ node, snapshotBytes }: ResourceUse): number {
-    const neededBytes = this.#groups.reduce((sum, group) => sum + group.neededLogBytes(node), 0);
+  #logBytesMax({ node, snapshotBytes, servesAllGroups = false }: ResourceUse): number {
     const targetBytes = this.#groups.length === 1 ? 0 : Math.max(this.#logBytesTarget, snapshotBytes);
+    if (this.#groups.length > 1 && servesAllGroups && this.#groups.every((group) => group.canTrimLog(node)))
+      return PENDING_SEGMENTS_MAX * this.#segmentBytes + targetBytes;
+    const neededBytes = this.#groups.reduce((sum, group) => sum + group.neededLogBytes(node), 0);
     return SPARE_SEGMENTS_MAX * this.#segmentBytes + Math.max(neededBytes, targetBytes);
   }
 }

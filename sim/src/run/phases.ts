@@ -4,6 +4,7 @@ import type { Program, SystemUnderTest } from "../clients/program.ts";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Fault } from "../facts/fault.ts";
 import { durationMs, strike, targetGroup } from "../faults/table.ts";
+import type { LivenessChecker } from "../invariants/liveness.ts";
 import { ResourceChecker, type ResourceUse } from "../invariants/resources.ts";
 import { OmittedCall } from "../world/call-ledger.ts";
 import { SimulatedClient } from "../world/simulated-client.ts";
@@ -28,6 +29,11 @@ const RECOVERY_MS_MAX = 40_000;
  * segments. They get the same time again as long as their logs shrink.
  */
 const CLEANUP_MS_MAX = 1000;
+/**
+ * A log that several groups share gets this many more milliseconds to shrink to its target size. If
+ * checkpoints do not help, a node begins to copy its oldest segments only after 30 seconds.
+ */
+const BUDGET_MS_MAX = 60_000;
 /**
  * If the seed is a multiple of this number, the clients' history is searched for a linearization.
  * After a violation, it is always searched.
@@ -159,6 +165,7 @@ export class Phases {
         .reduce((sum, { walBytes }) => sum + walBytes, 0);
     const isAtRest = (): boolean =>
       excessBytes() === 0 && this.#resourceUse().every(({ waitingCount }) => waitingCount === 0);
+    if (groups.length > 1 && excessBytes() > 0) await this.#waitForLogBudget(liveness, () => excessBytes() === 0);
     for (
       let previousBytes = Infinity, currentBytes = excessBytes();
       currentBytes < previousBytes;
@@ -167,6 +174,19 @@ export class Phases {
       await this.#runUntil(this.#world.time.nowMs + CLEANUP_MS_MAX, isAtRest);
     }
     checker.check(this.#resourceUse());
+  }
+
+  /** Waits until the logs are within their budget, but at most for `BUDGET_MS_MAX`. */
+  async #waitForLogBudget(liveness: readonly LivenessChecker[], isWithinBudget: () => boolean): Promise<void> {
+    const { time } = this.#world;
+    for (const group of liveness) {
+      group.checkMessageCount();
+      // The leader of an idle group produces no output, so K1 would consider it lost.
+      group.end();
+    }
+    const endMs = time.nowMs + BUDGET_MS_MAX;
+    while (this.#world.violation === null && time.nextMs < endMs && !isWithinBudget())
+      await this.#runUntil(time.nextMs + CLEANUP_MS_MAX, () => false);
   }
 
   /** Returns the log size and the number of waiting commands and batches of each healed node. */
@@ -178,7 +198,10 @@ export class Phases {
       const walBytes = paths.reduce((sum, path) => sum + node.disk.durableContent(path).length, 0);
       const snapshotBytes = node.replicas.reduce((sum, replica) => sum + replica.state().snapshotBytes, 0);
       const waitingCount = states.reduce((sum, { waiting, undecided }) => sum + waiting + undecided, 0);
-      return [{ node: node.id, walBytes, snapshotBytes, waitingCount }];
+      const servesAllGroups =
+        node.areAllServing &&
+        this.#world.groups.every(({ id, members }) => node.replicaOf(id) === null || isMember(node, members));
+      return [{ node: node.id, walBytes, snapshotBytes, waitingCount, servesAllGroups }];
     });
   }
 

@@ -195,6 +195,11 @@ export class SimulatedNode {
     return this.#disk.failSync(matches);
   }
 
+  /** Whether the node runs, and all groups that have data on it serve. */
+  get areAllServing(): boolean {
+    return this.#nodeProcess?.groups.areAllServing ?? false;
+  }
+
   /** Puts an old copy of the disk back if that is allowed, or else makes a copy for later. */
   swapCopy(): void {
     if (this.putBackCopy() || this.#nodeProcess?.groups.areAllServing !== true) return;
@@ -325,8 +330,7 @@ export class SimulatedNode {
     if (damages.some(({ abstains }) => abstains) || (placement === null && this.hasLostPromises)) return this.#rejoin();
     // A replica whose snapshot was damaged does not serve before it has another snapshot. An old
     // copy is never trusted again, even if it is readable.
-    const areAllServing = this.#nodeProcess?.groups.areAllServing ?? false;
-    if (!areAllServing || damages.some(({ faulty }) => faulty > 0) || condition.isOldCopy) return;
+    if (!this.areAllServing || damages.some(({ faulty }) => faulty > 0) || condition.isOldCopy) return;
     if (damages.some(({ repaired }) => repaired > 0)) coverage.hit("corruption in the middle of a log repaired");
     // The block stays unreadable. It may contain a vote, which the next process could not read. So
     // the operator replaces the disk.

@@ -79,6 +79,13 @@ function checkSharedLog(scene: Scene, walBytes: number): void {
   new ResourceChecker(groups, 512, 8000, scene.report).check([use]);
 }
 
+/** Like `checkSharedLog`, for a node without snapshots on which both groups serve. */
+function checkServedLog(scene: Scene, node: number, walBytes: number): void {
+  const groups = [scene.checks.liveness, scene.checks.liveness];
+  const use = { node, walBytes, snapshotBytes: 0, waitingCount: 0, servesAllGroups: true };
+  new ResourceChecker(groups, 512, 8000, scene.report).check([use]);
+}
+
 const SET = { kind: "members", anchored: true, bytes: encodeMembers(membersOf(1, 2)) } as const;
 
 function heartbeatOf(ballot: number, round: number): Heartbeat {
@@ -1301,6 +1308,19 @@ export const CASES: readonly Case[] = [
     before: (scene) => scene.tell.healed([1, 2, 3]),
     broken: (scene) => checkResources(scene, { node: 2, walBytes: 10_000, snapshotBytes: 0, waitingCount: 0 }),
     witness: /node 2 retains 10000 bytes of log at the end, but at most 6144 are expected above its last checkpoint/,
+  },
+  {
+    id: "W3",
+    before: (scene) => {
+      chosenNoop(scene);
+      scene.tell.healed([1, 2, 3]);
+      checkServedLog(scene, 2, 10_048);
+      // Node 1 retains an entry below its snapshot for a peer, so its log may be longer.
+      scene.ghost.node(1).everDurable.snapshotTo = 1;
+      checkServedLog(scene, 1, 14_000);
+    },
+    broken: (scene) => checkServedLog(scene, 2, 10_049),
+    witness: /node 2 retains 10049 bytes of log at the end, but at most 10048 are expected/,
   },
   {
     id: "W3",
