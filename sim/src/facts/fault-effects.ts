@@ -36,6 +36,7 @@ export const MEMBERSHIP_CHANGES: readonly FaultKind[] = [
   "members-crash",
   "members-return",
   "leader-removed",
+  "candidate-removed",
   ...DISK_REPLACEMENTS,
 ];
 

@@ -62,6 +62,7 @@ export const FAULT_KINDS = [
   "old-copy",
   "wipe",
   "members-return",
+  "candidate-removed",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

@@ -1,7 +1,16 @@
+import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
 import { cutOff } from "./leader.ts";
 import type { Fault } from "../facts/fault.ts";
-import { undoAll, type FaultDefinition, type FaultTargets, describeDuration, DO_NOTHING, type Undo } from "./strike.ts";
+import {
+  undoAll,
+  type FaultDefinition,
+  type FaultTargets,
+  describeDuration,
+  DO_NOTHING,
+  once,
+  type Undo,
+} from "./strike.ts";
 
 /** Maximum time from the proposal of a membership change to the power loss, in milliseconds. */
 const POWER_LOSS_DELAY_MS_MAX = 8;
@@ -153,7 +162,7 @@ export const removeVotersByMistake: FaultDefinition = {
     `some voters${ofGroup} die, and the operator then removes all others but the leader by mistake`,
 };
 
-/** Interval at which {@link membersReturn} checks the members, in milliseconds. */
+/** Interval at which a fault checks whether a node was removed, in milliseconds. */
 const RETURN_CHECK_MS = 5;
 
 /**
@@ -181,6 +190,64 @@ export const membersReturn: FaultDefinition = {
   describe: ({ ofGroup }, fault) =>
     `the operator removes a voter${ofGroup} and adds it again, repeatedly ${describeDuration(fault)}`,
 };
+
+/** Time for an election, a removal and the return of the removed node, in milliseconds. */
+const CANDIDATE_RETURN_MS = 2000;
+/** With fewer voters, the others could not elect a leader without the candidate. */
+const CANDIDATE_VOTERS_MIN = 3;
+
+/**
+ * Makes the leader step down, and cuts off the next candidate when it sends its prepare messages.
+ * The operator then removes the candidate, and adds it again after it has left. So a node returns
+ * that has promised a ballot of which no other member knows.
+ */
+export const candidateRemoved: FaultDefinition = {
+  strike: (hit) => {
+    const { world, group } = hit;
+    const { operator } = group;
+    if (operator.targetVoterIds().length < CANDIDATE_VOTERS_MIN) return DO_NOTHING;
+    let undo = DO_NOTHING;
+    const disarm = world.whenSends(
+      group.id,
+      ({ kind }) => kind === "prepare",
+      (candidate) => {
+        const voters = operator.targetVoterIds();
+        if (voters.length >= CANDIDATE_VOTERS_MIN && voters.includes(candidate.id))
+          undo = removeUnheard(hit, candidate);
+      },
+    );
+    operator.stepDown();
+    return () => undoAll(disarm, undo)();
+  },
+  durationMs: ({ forMs }) => CANDIDATE_RETURN_MS + forMs,
+  describe: ({ ofGroup }) => `the leader${ofGroup} steps down; the next candidate is cut off, removed and added again`,
+};
+
+/** Cuts a voter off until the operator has removed it, and adds it again after it has left. */
+function removeUnheard({ world, group: { id: group, operator } }: FaultTargets, node: SimulatedNode): Undo {
+  const { network, nodes, time } = world;
+  const others = nodes.filter((other) => other !== node);
+  const heal = once(undoAll(...others.flatMap(({ id }) => [network.cut(node.id, id), network.cut(id, node.id)])));
+  let isOver = false;
+  const end = once(() => {
+    isOver = true;
+    heal();
+    operator.setRole(node.id, "voter");
+  });
+  const check = (): void => {
+    if (isOver) return;
+    if (!operator.isMember(node.id)) {
+      heal();
+      // A removed replica of group 1 keeps running.
+      if (group === MAIN_GROUP || node.replicaOf(group) === null) end();
+    }
+    operator.requestChanges();
+    time.after(RETURN_CHECK_MS, check);
+  };
+  operator.setRole(node.id, "absent");
+  time.after(RETURN_CHECK_MS, check);
+  return end;
+}
 
 /** Asks the leader to transfer its leadership to another node. */
 export const transfer: FaultDefinition = {

@@ -110,6 +110,7 @@ const THEMES: readonly Theme[] = [
       "members-mistake",
       "members-return",
       "leader-removed",
+      "candidate-removed",
       "isolate",
       "leader-crash",
       "leader-storm",
@@ -142,7 +143,7 @@ const THEMES: readonly Theme[] = [
   // Leaders with a lease transfer leadership, pause or fall behind.
   {
     probability: 0.06,
-    kinds: ["transfer", "step-down", "pause", "isolate", "slow-link", "leader-cut-off"],
+    kinds: ["transfer", "step-down", "pause", "isolate", "slow-link", "leader-cut-off", "candidate-removed"],
     otherKindsProbability: 0.05,
     gapsMs: [150, 300, 600],
     sizes: { leaseMs: [300, 1000], readClients: [2, 3] },

@@ -74,6 +74,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "old-copy": disk.oldCopy,
   wipe: disk.wipe,
   "members-return": members.membersReturn,
+  "candidate-removed": members.candidateRemoved,
 };
 
 /** Returns the group whose members or leader a fault affects. */

@@ -98,8 +98,8 @@ export class World {
     this.violation ??= { invariant, witness, atMs: this.time.nowMs };
   };
   readonly relays: RelayLedger = new RelayLedger(this.report);
-  /** Fires when a node sends accept messages. */
-  readonly #acceptsTrigger = new Trigger<{ readonly leader: SimulatedNode; readonly parts: readonly FramePart[] }>();
+  /** Fires when a node sends a frame. */
+  readonly #framesTrigger = new Trigger<{ readonly sender: SimulatedNode; readonly parts: readonly FramePart[] }>();
   /** Fires when a node's disk begins an operation. */
   readonly #operationsTrigger = new Trigger<{ readonly node: SimulatedNode; readonly operation: DiskOperation }>();
   readonly #loadEnds: (() => void)[] = [];
@@ -152,7 +152,7 @@ export class World {
     this.network = new SimulatedNetwork(this.time, seed, this.hash, this.observer);
     this.peers = memoryNetwork((from, to, bytes, deliver, parts) => {
       const frame = ++this.#frameCount;
-      if (this.#acceptsTrigger.isArmed) this.#acceptsTrigger.fire({ leader: this.nodes[from - 1]!, parts });
+      if (this.#framesTrigger.isArmed) this.#framesTrigger.fire({ sender: this.nodes[from - 1]!, parts });
       this.observer.frameSent(frame, from, to, parts);
       const arrive = (passed: boolean, damage: number): void => {
         if (passed && damage !== INTACT && parts.length > 0) this.#arriveDamaged(from, to, damage, parts, arrive);
@@ -205,15 +205,21 @@ export class World {
    * @param carrying - the kind of entry that the accept messages must have; null for any kind.
    */
   whenAccepts(group: number, run: (leader: SimulatedNode) => void, carrying: Entry["kind"] | null = null): () => void {
+    const isSuch = (message: PeerMessage): boolean =>
+      message.kind === "accept" && (carrying === null || message.entries.some(({ kind }) => kind === carrying));
+    return this.whenSends(group, isSuch, run);
+  }
+
+  /**
+   * Calls `run` once, when a node sends a matching message of a group, unless the returned function
+   * is called first.
+   */
+  whenSends(group: number, isSuch: (message: PeerMessage) => boolean, run: (node: SimulatedNode) => void): () => void {
     const reportHit = this.#hitReporter();
-    return this.#acceptsTrigger.arm(({ leader, parts }) => {
-      const isMatchingAccept = ({ group: ofGroup, message }: FramePart): boolean =>
-        ofGroup === group &&
-        message.kind === "accept" &&
-        (carrying === null || message.entries.some(({ kind }) => kind === carrying));
-      if (!parts.some(isMatchingAccept)) return false;
-      reportHit(leader);
-      run(leader);
+    return this.#framesTrigger.arm(({ sender, parts }) => {
+      if (!parts.some((part) => part.group === group && isSuch(part.message))) return false;
+      reportHit(sender);
+      run(sender);
       return true;
     });
   }

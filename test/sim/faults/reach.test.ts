@@ -74,6 +74,13 @@ test("an old copy of a disk is put back in a run with several groups", async () 
   assert.equal(coverage["old copy of a disk put back"], 1);
 });
 
+test("a candidate that was cut off is removed, and returns to its group", async () => {
+  const schedule = [{ ...faultOf("candidate-removed", 1 << 16, 500), gapMs: 1500 }];
+  const { violation, coverage } = await runOnce({ ...config, groups: 2, seconds: 4 }, 1, schedule);
+  assert.equal(violation, null, violation?.witness);
+  assert.equal(coverage["removed replica returned"], 1);
+});
+
 test("members that could not write any more are refused, or do no lasting harm", async () => {
   const schedule = [faultOf("members-mistake", 0, 500)];
   const { violation } = await runOnce({ ...config, kinds: ["members-mistake"], seconds: 8 }, 1, schedule);
