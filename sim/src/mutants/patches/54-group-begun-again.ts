@@ -14,7 +14,7 @@ export const groupBegunAgain: readonly Mutant[] = [
 `,
       },
     ],
-    expects: ["P6", "W1"],
+    expects: ["P6", "W1", "M4"],
     revealedBy: MEMBERSHIP_CHANGES,
   },
 ];

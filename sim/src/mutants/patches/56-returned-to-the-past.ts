@@ -12,7 +12,7 @@ export const returnedToThePast: readonly Mutant[] = [
         replacement: "const slotNeeded = recovered?.hasLeft === true ? 1 : (recovered?.durable.base ?? 0);",
       },
     ],
-    expects: ["P6"],
+    expects: ["P6", "X2"],
     revealedBy: MEMBERSHIP_CHANGES,
   },
 ];
