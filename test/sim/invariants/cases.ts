@@ -75,7 +75,7 @@ function checkResources(scene: Scene, ...uses: readonly ResourceUse[]): void {
 /** Checks a node that has two groups and a log with a target size of 8,000 bytes. */
 function checkSharedLog(scene: Scene, walBytes: number): void {
   const groups = [scene.checks.liveness, scene.checks.liveness];
-  const use = { node: 2, walBytes, snapshotBytes: 3000, waitingCount: 0 };
+  const use = { node: 2, walBytes, snapshotBytes: 9000, waitingCount: 0 };
   new ResourceChecker(groups, 512, 8000, scene.report).check([use]);
 }
 
