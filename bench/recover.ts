@@ -97,7 +97,8 @@ async function restart(
     const recoverMs = Math.round(performance.now() - startedMs);
     const cpuMs = cpuMsOf(cluster.pid(1));
     const { count } = await quorate.kv.count({ from: "" });
-    if (last?.text !== String(writes) || count !== keys + 1)
+    // The last write has a key of its own.
+    if (last?.text !== String(writes) || count !== Math.min(keys, writes - 1) + 1)
       throw new Error(`it recovered ${count} keys, and ${last?.text ?? "nothing"} as the last write`);
     return { recoverMs, cpuMs };
   } finally {
