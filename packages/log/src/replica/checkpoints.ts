@@ -41,11 +41,6 @@ export interface CheckpointParts {
 export class Checkpoints {
   readonly #parts: CheckpointParts;
   #isSaving = false;
-  /**
-   * Whether a checkpoint is being written to disk. `#isSaving` stays true for longer, until the
-   * next turn has handled the result.
-   */
-  #isWriting = false;
   /** Called when the checkpoint in progress has ended, because `saveFinal` may wait for it. */
   #onWritten: () => void = () => undefined;
   /**
@@ -61,8 +56,11 @@ export class Checkpoints {
   #membersSlot: number;
   /** A received snapshot that is installed once the operation in progress has ended. */
   #arrivedSnapshot: SnapshotHead | null = null;
-  /** The last slot that the checkpoint in progress covers; 0 if none is being written. */
-  writingTo = 0;
+  /**
+   * While a checkpoint is being written to disk: the last slot that it covers. Otherwise null.
+   * `#isSaving` stays true for longer, until the next turn has handled the result.
+   */
+  writingTo: number | null = null;
   /** The last slot that the newest durable checkpoint covers. */
   savedTo: number;
   /**
@@ -157,7 +155,7 @@ export class Checkpoints {
    */
   saveFinal(msMax: number, done: () => void): void {
     this.#abortAtMs = this.#parts.context.clock.nowMs() + msMax;
-    if (this.#isWriting) this.#onWritten = () => this.#saveLast(done);
+    if (this.writingTo !== null) this.#onWritten = () => this.#saveLast(done);
     else this.#saveLast(done);
   }
 
@@ -167,7 +165,7 @@ export class Checkpoints {
    */
   abort(done: () => void): void {
     this.#abortAtMs = -Infinity;
-    if (this.#isWriting) this.#onWritten = done;
+    if (this.writingTo !== null) this.#onWritten = done;
     else done();
   }
 
@@ -202,11 +200,9 @@ export class Checkpoints {
       },
       release: () => image.release(),
     };
-    this.#isWriting = true;
     this.writingTo = head.slot;
     context.snapshots.checkpoint(head, abortableImage, (error) => {
-      this.#isWriting = false;
-      this.writingTo = 0;
+      this.writingTo = null;
       context.checkpointQueue.leave(context.group);
       if (error === null) this.#savedVersions = versions;
       const onWritten = this.#onWritten;

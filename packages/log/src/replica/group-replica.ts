@@ -207,7 +207,7 @@ export class GroupReplica implements Replica {
 
   /** The last slot that the checkpoint in progress covers; 0 if none is being written. */
   get checkpointingTo(): number {
-    return this.#parts.checkpoints.writingTo;
+    return this.#parts.checkpoints.writingTo ?? 0;
   }
 
   /** Takes a checkpoint in the next turn, if this replica has applied `slot`. */
