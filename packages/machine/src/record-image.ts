@@ -6,7 +6,7 @@ import type { Image, Restore } from "./state-machine.ts";
 /** Largest record of an image, in bytes. A greater length means that the image is damaged. */
 const RECORD_BYTES_MAX = 1 << 30;
 const LENGTH_BYTES = 4;
-/** A chunk grows by at least this many bytes, so that small records need few allocations. */
+/** Minimum growth of the buffer for a chunk, in bytes. It keeps allocations rare. */
 const GROWTH_BYTES_MIN = 4 << 10;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -66,7 +66,10 @@ class RecordImage implements Image {
     this.#onRelease();
   }
 
-  /** Copies a record that the next chunk continues, because its memory may be reused until then. */
+  /**
+   * Copies the current record if it did not fit into the chunk. Its producer may overwrite the
+   * original before `next` is called again.
+   */
   #keepUnreadRecord(): void {
     if (this.#record === null || this.#isRecordCopied || this.#position === this.#record.length) return;
     this.#record = plainBytes(this.#record).slice();

@@ -17,10 +17,14 @@ const TEXT_KEY_PREFIX = "tail-";
 const TEXT_BYTES_MAX = 200;
 /** Maximum lifetime of an expiring key, in milliseconds of log time. */
 const TTL_MS_MAX = 2500;
-/** Prefix and number of the keys that expire together. */
+/** Prefix of the keys that `expireTogether` writes. */
 const BRIEF_KEY_PREFIX = "brief-";
+/** Number of keys that `expireTogether` writes. */
 const BRIEF_KEYS = 12;
-/** Maximum lifetime of these keys, in milliseconds of log time. About one round trip of a call. */
+/**
+ * Maximum lifetime of the keys that `expireTogether` writes, in milliseconds of log time. They must
+ * expire at about the time when the client's next command arrives.
+ */
 const BRIEF_TTL_MS_MAX = 4;
 const READ_LEVELS: readonly ReadLevel[] = ["linearizable", "lease", "session", "stale"];
 
@@ -211,9 +215,9 @@ export const STORE_IMPLEMENTATIONS: Readonly<Record<StoreOperation, (turn: Store
 };
 
 /**
- * Writes keys that expire at the same moment, and at once tries to delete one of them. In runs
- * with low limits, the store needs several clock steps to delete them. The command may come between
- * these steps, and must not see the remaining keys.
+ * Writes keys that all expire at the same time, then sends a command to delete one of them. If a run
+ * limits the expirations per clock step, the store needs several steps to remove these keys. The
+ * delete command may be applied between two steps, and must not see an expired key.
  */
 async function expireTogether({ store, randomBits }: StoreTurn): Promise<number> {
   const ttlMs = 1 + (randomBits(1) % BRIEF_TTL_MS_MAX);

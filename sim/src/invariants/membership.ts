@@ -56,7 +56,7 @@ export class MembershipChecker extends Checker {
   readonly #heardMs = new Map<string, number>();
   /** By slot: when an entry was chosen there, in milliseconds. */
   readonly #chosenMs: number[] = [];
-  /** By node: the highest slot that it has ever reported to a leader as chosen. */
+  /** The highest `chosenTo` that each node has sent to any leader, by node id. */
   readonly #reportedChosenTo = new Map<number, number>();
 
   /**

@@ -37,8 +37,8 @@ export interface ResourceUse {
  * work of all groups requires.
  *
  * With several groups, an idle group may need old entries, so that the log cannot delete newer ones
- * of other groups. But the log must then stay within its target size (W3). Entries above the last
- * checkpoints excuse a larger log only if a group may be unable to trim them.
+ * of other groups. But the log must then stay within its target size (W3). The checker allows a
+ * larger log only if a group may be unable to trim its entries.
  */
 export class ResourceChecker {
   readonly #groups: readonly LivenessChecker[];

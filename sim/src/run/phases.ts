@@ -30,8 +30,8 @@ const RECOVERY_MS_MAX = 40_000;
  */
 const CLEANUP_MS_MAX = 1000;
 /**
- * A log that several groups share gets this many more milliseconds to shrink to its target size. If
- * checkpoints do not help, a node begins to copy its oldest segments only after 30 seconds.
+ * How long a run with several groups waits for each log to shrink to its target size, in
+ * milliseconds. If checkpoints do not shrink a log, its node copies old segments only after 30 s.
  */
 const BUDGET_MS_MAX = 60_000;
 /**

@@ -177,7 +177,7 @@ export function readSnapshotFile(
   };
   readSnapshotHead(file, cluster, (headError, found) => {
     if (headError !== null) return fail(headError);
-    // Each read returns a chunk together with the header of the next one.
+    // Read each chunk together with the header of the next chunk. This halves the number of reads.
     const next = (position: number, header: Uint8Array, previousChecksum: number): void => {
       if (header.length < CHUNK_HEADER_BYTES) return fail(logCorrupt(file.path, position, "the snapshot is cut short"));
       const length = viewOf(header).getUint32(0, true);

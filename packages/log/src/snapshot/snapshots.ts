@@ -15,7 +15,10 @@ export interface SnapshotsOptions {
   readonly disk: Disk;
   readonly cluster: string;
   readonly limits: SnapshotLimits;
-  /** Returns the present size of the log. The faster it grows, the faster snapshots are written. */
+  /**
+   * Returns the size of the write-ahead log in bytes. If the log grows fast, each write to a snapshot
+   * file contains more chunks.
+   */
   readonly logBytes?: () => number;
 }
 

@@ -20,7 +20,10 @@ export class WritePace {
   #lastLogBytes: number;
   #growthBytes = 0;
 
-  /** @param logBytes - returns the present size of the log. Without it, a write has one chunk. */
+  /**
+   * @param logBytes - returns the size of the write-ahead log in bytes. If it is omitted, each write
+   * to the snapshot file contains one chunk.
+   */
   constructor(chunkBytes: number, logBytes: () => number = () => 0) {
     this.chunkBytes = chunkBytes;
     this.#logBytes = logBytes;
