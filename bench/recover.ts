@@ -24,6 +24,7 @@ const NO_CHECKPOINTS: Partial<NodeLimits> = {
   checkpointEntries: 1e12,
   checkpointBytes: 1e15,
   logBytesMax: 1e15,
+  replayBytesMax: 1e15,
   closeMsMax: 0,
 };
 const COMMANDS_PER_BATCH = 16;
@@ -50,6 +51,8 @@ export async function recoverTimes(
       await fill(join(data, "1"), limits, writes, keys, valueBytes);
       const logBytes = bytesIn(join(data, "1", "wal"));
       const snapshotBytes = bytesIn(join(data, "1", "snapshot"));
+      if (checkpoints === "none" && snapshotBytes > 0)
+        throw new Error("the node took a checkpoint. Add the limit that caused it to NO_CHECKPOINTS");
       times.push({ checkpoints, logBytes, snapshotBytes, ...(await restart(data, limits, writes, keys)) });
     } finally {
       rmSync(data, { recursive: true });
