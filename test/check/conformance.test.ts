@@ -40,3 +40,17 @@ test("every known history has its known verdict, first bad event and bad keys", 
     );
   }
 });
+
+test("the register and mutex histories that Jepsen saved have their known verdicts", { skip: missing }, () => {
+  const known = {
+    "bad-analysis.edn": "not-linearizable",
+    "rethink-fail-minimal.edn": "not-linearizable",
+    "mongodb-v0-ack-rollback-6.edn": "not-linearizable",
+    "memstress3-9.json": "linearizable",
+    "etcd-mutex.edn": "not-linearizable",
+  };
+  for (const [file, verdict] of Object.entries(known)) {
+    const { history, model } = readHistory(readFileSync(`${folder}jepsen-files/${file}`, "utf8"));
+    assert.equal(check(history, model).verdict, verdict, file);
+  }
+});

@@ -1,11 +1,10 @@
+import { CheckError } from "../errors.ts";
 import type { History } from "../history.ts";
-import type { Scalar, Value } from "../operation.ts";
-import { badLineError, type HistoryLine, recordLines } from "./line-reader.ts";
+import { checkEvent, fieldsOf } from "./event.ts";
+import { badLineError, recordLines, type WrittenEvent } from "./line-reader.ts";
 
-/** Whether a text with this first line consists of JSON lines. */
-export function looksLikeJsonLines(line: string): boolean {
-  return /^\{\s*"/.test(line);
-}
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const STRING_OR_PUNCTUATION = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},\n]/g;
 
 /**
  * Reads a history with one JSON object per line, such as `{"process": 0, "type": "invoke", "f":
@@ -23,52 +22,52 @@ export function looksLikeJsonLines(line: string): boolean {
  * @throws CheckError `BAD_FORMAT` or `BAD_HISTORY`, with the line number.
  */
 export function readJsonLines(text: string): History {
-  return recordLines(text, parseLine).history();
+  return recordLines(text, (content, line) => {
+    const written = parseObject(content, line);
+    return checkEvent(fieldsOf(written), written);
+  }).history();
 }
 
-function parseLine(text: string, line: number): HistoryLine {
-  const event = parseObject(text, line);
-  const { process, f, key = "", value = null } = event;
-  if (!Number.isSafeInteger(process) || (process as number) < 0)
-    throw badLineError(line, `a "process" of 0 or more`, text);
-  if (typeof f !== "string" || f === "") throw badLineError(line, `the name of a function as "f"`, text);
-  if (typeof key !== "string" && !Number.isSafeInteger(key))
-    throw badLineError(line, `a string or a whole number as "key"`, text);
-  if (!isValue(value)) throw badLineError(line, `a scalar or a list of scalars as "value"`, text);
-  return { process: process as number, type: typeOf(event, text, line), f, key: String(key), value };
+/**
+ * Parses the objects of a JSON array, each with its line.
+ *
+ * @throws CheckError `BAD_FORMAT`, with the line number.
+ */
+export function parseJsonEvents(text: string): WrittenEvent[] {
+  const events: WrittenEvent[] = [];
+  let [depth, line, start, startLine] = [0, 1, 0, 1];
+  for (const { 0: token, index } of text.matchAll(STRING_OR_PUNCTUATION)) {
+    if (token === "\n") line += 1;
+    else if (token === "[" || token === "{") {
+      depth += 1;
+      if (depth === 1) start = index + 1;
+      if (depth <= 2) startLine = line;
+    } else if (depth === 1 && (token === "," || token === "]")) {
+      const element = text.slice(start, index).trim();
+      if (element !== "") events.push(parseObject(element, startLine));
+      [start, startLine] = [index + 1, line];
+      if (token === ",") continue;
+      const rest = text.slice(start).trim();
+      if (rest !== "") throw badLineError(line, "the end of the history", rest);
+      return events;
+    } else if (token === "]" || token === "}") depth -= 1;
+  }
+  throw new CheckError("BAD_FORMAT", "the text ends before the closing ]", startLine);
 }
 
-function parseObject(text: string, line: number): Record<string, unknown> {
+function parseObject(text: string, line: number): WrittenEvent {
   let parsed: unknown;
   try {
-    parsed = JSON.parse(text);
+    parsed = JSON.parse(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoteUnsafeInteger) : text);
   } catch {
     throw badLineError(line, "one JSON object", text);
   }
   if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed))
     throw badLineError(line, "one JSON object", text);
-  return parsed as Record<string, unknown>;
+  return { fields: Object.entries(parsed), text, line };
 }
 
-function typeOf(event: Record<string, unknown>, text: string, line: number): HistoryLine["type"] {
-  switch (event["type"]) {
-    case "invoke":
-      return "invoke";
-    case "ok":
-      return "ok";
-    case "fail":
-      return event["error"] === undefined || event["error"] === null ? "fail" : "not-applied";
-    case "info":
-      return "unknown";
-    default:
-      throw badLineError(line, `a "type" of invoke, ok, fail or info`, text);
-  }
-}
-
-function isValue(value: unknown): value is Value {
-  return Array.isArray(value) ? value.every(isScalarOfJson) : isScalarOfJson(value);
-}
-
-function isScalarOfJson(value: unknown): value is Scalar {
-  return value === null || typeof value === "string" || typeof value === "number" || typeof value === "boolean";
+/** Two 64-bit integers must not be rounded to the same number. */
+function quoteUnsafeInteger(token: string): string {
+  return /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${token}"` : token;
 }

@@ -18,17 +18,28 @@ const SHOWN_CHARACTERS_MAX = 80;
 /** Parses one line with the 1-based number `line`. Returns `null` if it contains no event. */
 export type LineParser = (text: string, line: number) => HistoryLine | null;
 
+/** An event in JSON or EDN whose fields have not been checked yet. */
+export interface WrittenEvent {
+  readonly fields: readonly (readonly [name: string, value: unknown])[];
+  readonly text: string;
+  /** The line on which the event begins. */
+  readonly line: number;
+}
+
 /** Parses a text line by line and records its events. Blank lines are ignored. */
 export function recordLines(text: string, parse: LineParser): HistoryRecorder {
   const recorder = new HistoryRecorder();
   for (const [index, content] of text.split("\n").entries()) {
     const trimmed = content.trim();
     const event = trimmed === "" ? null : parse(trimmed, index + 1);
-    if (event === null) continue;
-    if (event.type === "invoke") recorder.invoke(event.process, event.f, event.key, event.value, index + 1);
-    else recorder.complete(event.process, event.f, event.key, event.type, event.value, index + 1);
+    if (event !== null) record(recorder, event, index + 1);
   }
   return recorder;
+}
+
+export function record(recorder: HistoryRecorder, { process, type, f, key, value }: HistoryLine, line: number): void {
+  if (type === "invoke") recorder.invoke(process, f, key, value, line);
+  else recorder.complete(process, f, key, type, value, line);
 }
 
 /** Creates the error for a line that cannot be read. It shows what was expected, and the line. */

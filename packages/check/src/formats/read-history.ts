@@ -1,16 +1,21 @@
 import { assertCheckable } from "../check.ts";
 import { CheckError } from "../errors.ts";
 import type { History } from "../history.ts";
-import { casRegister } from "../models/cas-register.ts";
 import { kv } from "../models/kv.ts";
 import { modelByName } from "../models/model-by-name.ts";
 import type { Model } from "../models/model.ts";
+import { ownerlessMutex } from "../models/mutex.ts";
+import type { Operation } from "../operation.ts";
+import { parseEdnEvents } from "./edn.ts";
 import { looksLikeJepsen, readJepsen } from "./jepsen.ts";
-import { looksLikeJsonLines, readJsonLines } from "./json-lines.ts";
-import { looksLikePorcupineKv, readPorcupineKv } from "./porcupine-kv.ts";
+import { recordJepsenEvents } from "./jepsen-events.ts";
+import { parseJsonEvents, readJsonLines } from "./json-lines.ts";
 
-/** Supported text formats of histories. */
-export type HistoryFormat = "jepsen" | "porcupine-kv" | "json-lines";
+/**
+ * Supported text formats of histories. `jepsen` is Jepsen's log; `edn` and `json-array` are the
+ * files that Jepsen saves; `porcupine-kv` is EDN with the functions `get`, `put` and `append`.
+ */
+export type HistoryFormat = "jepsen" | "porcupine-kv" | "json-lines" | "edn" | "json-array";
 
 /** A history that was read from text, and the model to check it with. */
 export interface ReadHistory {
@@ -29,56 +34,53 @@ export interface ReadHistoryOptions {
 }
 
 /**
- * Reads a history from text. Detects the format by the first line that is not blank.
+ * Reads a history from text. Detects the format by its first characters.
  *
  * @throws CheckError `BAD_FORMAT` if the format is unknown or a line cannot be read; `BAD_HISTORY`
  *   if events contradict each other; `BAD_MODEL` if the model does not know a function in the
  *   history, or if no model is named and the functions do not determine one.
  */
 export function readHistory(text: string, options: ReadHistoryOptions = { model: "" }): ReadHistory {
-  const format = formatOf(text);
-  const history = READERS[format](text);
-  const model = options.model === "" ? chooseModel(format, history) : modelFor(format, options.model);
+  const { format, history } = readAnyFormat(text);
+  const model = modelFor(format, options.model === "" ? chooseModel(history) : options.model);
   assertCheckable(history, model);
   return { format, history, model };
 }
 
-const READERS: Readonly<Record<HistoryFormat, (text: string) => History>> = {
-  jepsen: readJepsen,
-  "porcupine-kv": readPorcupineKv,
-  "json-lines": readJsonLines,
-};
-
-function formatOf(text: string): HistoryFormat {
-  const lines = text.split("\n");
-  const index = lines.findIndex((line) => line.trim() !== "");
-  // An empty text is a valid history in every format, so return any of them.
-  if (index < 0) return "json-lines";
-  const first = lines[index]!.trim();
-  if (looksLikeJepsen(first)) return "jepsen";
-  if (looksLikePorcupineKv(first)) return "porcupine-kv";
-  if (looksLikeJsonLines(first)) return "json-lines";
+function readAnyFormat(text: string): Omit<ReadHistory, "model"> {
+  const start = text.trimStart();
+  // An empty text is a valid history in every format.
+  if (start === "" || /^\{\s*"/.test(start)) return { format: "json-lines", history: readJsonLines(text) };
+  if (looksLikeJepsen(start)) return { format: "jepsen", history: readJepsen(text) };
+  if (/^\[\s*\{\s*"/.test(start)) return { format: "json-array", history: recordJepsenEvents(parseJsonEvents(text)) };
+  if (/^[[({;#]/.test(start)) {
+    const history = recordJepsenEvents(parseEdnEvents(text));
+    const isPorcupine = history.operations.length > 0 && history.operations.every(fitsPorcupine);
+    return { format: isPorcupine ? "porcupine-kv" : "edn", history };
+  }
   throw new CheckError(
     "BAD_FORMAT",
-    `this is not a history: expected INFO jepsen.util - …, {:process …} or a JSON object, found ${first.slice(0, 80)}`,
-    index + 1,
+    `this is not a history: expected INFO jepsen.util - …, EDN or JSON, found ${start.slice(0, 80).split("\n")[0]}`,
+    text.slice(0, -start.length).split("\n").length,
   );
 }
 
-/**
- * Returns the model with this name. In the format of porcupine, a `get` of an absent key returns
- * `""`, so the model `kv` must do the same.
- */
-function modelFor(format: HistoryFormat, name: string): Model {
-  return format === "porcupine-kv" && name === "kv" ? kv("") : modelByName(name);
+/** A `get` of an absent key returns `""` in the files of porcupine, and `nil` in those of Jepsen. */
+function fitsPorcupine({ f, outcome, result }: Operation): boolean {
+  return f === "put" || f === "append" || (f === "get" && (outcome !== "ok" || result !== null));
 }
 
-function chooseModel(format: HistoryFormat, history: History): Model {
-  if (format === "jepsen" || history.operations.length === 0) return casRegister;
-  if (format === "porcupine-kv") return kv("");
-  const functions = new Set(history.operations.map((operation) => operation.f));
-  if (["get", "put", "append", "delete"].some((f) => functions.has(f))) return kv();
-  if (["acquire", "release"].some((f) => functions.has(f))) return modelByName("mutex");
-  if (["read", "write", "cas"].some((f) => functions.has(f))) return casRegister;
+/** Returns the model with this name, as the tool that wrote the format defines it. */
+function modelFor(format: HistoryFormat, name: string): Model {
+  if (name === "kv" && format === "porcupine-kv") return kv("");
+  if (name === "mutex" && (format === "edn" || format === "json-array")) return ownerlessMutex;
+  return modelByName(name);
+}
+
+function chooseModel({ operations }: History): string {
+  const functions = new Set(operations.map((operation) => operation.f));
+  if (["get", "put", "append", "delete"].some((f) => functions.has(f))) return "kv";
+  if (["acquire", "release"].some((f) => functions.has(f))) return "mutex";
+  if (functions.size === 0 || ["read", "write", "cas"].some((f) => functions.has(f))) return "cas-register";
   throw new CheckError("BAD_MODEL", `no model is known for the functions ${[...functions].join(", ")}; name one`);
 }

@@ -30,3 +30,20 @@ export const mutex: Model = {
     return operation.outcome === "fail";
   },
 };
+
+/**
+ * The mutex of Jepsen, which any process may release: a Jepsen client gets a new process number
+ * after each call with an unknown outcome. The state is `true` while the lock is held.
+ */
+export const ownerlessMutex: Model = {
+  ...mutex,
+  processMatters: false,
+  step(state, operation) {
+    if (operation.outcome === "fail") return state;
+    if (operation.f === "acquire") return state === null ? true : ILLEGAL;
+    return state === null ? ILLEGAL : null;
+  },
+  stepPending(_, operation) {
+    return operation.f === "acquire" ? true : null;
+  },
+};
