@@ -1,5 +1,5 @@
 import { connect, type Quorate, startTestCluster } from "quorate";
-import { Load, pause } from "../packages/quorate/src/cli/load.ts";
+import { Load, pause } from "../packages/cli/src/load.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
 
 /** How much one busy group loses through idle ones, and what many busy groups reach together. */

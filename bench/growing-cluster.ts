@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { freePorts } from "quorate";
 import { NodeProcess } from "../packages/quorate/src/node-process.ts";
-import { packageFile } from "../packages/quorate/src/package-file.ts";
+import { packageFile } from "../packages/server/src/package-file.ts";
 import { KEYED_VALUES_FILE } from "./keyed-values.ts";
 
 /** Options of {@link GrowingCluster}. */

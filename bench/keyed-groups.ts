@@ -1,9 +1,9 @@
 import type { GroupState } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "quorate";
-import { CatchUp } from "../packages/quorate/src/groups/catch-up.ts";
-import { type ClusterView, readClusterView } from "../packages/quorate/src/groups/cluster-view.ts";
-import { pause } from "../packages/quorate/src/cli/load.ts";
+import { CatchUp } from "../packages/cluster/src/groups/catch-up.ts";
+import { type ClusterView, readClusterView } from "../packages/cluster/src/groups/cluster-view.ts";
+import { pause } from "../packages/cli/src/load.ts";
 
 const POLL_MS = 500;
 const READ_TIMEOUT = { timeoutMs: 10_000 };

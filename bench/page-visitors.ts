@@ -1,11 +1,11 @@
 // This program simulates a number of open live pages. It reads the data that such pages read from a
 // node, but shows nothing. The parent process sends "on" to start the reading, and "off" to pause
 // it.
-import { ObservedCluster, readNode } from "../packages/quorate/page/observed.ts";
-import { pause } from "../packages/quorate/src/cli/load.ts";
+import { ObservedCluster, readNode } from "../packages/server/page/observed.ts";
+import { pause } from "../packages/cli/src/load.ts";
 
 const [endpoint = "", pages = "10"] = process.argv.slice(2);
-/** Milliseconds between two updates of a page, as in `packages/quorate/page/main.ts`. */
+/** Milliseconds between two updates of a page, as in `packages/server/page/main.ts`. */
 const UPDATE_MS = 250;
 const ATTEMPTS_MAX = 10;
 

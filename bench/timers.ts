@@ -1,7 +1,7 @@
 import { stepCodec, TOPICS } from "@quorate/placement";
 import { connect, type Quorate, startTestCluster } from "quorate";
-import { createAskNode } from "../packages/quorate/src/groups/cluster-view.ts";
-import { pause } from "../packages/quorate/src/cli/load.ts";
+import { createAskNode } from "../packages/cluster/src/groups/cluster-view.ts";
+import { pause } from "../packages/cli/src/load.ts";
 import { waitForGroups } from "./keyed-groups.ts";
 import { keyedTimers } from "./timers-machine.mjs";
 

@@ -7,10 +7,10 @@ if (!isBuilt()) {
   const { register: registerTsx } = await import("tsx/esm/api");
   registerTsx();
   registerHook("./source-hooks.mjs", import.meta.url);
-  await import(new URL("../packages/quorate/src/cli/main.ts", import.meta.url).href);
+  await import(new URL("../packages/cli/src/main.ts", import.meta.url).href);
 } else if (isBundled()) {
   // This is the build that is published. It starts faster than the many modules of the packages.
   createRequire(import.meta.url)("../dist/cli.js");
 } else {
-  await import(new URL("../packages/quorate/dist/cli/main.js", import.meta.url).href);
+  await import(new URL("../packages/cli/dist/main.js", import.meta.url).href);
 }

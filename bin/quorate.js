@@ -4,5 +4,5 @@
 const { existsSync } = require("node:fs");
 const { join } = require("node:path");
 
-if (existsSync(join(__dirname, "../packages/quorate/src/cli/main.ts"))) void import("./from-workspace.mjs");
+if (existsSync(join(__dirname, "../packages/cli/src/main.ts"))) void import("./from-workspace.mjs");
 else require("../dist/cli.js");

@@ -9,7 +9,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 export async function buildBrowserModule(): Promise<void> {
   const { outputFiles } = await build({
     absWorkingDir: root,
-    entryPoints: [join(root, "packages/quorate/src/browser.ts")],
+    entryPoints: [join(root, "packages/sdk/src/browser.ts")],
     bundle: true,
     format: "esm",
     conditions: ["quorate-source"],

@@ -85,7 +85,7 @@ const common: BuildOptions & { readonly write: false } = {
 async function buildForNode(): Promise<void> {
   const { outputFiles } = await build({
     ...common,
-    entryPoints: { ...Object.fromEntries(entries), cli: join(root, "packages/quorate/src/cli/main.ts") },
+    entryPoints: { ...Object.fromEntries(entries), cli: join(root, "packages/cli/src/main.ts") },
     splitting: true,
     chunkNames: "chunks/[name]-[hash]",
     platform: "node",

@@ -10,7 +10,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
  * client library, so a browser loads nothing else.
  */
 export async function buildPage(): Promise<void> {
-  const source = join(root, "packages/quorate/page");
+  const source = join(root, "packages/server/page");
   const read = (file: string): string => readFileSync(file, "utf8");
   const { outputFiles } = await build({
     absWorkingDir: root,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "@quorate/machine";
-import { keyedClient } from "../../packages/quorate/src/keyed-client.ts";
+import { keyedClient } from "../../packages/sdk/src/keyed-client.ts";
 import { KeyedCluster, rooms } from "./keyed-cluster.ts";
 
 /**

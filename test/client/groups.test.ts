@@ -4,7 +4,7 @@ import type { Client } from "@quorate/client";
 import { kv } from "@quorate/kv";
 import { type ListedSession, QuorateError, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
-import { keyedClient } from "../../packages/quorate/src/keyed-client.ts";
+import { keyedClient } from "../../packages/sdk/src/keyed-client.ts";
 import { KeyedCluster, rooms, visitors } from "./keyed-cluster.ts";
 
 const GROUPS = [2, 3, 4];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ClientOptions } from "@quorate/client";
 import { kv } from "@quorate/kv";
-import { keyedClient } from "../../packages/quorate/src/keyed-client.ts";
+import { keyedClient } from "../../packages/sdk/src/keyed-client.ts";
 import { KeyedCluster, rooms } from "./keyed-cluster.ts";
 
 const KIB = 1024;

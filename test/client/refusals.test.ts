@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS, type ErrorFrame } from "@quorate/client";
-import { Refusals } from "../../packages/client/src/refusals.ts";
+import { Refusals } from "../../packages/client/src/requests/refusals.ts";
 import { TestTime } from "../log/test-time.ts";
 
 /** Returns the times of the attempts of a client whose calls are refused for `outageMs`. */

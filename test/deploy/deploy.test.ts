@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { parseAllDocuments } from "yaml";
 
-import { createProgram } from "../../packages/quorate/src/cli/program.ts";
+import { createProgram } from "../../packages/cli/src/program.ts";
 import { BIN } from "../quorate/command.ts";
 import { exampleFile, lacks, readExample as read } from "./files.ts";
 

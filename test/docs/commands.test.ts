@@ -3,8 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { allCommands, pathOf } from "../../packages/quorate/src/cli/command-tree.ts";
-import { createProgram } from "../../packages/quorate/src/cli/program.ts";
+import { allCommands, pathOf } from "../../packages/cli/src/command-tree.ts";
+import { createProgram } from "../../packages/cli/src/program.ts";
 
 const PAGE = fileURLToPath(new URL("../../docs/commands.md", import.meta.url));
 

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { createNode, freePorts } from "quorate";
 import { lacks } from "../deploy/files.ts";
-import { EVENT_LINES } from "../../packages/quorate/src/observe/event-lines.ts";
+import { EVENT_LINES } from "../../packages/server/src/observe/event-lines.ts";
 
 const PAGE = fileURLToPath(new URL("../../docs/monitoring.md", import.meta.url));
 const TABLE = /(?<=<!-- metrics: .* -->\n).*(?=<!-- end of metrics -->)/su;

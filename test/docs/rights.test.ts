@@ -18,7 +18,7 @@ import {
   whileLeader,
 } from "quorate";
 
-import { type Grants, hashOf, newToken, writeTokens } from "../../packages/quorate/src/security/tokens.ts";
+import { type Grants, hashOf, newToken, writeTokens } from "../../packages/server/src/security/tokens.ts";
 
 const page = readFileSync(fileURLToPath(new URL("../../docs/security.md", import.meta.url)), "utf8");
 

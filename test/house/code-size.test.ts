@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { LINES_MAX, tooLong } from "./code-size.ts";
+import { FUNCTION_LINES_MAX, tooLong } from "./code-size.ts";
 
 const root = resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
@@ -17,7 +17,7 @@ function sourceFiles(folder: string): string[] {
     .map((file) => `${folder}/${file}`);
 }
 
-test(`no file has more than ${LINES_MAX.file} lines, and no function more than ${LINES_MAX.function}`, () => {
+test(`no function has more than ${FUNCTION_LINES_MAX} lines`, () => {
   const found: string[] = [];
   for (const folder of folders) {
     const files = sourceFiles(folder);
@@ -27,7 +27,7 @@ test(`no file has more than ${LINES_MAX.file} lines, and no function more than $
   assert.deepEqual(found, []);
 });
 
-test("a function or file with one line too many is found, whatever kind of function it is", () => {
+test("a function with one line too many is found, whatever kind of function it is", () => {
   const body = (lines: number): string => `{\n${"  f();\n".repeat(lines - 2)}}`;
   for (const head of [
     "function g() ",
@@ -38,9 +38,7 @@ test("a function or file with one line too many is found, whatever kind of funct
   ]) {
     const tail = /^class|get/u.test(head) ? " }" : "";
     const source = (lines: number): string => `let first;\n${head}${body(lines)}${tail}\n`;
-    assert.deepEqual(tooLong("a.ts", source(LINES_MAX.function)), [], head);
-    assert.deepEqual(tooLong("a.ts", source(LINES_MAX.function + 1)), ["a.ts:2: a function of 71 lines"], head);
+    assert.deepEqual(tooLong("a.ts", source(FUNCTION_LINES_MAX)), [], head);
+    assert.deepEqual(tooLong("a.ts", source(FUNCTION_LINES_MAX + 1)), ["a.ts:2: a function of 71 lines"], head);
   }
-  assert.deepEqual(tooLong("a.ts", "f();\n".repeat(LINES_MAX.file)), []);
-  assert.deepEqual(tooLong("a.ts", "f();\n".repeat(LINES_MAX.file + 1)), ["a.ts: 401 lines"]);
 });

@@ -79,35 +79,93 @@ export const rooms: Readonly<Record<string, Room>> = {
     libraries: { "fast-check": "", esbuild: "mutants/" },
     nodePlaces: ["cli.ts", "cli/", "node/", "report/", "mutants/", "campaign/"],
   },
-  quorate: {
-    folder: "packages/quorate",
+  sdk: {
+    folder: "packages/sdk",
+    arrows: ["@quorate/client", "@quorate/kv", "@quorate/lock", "@quorate/machine", "@quorate/net"],
+    ...pure,
+  },
+  cluster: {
+    folder: "packages/cluster",
     arrows: [
-      "@quorate/paxos",
-      "@quorate/machine",
-      "@quorate/machine/suite",
-      "@quorate/ranges",
       "@quorate/catalog",
-      "@quorate/placement",
-      "@quorate/check",
+      "@quorate/client",
       "@quorate/kv",
       "@quorate/lock",
+      "@quorate/log",
+      "@quorate/machine",
+      "@quorate/net",
+      "@quorate/paxos",
+      "@quorate/placement",
+      "@quorate/ranges",
+      "@quorate/sdk",
+    ],
+    libraries: {},
+    nodePlaces: [""],
+  },
+  server: {
+    folder: "packages/server",
+    arrows: [
+      "@quorate/catalog",
       "@quorate/client",
+      "@quorate/cluster",
+      "@quorate/kv",
+      "@quorate/lock",
       "@quorate/log",
       "@quorate/log/node",
       "@quorate/log/node/clock",
-      "@quorate/log/suite",
+      "@quorate/machine",
       "@quorate/net",
       "@quorate/net/node",
       "@quorate/net/node/dial",
+      "@quorate/paxos",
+      "@quorate/placement",
+      "@quorate/ranges",
+      "@quorate/sdk",
     ],
-    libraries: {
-      commander: "cli/",
-      pino: "observe/",
-      "prom-client": "observe/",
-      "node-forge": "security/make-certificates.ts",
-    },
+    libraries: { pino: "observe/", "prom-client": "observe/" },
     nodePlaces: [""],
-    userFiles: "cli/load-machines.ts",
+  },
+  cli: {
+    folder: "packages/cli",
+    arrows: [
+      "@quorate/catalog",
+      "@quorate/check",
+      "@quorate/client",
+      "@quorate/cluster",
+      "@quorate/kv",
+      "@quorate/lock",
+      "@quorate/log",
+      "@quorate/log/node",
+      "@quorate/machine",
+      "@quorate/net/node",
+      "@quorate/paxos",
+      "@quorate/placement",
+      "@quorate/ranges",
+      "@quorate/sdk",
+      "@quorate/server",
+      "@quorate/server/connect",
+      "@quorate/server/package-file",
+    ],
+    libraries: { commander: "", "node-forge": "make-certificates.ts" },
+    nodePlaces: [""],
+    userFiles: "load-machines.ts",
+  },
+  quorate: {
+    folder: "packages/quorate",
+    arrows: [
+      "@quorate/cli/serve",
+      "@quorate/log",
+      "@quorate/machine",
+      "@quorate/net",
+      "@quorate/ranges",
+      "@quorate/sdk",
+      "@quorate/sdk/client-exports",
+      "@quorate/server",
+      "@quorate/server/connect",
+      "@quorate/server/package-file",
+    ],
+    libraries: {},
+    nodePlaces: [""],
   },
 };
 
@@ -237,8 +295,9 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
   if (target.startsWith("..")) return `${specifier} leaves the package`;
   const from = topFolder(file);
   const to = topFolder(target);
-  if (from === to || file === "index.ts") {
-    return file === "index.ts" && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;
+  const isEntry = file === "index.ts" || file === "internal.ts";
+  if (from === to || isEntry) {
+    return isEntry && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;
   }
   if ((islands[roomName] ?? []).includes(from)) return `${from}/ stands alone, and ${target} lies outside it`;
   const arrows = folderArrows[roomName];

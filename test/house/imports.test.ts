@@ -142,8 +142,9 @@ const forbidden: readonly (readonly [room: string, file: string, specifier: stri
   ["sim", "world/world.ts", "ws"],
   ["sim", "world/world.ts", "node:fs"],
   ["sim", "world/world.ts", "quorate"],
-  ["quorate", "connect.ts", "@quorate/sim"],
-  ["quorate", "connect.ts", "commander"],
+  ["server", "connect.ts", "@quorate/sim"],
+  ["server", "connect.ts", "commander"],
+  ["sdk", "connection.ts", "node:os"],
   ["unknown", "index.ts", "./x.ts"],
 ];
 for (const [room, file, specifier] of forbidden) {
@@ -167,7 +168,7 @@ const allowed: readonly (readonly [room: string, file: string, specifier: string
   ["net", "node/socket.ts", "ws"],
   ["sim", "world/network.ts", "@quorate/net/codec"],
   ["sim", "report/repro.ts", "node:fs"],
-  ["quorate", "create-node.ts", "@quorate/log/node"],
+  ["server", "create-node.ts", "@quorate/log/node"],
 ];
 for (const [room, file, specifier] of allowed) {
   test(`${room}/src/${file} may import ${specifier}`, () => {

@@ -150,7 +150,7 @@ describe("one replica on a disk that fills up", () => {
       fill(filler);
       const code = `
         import { rmSync } from "node:fs";
-        import { createEventLog } from "${import.meta.resolve("../../packages/quorate/src/observe/event-log.ts")}";
+        import { createEventLog } from "${import.meta.resolve("../../packages/server/src/observe/event-log.ts")}";
         const log = await createEventLog({ cluster: "full", node: 1, level: "info", isReadable: false });
         for (let line = 0; line < 12_000; line++) log({ kind: "stopping" });
         rmSync("${filler}");
@@ -208,7 +208,7 @@ test("a node serves although its output goes to a full disk", { skip }, async ()
 });
 
 test("a program whose error output goes to a full disk survives the errors of its node", { skip }, async () => {
-  const errors = import.meta.resolve("../../packages/quorate/src/machine-errors.ts");
+  const errors = import.meta.resolve("../../packages/cluster/src/machine-errors.ts");
   const code = `import { printNodeError } from "${errors}"; printNodeError(new Error("no space"));`;
   assert.deepEqual(await runProgram(code, openSync("/dev/full", "w")), [0, null]);
 });

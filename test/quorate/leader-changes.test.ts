@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Output } from "@quorate/paxos";
-import { LeaderChanges } from "../../packages/quorate/src/observe/leader-changes.ts";
-import { describeEvent } from "../../packages/quorate/src/observe/event-lines.ts";
+import { LeaderChanges } from "../../packages/server/src/observe/leader-changes.ts";
+import { describeEvent } from "../../packages/server/src/observe/event-lines.ts";
 
 /** Follows the leaders that node 1 sees, and returns the lines that it logs. */
 function observed(): { readonly leaders: LeaderChanges; readonly lead: (leader: number) => void; lines: string[] } {

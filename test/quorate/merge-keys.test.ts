@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { mergeKeys, type ReadKeys } from "../../packages/quorate/src/merge-keys.ts";
+import { mergeKeys, type ReadKeys } from "../../packages/sdk/src/merge-keys.ts";
 
 const byCodeUnits = (one: string, other: string): number => (one < other ? -1 : 1);
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nodeSettings } from "../../packages/quorate/src/node-settings.ts";
+import { nodeSettings } from "../../packages/server/src/node-settings.ts";
 
 const PEERS = { 1: "quorate-0:7401", 2: "quorate-1:7401" };
 

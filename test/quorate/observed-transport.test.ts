@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PeerMessage, Transport } from "@quorate/log";
 import type { Sender } from "@quorate/paxos";
-import { ObservedTransport } from "../../packages/quorate/src/observe/observed-transport.ts";
+import { ObservedTransport } from "../../packages/server/src/observe/observed-transport.ts";
 
 test("the progress of peers and the end of a leader are reported for the main group only", () => {
   let receive: (from: Sender, group: number, message: PeerMessage) => void = () => undefined;

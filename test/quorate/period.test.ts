@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { isDue, type LastRun } from "../../packages/quorate/src/recipes/period.ts";
+import { isDue, type LastRun } from "../../packages/sdk/src/recipes/period.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

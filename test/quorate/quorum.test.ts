@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { explainMissingLeader, type NodeAnswer } from "../../packages/quorate/src/cli/quorum.ts";
-import { describePendingUpgrades } from "../../packages/quorate/src/cli/upgrade.ts";
+import { explainMissingLeader, type NodeAnswer } from "../../packages/cli/src/quorum.ts";
+import { describePendingUpgrades } from "../../packages/cli/src/upgrade.ts";
 
 const answered = (node: number, role: "leader" | "follower"): NodeAnswer => ({
   endpoint: `ws://h:${node}`,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readRestoreTime, restoredRevision } from "../../packages/quorate/src/snapshot/restored-revision.ts";
+import { readRestoreTime, restoredRevision } from "../../packages/server/src/snapshot/restored-revision.ts";
 
 test("a later restore gets a higher revision, even from an older backup", () => {
   const nowMs = Date.UTC(2030, 0, 1);

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { Command, CommanderError } from "commander";
 
-import { parseDurationMs, wholeNumber } from "../../packages/quorate/src/cli/options.ts";
-import { parsePeers } from "../../packages/quorate/src/cli/serve.ts";
-import { completeOptions } from "../../packages/quorate/src/cli/settings.ts";
+import { parseDurationMs, wholeNumber } from "../../packages/cli/src/options.ts";
+import { parsePeers } from "../../packages/cli/src/serve.ts";
+import { completeOptions } from "../../packages/cli/src/settings.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-settings-"));
 const file = join(folder, "quorate.json");

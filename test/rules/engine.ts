@@ -25,7 +25,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a learned entry is stored with its origin instead of its teller's ballot",
     patches: [
       {
-        file: "packages/paxos/src/acceptor.ts",
+        file: "packages/paxos/src/acceptor/acceptor.ts",
         anchor: "      return;\n    }\n    this.store(entry);\n",
         replacement: "      return;\n    }\n    this.store({ ...entry, ballot: entry.origin });\n",
       },
@@ -51,7 +51,7 @@ export const ENGINE: readonly Removal[] = [
     without: "accepted is made from what is in memory, not from what is durable",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor:
           "    const { durable } = core.durability;\n    const { promised, voteBallot, abstains } = core.acceptor;",
         replacement:
@@ -77,7 +77,7 @@ export const ENGINE: readonly Removal[] = [
     without: "the watermark passes over votes of any ballot",
     patches: [
       {
-        file: "packages/paxos/src/acceptor.ts",
+        file: "packages/paxos/src/acceptor/acceptor.ts",
         anchor: "vote !== null && vote.ballot === this.voteBallot && !this.isFaulty(next)",
         replacement: "vote !== null && vote.ballot > 0 && !this.isFaulty(next)",
       },
@@ -89,7 +89,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a promise counts for a slot that its node cannot read",
     patches: [
       {
-        file: "packages/paxos/src/prepare-phase.ts",
+        file: "packages/paxos/src/election/prepare-phase.ts",
         anchor: "promiser.pageFrom <= SLOT_MAX || promiser.faulty.has(slot)",
         replacement: "promiser.pageFrom <= SLOT_MAX",
       },
@@ -101,7 +101,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader starts at its own chosenTo + 1, whatever the promises say is chosen",
     patches: [
       {
-        file: "packages/paxos/src/prepare-requests.ts",
+        file: "packages/paxos/src/election/prepare-requests.ts",
         anchor: "if (core.learner.chosenTo >= prepare.chosenTo) return true;",
         replacement: "if (core.learner.chosenTo >= 0 || prepare.chosenTo >= 0) return true;",
       },
@@ -113,7 +113,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader fills reported slots with no-ops",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "const reportedEntry = prepare.valueAt(slot);",
         replacement: "const reportedEntry = prepare.valueAt(-slot);",
       },
@@ -138,7 +138,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader is open before what it proposed again is chosen and applied",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "    if (learner.chosenTo < accepts.openSlot || learner.appliedTo < accepts.openSlot) return;\n",
         replacement: "    if (learner.chosenTo < 0) return;\n",
       },
@@ -150,7 +150,7 @@ export const ENGINE: readonly Removal[] = [
     without: "every entry is called anchored",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "const anchored = this.core.learner.chosenTo === slot - 1;",
         replacement: "const anchored = true;",
       },
@@ -162,7 +162,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader proposes a set whose quorum does not answer",
     patches: [
       {
-        file: "packages/paxos/src/member-change.ts",
+        file: "packages/paxos/src/membership/member-change.ts",
         anchor: "if (quorum.isAcceptQuorum(respondingVoters) && quorum.isPrepareQuorum(respondingVoters)) return null;",
         replacement: "if (respondingVoters >= 0) return null;",
       },
@@ -174,12 +174,12 @@ export const ENGINE: readonly Removal[] = [
     without: "batches are proposed above a change that is not chosen",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "if (accepts.changeSlot !== 0 || !this.prepareRequests.learnReportedSlots()) return false;",
         replacement: "if (!this.prepareRequests.learnReportedSlots()) return false;",
       },
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "      accepts.changeSlot !== 0 ||\n      this.memberChange.isStepReady ||",
         replacement: "      this.memberChange.isStepReady ||",
       },
@@ -191,7 +191,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader carries out a change that was planned on other members",
     patches: [
       {
-        file: "packages/paxos/src/outdated-order.ts",
+        file: "packages/paxos/src/membership/outdated-order.ts",
         anchor: "if (plannedAtSlot === undefined || plannedAtSlot === slot) return null;",
         replacement: "if (plannedAtSlot === undefined || slot >= 0) return null;",
       },
@@ -203,7 +203,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader goes on above a change without promises of the new set",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "    this.hasPromises = false;\n    this.prepareRequests.askMissing();",
         replacement: "    this.prepareRequests.askMissing();",
       },
@@ -227,7 +227,7 @@ export const ENGINE: readonly Removal[] = [
     without: "who does not know that it is removed is not told",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: "    this.catchUp.sendChosen(peer.node, chosenTo + 1);\n    return selfRemoved;",
         replacement: "    return selfRemoved;",
       },
@@ -239,7 +239,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a removed node goes before the new set has what only it may have",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: "if (core.learner.quorum.isAcceptQuorum(this.informedVoters)) {",
         replacement: "if (core.learner.quorum.isAcceptQuorum(this.informedVoters) || core.nowMs > 0) {",
       },
@@ -251,7 +251,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a voter that stays without a vote leaves it to others to tell the new set",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: "core.nowMs < this.nextAskMs || core.isVoter) return;",
         replacement: "core.nowMs < this.nextAskMs || this.isMember) return;",
       },
@@ -263,7 +263,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a removed node stops although it may be a member again",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: "if (this.isMember || !this.mayBeMember()) {",
         replacement: "if (this.isMember || !this.mayBeMember() || core.nowMs > 0) {",
       },
@@ -299,7 +299,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a replaced disk that leads goes on above the change that replaces it",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: `      return this.actions.resign("another disk of this node is a member", 0);\n`,
         replacement: "      this.prepareRequests.askMissing();\n",
       },
@@ -311,7 +311,7 @@ export const ENGINE: readonly Removal[] = [
     without: "what is acknowledged is taken as chosen whatever ballot it was accepted in",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "vote === null || vote.ballot < ballot ||",
         replacement: "vote === null ||",
       },
@@ -324,7 +324,7 @@ export const ENGINE: readonly Removal[] = [
     without: "after a restart nothing above the checkpoint is known chosen, the last change neither",
     patches: [
       {
-        file: "packages/paxos/src/catch-up.ts",
+        file: "packages/paxos/src/learner/catch-up.ts",
         anchor: "while (this.lacksRecovered) {",
         replacement: "while (this.lacksRecovered && learner.chosenTo < learner.appliedTo) {",
       },
@@ -348,7 +348,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a read is confirmed by the round that is under way",
     patches: [
       {
-        file: "packages/paxos/src/heartbeat-rounds.ts",
+        file: "packages/paxos/src/leader/heartbeat-rounds.ts",
         anchor: "const confirmedRound = this.highestReachedByQuorum((peer) => peer.answeredRound, this.round);",
         replacement:
           "const confirmedRound = this.highestReachedByQuorum((peer) => peer.answeredRound + 1, this.round);",
@@ -361,7 +361,7 @@ export const ENGINE: readonly Removal[] = [
     without: "an answer to a round that another process began confirms a read",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "if (message.life !== this.core.config.life || !this.heartbeatRounds.hasBegun(message.round))",
         replacement: "if (!this.heartbeatRounds.hasBegun(message.round))",
       },
@@ -373,7 +373,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a lease is released by whoever gives up the same ballot, from whatever disk",
     patches: [
       {
-        file: "packages/paxos/src/lease.ts",
+        file: "packages/paxos/src/reads/lease.ts",
         anchor: "const isHolder = this.holderIncarnation === 0 || this.holderIncarnation === incarnation;",
         replacement: "const isHolder = this.holderIncarnation >= 0 || this.holderIncarnation === incarnation;",
       },
@@ -385,7 +385,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a lease is released by whoever gives up a higher ballot",
     patches: [
       {
-        file: "packages/paxos/src/lease.ts",
+        file: "packages/paxos/src/reads/lease.ts",
         anchor: "if (this.ballot === ballot && isHolder) this.untilMs = -Infinity;",
         replacement: "if (this.ballot < ballot || (this.ballot === ballot && isHolder)) this.untilMs = -Infinity;",
       },
@@ -397,7 +397,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a lease is used for all of its length, whatever clocks do",
     patches: [
       {
-        file: "packages/paxos/src/lease.ts",
+        file: "packages/paxos/src/reads/lease.ts",
         anchor: "return (leaseMs * (1 - drift)) / (1 + drift) - CLOCK_PAUSE_MS_MAX;",
         replacement: "return leaseMs + drift * 0;",
       },
@@ -409,7 +409,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a grant binds nobody",
     patches: [
       {
-        file: "packages/paxos/src/lease.ts",
+        file: "packages/paxos/src/reads/lease.ts",
         anchor: "return nowMs < this.untilMs && ballot > this.ballot;",
         replacement: "return nowMs < -1 && ballot > this.ballot;",
       },
@@ -433,7 +433,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a node with a full disk starts its pre-vote as early as any other",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "(core.avoidsLeading ? EXTRA_TIMEOUTS_TO_AVOID_LEADING * this.timeoutMs : 0)",
         replacement: "0",
       },
@@ -445,7 +445,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a voter agrees in a pre-vote although it hears a leader",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "return this.isLeaderLost || core.nowMs - this.leaderHeardMs >= this.timeoutMs;",
         replacement: "return this.isLeaderLost || core.nowMs - this.leaderHeardMs >= 0;",
       },
@@ -457,7 +457,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a voter whose disk is stalled says yes, and cannot promise",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "    if (core.isDiskStalled) return false;\n",
         replacement: "",
       },
@@ -469,7 +469,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a campaign has an election timeout, however slow the disks are",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "firstMs * 2 ** doublings",
         replacement: "Math.min(this.timeoutMs, firstMs * 2 ** doublings)",
       },
@@ -481,7 +481,7 @@ export const ENGINE: readonly Removal[] = [
     without: "whoever promised a ballot does not wait for it",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "if (this.promiseBallot(ballot)) this.election.postponeCampaign();",
         replacement: "this.promiseBallot(ballot);",
       },
@@ -493,7 +493,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a new leader waits for first answers no longer than on links without delay",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "    this.deadline.onQuorumResponse();\n    this.heartbeatRounds.start();\n",
         replacement: "    this.deadline.restart();\n    this.heartbeatRounds.start();\n",
       },
@@ -505,7 +505,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a leader that no quorum answers goes on",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: `    if (this.deadline.hasPassed) return this.actions.resign("no quorum answered for an election timeout", 0);\n`,
         replacement: "",
       },
@@ -517,7 +517,7 @@ export const ENGINE: readonly Removal[] = [
     without: "the election timeout does not grow with the delays that are measured",
     patches: [
       {
-        file: "packages/paxos/src/election-timeout.ts",
+        file: "packages/paxos/src/election/election-timeout.ts",
         anchor: "const TIMEOUT_GROWTH_MAX = 8;",
         replacement: "const TIMEOUT_GROWTH_MAX = 1;",
       },
@@ -529,7 +529,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a process that is gone is not suspected",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "if (node !== this.leader || this.isLeaderLost) return;",
         replacement: "if (node > 0) return;",
       },
@@ -541,7 +541,7 @@ export const ENGINE: readonly Removal[] = [
     without: "a machine that slept keeps its lease",
     patches: [
       {
-        file: "packages/paxos/src/heartbeat-rounds.ts",
+        file: "packages/paxos/src/leader/heartbeat-rounds.ts",
         anchor: "    this.grantsVoidUntilMs = Math.max(this.grantsVoidUntilMs, this.core.nowMs);\n",
         replacement: "",
       },

@@ -9,7 +9,7 @@ export const IDLE_GROUPS: readonly Removal[] = [
     without: "a node does not ask a leader that uses members which the node does not know",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: "core.nowMs >= this.askNewerLeaderMs",
         replacement: "core.nowMs >= Math.max(Infinity, this.askNewerLeaderMs)",
       },
@@ -21,7 +21,7 @@ export const IDLE_GROUPS: readonly Removal[] = [
     without: "a node relies on a leader although it has promised a higher ballot",
     patches: [
       {
-        file: "packages/paxos/src/followed-claim.ts",
+        file: "packages/paxos/src/acceptor/followed-claim.ts",
         anchor: "this.ballot >= this.core.acceptor.promised;",
         replacement: "this.ballot >= Math.min(0, this.core.acceptor.promised);",
       },
@@ -33,7 +33,7 @@ export const IDLE_GROUPS: readonly Removal[] = [
     without: "a member counts as caught up because its node is alive",
     patches: [
       {
-        file: "packages/paxos/src/member-change.ts",
+        file: "packages/paxos/src/membership/member-change.ts",
         anchor: "if (target === null || peers.hasPresumedAnswer(nowMs - currentElectionTimeoutMs)) return null;",
         replacement: "if (target === null || peers.hasPresumedAnswer(nowMs + currentElectionTimeoutMs)) return null;",
       },

@@ -111,7 +111,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a refusal is believed though an earlier copy may have got through",
     patches: [
       {
-        file: "packages/client/src/request.ts",
+        file: "packages/client/src/requests/request.ts",
         anchor: "(this.isOutcomeUnknown || this.link !== null)",
         replacement: "(this.isOutcomeUnknown && this.link !== null)",
       },
@@ -123,7 +123,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "cancelling here is an answer",
     patches: [
       {
-        file: "packages/client/src/requests.ts",
+        file: "packages/client/src/requests/requests.ts",
         anchor: `const outcome = request.mayBeApplied ? "unknown"`,
         replacement: `const outcome = request.mayBeApplied && code !== "ABORTED" ? "unknown"`,
       },
@@ -135,7 +135,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a replica that could not tell is forgotten once another refuses",
     patches: [
       {
-        file: "packages/client/src/request.ts",
+        file: "packages/client/src/requests/request.ts",
         anchor: `      if (frame.outcome === "unknown" && !frame.settled) this.isOutcomeUnknown = true;\n`,
         replacement: "",
       },
@@ -171,7 +171,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "the local lease counts from the copy of a renewal that was answered",
     patches: [
       {
-        file: "packages/client/src/request.ts",
+        file: "packages/client/src/requests/request.ts",
         anchor: "if (this.isInternal) this.firstSent ??= this.#owner.leaseTime();",
         replacement: "if (this.isInternal) this.firstSent = this.#owner.leaseTime();",
       },
@@ -183,7 +183,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a session is believed in while its close is on the way",
     patches: [
       {
-        file: "packages/client/src/sessions.ts",
+        file: "packages/client/src/sessions/sessions.ts",
         anchor: "    session.end();\n    const { send, limits } = this.#options;\n",
         replacement:
           "    const { send, limits } = this.#options;\n    this.#options.clock.after(0, () => session.end());\n",

@@ -1,6 +1,6 @@
 import { argument, type Caller, KEY_LENGTH_MAX, type Signature } from "@quorate/machine";
 import type { Client } from "./client-interface.ts";
-import type { GroupCallers } from "./group-callers.ts";
+import type { GroupCallers } from "./groups/group-callers.ts";
 
 const { abortSignal, callback, duration, fields, flag, oneOf, optional, options, text, wholeNumber } = argument;
 

@@ -1,9 +1,9 @@
 import type { AsyncClosable, Caller, CallOptions } from "@quorate/machine";
-import type { MemberChange } from "./dial.ts";
-import type { SnapshotPart, SnapshotPlace } from "./endpoint-requests.ts";
-import type { GroupCallers } from "./group-callers.ts";
-import type { EndpointStatus } from "./link.ts";
-import type { ReplicaReport } from "./replica-report.ts";
+import type { MemberChange } from "./connections/dial.ts";
+import type { SnapshotPart, SnapshotPlace } from "./connections/endpoint-requests.ts";
+import type { GroupCallers } from "./groups/group-callers.ts";
+import type { EndpointStatus } from "./connections/link.ts";
+import type { ReplicaReport } from "./connections/replica-report.ts";
 
 /**
  * Sends calls, reads and watches to a cluster of replicas, and retries them. A client that was

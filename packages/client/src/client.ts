@@ -11,15 +11,15 @@ import {
   type Settled,
 } from "@quorate/machine";
 import { CLIENT_ARGUMENTS } from "./arguments.ts";
-import type { Dial, MemberChange } from "./dial.ts";
+import type { Dial, MemberChange } from "./connections/dial.ts";
 import type { Client } from "./client-interface.ts";
-import { EndpointRequests, type SnapshotPart, type SnapshotPlace } from "./endpoint-requests.ts";
-import { Endpoints } from "./endpoints.ts";
-import { closedError } from "./group-client.ts";
-import { GroupClients } from "./group-clients.ts";
+import { EndpointRequests, type SnapshotPart, type SnapshotPlace } from "./connections/endpoint-requests.ts";
+import { Endpoints } from "./connections/endpoints.ts";
+import { closedError } from "./groups/group-client.ts";
+import { GroupClients } from "./groups/group-clients.ts";
 import { CLIENT_LIMITS, type ClientLimits, SESSION_TTL_MS } from "./limits.ts";
-import type { EndpointStatus } from "./link.ts";
-import type { ReplicaReport } from "./replica-report.ts";
+import type { EndpointStatus } from "./connections/link.ts";
+import type { ReplicaReport } from "./connections/replica-report.ts";
 import { WakeUps } from "./wake-ups.ts";
 
 /** Options of `createClient`. */

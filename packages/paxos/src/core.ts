@@ -1,19 +1,19 @@
-import { Acceptor } from "./acceptor.ts";
+import { Acceptor } from "./acceptor/acceptor.ts";
 import type { Ballot } from "./ballot.ts";
 import type { EngineConfig } from "./config.ts";
-import { ElectionTimeout } from "./election-timeout.ts";
-import { Durability, type DurableMark, type DurabilityContext } from "./durability.ts";
-import type { EngineEvent, IgnoreReason } from "./events.ts";
-import { OutputQueue } from "./output-queue.ts";
-import { Grants } from "./lease.ts";
-import { Learner } from "./learner.ts";
-import type { Member } from "./members.ts";
+import { ElectionTimeout } from "./election/election-timeout.ts";
+import { Durability, type DurableMark, type DurabilityContext } from "./acceptor/durability.ts";
+import type { EngineEvent, IgnoreReason } from "./output/events.ts";
+import { OutputQueue } from "./output/output-queue.ts";
+import { Grants } from "./reads/lease.ts";
+import { Learner } from "./learner/learner.ts";
+import type { Member } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
-import type { Send, Supply } from "./output.ts";
+import type { Send, Supply } from "./output/output.ts";
 import { Peers } from "./peers.ts";
-import { ReadIndex } from "./read-index.ts";
-import type { DurableState } from "./record.ts";
-import { SlotWindow } from "./slot-window.ts";
+import { ReadIndex } from "./reads/read-index.ts";
+import type { DurableState } from "./acceptor/record.ts";
+import { SlotWindow } from "./acceptor/slot-window.ts";
 
 /**
  * Highest value of `Core.diskStallMs`, in milliseconds. A disk that needs longer is of no use to a

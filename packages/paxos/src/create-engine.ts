@@ -1,25 +1,25 @@
 import type { Ballot } from "./ballot.ts";
-import { CatchUp } from "./catch-up.ts";
+import { CatchUp } from "./learner/catch-up.ts";
 import { copyOf } from "./copy.ts";
 import type { EngineConfig } from "./config.ts";
 import { Core } from "./core.ts";
-import { Election } from "./election.ts";
+import { Election } from "./election/election.ts";
 import type { Engine, MemberChangeOptions, OrderOptions, ProposeResult, Refusal, RemainingInputs } from "./engine.ts";
 import { fingerprintOfEngine } from "./fingerprint.ts";
-import { Follower } from "./follower.ts";
+import { Follower } from "./acceptor/follower.ts";
 import { hearNodes } from "./hear-nodes.ts";
 import { must } from "./invariants.ts";
-import { Leadership } from "./leadership.ts";
-import { forgetLongLeases, longestGrantMs } from "./lease-length.ts";
-import { RemovalNotifier } from "./leaving.ts";
-import type { MembershipEpoch, Members } from "./members.ts";
+import { Leadership } from "./leader/leadership.ts";
+import { forgetLongLeases, longestGrantMs } from "./reads/lease-length.ts";
+import { RemovalNotifier } from "./membership/leaving.ts";
+import type { MembershipEpoch, Members } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
 import type { NodeReport } from "./node-report.ts";
-import type { Output } from "./output.ts";
-import { createOutput, isSameState, createOutputState, type OutputState } from "./output-state.ts";
+import type { Output } from "./output/output.ts";
+import { createOutput, isSameState, createOutputState, type OutputState } from "./output/output-state.ts";
 import type { EngineActions } from "./engine-actions.ts";
-import type { DurableState } from "./record.ts";
-import { measureVoterLag } from "./settled-members.ts";
+import type { DurableState } from "./acceptor/record.ts";
+import { measureVoterLag } from "./membership/settled-members.ts";
 import { isWellFormed } from "./well-formed.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { Ballot } from "./ballot.ts";
-import type { Members } from "./members.ts";
+import type { Members } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
 import type { NodeReport } from "./node-report.ts";
-import type { Output } from "./output.ts";
+import type { Output } from "./output/output.ts";
 
 /**
  * The outcome of `propose`. `taken`: the batch was proposed. Every other outcome means that nothing

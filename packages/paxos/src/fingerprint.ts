@@ -1,8 +1,8 @@
 import { fingerprintOf } from "./copy.ts";
 import type { Core } from "./core.ts";
-import type { Election } from "./election.ts";
+import type { Election } from "./election/election.ts";
 import type { RemainingInputs } from "./engine.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader/leadership.ts";
 
 /** Returns the state of an engine as a string (see `Engine.fingerprint`). */
 export function fingerprintOfEngine(

@@ -1,5 +1,5 @@
 import type { Core } from "./core.ts";
-import type { Election } from "./election.ts";
+import type { Election } from "./election/election.ts";
 import type { EngineActions } from "./engine-actions.ts";
 import type { NodeReport } from "./node-report.ts";
 

@@ -1,7 +1,7 @@
 import type { Ballot } from "./ballot.ts";
 import type { Sender } from "./message.ts";
 import type { NodeReport } from "./node-report.ts";
-import type { HeardPeer } from "./record.ts";
+import type { HeardPeer } from "./acceptor/record.ts";
 
 /**
  * Another node with one particular disk (rule 14). If the node gets a new disk, it is a new peer.

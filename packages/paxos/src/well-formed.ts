@@ -1,6 +1,6 @@
 import { type Ballot, NODE_MAX, nodeOf, roundOf } from "./ballot.ts";
 import type { Entry } from "./entry.ts";
-import { decodeMembers } from "./members-codec.ts";
+import { decodeMembers } from "./membership/members-codec.ts";
 import { type Message, SLOT_MAX } from "./message.ts";
 
 /**

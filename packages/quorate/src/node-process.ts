@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { STOPPED_BY_PARENT_VARIABLE, type ServeNotice } from "./cli/serve.ts";
-import { packageFile } from "./package-file.ts";
+import { STOPPED_BY_PARENT_VARIABLE, type ServeNotice } from "@quorate/cli/serve";
+import { packageFile } from "@quorate/server/package-file";
 
 /** Options of {@link NodeProcess}. */
 export interface NodeProcessOptions {

@@ -1,3 +1,9 @@
+import { argument, type Signature } from "@quorate/machine";
+import { GROUPS_MAX } from "@quorate/ranges";
+import { clusterNameRule, type Rules } from "@quorate/sdk";
+
+const { fields, listOf, text, wholeNumber } = argument;
+
 /** Options of `startTestCluster`. */
 export interface TestClusterOptions {
   /** Number of nodes, 1 … 31. The default is 3. */
@@ -30,3 +36,14 @@ export interface TestClusterOptions {
    */
   readonly groups?: number;
 }
+
+const testClusterRules: Rules<TestClusterOptions> = {
+  nodes: wholeNumber(1, 31),
+  folder: text(1),
+  data: text(1),
+  cluster: clusterNameRule,
+  limits: fields({}),
+  groups: wholeNumber(1, GROUPS_MAX),
+  machines: listOf((value) => (typeof value === "string" || value instanceof URL ? "" : "the path or URL of a file")),
+};
+export const START_TEST_CLUSTER_ARGUMENTS: Signature = { options: argument.options(testClusterRules) };

@@ -5,9 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { argument, type AsyncClosable } from "@quorate/machine";
-import { START_TEST_CLUSTER_ARGUMENTS } from "./arguments.ts";
 import { NodeProcess } from "./node-process.ts";
-import type { TestClusterOptions } from "./test-cluster-options.ts";
+import { START_TEST_CLUSTER_ARGUMENTS, type TestClusterOptions } from "./test-cluster-options.ts";
 
 /**
  * A cluster on this machine for tests and benchmarks, with one process per node. `await using`

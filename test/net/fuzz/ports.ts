@@ -17,8 +17,8 @@ import {
   encodeSender,
   joinItems,
 } from "@quorate/net/codec";
-import { ClientAccess } from "../../../packages/quorate/src/security/client-access.ts";
-import { hashOf } from "../../../packages/quorate/src/security/tokens.ts";
+import { ClientAccess } from "../../../packages/server/src/security/client-access.ts";
+import { hashOf } from "../../../packages/server/src/security/tokens.ts";
 import { guardClient } from "../../../packages/net/src/node/client-guard.ts";
 import { mutated, randomFrom } from "./mutate.ts";
 

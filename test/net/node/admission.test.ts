@@ -5,7 +5,7 @@ import { after, test } from "node:test";
 import type { ClientPort } from "@quorate/net";
 import { type NodeTls, formatOwnerUri } from "@quorate/net/node";
 import { toCountedAddress } from "../../../packages/net/src/node/client-address.ts";
-import { makeAuthority, makeCertificate } from "../../../packages/quorate/src/security/make-certificates.ts";
+import { makeAuthority, makeCertificate } from "../../../packages/cli/src/make-certificates.ts";
 import { closing, listening, rawSocket, until } from "../sockets.ts";
 
 const sockets: Socket[] = [];

@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { catalogMachine, type NodeState } from "@quorate/catalog";
 import { connect, createNode, freePorts, type QuorateNode } from "quorate";
-import { findNode, readClusterView } from "../../../packages/quorate/src/groups/cluster-view.ts";
-import { drainNode } from "../../../packages/quorate/src/cli/node-leave.ts";
-import { changeNodeState, waitForChange } from "../../../packages/quorate/src/cli/node-state.ts";
+import { findNode, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
+import { drainNode } from "../../../packages/cli/src/node-leave.ts";
+import { changeNodeState, waitForChange } from "../../../packages/cli/src/node-state.ts";
 
 test("`node drain` ends with an error if the node is no longer drained", async () => {
   const data = mkdtempSync(join(tmpdir(), "quorate-drain-"));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberChange, ReplicaReport } from "@quorate/client";
 import { QuorateError } from "@quorate/machine";
-import { completeChange } from "../../../packages/quorate/src/cli/member.ts";
+import { completeChange } from "../../../packages/cli/src/member.ts";
 
 const LIMIT = { timeoutMs: 60_000 };
 

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import { groupsOf, type PlacementStatus } from "@quorate/placement";
-import { describeState } from "../../../packages/quorate/src/cli/group.ts";
-import { toNodeRows } from "../../../packages/quorate/src/cli/node.ts";
-import { withDisk } from "../../../packages/quorate/src/cli/node-add.ts";
-import { findDependentGroups } from "../../../packages/quorate/src/cli/node-leave.ts";
-import { describeStatus, explainGroup } from "../../../packages/quorate/src/cli/placement.ts";
+import { describeState } from "../../../packages/cli/src/group.ts";
+import { toNodeRows } from "../../../packages/cli/src/node.ts";
+import { withDisk } from "../../../packages/cli/src/node-add.ts";
+import { findDependentGroups } from "../../../packages/cli/src/node-leave.ts";
+import { describeStatus, explainGroup } from "../../../packages/cli/src/placement.ts";
 import { ModelCluster } from "../../placement/model-cluster.ts";
 
 const MIB = 2 ** 20;

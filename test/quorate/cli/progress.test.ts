@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Progress } from "../../../packages/quorate/src/cli/progress.ts";
-import { showBytes, showDuration, showShare } from "../../../packages/quorate/src/cli/units.ts";
+import { Progress } from "../../../packages/cli/src/progress.ts";
+import { showBytes, showDuration, showShare } from "../../../packages/cli/src/units.ts";
 
 function collect(
   isTTY: boolean,

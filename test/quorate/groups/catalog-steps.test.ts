@@ -7,7 +7,7 @@ import {
   type MainGroupState,
   nextCatalogCommand,
   type OwnEntry,
-} from "../../../packages/quorate/src/groups/catalog-steps.ts";
+} from "../../../packages/cluster/src/groups/catalog-steps.ts";
 
 const entryOf = (node: number, changes: Partial<OwnEntry> = {}): OwnEntry => ({
   node,

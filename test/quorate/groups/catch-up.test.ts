@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import type { GroupReport, ViewedNode } from "@quorate/placement";
-import { CatchUp } from "../../../packages/quorate/src/groups/catch-up.ts";
+import { CatchUp } from "../../../packages/cluster/src/groups/catch-up.ts";
 
 const GROUP = 7;
 

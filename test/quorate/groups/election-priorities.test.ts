@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { electionPriorities } from "../../../packages/quorate/src/groups/election-priorities.ts";
+import { electionPriorities } from "../../../packages/cluster/src/groups/election-priorities.ts";
 
 /** 60 groups, each on three of five nodes. */
 const groups = Array.from({ length: 60 }, (_, index) => ({

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
 import { createNode, freePorts, fromReducer, keyed, type KeyedMachineDefinition, type NodeOptions } from "quorate";
-import { ACTIVATE_TOPIC, activationCodecs } from "../../../packages/quorate/src/groups/group-upgrades.ts";
+import { ACTIVATE_TOPIC, activationCodecs } from "../../../packages/cluster/src/groups/group-upgrades.ts";
 import { until } from "../../net/sockets.ts";
 import { quorate as runCommand } from "../command.ts";
 

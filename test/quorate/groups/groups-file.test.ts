@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { initialGroupMap } from "@quorate/ranges";
-import { GroupsFile, type SavedGroups } from "../../../packages/quorate/src/groups/groups-file.ts";
+import { GroupsFile, type SavedGroups } from "../../../packages/cluster/src/groups/groups-file.ts";
 
 const data = await mkdtemp(join(tmpdir(), "quorate-groups-"));
 after(() => rm(data, { recursive: true, force: true }));

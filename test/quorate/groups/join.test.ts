@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts, type QuorateNode } from "quorate";
-import { findNode, groupsOn, readClusterView } from "../../../packages/quorate/src/groups/cluster-view.ts";
-import { waitForNode } from "../../../packages/quorate/src/cli/member.ts";
-import { addNodeToCluster } from "../../../packages/quorate/src/cli/node-add.ts";
-import type { CommonOptions } from "../../../packages/quorate/src/cli/options.ts";
-import { drainNode } from "../../../packages/quorate/src/cli/node-leave.ts";
-import { waitForChange } from "../../../packages/quorate/src/cli/node-state.ts";
+import { findNode, groupsOn, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
+import { waitForNode } from "../../../packages/cli/src/member.ts";
+import { addNodeToCluster } from "../../../packages/cli/src/node-add.ts";
+import type { CommonOptions } from "../../../packages/cli/src/options.ts";
+import { drainNode } from "../../../packages/cli/src/node-leave.ts";
+import { waitForChange } from "../../../packages/cli/src/node-state.ts";
 import { rooms } from "../rooms-machine.ts";
 
 const LIMIT = { timeoutMs: 60_000 };

@@ -16,8 +16,8 @@ import {
   saveFolders,
   saveSnapshot,
 } from "quorate";
-import { waitForChange } from "../../../packages/quorate/src/cli/node-state.ts";
-import { type ClusterView, readClusterView } from "../../../packages/quorate/src/groups/cluster-view.ts";
+import { waitForChange } from "../../../packages/cli/src/node-state.ts";
+import { type ClusterView, readClusterView } from "../../../packages/cluster/src/groups/cluster-view.ts";
 import { quorate } from "../command.ts";
 import { rooms } from "../rooms-machine.ts";
 

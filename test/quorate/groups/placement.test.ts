@@ -11,9 +11,9 @@ import {
   createAskNode,
   findNode,
   readClusterView,
-} from "../../../packages/quorate/src/groups/cluster-view.ts";
-import { drainNode, removeNode } from "../../../packages/quorate/src/cli/node-leave.ts";
-import { waitForChange } from "../../../packages/quorate/src/cli/node-state.ts";
+} from "../../../packages/cluster/src/groups/cluster-view.ts";
+import { drainNode, removeNode } from "../../../packages/cli/src/node-leave.ts";
+import { waitForChange } from "../../../packages/cli/src/node-state.ts";
 import { rooms } from "../rooms-machine.ts";
 
 const LIMIT = { timeoutMs: 60_000 };

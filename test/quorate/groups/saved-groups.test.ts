@@ -16,8 +16,8 @@ import {
   saveFolders,
   saveSnapshot,
 } from "quorate";
-import { GroupMachines } from "../../../packages/quorate/src/groups/group-machines.ts";
-import { createEmptyGroup } from "../../../packages/quorate/src/snapshot/empty-group.ts";
+import { GroupMachines } from "../../../packages/cluster/src/groups/group-machines.ts";
+import { createEmptyGroup } from "../../../packages/server/src/snapshot/empty-group.ts";
 import { rooms } from "../rooms-machine.ts";
 
 const GROUPS = [2, 3, 4];

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Host } from "@quorate/log";
 import { createNode, freePorts, QuorateError, type QuorateNode } from "quorate";
-import { livenessPage } from "../../../packages/quorate/src/http/health.ts";
+import { livenessPage } from "../../../packages/server/src/http/health.ts";
 
 const data = await mkdtemp(join(tmpdir(), "quorate-health-"));
 after(() => rm(data, { recursive: true, force: true }));

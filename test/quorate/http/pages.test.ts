@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { after, test } from "node:test";
-import { plainText, servePages } from "../../../packages/quorate/src/http/pages.ts";
-import { MONITORING, NO_PERMISSIONS } from "../../../packages/quorate/src/security/permission.ts";
+import { plainText, servePages } from "../../../packages/server/src/http/pages.ts";
+import { MONITORING, NO_PERMISSIONS } from "../../../packages/server/src/security/permission.ts";
 
 const server = createServer(
   servePages({

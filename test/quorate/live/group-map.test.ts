@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_MEMBERSHIP } from "@quorate/placement";
-import { describeGroup, describeRow, type MappedNode, mapGroups } from "../../../packages/quorate/page/group-map.ts";
-import { toLiveReplicas } from "../../../packages/quorate/src/live/live-replicas.ts";
+import { describeGroup, describeRow, type MappedNode, mapGroups } from "../../../packages/server/page/group-map.ts";
+import { toLiveReplicas } from "../../../packages/cluster/src/groups/live-replicas.ts";
 import { ModelCluster } from "../../placement/model-cluster.ts";
 
 /** Returns what the page gets from the nodes of a cluster. */

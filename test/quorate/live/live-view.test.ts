@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicaReport } from "quorate";
-import { entryDescriber } from "../../../packages/quorate/src/live/describe-entry.ts";
-import type { LiveData } from "../../../packages/quorate/src/live/live-data.ts";
-import { LiveView } from "../../../packages/quorate/src/live/live-view.ts";
-import { LogTrace } from "../../../packages/quorate/src/live/log-trace.ts";
+import { entryDescriber } from "../../../packages/server/src/live/describe-entry.ts";
+import type { LiveData } from "../../../packages/sdk/src/live-data.ts";
+import { LiveView } from "../../../packages/server/src/live/live-view.ts";
+import { LogTrace } from "../../../packages/server/src/live/log-trace.ts";
 
 test("a node reads its state once for all pages that ask at about the same time", async (context) => {
   let nowMs = 0;

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { kvMachine } from "@quorate/kv";
 import { encodeBatch, type MachineDefinition, SESSION_MACHINE, sessionCommands, type Shape } from "@quorate/machine";
 import { ballotOf, type Entry, type Output } from "@quorate/paxos";
-import { entryDescriber } from "../../../packages/quorate/src/live/describe-entry.ts";
-import { LogTrace } from "../../../packages/quorate/src/live/log-trace.ts";
+import { entryDescriber } from "../../../packages/server/src/live/describe-entry.ts";
+import { LogTrace } from "../../../packages/server/src/live/log-trace.ts";
 
 const store = kvMachine();
 const { encode } = store.codecs.command;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReplicaReport } from "quorate";
-import type { ObservedCluster, ObservedNode } from "../../../packages/quorate/page/observed.ts";
-import { judge, type Verdict } from "../../../packages/quorate/page/verdict.ts";
+import type { ObservedCluster, ObservedNode } from "../../../packages/server/page/observed.ts";
+import { judge, type Verdict } from "../../../packages/server/page/verdict.ts";
 
 /**
  * Returns the verdict on a cluster with voters 1 to `voters`, whose node 1 leads.

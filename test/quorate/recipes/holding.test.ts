@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Code, QuorateError } from "@quorate/machine";
 import type { HeldLock, LockClient } from "quorate";
-import { whileHolding } from "../../../packages/quorate/src/recipes/holding.ts";
+import { whileHolding } from "../../../packages/sdk/src/recipes/holding.ts";
 import { FakeLock } from "./fake-lock.ts";
 
 /** Runs `work` under one lock after the other, and returns all of them. */

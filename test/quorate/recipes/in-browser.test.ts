@@ -31,7 +31,7 @@ export async function run(endpoint) {
 
 test("a page can use all recipes, also if the browser does not trust its origin", { skip }, async () => {
   const { outputFiles } = await build({
-    stdin: { contents: PROGRAM, resolveDir: fileURLToPath(new URL("../../../packages/quorate/src", import.meta.url)) },
+    stdin: { contents: PROGRAM, resolveDir: fileURLToPath(new URL("../../../packages/sdk/src", import.meta.url)) },
     bundle: true,
     format: "iife",
     globalName: "program",

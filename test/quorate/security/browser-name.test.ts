@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { createNode, freePorts } from "quorate";
 import { WebSocket } from "ws";
-import { connect } from "../../../packages/quorate/src/browser.ts";
+import { connect } from "../../../packages/sdk/src/browser.ts";
 
 test("the name under which a browser holds locks reveals nothing of its random seed", async (context) => {
   const data = mkdtempSync(join(tmpdir(), "quorate-browser-"));

@@ -8,9 +8,9 @@ import { encodeClientHello } from "@quorate/net/codec";
 import { formatOwnerUri } from "@quorate/net/node";
 import { connect, type Quorate, type QuorateError } from "quorate";
 import { WebSocket } from "ws";
-import { NodeSecurity } from "../../../packages/quorate/src/security/node-security.ts";
-import { readClientTls } from "../../../packages/quorate/src/security/tls-folder.ts";
-import { hashOf, newToken, writeTokens } from "../../../packages/quorate/src/security/tokens.ts";
+import { NodeSecurity } from "../../../packages/server/src/security/node-security.ts";
+import { readClientTls } from "../../../packages/server/src/security/tls-folder.ts";
+import { hashOf, newToken, writeTokens } from "../../../packages/server/src/security/tokens.ts";
 import { until } from "../../net/sockets.ts";
 import { CLUSTER, type SecuredCluster, startSecured } from "./cluster.ts";
 

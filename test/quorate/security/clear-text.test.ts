@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { newToken } from "../../../packages/quorate/src/security/tokens.ts";
+import { newToken } from "../../../packages/server/src/security/tokens.ts";
 import { quorate } from "../command.ts";
 
 /** The first byte of a TLS connection. */

@@ -11,9 +11,9 @@ import {
   type CertificateWithKey,
   makeAuthority,
   makeCertificate,
-} from "../../../packages/quorate/src/security/make-certificates.ts";
-import { describeEvent } from "../../../packages/quorate/src/observe/event-lines.ts";
-import { hashOf, newToken, type StoredToken, writeTokens } from "../../../packages/quorate/src/security/tokens.ts";
+} from "../../../packages/cli/src/make-certificates.ts";
+import { describeEvent } from "../../../packages/server/src/observe/event-lines.ts";
+import { hashOf, newToken, type StoredToken, writeTokens } from "../../../packages/server/src/security/tokens.ts";
 
 /** The name of the cluster in these tests. */
 export const CLUSTER = "vault";

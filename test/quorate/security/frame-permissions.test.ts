@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
-import { framePermissions } from "../../../packages/quorate/src/security/frame-permissions.ts";
-import { ADMIN, NO_PERMISSIONS } from "../../../packages/quorate/src/security/permission.ts";
+import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
+import { ADMIN, NO_PERMISSIONS } from "../../../packages/server/src/security/permission.ts";
 
 const ROUTE = { id: 1, group: 1, passOn: false };
 const BYTES = new Uint8Array(0);

@@ -5,7 +5,7 @@ import { type Caller, QuorateError, sessionResults } from "@quorate/machine";
 import { createClientPort } from "@quorate/net";
 import { dialWebSocket, type Rights } from "@quorate/net/node";
 import { initialGroupMap } from "@quorate/ranges";
-import { createProvingDial } from "../../../packages/quorate/src/security/proving-dial.ts";
+import { createProvingDial } from "../../../packages/sdk/src/proving-dial.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
 import { FakeCluster } from "../../client/fake-cluster.ts";
 import { clock as nodeClock, closing, FakeReplica, listening, until } from "../../net/sockets.ts";

@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Rights } from "@quorate/net/node";
-import { ClientAccess } from "../../../packages/quorate/src/security/client-access.ts";
-import {
-  SESSIONS_PER_GROUP_MAX,
-  SESSIONS_PER_TOKEN_MAX,
-} from "../../../packages/quorate/src/security/session-quota.ts";
-import { hashOf } from "../../../packages/quorate/src/security/tokens.ts";
+import { ClientAccess } from "../../../packages/server/src/security/client-access.ts";
+import { SESSIONS_PER_GROUP_MAX, SESSIONS_PER_TOKEN_MAX } from "../../../packages/server/src/security/session-quota.ts";
+import { hashOf } from "../../../packages/server/src/security/tokens.ts";
 
 const GRANTS = { read: ["app/"], write: [], lock: [], machines: [], metrics: false, admin: false };
 

@@ -8,8 +8,8 @@ import {
   type CertificateWithKey,
   makeAuthority,
   makeCertificate,
-} from "../../../packages/quorate/src/security/make-certificates.ts";
-import { readNodeTls } from "../../../packages/quorate/src/security/tls-folder.ts";
+} from "../../../packages/cli/src/make-certificates.ts";
+import { readNodeTls } from "../../../packages/server/src/security/tls-folder.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-tls-folder-"));
 after(() => rmSync(folder, { recursive: true }));

@@ -8,7 +8,7 @@ import {
   type CertificateWithKey,
   makeAuthority,
   makeCertificate,
-} from "../../../packages/quorate/src/security/make-certificates.ts";
+} from "../../../packages/cli/src/make-certificates.ts";
 
 /** The maximum length. The certificate has room for only a part of it. */
 const CLUSTER = "c".repeat(64);

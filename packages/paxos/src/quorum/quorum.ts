@@ -1,4 +1,4 @@
-import type { Member, Members } from "../members.ts";
+import type { Member, Members } from "../membership/members.ts";
 import { flexible } from "./flexible.ts";
 import { majority } from "./majority.ts";
 import type { PhaseQuorums } from "./is-quorum.ts";

@@ -6,7 +6,7 @@ export const promiseBeforeSync: readonly Mutant[] = [
     what: "A node sends a promise before that promise is on its disk.",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "core.sendWhenDurable([peer.node], acceptor.createPromisePage(",
         replacement: "core.send([peer.node], acceptor.createPromisePage(",
       },

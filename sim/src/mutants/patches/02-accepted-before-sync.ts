@@ -6,7 +6,7 @@ export const acceptedBeforeSync: readonly Mutant[] = [
     what: "An `accepted` message reports votes that are not on disk yet.",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "const { durable } = core.durability;\n    const { promised, voteBallot, abstains }",
         replacement: "const durable = core.createMark(0);\n    const { promised, voteBallot, abstains }",
       },

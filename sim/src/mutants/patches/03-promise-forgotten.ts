@@ -9,7 +9,7 @@ export const promiseForgotten: readonly Mutant[] = [
     patches: [
       WITHOUT_DURABLE_PROMISE_ASSERTION,
       {
-        file: "packages/paxos/src/acceptor.ts",
+        file: "packages/paxos/src/acceptor/acceptor.ts",
         anchor: "this.promised = Math.max(durable.promised, ",
         replacement: "this.promised = Math.max(0, ...durable.accepted.map(({ ballot }) => ballot), ",
       },

@@ -18,7 +18,7 @@ export const ballotUsedTwice: readonly Mutant[] = [
         replacement: "!core.isVoter || ballot < core.acceptor.promised) return;",
       },
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "ballot <= core.acceptor.promised) return false;",
         replacement: "ballot < core.acceptor.promised) return false;",
       },
@@ -33,18 +33,18 @@ export const ballotUsedTwice: readonly Mutant[] = [
       WITHOUT_PROMISED_BALLOT_ASSERTION,
       WITHOUT_CAMPAIGN_BALLOT_ASSERTION,
       {
-        file: "packages/paxos/src/acceptor.ts",
+        file: "packages/paxos/src/acceptor/acceptor.ts",
         anchor: "if (ballot <= this.promised) return false;",
         replacement: "if (ballot === this.promised || ballot < this.promised - (this.promised % 1024)) return false;",
       },
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: 'if (ballot < acceptor.promised)\n      return core.send([peer.node], { kind: "reject"',
         replacement:
           'if (ballot < acceptor.promised - (acceptor.promised % 1024))\n      return core.send([peer.node], { kind: "reject"',
       },
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "else if (ballot < acceptor.promised)",
         replacement: "else if (ballot < acceptor.promised - (acceptor.promised % 1024))",
       },

@@ -14,7 +14,7 @@ export const acceptComparesWithVote: readonly Mutant[] = [
       WITHOUT_VOTE_ASSERTION,
       WITHOUT_LEASE_BALLOT_ASSERTION,
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "else if (ballot < acceptor.promised)",
         replacement: "else if (ballot < acceptor.voteBallot)",
       },

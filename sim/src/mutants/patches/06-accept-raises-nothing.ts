@@ -16,7 +16,7 @@ export const acceptRaisesNothing: readonly Mutant[] = [
       WITHOUT_LEASE_BALLOT_ASSERTION,
       WITHOUT_GRANT_BALLOT_ASSERTION,
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "if (!acceptor.abstains) {\n        this.promiseBallot(ballot);",
         replacement: "if (!acceptor.abstains) {",
       },

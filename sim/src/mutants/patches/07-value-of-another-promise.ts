@@ -4,7 +4,7 @@ import type { Patch } from "../plant.ts";
 function takeValueIf(condition: string): readonly Patch[] {
   return [
     {
-      file: "packages/paxos/src/prepare-phase.ts",
+      file: "packages/paxos/src/election/prepare-phase.ts",
       anchor: "if (highestVote === undefined || vote.ballot > highestVote.ballot)",
       replacement: `if (${condition})`,
     },

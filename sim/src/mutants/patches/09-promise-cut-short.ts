@@ -6,7 +6,7 @@ export const promiseCutShort: readonly Mutant[] = [
     what: "If a promise does not fit into one message, only its first page is sent, and it looks complete.",
     patches: [
       {
-        file: "packages/paxos/src/acceptor.ts",
+        file: "packages/paxos/src/acceptor/acceptor.ts",
         anchor: "        slotTo = slot - 1;\n        break;",
         replacement: "        break;",
       },
@@ -19,7 +19,7 @@ export const promiseCutShort: readonly Mutant[] = [
     what: "A promise leaves out the slots that its sender knows to be chosen, and does not say that they are chosen.",
     patches: [
       {
-        file: "packages/paxos/src/acceptor.ts",
+        file: "packages/paxos/src/acceptor/acceptor.ts",
         anchor: "      slotTo,\n      chosenTo,",
         replacement: "      slotTo,\n      chosenTo: Math.min(chosenTo, slotFrom - 1),",
       },

@@ -6,7 +6,7 @@ export const noopsOverPromises: readonly Mutant[] = [
     what: "A new leader ignores the votes in the promises: it proposes only its own votes, and no-ops in other slots.",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "const reportedEntry = prepare.valueAt(slot);",
         replacement: "const reportedEntry = core.votes.get(slot);",
       },

@@ -12,7 +12,7 @@ export const ballotAdopted: readonly Mutant[] = [
         return this.resign("a higher ballot was promised elsewhere", 0);`,
       },
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "  get leads(): boolean {",
         replacement: `  adopt(ballot: Ballot): void {
     const { core } = this;

@@ -6,7 +6,7 @@ export const messagesCounted: readonly Mutant[] = [
     what: "A leader counts messages instead of nodes, so two `accepted` messages of one voter count as two votes.",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "    if (cappedAcceptedTo > peer.acceptedTo) peer.acceptedTo = cappedAcceptedTo;\n",
         replacement: `    if (cappedAcceptedTo === peer.acceptedTo) {
       const { config, learner, peers } = this.core;

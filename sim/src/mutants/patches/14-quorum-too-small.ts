@@ -33,7 +33,7 @@ export const quorumTooSmall: readonly Mutant[] = [
     what: "The size of a quorum stays the same when members are added or removed.",
     patches: [
       {
-        file: "packages/paxos/src/learner.ts",
+        file: "packages/paxos/src/learner/learner.ts",
         anchor: "    this.quorums.push(quorumOf(membership.members));",
         replacement: `    const { isPrepareQuorum, isAcceptQuorum } = this.quorums[0]!;
     this.quorums.push({ ...quorumOf(membership.members), isPrepareQuorum, isAcceptQuorum });`,

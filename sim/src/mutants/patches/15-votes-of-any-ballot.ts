@@ -1,6 +1,6 @@
 import type { Mutant } from "../mutant.ts";
 
-const file = "packages/paxos/src/follower.ts";
+const file = "packages/paxos/src/acceptor/follower.ts";
 
 export const votesOfAnyBallot: readonly Mutant[] = [
   {

@@ -6,7 +6,7 @@ export const localEntryTakenAsChosen: readonly Mutant[] = [
     what: "When a slot is reported as chosen, a follower applies its own vote there, even if it is of an older ballot.",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "vote === null || vote.ballot < ballot ||",
         replacement: "vote === null ||",
       },

@@ -8,7 +8,7 @@ export const leaderAlone: readonly Mutant[] = [
       "a deposed leader that replies after appending: in Quorate, only applying an entry creates a reply, and only chosen entries are applied",
     patches: [
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "      if (\n        !core.learner.quorum.isAcceptQuorum(",
         replacement:
           "      if (\n        this.heartbeatRounds.isQuorumResponding() &&\n        !core.learner.quorum.isAcceptQuorum(",

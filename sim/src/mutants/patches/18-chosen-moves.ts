@@ -7,7 +7,7 @@ export const chosenMoves: readonly Mutant[] = [
     what: "A heartbeat can lower the slot up to which a node knows that everything is chosen.",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor:
           "    this.learnAcknowledged(peer.node, message.ballot, message.ackFrom, message.ackTo);\n    if (message.chosenTo >",
         replacement: `    if (message.chosenTo < core.learner.chosenTo) core.learner.chosenTo = message.chosenTo;
@@ -22,7 +22,7 @@ export const chosenMoves: readonly Mutant[] = [
     what: "After a restart, a node treats every vote on its disk as chosen.",
     patches: [
       {
-        file: "packages/paxos/src/catch-up.ts",
+        file: "packages/paxos/src/learner/catch-up.ts",
         anchor: "this.recoveredTo = recoveredTo;",
         replacement: "this.recoveredTo = Math.max(recoveredTo, core.votes.lastSlot);",
       },

@@ -8,13 +8,13 @@ export const noElectionBackoff: readonly Mutant[] = [
       "elections without random delays: in Quorate, candidates start with a pre-vote and ballots are ordered, so one of several candidates always wins",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor:
           "    this.nextPreVoteMs = this.core.nowMs + this.campaignTimeoutMs / 4 + this.randomBelow(this.campaignTimeoutMs);\n",
         replacement: "    this.nextPreVoteMs = this.core.nowMs;\n",
       },
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "    this.preVoteBallot = ballot;\n",
         replacement:
           "    if (this.isLeaderLost && this.leader === 0) return this.actions.campaign(ballot);\n    this.preVoteBallot = ballot;\n",
@@ -28,7 +28,7 @@ export const noElectionBackoff: readonly Mutant[] = [
     what: "A node that hears no leader campaigns at once, without a pre-vote.",
     patches: [
       {
-        file: "packages/paxos/src/election.ts",
+        file: "packages/paxos/src/election/election.ts",
         anchor: "    this.preVoteBallot = ballot;\n",
         replacement: "    if (ballot > 0) return this.actions.campaign(ballot);\n    this.preVoteBallot = ballot;\n",
       },

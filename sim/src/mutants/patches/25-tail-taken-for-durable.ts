@@ -20,7 +20,7 @@ export const tailTakenForDurable: readonly Mutant[] = [
     what: "The answer to a heartbeat reports votes that are not on disk yet.",
     patches: [
       {
-        file: "packages/paxos/src/follower.ts",
+        file: "packages/paxos/src/acceptor/follower.ts",
         anchor: "acceptedTo: durable.voteBallot === message.ballot ? durable.acceptedTo : message.startSlot - 1,",
         replacement: "acceptedTo: core.acceptor.acceptedTo,",
       },

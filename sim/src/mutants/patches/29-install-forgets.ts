@@ -1,7 +1,7 @@
 import { WITHOUT_DURABLE_PROMISE_ASSERTION } from "../assertions.ts";
 import type { Mutant } from "../mutant.ts";
 
-const file = "packages/paxos/src/acceptor.ts";
+const file = "packages/paxos/src/acceptor/acceptor.ts";
 const anchor = "  onSnapshotInstalled(slot: number): void {\n    this.votes.dropTo(slot);";
 
 export const installForgets: readonly Mutant[] = [
@@ -31,7 +31,7 @@ export const installForgets: readonly Mutant[] = [
           "  onSnapshotInstalled(slot: number): void {\n    this.votes.clearFrom(slot + 1);\n    this.votes.dropTo(slot);",
       },
       {
-        file: "packages/paxos/src/slot-window.ts",
+        file: "packages/paxos/src/acceptor/slot-window.ts",
         anchor: "  /** Forgets everything up to `slot`. */",
         replacement: `  clearFrom(slot: number): void {
     for (let gone = Math.max(slot, this.firstSlot); gone <= this.lastSlot; gone++) this.ring[gone & this.mask] = null;

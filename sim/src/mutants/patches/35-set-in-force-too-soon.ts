@@ -2,7 +2,7 @@ import { WITHOUT_CHOSEN_MEMBERSHIP_ASSERTION, WITHOUT_UNDECIDED_CHANGE_ASSERTION
 import type { Mutant } from "../mutant.ts";
 import { MEMBERSHIP_CHANGES } from "../../facts/fault-effects.ts";
 
-const file = "packages/paxos/src/leadership.ts";
+const file = "packages/paxos/src/leader/leadership.ts";
 
 export const setInForceTooSoon: readonly Mutant[] = [
   {

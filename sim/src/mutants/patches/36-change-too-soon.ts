@@ -1,8 +1,8 @@
 import type { Mutant } from "../mutant.ts";
 import { MEMBERSHIP_CHANGES } from "../../facts/fault-effects.ts";
 
-const memberChange = "packages/paxos/src/member-change.ts";
-const file = "packages/paxos/src/leadership.ts";
+const memberChange = "packages/paxos/src/membership/member-change.ts";
+const file = "packages/paxos/src/leader/leadership.ts";
 
 export const changeTooSoon: readonly Mutant[] = [
   {

@@ -25,7 +25,7 @@ export const votesOfStrangers: readonly Mutant[] = [
     what: "Votes of a removed node are counted.",
     patches: [
       {
-        file: "packages/paxos/src/learner.ts",
+        file: "packages/paxos/src/learner/learner.ts",
         anchor: "    this.quorums.push(quorumOf(membership.members));",
         replacement: `    const fresh = quorumOf(membership.members);
     const gone = this.quorums[this.quorums.length - 1]!.voters.filter(({ node }) => !fresh.voters.some((voter) => voter.node === node));

@@ -39,7 +39,7 @@ export const staleReads: readonly Mutant[] = [
     what: "A read is confirmed by a heartbeat round that had begun before the read arrived.",
     patches: [
       {
-        file: "packages/paxos/src/heartbeat-rounds.ts",
+        file: "packages/paxos/src/leader/heartbeat-rounds.ts",
         anchor: "const confirmedRound = this.highestReachedByQuorum((peer) => peer.answeredRound, this.round);",
         replacement:
           "const confirmedRound = this.highestReachedByQuorum((peer) => peer.answeredRound + 1, this.round);",

@@ -1,7 +1,7 @@
 import type { Mutant } from "../mutant.ts";
 import { RESTARTS, TRANSFERS } from "../../facts/fault-effects.ts";
 
-const rounds = "packages/paxos/src/heartbeat-rounds.ts";
+const rounds = "packages/paxos/src/leader/heartbeat-rounds.ts";
 const engine = "packages/paxos/src/create-engine.ts";
 
 export const leaseTooLong: readonly Mutant[] = [
@@ -23,7 +23,7 @@ export const leaseTooLong: readonly Mutant[] = [
     what: "A leader uses the whole length of a lease, and ignores clock drift.",
     patches: [
       {
-        file: "packages/paxos/src/lease.ts",
+        file: "packages/paxos/src/reads/lease.ts",
         anchor: "return (leaseMs * (1 - drift)) / (1 + drift) - CLOCK_PAUSE_MS_MAX;",
         replacement: "return leaseMs + drift * 0;",
       },
@@ -36,7 +36,7 @@ export const leaseTooLong: readonly Mutant[] = [
     what: "After a restart, a node has forgotten that it granted a lease.",
     patches: [
       {
-        file: "packages/paxos/src/lease.ts",
+        file: "packages/paxos/src/reads/lease.ts",
         anchor: "this.untilMs = longestMs > 0 ? startedMs + longestMs : -Infinity;",
         replacement: "this.untilMs = -Infinity;",
       },
@@ -92,7 +92,7 @@ export const leaseTooLong: readonly Mutant[] = [
     else if (leadership?.isOpen) leadership.read(token, 0, core.config.life, mayUseLease);`,
       },
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "  suspended(): void {",
         replacement: `  leaseLeftMs(): number {
     return this.isOpen ? this.heartbeatRounds.leaseUntilMs() : -Infinity;
@@ -101,7 +101,7 @@ export const leaseTooLong: readonly Mutant[] = [
   suspended(): void {`,
       },
       {
-        file: "packages/paxos/src/leadership.ts",
+        file: "packages/paxos/src/leader/leadership.ts",
         anchor: "    this.heartbeatRounds.giveUpLease();\n",
         replacement: "",
       },

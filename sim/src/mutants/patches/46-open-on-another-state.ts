@@ -1,6 +1,6 @@
 import type { Mutant } from "../mutant.ts";
 
-const LEADERSHIP = "packages/paxos/src/leadership.ts";
+const LEADERSHIP = "packages/paxos/src/leader/leadership.ts";
 
 export const openOnAnotherState: readonly Mutant[] = [
   {
@@ -13,7 +13,7 @@ export const openOnAnotherState: readonly Mutant[] = [
         replacement: "if (this.leadership?.isOpen && slot < 0)",
       },
       {
-        file: "packages/paxos/src/accept-phase.ts",
+        file: "packages/paxos/src/leader/accept-phase.ts",
         anchor: "    if (this.openSlot <= chosenTo) this.openSlot = 0;\n",
         replacement: "",
       },

@@ -6,7 +6,7 @@ export const operatorsMistakes: readonly Mutant[] = [
     what: "A leader agrees to a membership change although no quorum of the new members answers.",
     patches: [
       {
-        file: "packages/paxos/src/member-change.ts",
+        file: "packages/paxos/src/membership/member-change.ts",
         anchor:
           "    if (quorum.isAcceptQuorum(respondingVoters) && quorum.isPrepareQuorum(respondingVoters)) return null;\n",
         replacement: "    if (respondingVoters >= 0) return null;\n",

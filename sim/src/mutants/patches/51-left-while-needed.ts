@@ -7,7 +7,7 @@ export const leftWhileNeeded: readonly Mutant[] = [
     what: "A replica deletes its data although it is still a non-voting member of its group.",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: 'if (!this.isMember) core.events.push({ kind: "removed"',
         replacement: 'core.events.push({ kind: "removed"',
       },
@@ -25,7 +25,7 @@ export const leftWhileNeeded: readonly Mutant[] = [
     what: "A removed replica deletes its data before the remaining members know the change.",
     patches: [
       {
-        file: "packages/paxos/src/leaving.ts",
+        file: "packages/paxos/src/membership/leaving.ts",
         anchor: "if (core.learner.quorum.isAcceptQuorum(this.informedVoters)) {",
         replacement: "if (this.informedVoters >= 0) {",
       },

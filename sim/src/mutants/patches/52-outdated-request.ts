@@ -7,7 +7,7 @@ export const outdatedRequest: readonly Mutant[] = [
     what: "A leader accepts a membership change that was planned on members that are no longer in force.",
     patches: [
       {
-        file: "packages/paxos/src/outdated-order.ts",
+        file: "packages/paxos/src/membership/outdated-order.ts",
         anchor: "if (plannedAtSlot === undefined || plannedAtSlot === slot) return null;",
         replacement: "if (plannedAtSlot !== slot || plannedAtSlot === slot) return null;",
       },

@@ -7,7 +7,7 @@ export const votersWithoutLog: readonly Mutant[] = [
     what: "Nodes become voters before they have caught up with the log.",
     patches: [
       {
-        file: "packages/paxos/src/member-change.ts",
+        file: "packages/paxos/src/membership/member-change.ts",
         anchor: "    if (behind.length === 0) return true;\n",
         replacement: "    if (behind.length >= 0) return true;\n",
       },

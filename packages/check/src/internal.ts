@@ -1,0 +1,2 @@
+/** What the other packages of the workspace use. Users cannot import this file. */
+export * from "./index.ts";

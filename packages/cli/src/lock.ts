@@ -1,0 +1,160 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+
+import type { LockListing } from "@quorate/lock";
+
+import { PERIOD_MS_MIN } from "@quorate/sdk";
+import { type LockRunOptions, runUnderLock, runWhileLeader } from "./lock-run.ts";
+import { type CommonOptions, parseDurationMs, timeoutOf, wholeNumber, withCluster } from "./options.ts";
+import { print, printJson, printTable } from "./output.ts";
+
+interface ReleaseOptions extends CommonOptions {
+  readonly force: boolean;
+  readonly now: boolean;
+  readonly token?: number;
+  readonly reason: string;
+}
+
+function parsePeriodMs(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms < PERIOD_MS_MIN) throw new InvalidArgumentError("not a period of at least one minute, such as 1h or 24h");
+  return ms;
+}
+
+const RUN_HELP = `
+The exit code is that of the command, or:
+  69   no cluster can be reached
+  75   the lock is busy (with --try immediately, otherwise after --timeout)
+  76   the lock was lost, and the command was stopped
+  126  the command cannot be started
+  127  the command does not exist
+
+With --once-per 24h, the command runs successfully only once a day, on one of your machines. Start it by
+cron on all of them. If it fails, or if its machine dies, the next machine runs it. While another machine
+runs it, quorate waits, unless you set --timeout or --try. If that run succeeds, quorate exits with 0.
+The period begins with the start of the last successful run. It ends a tenth early, so that cron can start
+the command at the same time each day.`;
+
+/** Adds the commands `quorate lock run`, `list` and `release`. */
+export function addLock(program: Command, withCommon: (command: Command) => Command): void {
+  const group = program.command("lock");
+
+  withRunOptions(withCommon(group.command("run")))
+    .description("run a command under a lock; the variable QUORATE_FENCING_TOKEN has the fencing token")
+    .option("--try", "do not wait; exit with 75 if the lock is busy", false)
+    .option(
+      "--once-per <period>",
+      "run only once in this period on all machines together, for example 24h",
+      parsePeriodMs,
+    )
+    .addHelpText("after", RUN_HELP)
+    .action(async (name: string, command: string[], options: LockRunOptions) => {
+      process.exitCode = await runUnderLock(name, command, options);
+    });
+
+  withCommon(group.command("list").description("show locks with their holders and waiters")).action(
+    async (options: CommonOptions) => {
+      const { locks, more } = await withCluster(options, ({ lock }) => lock.list(timeoutOf(options)));
+      if (options.json) printJson({ locks: locks.map(toJson), more });
+      else if (locks.length === 0) print("no lock is held");
+      else printTable(["lock", "state", "holder", "for", "left", "token", "session"], locks.flatMap(toRows));
+      if (more && !options.json) process.stderr.write("quorate: there are more locks\n");
+    },
+  );
+
+  withCommon(
+    group
+      .command("release")
+      .description("take a lock away from its holder")
+      .argument("<name>")
+      .requiredOption("--force", "required, because the holder has not agreed")
+      .option(
+        "--token <token>",
+        "take the lock only from the holder with this fencing token",
+        wholeNumber(1, Number.MAX_SAFE_INTEGER),
+      )
+      .option("--now", "do not wait until the holder has stopped; for a while, two clients may hold the lock", false)
+      .option("--reason <text>", "why you do this; stored in the list of forced releases", "quorate lock release"),
+  ).action(release);
+}
+
+const ELECT_HELP = `
+Start this on every machine. One machine is elected and runs the command. If that machine dies or hangs,
+another one is elected. If a machine is no longer elected, it stops its command and waits for the next
+election.`;
+
+/** Adds the command `quorate elect`. */
+export function addElect(program: Command, withCommon: (command: Command) => Command): void {
+  withRunOptions(withCommon(program.command("elect")))
+    .addHelpText("after", ELECT_HELP)
+    .action(async (name: string, command: string[], options: LockRunOptions) => {
+      process.exitCode = await runWhileLeader(name, command, options);
+    });
+}
+
+function withRunOptions(command: Command): Command {
+  return command
+    .argument("<name>")
+    .argument("<command...>")
+    .addOption(
+      new Option("--ttl <duration>", "if this machine dies, release the lock after this time")
+        .argParser(parseDurationMs)
+        .default(10_000, "10s"),
+    )
+    .option("--quiet", "if the command does not run, print nothing unless there is an error", false)
+    .passThroughOptions(false);
+}
+
+async function release(name: string, options: ReleaseOptions): Promise<void> {
+  const { now, reason, token } = options;
+  const revoked = await withCluster(options, ({ lock }) =>
+    lock.forceRelease(name, { ...timeoutOf(options), now, reason, ...(token === undefined ? {} : { token }) }),
+  );
+  if (options.json) printJson({ lock: name, revoked });
+  else if (revoked.length === 0) print(`nobody holds ${name}`);
+  else {
+    const when = now ? "at once" : "as soon as the holder has stopped or its time is over";
+    print(
+      `${name} was taken from ${revoked.length} holder${revoked.length === 1 ? "" : "s"}. The next client gets it ${when}`,
+    );
+  }
+  if (revoked.length > 0) {
+    process.stderr.write(
+      "quorate: writes that the old holder has already sent may still arrive. Only a resource that checks fencing tokens refuses them\n",
+    );
+  }
+  if (revoked.length === 0) process.exitCode = 1;
+}
+
+function toJson(lock: LockListing): unknown {
+  const withHolder = <C extends { readonly value: Uint8Array }>({ value, ...claim }: C): unknown => ({
+    ...claim,
+    holder: new TextDecoder().decode(value),
+  });
+  return { ...lock, occupants: lock.occupants.map(withHolder), waiters: lock.waiters.map(withHolder) };
+}
+
+/**
+ * Returns one table row per holder and waiter. The column `left` shows how long the client would
+ * keep its claim on the lock if it sent nothing from now on.
+ */
+function toRows({ name, occupants, waiters, logTimeMs }: LockListing): (string | number)[][] {
+  return [...occupants, ...waiters].map((claim) => {
+    const { state, token, session, value, endsAtMs, sessionTtlMs } = claim;
+    const startedAtMs = token > 0 ? claim.grantedAtMs : claim.queuedAtMs;
+    const leftMs = endsAtMs > 0 ? endsAtMs - logTimeMs : sessionTtlMs;
+    const holder = new TextDecoder().decode(value).replace(/\p{Cc}/gu, " ");
+    return [
+      name,
+      state,
+      holder || "-",
+      formatSeconds(logTimeMs - startedAtMs),
+      formatSeconds(leftMs),
+      token || "-",
+      session,
+    ];
+  });
+}
+
+function formatSeconds(ms: number): string {
+  return `${(Math.max(0, ms) / 1_000).toFixed(1)} s`;
+}

@@ -1,0 +1,257 @@
+import { setTimeout as delay } from "node:timers/promises";
+
+import type { Command } from "commander";
+
+import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
+import { QuorateError } from "@quorate/machine";
+import { type GroupState, showNote } from "@quorate/placement";
+import { CatchUp, readClusterView } from "@quorate/cluster";
+import { parseNodeIds } from "@quorate/sdk";
+import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
+import { print, printJson, printTable } from "./output.ts";
+
+/** Milliseconds between two checks of whether a membership change is complete. */
+const POLL_MS = 200;
+
+const ADD_HELP = `
+Start the new node first, with an empty folder and the addresses of the running nodes and its own:
+  quorate serve --join --cluster <name> --id <node> --data <folder> --peers 1=host:port,2=host:port,…
+It can vote once it has all data.`;
+
+interface ChangeOptions extends CommonOptions {
+  readonly force: boolean;
+}
+
+/** Adds the commands `quorate member list`, `add`, `replace`, `remove`, `transfer` and `wait`. */
+export function addMember(program: Command, withCommon: (command: Command) => Command): void {
+  const group = program.command("member");
+  withCommon(
+    group.command("list").description("show all members of the main group, and nodes that wait to be added"),
+  ).action(list);
+  const addChangeCommand = (
+    name: string,
+    action: MemberChange["action"],
+    description: string,
+    doneText: string,
+  ): Command =>
+    withCommon(group.command(name).description(description))
+      .argument("<node>", "id of the node", wholeNumber(1, 1023))
+      .option("--force", "make the change even if too few running nodes would remain to accept writes", false)
+      .action((node: number, options: ChangeOptions) =>
+        changeMember({ action, node, force: options.force }, doneText, options),
+      );
+  addChangeCommand("add", "add", "let a node vote in the main group", "is a voter now").addHelpText("after", ADD_HELP);
+  addChangeCommand(
+    "replace",
+    "add",
+    "let a node vote again after it has lost its disk",
+    "is a voter again",
+  ).addHelpText("after", ADD_HELP);
+  addChangeCommand(
+    "remove",
+    "remove",
+    "remove a node from the main group; to remove all its data, use: quorate node remove",
+    "is no longer a member: stop it now",
+  );
+  addChangeCommand("transfer", "transfer", "make another node the leader of the main group", "is the leader now");
+  withCommon(group.command("wait").description("wait until a node has all data and serves clients"))
+    .argument("<node>", "id of the node", wholeNumber(1, 1023))
+    .action(waitForNode);
+}
+
+async function list(options: CommonOptions): Promise<void> {
+  const reports = await withCluster(options, ({ client }) => reportsOf(client, timeoutOf(options)));
+  const members = membersIn(reports);
+  const nodes = new Set([...members, ...reports.keys()]);
+  const rows = [...nodes]
+    .sort((one, other) => one - other)
+    .map((node) => {
+      const { endpoint = "", role } = reports.get(node) ?? {};
+      // If a node has lost its disk and started again with an empty folder, it reports the role
+      // `removed`. Its id is still in the list of members, but the node must be added again.
+      const state = role === undefined ? "does not answer" : role === "removed" ? "waits to be added" : role;
+      return { node, member: members.includes(node), state, endpoint };
+    });
+  if (options.json) printJson(rows);
+  else
+    printTable(
+      ["node", "member", "state", "endpoint"],
+      rows.map((row) => [row.node, row.member ? "yes" : "no", row.state, row.endpoint || "-"]),
+    );
+}
+
+/**
+ * Waits until a node answers a linearizable read, which it can do only once its replica of the main
+ * group has caught up. Then waits until this is also true for its replicas of the other groups.
+ */
+export async function waitForNode(node: number, options: CommonOptions): Promise<void> {
+  const endMs = performance.now() + timeoutOf(options).timeoutMs;
+  await withCluster(options, async (quorate) => {
+    await quorate.kv.get("quorate/ready", { at: node, ...timeoutOf(options) });
+    const catchUp = new CatchUp(node);
+    for (;;) {
+      const { view } = await readClusterView(quorate, timeoutOf(options));
+      const incomplete = catchUp.findIncomplete(view);
+      if (incomplete.length === 0) return;
+      if (performance.now() > endMs) throw incompleteError(node, incomplete);
+      await delay(POLL_MS);
+    }
+  });
+  if (options.json) printJson({ node });
+  else print(`node ${node} serves`);
+}
+
+function incompleteError(node: number, groups: readonly GroupState[]): QuorateError {
+  const numbers = groups.map(({ group }) => group);
+  const why = `node ${node} does not have all data yet, or there is no leader. To see more: quorate group list`;
+  return new QuorateError("DEADLINE", "not-applied", showNote({ text: why, groups: numbers }));
+}
+
+async function changeMember(change: MemberChange, doneText: string, options: CommonOptions): Promise<void> {
+  const reports = await withCluster(options, ({ client }) => completeChange(client, change, timeoutOf(options)));
+  const remainingGroups = change.action === "remove" ? (reports.get(change.node)?.groups ?? 0) : 0;
+  if (options.json) printJson(change);
+  else if (remainingGroups > 0) print(describeRemainingGroups(change.node, remainingGroups));
+  else print(`node ${change.node} ${doneText}`);
+}
+
+/**
+ * Requests a change, and waits until it is complete. Returns the status of all nodes afterwards.
+ *
+ * Only the leader that began a change of the members knows what was requested. If another node
+ * becomes the leader, the rest of the change is forgotten. So this function repeats the request.
+ *
+ * @throws QuorateError `ABORTED` if somebody removes the node that this change adds.
+ */
+export async function completeChange(
+  client: ChangeClient,
+  change: MemberChange,
+  limit: { readonly timeoutMs: number },
+): Promise<ReadonlyMap<number, Report>> {
+  const endMs = performance.now() + limit.timeoutMs;
+  const isTransfer = change.action === "transfer";
+  let why = "";
+  let reports = await reportsOf(client, limit);
+  // If the node already leads, there is nothing to transfer, and the leader would refuse the request.
+  let hasBegun = isTransfer && isDone(change, reports);
+  // The applied slot of the last report that names the node as a member.
+  let memberAt = Infinity;
+  while (!hasBegun || !isDone(change, reports)) {
+    const { applied = 0 } = newestReport(reports);
+    if (membersIn(reports).includes(change.node)) memberAt = applied;
+    else if (change.action === "add" && applied > memberAt) throw removedError(change.node);
+    if (performance.now() > endMs) throw timeoutError(change, hasBegun, why);
+    // During a transfer, the leader accepts no writes. Repeated requests would prolong this.
+    if (!hasBegun || !isTransfer) {
+      const refusals = await Promise.all(
+        client.endpoints().map(({ endpoint }) => requestChange(client, endpoint, change, hasBegun)),
+      );
+      hasBegun ||= refusals.includes(null);
+      // Report the leader's reason, which says more than the `NO_LEADER` of the other nodes.
+      const leadersRefusal = refusals.find((refusal) => refusal !== null && refusal.code !== "NO_LEADER");
+      why = leadersRefusal?.message ?? "";
+    }
+    await delay(POLL_MS);
+    reports = await reportsOf(client, limit);
+  }
+  return reports;
+}
+
+/** Says that a node still has replicas of keyed groups, although it left the main group. */
+function describeRemainingGroups(node: number, groups: number): string {
+  return (
+    `node ${node} is no longer a member of the main group, but has replicas of ${groups} other groups. ` +
+    `Before you stop it, run: quorate node remove ${node}`
+  );
+}
+
+/**
+ * Asks the node at `endpoint` to begin the change. Returns null if the change has begun, or the
+ * error if another attempt may succeed. Throws errors that are final.
+ *
+ * @param hasBegun - whether the change has begun before. If so, a refusal is not final: the leader
+ * also refuses a change that is already complete.
+ */
+async function requestChange(
+  client: ChangeClient,
+  endpoint: string,
+  change: MemberChange,
+  hasBegun: boolean,
+): Promise<QuorateError | null> {
+  try {
+    await client.changeMembers(endpoint, change, { timeoutMs: 2_000 });
+    return null;
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code === "DENIED") throw error;
+    if (error.code === "BAD_OPTION" && !hasBegun) throw error;
+    return error;
+  }
+}
+
+function isDone({ action, node }: MemberChange, reports: ReadonlyMap<number, Report>): boolean {
+  if (action === "remove") {
+    const members = membersIn(reports);
+    return members.length > 0 && !members.includes(node);
+  }
+  const role = reports.get(node)?.role;
+  return role === "leader" || (action === "add" && role === "follower");
+}
+
+function removedError(node: number): QuorateError {
+  const message = `node ${node} was removed from the main group before it could vote. To add it again, run the command again`;
+  return new QuorateError("ABORTED", "unknown", message);
+}
+
+function timeoutError({ action, node }: MemberChange, hasBegun: boolean, why: string): QuorateError {
+  const reason = why === "" ? "" : ` ${why}.`;
+  const message = hasBegun
+    ? `the change (${action} ${node}) has begun, but is not complete.${reason} To continue, run the command again`
+    : `the change (${action} ${node}) could not begin. ${why === "" ? "There is no leader: see quorate status" : why}`;
+  return new QuorateError("DEADLINE", hasBegun ? "unknown" : "not-applied", message);
+}
+
+type Report = ReplicaReport & { readonly endpoint: string };
+
+/** The methods of a client that a change needs. */
+type ChangeClient = Pick<Client, "changeMembers" | "status"> & {
+  endpoints(): readonly { readonly endpoint: string }[];
+};
+
+/** Returns the status of every node that answers, by node id. */
+async function reportsOf(
+  client: ChangeClient,
+  limit: { readonly timeoutMs: number },
+): Promise<ReadonlyMap<number, Report>> {
+  const timeoutMs = Math.min(limit.timeoutMs, 1_500);
+  const reports = new Map<number, Report>();
+  const asked = new Set<string>();
+  // The first answer gives the client the addresses of all other nodes. So repeat this until every
+  // known address was asked.
+  for (;;) {
+    const notAsked = client.endpoints().filter(({ endpoint }) => !asked.has(endpoint));
+    if (notAsked.length === 0) return reports;
+    const ask = async ({ endpoint }: { readonly endpoint: string }): Promise<void> => {
+      asked.add(endpoint);
+      const report = await client.status(endpoint, { timeoutMs }).catch(() => null);
+      if (report !== null) reports.set(report.node, { ...report, endpoint });
+    };
+    await Promise.all(notAsked.map(ask));
+  }
+}
+
+/** Returns the ids of all members of the main group; none if no node has answered. */
+function membersIn(reports: ReadonlyMap<number, Report>): readonly number[] {
+  const { voters, nonVoters } = newestReport(reports);
+  return [...parseNodeIds(voters), ...parseNodeIds(nonVoters)];
+}
+
+/**
+ * Returns the report of the replica that has applied the most entries, because this replica knows
+ * the latest set of members.
+ */
+function newestReport(reports: ReadonlyMap<number, Report>): Pick<ReplicaReport, "applied" | "voters" | "nonVoters"> {
+  return [...reports.values()].reduce<Partial<Report>>(
+    (best, report) => ((report.applied ?? -1) > (best.applied ?? -1) ? report : best),
+    {},
+  );
+}

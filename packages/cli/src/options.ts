@@ -1,0 +1,166 @@
+import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+
+import { type Command, InvalidArgumentError, Option } from "commander";
+
+import type { Client } from "@quorate/client";
+import { QuorateError } from "@quorate/machine";
+
+import { clientEndpointOf, type ConnectOptions, LOCAL_ENDPOINTS, type Quorate } from "@quorate/sdk";
+
+/** Options that all commands for a cluster share. */
+export interface CommonOptions {
+  readonly json: boolean;
+  readonly endpoints: readonly string[];
+  /**
+   * Time limit in milliseconds. By default, a call may take `TIMEOUT_MS`, but the command fails
+   * after `REACH_TIMEOUT_MS` if no replica can be reached.
+   */
+  readonly timeout?: number;
+  readonly tls?: string;
+  readonly tokenFile?: string;
+}
+
+const TIMEOUT_MS = 10_000;
+const REACH_TIMEOUT_MS = 1_500;
+
+/**
+ * The environment variable with a client's token. There is no command-line option for the token
+ * itself, because other users of the machine can see command lines.
+ */
+const TOKEN_VARIABLE = "QUORATE_TOKEN";
+
+/** Adds the options that all commands for a cluster share. */
+export function withCommon(command: Command): Command {
+  return command
+    .option("--json", "print JSON", false)
+    .option(
+      "--endpoints <list>",
+      "addresses of nodes, separated by commas (or QUORATE_ENDPOINTS)",
+      parseEndpoints,
+      defaultEndpoints(),
+    )
+    .option(
+      "--timeout <duration>",
+      "give up after this time (default: 10s, or 1.5s if no node can be reached)",
+      parseDurationMs,
+    )
+    .addOption(new Option("--tls <folder>", "certificates for TLS (quorate certs)").env("QUORATE_TLS"))
+    .addOption(
+      new Option("--token-file <file>", `file with the token (or ${TOKEN_VARIABLE})`).env("QUORATE_TOKEN_FILE"),
+    )
+    .hook("preAction", (_, called) => {
+      // Convert each address to the URL that `connect` uses. A client identifies its connections by
+      // URL, so it would open a second connection for an address in another form.
+      const options = called.opts<CommonOptions>();
+      const identity = identityOf(options);
+      called.setOptionValue(
+        "endpoints",
+        options.endpoints.map((endpoint) => clientEndpointOf(endpoint, identity)),
+      );
+    });
+}
+
+/** Returns the options of `connect` that say who the client is. */
+function identityOf({ tls, tokenFile }: CommonOptions): Pick<ConnectOptions, "tls" | "token"> {
+  const token = tokenFile === undefined ? (process.env[TOKEN_VARIABLE] ?? "") : readToken(tokenFile);
+  return { ...(tls === undefined ? {} : { tls }), ...(token === "" ? {} : { token }) };
+}
+
+function readToken(file: string): string {
+  try {
+    return readFileSync(file, "utf8").trim();
+  } catch (cause) {
+    const message = `the token cannot be read: ${(cause as Error).message}. Check --token-file`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
+  }
+}
+
+/** Returns the time limit of one call. */
+export function timeoutOf({ timeout = TIMEOUT_MS }: CommonOptions): { readonly timeoutMs: number } {
+  return { timeoutMs: timeout };
+}
+
+/** Parses a duration such as `10s`, `500ms` or `2m`; a plain number is in milliseconds. */
+export function parseDurationMs(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text);
+  if (match === null) throw new InvalidArgumentError("not a duration such as 500ms, 10s or 2m");
+  const unit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[(match[2] ?? "ms") as "ms" | "s" | "m" | "h"];
+  return Number(match[1]) * unit;
+}
+
+/** Returns a parser for whole numbers from `min` to `max`. */
+export function wholeNumber(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const value = Number(text);
+    if (!/^\d+$/.test(text) || value < min || value > max)
+      throw new InvalidArgumentError(`not a whole number from ${min} to ${max}`);
+    return value;
+  };
+}
+
+function splitList(text: string): string[] {
+  return text
+    .split(",")
+    .map((part) => part.trim())
+    .filter((part) => part !== "");
+}
+
+/** Parses endpoints that are separated by commas. */
+export function parseEndpoints(text: string): string[] {
+  const endpoints = splitList(text);
+  if (endpoints.length === 0)
+    throw new InvalidArgumentError("not a list of addresses such as 127.0.0.1:7401,127.0.0.1:7402");
+  return endpoints;
+}
+
+/**
+ * Returns the endpoints in QUORATE_ENDPOINTS. The default is the cluster that `quorate up` starts.
+ */
+function defaultEndpoints(): readonly string[] {
+  const fromEnvironment = process.env["QUORATE_ENDPOINTS"];
+  const endpoints = splitList(fromEnvironment ?? "");
+  return endpoints.length === 0 ? LOCAL_ENDPOINTS : endpoints;
+}
+
+/**
+ * Connects to the cluster, runs `work`, and closes the connection even if `work` fails.
+ *
+ * @throws QuorateError `NO_REPLICA`, without waiting for `work`, if no replica can be reached.
+ */
+export async function withCluster<T>(
+  options: CommonOptions & { readonly sessionTtlMs?: number },
+  work: (quorate: Quorate) => Promise<T>,
+): Promise<T> {
+  const { endpoints, sessionTtlMs, timeout = 0 } = options;
+  // Import the client only here, so that commands without a cluster start faster.
+  const { connect } = await import("@quorate/server/connect");
+  const workEnded = new AbortController();
+  const quorate = connect({
+    endpoints,
+    ...identityOf(options),
+    ...(sessionTtlMs === undefined ? {} : { sessionTtlMs }),
+  });
+  try {
+    return await Promise.race([
+      work(quorate),
+      rejectIfUnreachable(quorate.client, Math.max(timeout, REACH_TIMEOUT_MS), workEnded.signal),
+    ]);
+  } finally {
+    workEnded.abort();
+    await quorate.close();
+  }
+}
+
+/** Rejects if no replica has answered the client within `ms`. Otherwise stays pending. */
+async function rejectIfUnreachable(client: Client, ms: number, signal: AbortSignal): Promise<never> {
+  const hasWorkEnded = await delay(ms, false, { signal }).catch(() => true);
+  const endpoints = client.endpoints();
+  if (hasWorkEnded || endpoints.some(({ node }) => node > 0)) return new Promise(() => undefined);
+  const tried = endpoints.map(({ endpoint, why }) => `${endpoint}: ${why === "" ? "no answer" : why}`).join("; ");
+  throw new QuorateError(
+    "NO_REPLICA",
+    "not-applied",
+    `no node can be reached. ${tried}. Check the addresses (--endpoints, QUORATE_ENDPOINTS), or start a cluster: quorate up`,
+  );
+}

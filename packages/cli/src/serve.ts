@@ -1,0 +1,241 @@
+import { type Command, Option } from "commander";
+
+import { QuorateError } from "@quorate/machine";
+import {
+  createEventLog,
+  createNode,
+  LOG_LEVELS,
+  type LogLevel,
+  type NodeEvent,
+  type NodeOptions,
+  type QuorateNode,
+} from "@quorate/server";
+import { groupsOption, loadMachines, machineOption } from "./load-machines.ts";
+import { parseDurationMs, wholeNumber } from "./options.ts";
+import { print, printError, printJson } from "./output.ts";
+import { completeOptions, SETTINGS_HELP } from "./settings.ts";
+
+interface ServeOptions {
+  readonly cluster: string;
+  readonly id: number;
+  readonly data: string;
+  readonly listen?: string;
+  readonly peers: ReadonlyMap<number, string>;
+  readonly lease?: number;
+  readonly electionTimeout?: number;
+  readonly repairAfter?: number;
+  readonly join: boolean;
+  readonly tls?: string;
+  readonly tokens?: string;
+  readonly insecure: boolean;
+  readonly manualUpgrades: boolean;
+  readonly origins?: readonly string[];
+  readonly logLevel: LogLevel;
+  readonly limit: Readonly<Record<string, number>>;
+  readonly machine: readonly string[];
+  readonly groups?: number;
+  readonly zone?: string;
+  readonly json: boolean;
+}
+
+/**
+ * Environment variable that a parent process such as `quorate up` sets for its replicas. It means
+ * that the parent prints their errors and stops them.
+ */
+export const STOPPED_BY_PARENT_VARIABLE = "QUORATE_STOPPED_BY_PARENT";
+
+/**
+ * Whether a parent process prints the errors of this replica and stops it. An IPC channel alone
+ * does not prove that: supervisors such as pm2 open one too, but leave errors and signals to the
+ * replica.
+ */
+const isStoppedByParent = process.env[STOPPED_BY_PARENT_VARIABLE] !== undefined && process.send !== undefined;
+
+/** A message from a replica to its parent process over IPC. */
+export type ServeNotice = { readonly kind: "ready"; readonly endpoint: string } | WaitingNotice | FailedNotice;
+
+/** Sent each second until the node serves, with the reason why it does not serve yet. */
+export interface WaitingNotice {
+  readonly kind: "waiting";
+  readonly what: string;
+}
+
+/** Sent if a node cannot start, or can no longer serve. */
+export interface FailedNotice {
+  readonly kind: "failed";
+  readonly code: string;
+  readonly message: string;
+}
+
+/** Parses addresses by node id, for instance `1=127.0.0.1:7401,2=127.0.0.1:7402`. */
+export function parsePeers(text: string): ReadonlyMap<number, string> {
+  const peers = new Map<number, string>();
+  for (const part of text.split(",")) {
+    const match = /^\s*(\d+)=(\S+)\s*$/.exec(part);
+    if (match === null)
+      throw new QuorateError("BAD_OPTION", "not-applied", `"${part}" is not id=host:port, as in 1=127.0.0.1:7401`);
+    peers.set(Number(match[1]), match[2]!);
+  }
+  return peers;
+}
+
+/**
+ * Parses limits such as `checkpointEntries=1000`, separated by commas, and adds them to the limits
+ * of earlier `--limit` options.
+ */
+function parseLimits(text: string, earlierLimits: Readonly<Record<string, number>>): Readonly<Record<string, number>> {
+  const limits = { ...earlierLimits };
+  for (const part of splitAtCommas(text)) {
+    const match = /^(\w+)=(\d+)$/.exec(part);
+    if (match === null)
+      throw new QuorateError(
+        "BAD_OPTION",
+        "not-applied",
+        `"${part}" is not name=number, as in checkpointEntries=10000`,
+      );
+    limits[match[1]!] = Number(match[2]);
+  }
+  return limits;
+}
+
+function splitAtCommas(text: string): string[] {
+  return text.split(",").map((item) => item.trim());
+}
+
+/** Adds the command `quorate serve`, which runs one replica until it is stopped. */
+export function addServe(program: Command): void {
+  program
+    .command("serve")
+    .option("--config <file>", "JSON file with settings, see below")
+    .option("--cluster <name>", "name of the cluster; required")
+    .option("--id <node>", "id of this node, from 1 to 1023; required", wholeNumber(1, 1023))
+    .option("--data <folder>", "data folder, for this node alone; required")
+    .option("--peers <list>", "addresses of all nodes: 1=host:port,2=host:port,…; required", parsePeers)
+    .option("--join", "join the running cluster in --peers; then run quorate node add, or quorate member add", false)
+    .option("--listen <address>", "host:port to listen on (default: this node's address in --peers)")
+    .option("--lease <duration>", "length of the leader's lease for fast reads; 0 turns it off", parseDurationMs)
+    .option(
+      "--election-timeout <duration>",
+      "replace a leader that is silent for this time (default: 300ms)",
+      parseDurationMs,
+    )
+    .option(
+      "--repair-after <duration>",
+      "copy the data of a node to other nodes after it has been silent for this time (default: 5m)",
+      parseDurationMs,
+    )
+    .option("--manual-upgrades", "use new versions of state machines only after: quorate upgrade activate", false)
+    .option("--tls <folder>", "certificates of this node: ca.crt, tls.crt and tls.key (quorate certs)")
+    .option("--tokens <file>", "tokens of clients and what they allow (quorate token)")
+    .option("--insecure", "allow access from other machines without TLS; everybody there can then do everything", false)
+    .option("--origins <list>", "web origins that may connect, such as https://admin.example.org", splitAtCommas)
+    .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
+    .addOption(machineOption())
+    .addOption(groupsOption())
+    .option("--zone <name>", "name of the rack or building of this node; copies of data are put into different zones")
+    .addOption(
+      new Option("--log-level <level>", "write events of this level and above to stderr")
+        .choices(LOG_LEVELS)
+        .default(isStoppedByParent ? "error" : "info"),
+    )
+    .option("--json", "print JSON", false)
+    .addHelpText("after", SETTINGS_HELP)
+    .action((options: ServeOptions, command: Command) => {
+      // `completeOptions` reads missing options from environment variables and a file. A parent
+      // process passes all options as flags, so its replicas must not read any others.
+      if (!isStoppedByParent) completeOptions(command, ["cluster", "id", "data", "peers"]);
+      return serve({ ...options, ...command.opts<ServeOptions>() });
+    });
+}
+
+async function serve(options: ServeOptions): Promise<void> {
+  const log = await createEventLog({
+    cluster: options.cluster,
+    node: options.id,
+    level: options.logLevel,
+    isReadable: process.stderr.isTTY,
+  });
+  const logEvent = (event: NodeEvent): void => {
+    // The parent prints why its replicas failed, so the replica does not print it, too.
+    if (event.kind !== "failed" || !isStoppedByParent) log(event);
+  };
+  let stopping = false;
+  let node: QuorateNode | null = null;
+
+  const stop = async (exitCode: number): Promise<void> => {
+    if (stopping) return;
+    stopping = true;
+    await node?.close();
+    process.exit(exitCode);
+  };
+  const fail = (error: unknown): void => {
+    notifyParent({
+      kind: "failed",
+      code: error instanceof QuorateError ? error.code : "",
+      message: error instanceof Error ? error.message : String(error),
+    });
+    void stop(1);
+  };
+
+  if (isStoppedByParent) {
+    // Ignore Ctrl-C: at a terminal, the parent gets it too, and then stops its replicas.
+    process.on("SIGINT", () => {});
+    process.on("message", (message) => {
+      if (message === "stop") void stop(0);
+      if (message === "cut-off" || message === "reconnect") node?.cutOff(message === "cut-off");
+    });
+    process.on("disconnect", () => void stop(0));
+  } else process.on("SIGINT", () => void stop(0));
+  process.on("SIGTERM", () => void stop(0));
+
+  try {
+    node = await createNode({
+      ...nodeOptions(options),
+      machines: await loadMachines(options.machine),
+      onWaiting: (what) => notifyParent({ kind: "waiting", what }),
+      onFailed: fail,
+      onError: () => undefined, // `onEvent` also gets these errors, and logs them.
+      onEvent: logEvent,
+    });
+  } catch (error) {
+    if (error instanceof QuorateError) logEvent({ kind: "failed", error });
+    else if (!isStoppedByParent) printError(error, options.json);
+    fail(error);
+    return;
+  }
+  notifyParent({ kind: "ready", endpoint: node.endpoint });
+  // Standard output may be a file on a full disk, and the node must keep running then.
+  process.stdout.removeAllListeners("error").on("error", () => undefined);
+  const { id, data } = options;
+  if (options.json) printJson({ node: id, endpoint: node.endpoint, data });
+  else print(`node ${id} serves at ${node.endpoint}, data in ${data}`);
+}
+
+/** Converts the options of the command line to those of `createNode`. */
+function nodeOptions(options: ServeOptions): NodeOptions {
+  const { cluster, id, data, peers, join, insecure, manualUpgrades, limit } = options;
+  const { listen, lease, electionTimeout, repairAfter, origins, tls, tokens, groups, zone } = options;
+  return {
+    cluster,
+    id,
+    data,
+    peers,
+    join,
+    insecure,
+    upgrades: manualUpgrades ? "manual" : "automatic",
+    limits: limit,
+    ...(listen === undefined ? {} : { listen }),
+    ...(tls === undefined ? {} : { tls }),
+    ...(tokens === undefined ? {} : { tokens }),
+    ...(lease === undefined ? {} : { leaseMs: lease }),
+    ...(origins === undefined ? {} : { origins }),
+    ...(groups === undefined ? {} : { groups }),
+    ...(zone === undefined ? {} : { zone }),
+    ...(electionTimeout === undefined ? {} : { electionTimeoutMs: electionTimeout }),
+    ...(repairAfter === undefined ? {} : { repairAfterMs: repairAfter }),
+  };
+}
+
+function notifyParent(notice: ServeNotice): void {
+  if (process.connected) process.send?.(notice);
+}

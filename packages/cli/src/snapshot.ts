@@ -1,0 +1,183 @@
+import type { Command } from "commander";
+
+import type { SavedSnapshot } from "@quorate/log";
+import { QuorateError } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
+import {
+  readSavedFile,
+  restoreSnapshot,
+  type SavedCluster,
+  type SavedFolders,
+  saveFolders,
+  saveSnapshot,
+  toSavedCluster,
+} from "@quorate/server";
+import { loadMachines, machineOption } from "./load-machines.ts";
+import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { print, printJson, printMessage } from "./output.ts";
+
+interface SaveOptions extends CommonOptions {
+  readonly data?: readonly string[];
+  readonly machine: readonly string[];
+}
+
+interface RestoreOptions {
+  readonly data: string;
+  readonly nodes: readonly number[];
+  readonly cluster?: string;
+  readonly unsafeReplace: boolean;
+  readonly json: boolean;
+}
+
+/** Adds the commands `quorate snapshot save`, `verify` and `restore`. */
+export function addSnapshot(program: Command, withCommon: (command: Command) => Command): void {
+  const group = program.command("snapshot");
+
+  withCommon(
+    group
+      .command("save")
+      .description("save all data of a running cluster to a file")
+      .argument("<file>", "a new file")
+      .option(
+        "--data <folder>",
+        "save from the data folder of a stopped node instead, if a majority of the disks of a group is lost; repeat this option for each folder that is left",
+        (folder: string, earlierFolders?: readonly string[]) => [...(earlierFolders ?? []), folder],
+      )
+      .addOption(machineOption().env("QUORATE_MACHINE")),
+  ).action(save);
+
+  group
+    .command("verify")
+    .description("check a saved snapshot: exit code 0 if it is intact, 1 if it is damaged")
+    .argument("<file>")
+    .option("--json", "print JSON", false)
+    .action(async (file: string, options: { readonly json: boolean }) => {
+      const savedSnapshot = toSavedCluster(await readSavedFile(file));
+      if (options.json) printJson({ ...snapshotToJson(file, savedSnapshot), sound: true });
+      else print(`no damage: ${describeSnapshot(savedSnapshot)}`);
+    });
+
+  group
+    .command("restore")
+    .description("create the folders of a new cluster from a saved snapshot")
+    .argument("<file>")
+    .requiredOption("--data <folder>", "create one folder per node in this folder")
+    .option("--nodes <list>", "ids of the new nodes", parseNodes, [1, 2, 3])
+    .option("--cluster <name>", "name of the new cluster")
+    .option(
+      "--unsafe-replace",
+      "replace the old cluster under the same name; everything that it has written after the snapshot is LOST",
+      false,
+    )
+    .option("--json", "print JSON", false)
+    .action((file: string, options: RestoreOptions) => restore(file, options));
+}
+
+async function save(file: string, options: SaveOptions): Promise<void> {
+  const { data, endpoints, machine, json } = options;
+  if (data === undefined) {
+    const saved = await withCluster(options, (quorate) =>
+      saveSnapshot(quorate, { endpoints, file, ...timeoutOf(options) }),
+    );
+    if (json) printJson(snapshotToJson(file, saved));
+    else print(`saved ${describeSnapshot(saved)}`);
+    return;
+  }
+  const saved = await saveFolders({ data, file, machines: await loadMachines(machine) });
+  const { incompleteGroups, missingGroups } = saved;
+  if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups });
+  print(`saved ${describeSnapshot(saved)}`);
+  const warnings = folderWarnings(saved);
+  for (const line of warnings) printMessage(line);
+  if (warnings.length === 0) print("The file has everything that the cluster has acknowledged.");
+}
+
+async function restore(file: string, options: RestoreOptions): Promise<void> {
+  const { data, nodes, cluster, unsafeReplace, json } = options;
+  const restored = await restoreSnapshot({
+    file,
+    data,
+    nodes,
+    replace: unsafeReplace,
+    ...(cluster === undefined ? {} : { cluster }),
+  });
+  if (restored.cluster === restored.note.cluster) for (const line of replacementWarnings(restored)) printMessage(line);
+  if (json) {
+    const { cluster: name, revision, nodes: made } = restored;
+    printJson({
+      ...snapshotToJson(file, restored),
+      cluster: name,
+      from: restored.note.cluster,
+      startsAt: revision,
+      nodes: made,
+    });
+    return;
+  }
+  print(
+    `restored ${describeSnapshot(restored)} as cluster ${restored.cluster}, which continues from revision ${restored.revision}`,
+  );
+  const peers = restored.nodes.map(({ node }) => `${node}=HOST:PORT`).join(",");
+  print("Start each node with your own addresses:");
+  for (const { node, folder } of restored.nodes)
+    print(`  quorate serve --cluster ${restored.cluster} --id ${node} --data ${folder} --peers ${peers}`);
+}
+
+/** Returns warnings about what is lost when a restored cluster replaces the original one. */
+function replacementWarnings({ note, head }: SavedSnapshot): string[] {
+  return [
+    `UNSAFE: cluster ${note.cluster} now restarts from the state after slot ${head.slot}, revision ${head.revision}, saved at ${note.savedAt}.`,
+    `UNSAFE: everything acknowledged after that is lost: writes, locks, sessions, and the record of applied requests (a request may be applied twice).`,
+    `UNSAFE: never start an old node of ${note.cluster} again: it would serve a different history under the same name. Rename its folder or remove it.`,
+    `UNSAFE: a client may believe that it still holds a lock of the old cluster, for up to its --ttl after the last old node stopped. Wait that long before you start the new cluster.`,
+    `UNSAFE: watches continue after the gap and do not report the lost changes. Restart the programs that use them.`,
+  ];
+}
+
+/** Returns warnings about changes that may be missing in a file that was saved from data folders. */
+function folderWarnings({ incompleteGroups, missingGroups }: SavedFolders): string[] {
+  const warnings: string[] = [];
+  const incompleteNames = incompleteGroups.map((group) => (group === MAIN_GROUP ? `${group} (the main group)` : group));
+  if (incompleteGroups.length > 0)
+    warnings.push(
+      `UNSAFE: the last acknowledged changes of these groups may be MISSING: ${incompleteNames.join(", ")}. The folders do not belong to a majority of their voters, or are damaged or outdated. ` +
+        `If you have the data folder of another node, save again with all folders`,
+    );
+  if (missingGroups.length > 0)
+    warnings.push(
+      `UNSAFE: the folders have no intact data of these groups: ${missingGroups.join(", ")}. If you restore a cluster from this file, the keys of keyed state machines in these groups are LOST`,
+    );
+  return warnings;
+}
+
+function describeSnapshot({ note, head, keyedGroups }: SavedCluster): string {
+  const voters = head.membership.members.voters.map(({ node }) => node).join(" ");
+  const bytes = [note, ...keyedGroups.map((group) => group.note)].reduce((sum, each) => sum + each.bytes, 0);
+  const groups = keyedGroups.length === 0 ? "" : `${keyedGroups.length} groups of keyed state machines, `;
+  return (
+    `cluster ${note.cluster}, group ${head.group}, slot ${head.slot}, revision ${head.revision}, digest ${hex(head.digest)}, ` +
+    `voters ${voters}, ${groups}${bytes} bytes, from node ${note.node} at ${note.savedAt}`
+  );
+}
+
+function snapshotToJson(file: string, { keyedGroups, ...main }: SavedCluster): Readonly<Record<string, unknown>> {
+  return { file, ...groupToJson(main), keyedGroups: keyedGroups.map(groupToJson) };
+}
+
+function groupToJson({ note, head }: SavedSnapshot): Readonly<Record<string, unknown>> {
+  const { cluster, node, savedAt, bytes, chosenTo } = note;
+  const { group, slot, revision, digest, membership } = head;
+  const { voters, nonVoters } = membership.members;
+  const members = { voters, nonVoters };
+  return { cluster, node, savedAt, bytes, chosenTo, group, slot, revision, digest: hex(digest), members };
+}
+
+function parseNodes(text: string): number[] {
+  const nodes = text.split(",").map(Number);
+  if (nodes.some((node) => !Number.isInteger(node)))
+    throw new QuorateError("BAD_OPTION", "not-applied", `--nodes ${text} is not a list of node ids such as 1,2,3`);
+  return nodes;
+}
+
+function hex(value: number): string {
+  return value.toString(16).padStart(8, "0");
+}

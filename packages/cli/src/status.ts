@@ -1,0 +1,86 @@
+import type { Client } from "@quorate/client";
+import type { Command } from "commander";
+
+import { endpointOf } from "@quorate/sdk";
+import { type CommonOptions, withCluster } from "./options.ts";
+import { printJson, printMessage, printTable } from "./output.ts";
+import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
+import { QuorateError } from "@quorate/machine";
+
+const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
+
+/**
+ * Adds the command `quorate status`, which prints one line per node. It fails if no node leads.
+ */
+export function addStatus(program: Command, withCommon: (command: Command) => Command): void {
+  withCommon(program.command("status")).action(async (options: CommonOptions) => {
+    const answers = await withCluster(options, ({ client }) => askAll(client, options));
+    if (options.json) printJson(answers);
+    else {
+      const rows = answers.map((answer) => [
+        answer.endpoint,
+        ...COLUMNS.map((column) => answer[column] ?? (column === "role" ? answer.state! : "-")),
+      ]);
+      printTable(["endpoint", ...COLUMNS], rows);
+      for (const line of [...differencesIn(answers), ...groupProblemsIn(answers), ...lostVotesIn(answers)])
+        printMessage(line);
+    }
+    const why = explainMissingLeader(answers);
+    if (why !== "") throw new QuorateError("NO_LEADER", "not-applied", why);
+  });
+}
+
+/**
+ * Asks the nodes in `--endpoints` for their status, and then the other nodes whose addresses they
+ * report.
+ *
+ * @throws QuorateError `NO_REPLICA` if no node answers.
+ */
+export async function askAll(client: Client, options: CommonOptions): Promise<readonly NodeAnswer[]> {
+  const { timeout: timeoutMs = 1_500 } = options;
+  const endpoints = options.endpoints.map((address) => endpointOf(address));
+  const ask = async (endpoint: string): Promise<NodeAnswer> => {
+    try {
+      return { endpoint, ...(await client.status(endpoint, { timeoutMs })) };
+    } catch (error) {
+      const endpointStatus = client.endpoints().find((each) => each.endpoint === endpoint);
+      const node = endpointStatus?.node ?? 0;
+      const why = (endpointStatus?.why ?? "") || (error instanceof Error ? error.message : String(error));
+      return { endpoint, ...(node === 0 ? {} : { node }), state: "unreachable", why };
+    }
+  };
+  const answers = await Promise.all(endpoints.map(ask));
+  const others = client
+    .endpoints()
+    .filter((known) => known.node > 0 && !endpoints.includes(known.endpoint))
+    .filter((known) => !answers.some(({ node }) => node === known.node));
+  const all = [...answers, ...(await Promise.all(others.map(({ endpoint }) => ask(endpoint))))];
+  if (all.some(({ why }) => why === undefined)) return all;
+  const tried = all.map(({ endpoint, why }) => `${endpoint}: ${why}`).join("; ");
+  throw new QuorateError("NO_REPLICA", "not-applied", `no node answered. ${tried}. Start a cluster with: quorate up`);
+}
+
+/** Returns why keyed state machines do not serve, as one sentence for each node. */
+function groupProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, groupProblem = "" }) =>
+    groupProblem === "" ? [] : [`keyed state machines on node ${node}: ${groupProblem}`],
+  );
+}
+
+/** Returns which nodes can never vote again in the main group, and what to do. */
+function lostVotesIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers
+    .filter(({ vote }) => vote === "lost")
+    .map(
+      ({ node }) =>
+        `node ${node} has lost its vote in the main group, so one more failure may stop all writes. ` +
+        `Stop this node, delete its data folder, start it with --join, and run: quorate member replace ${node}`,
+    );
+}
+
+/** Returns the differences between the settings of the nodes, as sentences without duplicates. */
+function differencesIn(answers: readonly NodeAnswer[]): ReadonlySet<string> {
+  return new Set(
+    answers.flatMap(({ differences = "" }) => (differences === "" ? [] : String(differences).split("\n"))),
+  );
+}

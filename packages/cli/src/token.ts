@@ -1,0 +1,112 @@
+import { existsSync } from "node:fs";
+
+import { QuorateError } from "@quorate/machine";
+import { type Command, Option } from "commander";
+import {
+  allowsRequests,
+  type Grants,
+  hashOf,
+  newToken,
+  readTokens,
+  type StoredToken,
+  writeTokens,
+} from "@quorate/server";
+import { print, printJson, printTable } from "./output.ts";
+
+interface FileOptions {
+  readonly tokens: string;
+  readonly json: boolean;
+}
+
+interface AddOptions extends FileOptions {
+  readonly read: readonly string[];
+  readonly write: readonly string[];
+  readonly lock: readonly string[];
+  readonly machine: readonly string[];
+  readonly metrics: boolean;
+  readonly admin: boolean;
+}
+
+const ADD_HELP = `
+Prints the token only this time, because the file contains only its hash. You can use each option several
+times. An empty prefix, as in --read "", stands for all names. Copy the file to every node that was started with
+--tokens. The nodes apply a changed file within a second.`;
+
+/** Adds the command `quorate token`, which changes the file with the tokens of clients. */
+export function addToken(program: Command): void {
+  const group = program.command("token");
+  withFile(group.command("add <name>"))
+    .description("make a token and print it")
+    .option("--read <prefix>", "allow reading the keys with this prefix", collect, [])
+    .option("--write <prefix>", "allow reading and writing the keys with this prefix", collect, [])
+    .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
+    .option("--machine <name>", "allow using this state machine of your own", collect, [])
+    .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
+    .option("--admin", "allow everything", false)
+    .addHelpText("after", ADD_HELP)
+    .action((name: string, options: AddOptions) => add(name, options));
+  withFile(group.command("list"))
+    .description("show the tokens and what they allow")
+    .action((options: FileOptions) => list(options));
+  withFile(group.command("remove <name>"))
+    .description("remove a token; nodes refuse it within a second after their file has changed")
+    .action((name: string, options: FileOptions) => remove(name, options));
+}
+
+function withFile(command: Command): Command {
+  return command
+    .addOption(new Option("--tokens <file>", "the tokens file").env("QUORATE_TOKENS").default("tokens.json"))
+    .option("--json", "print JSON", false);
+}
+
+function collect(value: string, earlierValues: readonly string[]): readonly string[] {
+  return [...earlierValues, value];
+}
+
+function add(name: string, { tokens: file, json, read, write, lock, machine, metrics, admin }: AddOptions): void {
+  const grants: Grants = { read, write, lock, machines: machine, metrics, admin };
+  if (!metrics && !allowsRequests(grants)) {
+    throw tokensError(
+      `token "${name}" would allow nothing: add --read, --write, --lock, --machine, --metrics or --admin`,
+    );
+  }
+  const tokens = existsSync(file) ? readTokens(file) : [];
+  if (tokens.some((each) => each.name === name)) {
+    throw tokensError(`${file} has a token "${name}" already: remove it first, or choose another name`);
+  }
+  const token = newToken();
+  writeTokens(file, [...tokens, { name, sha256: hashOf(token), ...grants }]);
+  if (json) printJson({ name, token });
+  else print(token);
+}
+
+function list({ tokens: file, json }: FileOptions): void {
+  const tokens = readTokens(file);
+  if (json) return printJson(tokens.map((token) => ({ ...token, sha256: undefined })));
+  if (tokens.length === 0) return print(`${file} has no token`);
+  printTable(
+    ["name", "allows"],
+    tokens.map((token) => [token.name, describeGrants(token)]),
+  );
+}
+
+function remove(name: string, { tokens: file, json }: FileOptions): void {
+  const tokens = readTokens(file);
+  const remainingTokens = tokens.filter((token) => token.name !== name);
+  if (remainingTokens.length === tokens.length) throw tokensError(`${file} has no token "${name}"`);
+  writeTokens(file, remainingTokens);
+  if (json) printJson({ removed: name });
+  else print(`removed ${name}`);
+}
+
+function describeGrants({ read, write, lock, machines, metrics, admin }: StoredToken): string {
+  if (admin) return "everything";
+  const words = Object.entries({ read, write, lock, machine: machines }).flatMap(([permission, names]) =>
+    names.map((name) => `${permission} ${JSON.stringify(name)}`),
+  );
+  return [...words, ...(metrics ? ["metrics"] : [])].join(", ");
+}
+
+function tokensError(why: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `the tokens were not changed: ${why}`);
+}

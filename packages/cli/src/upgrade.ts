@@ -1,0 +1,114 @@
+import { setTimeout as delay } from "node:timers/promises";
+
+import type { Command } from "commander";
+
+import { catalogMachine } from "@quorate/catalog";
+import { QuorateError } from "@quorate/machine";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
+import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { print, printJson, printTable } from "./output.ts";
+import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
+import { askAll } from "./status.ts";
+
+interface ActivateOptions extends CommonOptions {
+  readonly force: boolean;
+}
+
+/** Adds the commands `quorate upgrade status` and `activate`. */
+export function addUpgrade(program: Command, withCommon: (command: Command) => Command): void {
+  const group = program.command("upgrade");
+  withCommon(group.command("status"))
+    .description("show which versions of state machines are in use, and for which nodes an upgrade waits")
+    .action(async (options: CommonOptions) => {
+      const answers = await withCluster(options, ({ client }) => askAll(client, options));
+      const versions = answers.filter(({ why }) => why === undefined).map(versionsOf);
+      if (options.json) return printJson(versions);
+      printTable(
+        ["node", "in force", "supports"],
+        versions.map((each) => Object.values(each).slice(0, 3)),
+      );
+      for (const line of describePendingUpgrades(answers)) print(line);
+    });
+  withCommon(group.command("activate"))
+    .description("use the newest versions of state machines now; normally this happens once all nodes support them")
+    .option(
+      "--force",
+      "do not wait for nodes that are down or run an older release; a majority must support the versions",
+      false,
+    )
+    .action(async (options: ActivateOptions) => {
+      await withCluster(options, async (quorate) => {
+        await activate(quorate, options);
+        await activateKeyed(quorate, options);
+      });
+      if (options.json) printJson({ activated: true });
+      else print("the newest versions are in force");
+    });
+}
+
+function versionsOf(answer: NodeAnswer): Readonly<Record<string, string | number>> {
+  const { node = 0, versions = "", supportedVersions = "", upgrade = "" } = answer;
+  return { node, versions, supportedVersions, upgrade };
+}
+
+/**
+ * Returns the lines about pending upgrades that `quorate upgrade status` prints. Only the leader of
+ * a group knows whether an upgrade is pending there.
+ */
+export function describePendingUpgrades(answers: readonly NodeAnswer[]): readonly string[] {
+  const pending = new Set(answers.map(({ upgrade = "" }) => String(upgrade)).filter((upgrade) => upgrade !== ""));
+  if (pending.size > 0) return [...pending];
+  const why = explainMissingLeader(answers);
+  return [why === "" ? "no upgrade is pending" : `it is not known whether an upgrade is pending (${why})`];
+}
+
+/** Activates the new versions of the state machines in the main group. Only its leader can do this. */
+async function activate({ client }: Quorate, options: ActivateOptions): Promise<void> {
+  const answers = await askAll(client, options);
+  const leader = answers.find(({ role }) => role === "leader");
+  if (leader === undefined) throw new QuorateError("NO_LEADER", "not-applied", explainMissingLeader(answers));
+  await client.activateVersions(leader.endpoint, options.force, timeoutOf(options));
+  // If the release has brought the first keyed machines, their groups do not exist yet. One node is
+  // enough to have them created.
+  await client.askNode(
+    leader.endpoint,
+    ACTIVATE_TOPIC,
+    activationCodecs.force.encode(options.force),
+    timeoutOf(options),
+  );
+}
+
+/** Milliseconds between two rounds of requests to all nodes. */
+const ROUND_PAUSE_MS = 200;
+
+/**
+ * Activates the new versions in the keyed groups. Each node does this for the
+ * groups that it leads. The leaders may change meanwhile, so this function asks all nodes until
+ * every group was named by one of them.
+ */
+async function activateKeyed(quorate: Quorate, options: ActivateOptions): Promise<void> {
+  const { timeoutMs } = timeoutOf(options);
+  const endMs = performance.now() + timeoutMs;
+  const { groups } = await quorate.machine(catalogMachine).read(null, { timeoutMs });
+  const waiting = new Set(groups.map((_group, index) => FIRST_KEYED_GROUP + index));
+  const content = activationCodecs.force.encode(options.force);
+  while (waiting.size > 0) {
+    const endpoints = quorate.client.endpoints().filter(({ node }) => node !== 0);
+    const answers = await Promise.allSettled(
+      endpoints.map(({ endpoint }) => quorate.client.askNode(endpoint, ACTIVATE_TOPIC, content, { timeoutMs })),
+    );
+    for (const answer of answers) {
+      if (answer.status === "fulfilled")
+        for (const group of activationCodecs.groups.decode(answer.value)) waiting.delete(group);
+      else if (answer.reason instanceof QuorateError && answer.reason.code === "NOT_ACTIVE") throw answer.reason;
+    }
+    if (waiting.size === 0) return;
+    if (performance.now() > endMs) {
+      const why = `the new versions are not in force in ${waiting.size} groups, which have no leader: run the command again`;
+      throw new QuorateError("NO_LEADER", "unknown", why);
+    }
+    await delay(ROUND_PAUSE_MS);
+  }
+}

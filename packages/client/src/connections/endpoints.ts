@@ -1,0 +1,346 @@
+import type { Clock } from "@quorate/machine";
+import type { Dial, NodeEndpoint } from "./dial.ts";
+import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
+import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
+import { type EndpointStatus, Link } from "./link.ts";
+import { type NoAnswerReport, createReport } from "./report.ts";
+import type { Refusals } from "../requests/refusals.ts";
+
+/** Minimum time between two attempts to get another node from a proxy, in milliseconds. */
+const PROXY_RETRY_MS = 10_000;
+
+/** Options of `Endpoints`. */
+export interface EndpointsOptions {
+  /** Addresses of replicas, at least one, without duplicates. */
+  readonly endpoints: readonly string[];
+  readonly dial: Dial;
+  readonly clock: Clock;
+  readonly seed: number;
+  readonly limits: ClientLimits;
+  /** Whether the client connects to another replica only if the connected one fails. */
+  readonly staysAtOneNode: boolean;
+  /** Whether the client uses only `endpoints`, and no addresses that replicas report. */
+  readonly staysAtEndpoints: boolean;
+  /**
+   * Called when a connection opened or closed, or when a replica has reported the leaders. Waiting
+   * requests must then be tried again.
+   */
+  connectionsChanged(): void;
+  /** Schedules a run of `checkConnections` at this time. */
+  wakeAt(atMs: number): void;
+}
+
+/** The replicas that a client knows, and its connections to them. All groups share them. */
+export class Endpoints {
+  readonly #options: EndpointsOptions;
+  /** The endpoints from the client's options. They are never removed. */
+  readonly #configured: ReadonlySet<string>;
+  readonly #links: Link[] = [];
+  /** Addresses of the nodes, as last reported by a replica. */
+  #addresses: ReadonlyMap<number, string> = new Map();
+  #nextLinkIndex = 0;
+  readonly #closedListeners: ((link: Link) => void)[] = [];
+  /**
+   * The link for calls to the main group; it may be closed. Other requests also use it if no other
+   * link is better. Its connection stays open even if it is not used.
+   */
+  current: Link;
+  isClosed = false;
+  #wasConnected = false;
+  /** Cancels the timer of `keepConnected`; null if it is not set. */
+  #cancelReconnect: (() => void) | null = null;
+
+  constructor(options: EndpointsOptions) {
+    this.#options = options;
+    this.#configured = new Set(options.endpoints);
+    for (const endpoint of this.#configured) this.#add(endpoint, 0);
+    // Choose the first replica at random: clients that start together must not all begin with the
+    // same one.
+    const first = Math.floor(keyedFraction(options.seed, 0) * this.#links.length);
+    this.current = this.#links[first]!;
+  }
+
+  get links(): readonly Link[] {
+    return this.#links;
+  }
+
+  /** Calls `closed` after each connection that has ended. */
+  onClosed(closed: (link: Link) => void): void {
+    this.#closedListeners.push(closed);
+  }
+
+  /** Returns the open link to `node`. If there is none now, starts to dial and returns null. */
+  linkToNode(node: number): Link | null {
+    const nowMs = this.#options.clock.nowMs();
+    const link = this.findLinkOfNode(node);
+    if (link !== null) {
+      if (link.isOpen) return link;
+      if (nowMs >= link.dialFromMs) link.dial();
+      return null;
+    }
+    // The endpoint of `node` is unknown. Dial all endpoints whose node id is unknown. One of them
+    // may belong to `node`. Each replica also reports the addresses of all nodes.
+    for (const other of this.#links) if (other.node === 0 && nowMs >= other.dialFromMs) other.dial();
+    return null;
+  }
+
+  /**
+   * Returns the ids of all known nodes if `node` is not one of them. Returns null if `node` is
+   * known, or if no replica has answered yet.
+   */
+  listNodesUnlessIncludes(node: number): readonly number[] | null {
+    if (this.#addresses.size === 0 || this.findLinkOfNode(node) !== null) return null;
+    return [...this.#addresses.keys()].sort((one, other) => one - other);
+  }
+
+  /** Returns the link of an endpoint. Creates it if necessary. */
+  linkToEndpoint(endpoint: string): Link {
+    return this.#links.find((link) => link.endpoint === endpoint) ?? this.#add(endpoint, 0);
+  }
+
+  /**
+   * Pings silent connections, and closes dead and unused ones.
+   *
+   * @param lateMs - how many milliseconds late this check runs because the process was busy. After
+   * a long delay, answers may already wait in the socket. So this method restarts the time limits of
+   * dialled endpoints and of suspected replicas. Otherwise, the client would dial more endpoints,
+   * which would only add load.
+   */
+  checkConnections(nowMs: number, lateMs: number): void {
+    const { limits, staysAtEndpoints } = this.#options;
+    const { hedgeMs } = limits;
+    for (const link of [...this.#links]) {
+      if (lateMs > hedgeMs / 10) {
+        if (link.state === "dialling") link.dialledAtMs = nowMs;
+        link.restartSuspicion(nowMs);
+      }
+      if (link !== this.current) link.closeIfUnused(nowMs);
+      link.checkSilence(nowMs);
+      // A node that knows no leader is probably cut off from the others. The client has no address
+      // of another node. But if it connects again, the proxy may choose another one.
+      if (staysAtEndpoints && link.isOpen && nowMs - link.leaderlessSinceMs >= TRY_OTHERS_AFTER_MS)
+        link.fail("knows no leader");
+    }
+    const open = this.#links.filter((link) => link.isOpen);
+    if (!open.some((link) => link.isSilent)) return;
+    for (const link of open) this.#suspectFailed(link);
+    // The machines of all connected nodes may have failed. So connect to another node, which reports
+    // the present leaders.
+    if (open.every((link) => link.isSilent)) this.dialAnother();
+  }
+
+  /**
+   * Lets requests use the connections again for which they had to wait. Returns whether any request
+   * had to wait. The groups must then send in a fair order.
+   */
+  startTurns(): boolean {
+    let wasAwaited = false;
+    for (const link of this.#links) {
+      if (link.isAwaited) wasAwaited = true;
+      link.isAwaited = false;
+    }
+    return wasAwaited;
+  }
+
+  /**
+   * Connects again after a pause if this client has lost all its connections. Without a connection,
+   * it would not learn the new addresses of the nodes, and might never find them again.
+   *
+   * A waiting request dials much sooner. If no request waits, the timer does not keep the process
+   * alive.
+   */
+  keepConnected(): void {
+    const { clock, seed, limits } = this.#options;
+    const isIdle = this.#links.every((link) => link.state === "idle");
+    if (this.isClosed || !this.#wasConnected || !isIdle || this.#cancelReconnect !== null) return;
+    const pauseMs = choosePauseMs(limits.redialMsMax, limits.redialMsMax, 0, seed, 5);
+    const reconnect = (): void => {
+      this.#cancelReconnect = null;
+      if (this.#links.every((link) => link.state === "idle")) this.dialNext();
+      this.keepConnected();
+    };
+    this.#cancelReconnect = clock.after(pauseMs, reconnect, true);
+  }
+
+  /**
+   * Returns the next time at which the time limit of a dial ends, an endpoint can be dialled, or a
+   * connection must be checked.
+   *
+   * @param isRequestWaiting - whether a request waits to be sent.
+   */
+  nextWakeMs(nowMs: number, isRequestWaiting: boolean): number {
+    const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
+    const times: number[] = [];
+    for (const link of this.#links) {
+      if (link.isOpen)
+        times.push(nowMs + (link.isBusy ? pingMs : silenceMs), link.silentFromMs, link.suspectedAtMs + hedgeMs);
+      else if (isRequestWaiting) times.push(link.state === "dialling" ? link.dialledAtMs + hedgeMs : link.dialFromMs);
+    }
+    return Math.min(...times.filter((atMs) => atMs > nowMs));
+  }
+
+  /** Whether every endpoint has just refused this client, with `WRONG_CLUSTER` or `DENIED`. */
+  get allRefuseClient(): boolean {
+    return this.#links.every((link) => link.refusesClient);
+  }
+
+  /** Describes why requests to a group get no answer, as far as this client knows. */
+  report(refusals: Refusals): NoAnswerReport {
+    return createReport(this.#links, refusals);
+  }
+
+  /** @param refusals - the refused requests to the main group. */
+  status(refusals: Refusals): readonly EndpointStatus[] {
+    return this.#links.map((link) => {
+      const { endpoint, node, state } = link;
+      return { endpoint, node, state, why: link.why || refusals.reasonOf(link) };
+    });
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.#cancelReconnect?.();
+    for (const link of this.#links) link.close();
+  }
+
+  /**
+   * Returns the node that leads a group, as the connected nodes have reported; 0 if none is known.
+   */
+  findLeader(group: number): number {
+    const reports = this.#links.map((link) => ({ node: link.node, leader: link.leaders?.get(group) ?? 0 }));
+    // A new leader reports itself first. The reports of the other nodes may still name the old one.
+    const ownReport = reports.find(({ node, leader }) => leader === node && leader !== 0);
+    return (ownReport ?? reports.find(({ leader }) => leader !== 0))?.leader ?? 0;
+  }
+
+  /**
+   * Returns the link of a node, preferably an open one; null if no address of the node is known.
+   */
+  findLinkOfNode(node: number): Link | null {
+    const links = this.#links.filter((link) => link.node === node);
+    const address = this.#addresses.get(node);
+    return links.find((link) => link.isOpen) ?? links.find((link) => link.endpoint === address) ?? links[0] ?? null;
+  }
+
+  /** Returns the next usable link after `link`. Prefers links that are not in `tried`. */
+  nextLinkAfter(link: Link, tried: ReadonlySet<Link>): Link {
+    const index = this.#links.indexOf(link) + 1;
+    const usableLinks = [...this.#links.slice(index), ...this.#links.slice(0, index)].filter(
+      ({ refusesClient }) => !refusesClient,
+    );
+    return usableLinks.find((each) => !tried.has(each)) ?? usableLinks[0] ?? link;
+  }
+
+  /**
+   * Dials the least recently dialled endpoint, so that every endpoint gets its turn. Dials none if
+   * an endpoint was dialled less than `hedgeMs` ago and may still answer. Returns false if no
+   * endpoint can be dialled now.
+   */
+  dialNext(): boolean {
+    const { hedgeMs } = this.#options.limits;
+    if (this.#links.some((link) => link.isDialledWithin(hedgeMs))) return true;
+    const index = this.#links.indexOf(this.current);
+    let next: Link | null = null;
+    for (const link of [...this.#links.slice(index), ...this.#links.slice(0, index)]) {
+      if (link.canBeDialled && (next === null || link.dialledAtMs < next.dialledAtMs)) next = link;
+    }
+    if (next === null) return false;
+    if (this.current.state === "idle") this.current = next;
+    next.dial();
+    return true;
+  }
+
+  /** Dials another endpoint beside the connected ones, unless the client stays at one node. */
+  dialAnother(): void {
+    if (!this.#options.staysAtOneNode) this.dialNext();
+  }
+
+  /**
+   * Must be called if the replica at `link` has refused the calls to a group for longer than an
+   * election lasts. It may be cut off from the leader. Behind a proxy, the client has no address of
+   * another node, so this method closes the connection. The proxy may then choose another node.
+   *
+   * Does nothing if the connection is new: a group without a leader must not constantly interrupt
+   * the requests to all other groups.
+   */
+  leaveIfBehindProxy(link: Link): void {
+    const { clock, staysAtEndpoints } = this.#options;
+    if (staysAtEndpoints && link.isOpen && clock.nowMs() - link.openedMs >= PROXY_RETRY_MS)
+      link.fail("refuses the calls to a group");
+  }
+
+  #add(endpoint: string, node: number): Link {
+    const { dial, clock, seed, limits, connectionsChanged, wakeAt } = this.#options;
+    const link: Link = new Link({
+      endpoint,
+      node,
+      index: this.#nextLinkIndex++,
+      dial,
+      clock,
+      seed,
+      limits,
+      opened: (opened, hello) => {
+        this.#wasConnected = true;
+        this.#updateAddresses(hello.endpoints);
+        // If the replica for calls is neither connected nor being dialled, send calls to the
+        // replica that has just connected. If it does not lead, it usually names the leader.
+        if (!this.current.isOpen && this.current.state !== "dialling") this.current = opened;
+        connectionsChanged();
+      },
+      endpointsReported: (endpoints) => this.#updateAddresses(endpoints),
+      leadersReported: (reporting) => {
+        this.#suspectFailed(reporting);
+        connectionsChanged();
+      },
+      requestSent: () => wakeAt(clock.nowMs() + limits.pingMs),
+      closed: (closed) => {
+        for (const listener of this.#closedListeners) listener(closed);
+        connectionsChanged();
+      },
+    });
+    this.#links.push(link);
+    return link;
+  }
+
+  /**
+   * Suspects the nodes that lead groups by their own last report, if another node reports other
+   * leaders. Such a node may have failed without closing its connections, for example because its
+   * machine has lost power.
+   *
+   * A report leaves out groups whose leader is silent. This alone does not make a node suspicious,
+   * unless the client does not hear from it either. Otherwise, a call would wait until the group has
+   * a new leader and until that leader is reported.
+   */
+  #suspectFailed(reporting: Link): void {
+    for (const link of this.#links) {
+      for (const [group, leader] of link.leaders ?? []) {
+        const reportedLeader = reporting.leaders?.get(group) ?? 0;
+        if (leader !== link.node || reportedLeader === leader) continue;
+        if (reportedLeader !== 0 || link.isSilent) link.suspect();
+      }
+    }
+  }
+
+  /**
+   * Processes the node addresses that a replica reported. Adds links for new nodes, and removes
+   * unused links to addresses that no node has any more.
+   */
+  #updateAddresses(reported: readonly NodeEndpoint[]): void {
+    const endpoints = this.#options.staysAtEndpoints ? [] : reported;
+    this.#addresses = new Map(endpoints.map(({ node, endpoint }) => [node, endpoint]));
+    for (const { node, endpoint } of endpoints) {
+      const existingLink = this.#links.find((link) => link.endpoint === endpoint);
+      if (existingLink !== undefined) {
+        if (!existingLink.isOpen) existingLink.node = node;
+      } else if (!this.#links.some((link) => link.isOpen && link.node === node)) this.#add(endpoint, node);
+    }
+    const currentAddresses = new Set(this.#addresses.values());
+    const isKept = (link: Link): boolean =>
+      this.#configured.has(link.endpoint) ||
+      currentAddresses.has(link.endpoint) ||
+      link.state !== "idle" ||
+      link === this.current;
+    const keptLinks = this.#links.filter(isKept);
+    if (keptLinks.length < this.#links.length) this.#links.splice(0, Infinity, ...keptLinks);
+  }
+}

@@ -1,0 +1,373 @@
+import { type Clock, IdMap } from "@quorate/machine";
+import type { ClientFrame, Connection, ConnectionEnd, Dial, NodeEndpoint, ServerFrame, ServerHello } from "./dial.ts";
+import { choosePauseMs } from "../keyed-random.ts";
+import type { ClientLimits } from "../limits.ts";
+
+/**
+ * While bytes wait to be sent, a connection may be silent for this many times longer. Many platforms
+ * report that a message was sent only when all of it was. At 5 Mbit/s, 4 MiB take 7 seconds.
+ */
+const SENDING_FACTOR = 2;
+
+/** Receives the answer to one request, or the events of one watch. */
+export interface ResponseHandler {
+  /** Whether this is a watch. It may get no frame for a long time, because there are no events. */
+  readonly isWatch?: boolean;
+  received(frame: ServerFrame, link: Link): void;
+  /** Called when the connection ended. The request may or may not have arrived. */
+  lost(why: string): void;
+}
+
+/** State of the connection to one endpoint. */
+export interface EndpointStatus {
+  readonly endpoint: string;
+  /** The node at this endpoint, as reported by itself or by other nodes. 0 means unknown. */
+  readonly node: number;
+  readonly state: "open" | "dialling" | "idle";
+  /** Why the last attempt to use the endpoint failed; empty if it did not fail. */
+  readonly why: string;
+}
+
+/** Options of a `Link`. */
+export interface LinkOptions {
+  readonly endpoint: string;
+  /** The node expected at this endpoint. 0 means unknown. */
+  readonly node: number;
+  /** Index of this link in its client. It makes the random pauses of the client's links differ. */
+  readonly index: number;
+  readonly dial: Dial;
+  readonly clock: Clock;
+  readonly seed: number;
+  readonly limits: ClientLimits;
+  opened(link: Link, hello: ServerHello): void;
+  /** Called when the replica reports the current addresses of all nodes. */
+  endpointsReported(endpoints: readonly NodeEndpoint[]): void;
+  /** Called when the replica has reported which node leads each group. */
+  leadersReported(link: Link): void;
+  /**
+   * Called when a request is sent while no earlier one waits for an answer. From then on, silence may
+   * mean that the connection is dead.
+   */
+  requestSent(): void;
+  closed(link: Link): void;
+}
+
+/** One endpoint and its connection, if there is one. Matches replies to requests. */
+export class Link {
+  readonly endpoint: string;
+  readonly index: number;
+  node: number;
+  /** Why the last connection failed; empty while one is open. */
+  why = "";
+  /**
+   * `WRONG_CLUSTER` or `DENIED` if the replica refused this client when it was last dialled; empty if
+   * not.
+   */
+  clientRefusal: ConnectionEnd["code"] = "";
+  state: "open" | "dialling" | "idle" = "idle";
+  /** Earliest time for the next dial. */
+  dialFromMs = 0;
+  dialledAtMs: number = -Infinity;
+  /**
+   * The node that leads each group, by group, as this replica has last reported. Null if it has not
+   * reported the leaders on the present connection.
+   *
+   * Older releases never report them. They close the connection when they receive a request for a
+   * keyed group, a request with `passOn`, or a request to the node itself.
+   */
+  leaders: ReadonlyMap<number, number> | null = null;
+  /**
+   * When the replica reported that it knows no leader of any group; Infinity if it knows one, or has
+   * not reported yet.
+   */
+  leaderlessSinceMs: number = Infinity;
+  readonly #options: LinkOptions;
+  /** The open requests and watches on the connection, by frame id. */
+  readonly #handlers = new IdMap<ResponseHandler>();
+  #connection: Connection | null = null;
+  #nextId = 1;
+  /**
+   * Number of consecutive connections that failed, ended soon after they were opened, or were to a
+   * replica without a leader.
+   */
+  #failures = 0;
+  /** When the present connection was opened. */
+  openedMs = 0;
+  /** When the connection was last found in use. */
+  #lastUsedMs = 0;
+  /**
+   * Whether a frame has arrived since the last check for silence. Also set when a request is sent
+   * on an idle connection, because the silence before that request does not count.
+   */
+  #hasReceived = false;
+  /** Number of open requests, without watches. */
+  #dueReplies = 0;
+  /**
+   * The time since which the replica has sent nothing although a reply is due; Infinity if no reply
+   * is due. Does not change if the request times out.
+   */
+  #unansweredSinceMs: number = Infinity;
+  /** When `suspect` was called; Infinity if it was not, or if something has arrived since then. */
+  suspectedAtMs: number = Infinity;
+  /** The value of `suspectedAtMs` before `restartSuspicion` changed it. */
+  #firstSuspectedAtMs = 0;
+  #lastReceivedAtMs = 0;
+  #lastCheckedAtMs = 0;
+  /** The bytes that waited to be sent at the last check. */
+  #lastQueuedBytes = 0;
+  /** Whether the platform has reported that a part of a message was sent. */
+  #reportsProgress = false;
+  /**
+   * Whether a request waits in the client until fewer bytes wait to be sent here. All later requests
+   * must then wait for the next turn, in which the groups send in a fair order.
+   */
+  isAwaited = false;
+
+  constructor(options: LinkOptions) {
+    this.endpoint = options.endpoint;
+    this.index = options.index;
+    this.node = options.node;
+    this.#options = options;
+  }
+
+  get isOpen(): boolean {
+    return this.state === "open";
+  }
+
+  /**
+   * Whether a request waits for a reply, a watch is open, or the replica has sent nothing since the
+   * last request.
+   */
+  get isBusy(): boolean {
+    return this.#handlers.size > 0 || this.#unansweredSinceMs !== Infinity;
+  }
+
+  /**
+   * Whether nothing had arrived for `pingMs` after a request, at the last check for silence. An open
+   * watch alone does not make a connection silent, because there may be no events.
+   */
+  get isSilent(): boolean {
+    return this.#lastCheckedAtMs >= this.silentFromMs;
+  }
+
+  /** From this time on, a check finds the connection silent. Infinity if no reply is due. */
+  get silentFromMs(): number {
+    return Math.max(this.#lastReceivedAtMs, this.#unansweredSinceMs) + this.#options.limits.pingMs;
+  }
+
+  /** Whether so many bytes wait to be sent that new requests must wait in the client. */
+  get isFull(): boolean {
+    return this.isAwaited || (this.#connection?.queuedBytes ?? 0) >= this.#options.limits.queuedBytesMax;
+  }
+
+  /** Whether the endpoint was dialled less than `ms` milliseconds ago, and may still answer. */
+  isDialledWithin(ms: number): boolean {
+    return this.state === "dialling" && this.#options.clock.nowMs() - this.dialledAtMs < ms;
+  }
+
+  /** Whether the endpoint can be dialled now. False if it is connected, or has just failed. */
+  get canBeDialled(): boolean {
+    return this.state === "idle" && this.#options.clock.nowMs() >= this.dialFromMs;
+  }
+
+  /**
+   * Whether the replica has just refused this client. After a pause, it must be dialled again: an
+   * operator may have corrected the tokens of the node.
+   */
+  get refusesClient(): boolean {
+    return this.clientRefusal !== "" && this.state === "idle" && !this.canBeDialled;
+  }
+
+  /** Dials the endpoint if `canBeDialled`. */
+  dialIfDue(): void {
+    if (this.canBeDialled) this.dial();
+  }
+
+  dial(): void {
+    if (this.state !== "idle") return;
+    const { dial, clock, opened, endpointsReported, leadersReported } = this.#options;
+    this.state = "dialling";
+    this.dialledAtMs = clock.nowMs();
+    const connection: Connection = dial(this.endpoint, {
+      opened: (hello) => {
+        if (this.#connection !== connection) return;
+        this.state = "open";
+        this.node = hello.node;
+        this.why = "";
+        this.clientRefusal = "";
+        this.openedMs = clock.nowMs();
+        this.#lastReceivedAtMs = this.openedMs;
+        this.#lastCheckedAtMs = this.openedMs;
+        this.#lastQueuedBytes = 0;
+        this.#reportsProgress = false;
+        this.#lastUsedMs = this.openedMs;
+        this.#dueReplies = 0;
+        this.#unansweredSinceMs = Infinity;
+        this.suspectedAtMs = Infinity;
+        this.leaderlessSinceMs = Infinity;
+        opened(this, hello);
+      },
+      received: (frame) => {
+        if (this.#connection !== connection) return;
+        const handler = this.#takeHandler(frame);
+        this.#hasReceived = true;
+        this.#unansweredSinceMs = this.#dueReplies > 0 ? clock.nowMs() : Infinity;
+        this.suspectedAtMs = Infinity;
+        if (frame.kind === "endpoints") return endpointsReported(frame.endpoints);
+        if (frame.kind === "leaders") {
+          this.leaders = new Map(frame.leaders.map(({ group, node }) => [group, node]));
+          this.leaderlessSinceMs = this.leaders.size > 0 ? Infinity : Math.min(this.leaderlessSinceMs, clock.nowMs());
+          return leadersReported(this);
+        }
+        handler?.received(frame, this);
+      },
+      closed: ({ code, why }) => {
+        if (this.#connection === connection) this.#end(code, why);
+      },
+    });
+    this.#connection = connection;
+  }
+
+  /**
+   * Sends a request under a new id, and returns the id. `createFrame` returns the frame for this
+   * id. `handler` gets the replies.
+   */
+  ask(createFrame: (id: number) => ClientFrame, handler: ResponseHandler): number {
+    const id = this.#nextId++;
+    // Silence on this connection may mean that it is dead. Measure the silence only from this
+    // request on. Continue to measure it after the request has timed out: otherwise calls with
+    // short timeouts would keep a dead connection open forever.
+    if (!this.isBusy) this.#hasReceived = true;
+    if (this.#unansweredSinceMs === Infinity) {
+      this.#unansweredSinceMs = this.#options.clock.nowMs();
+      this.#options.requestSent();
+    }
+    this.#handlers.set(id, handler);
+    if (handler.isWatch !== true) this.#dueReplies += 1;
+    this.#connection?.send(createFrame(id));
+    return id;
+  }
+
+  /** Sends a frame that gets no reply. */
+  send(frame: ClientFrame): void {
+    this.#connection?.send(frame);
+  }
+
+  /** Cancels the request `id`. Its reply is ignored. */
+  cancel(id: number): void {
+    if (this.#removeHandler(id) !== undefined) this.#connection?.send({ kind: "cancel", id });
+  }
+
+  /** Returns the handler of a frame, if there is one. Removes it if the frame is the last for it. */
+  #takeHandler(frame: ServerFrame): ResponseHandler | undefined {
+    if (frame.kind === "endpoints" || frame.kind === "leaders") return undefined;
+    return frame.kind === "event" ? this.#handlers.get(frame.id) : this.#removeHandler(frame.id);
+  }
+
+  #removeHandler(id: number): ResponseHandler | undefined {
+    const handler = this.#handlers.delete(id);
+    if (handler !== undefined && handler.isWatch !== true) this.#dueReplies -= 1;
+    return handler;
+  }
+
+  /**
+   * Must be called if the replica has probably failed. If a reply is due on this connection, and
+   * nothing arrives within `hedgeMs`, `checkSilence` closes it.
+   */
+  suspect(): void {
+    if (!this.isOpen || !this.isBusy || this.suspectedAtMs !== Infinity) return;
+    this.suspectedAtMs = this.#options.clock.nowMs();
+    this.#firstSuspectedAtMs = this.suspectedAtMs;
+    this.send({ kind: "ping", id: this.#nextId++ });
+  }
+
+  /**
+   * Restarts the time limit of `suspect`, because this process was busy and the answer may wait in
+   * the socket. Does nothing once a check has run after the first limit: the process has read the
+   * socket since then. Otherwise, a process that is always busy would never reach the limit.
+   */
+  restartSuspicion(nowMs: number): void {
+    const wasCheckedAfterLimit = this.#lastCheckedAtMs - this.#firstSuspectedAtMs >= this.#options.limits.hedgeMs;
+    if (this.suspectedAtMs !== Infinity && !wasCheckedAfterLimit) this.suspectedAtMs = nowMs;
+  }
+
+  /**
+   * Pings a silent connection, and closes it if it stays silent. The time limits are shorter while
+   * a reply is due.
+   *
+   * Time during which this process did not run does not count as silence, because replies may be
+   * waiting in the socket.
+   *
+   * On a slow network, a large request needs long. So time in which fewer and fewer bytes wait to be
+   * sent does not count as silence. If the platform does not report parts of a message, the limit is
+   * higher while bytes wait.
+   */
+  checkSilence(nowMs: number): void {
+    if (this.state !== "open") return;
+    const queuedBytes = this.#connection?.queuedBytes ?? 0;
+    if (queuedBytes < this.#lastQueuedBytes) {
+      this.#hasReceived = true;
+      // With several requests, the first ones may have been sent as a whole.
+      if (queuedBytes > 0 && this.#dueReplies === 1) this.#reportsProgress = true;
+    }
+    this.#lastQueuedBytes = queuedBytes;
+    const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
+    if (nowMs - this.suspectedAtMs >= hedgeMs)
+      return this.fail("silent, and other nodes no longer report it as a leader");
+    const pingAfterMs = this.isBusy ? pingMs : silenceMs;
+    if (this.#hasReceived) this.#lastReceivedAtMs = nowMs;
+    else this.#lastReceivedAtMs += Math.max(0, nowMs - this.#lastCheckedAtMs - pingAfterMs);
+    this.#hasReceived = false;
+    this.#lastCheckedAtMs = nowMs;
+    const silentMs = nowMs - this.#lastReceivedAtMs;
+    const mayBeSending = queuedBytes > 0 && !this.#reportsProgress;
+    const silentMsMax = (mayBeSending ? SENDING_FACTOR : 1) * (pingAfterMs + silenceMs - pingMs);
+    if (silentMs >= silentMsMax) return this.fail(`silent for ${Math.round(silentMs)} ms`);
+    if (silentMs >= pingAfterMs) this.send({ kind: "ping", id: this.#nextId++ });
+  }
+
+  /** Closes the connection if it was not used for `unusedMs`. */
+  closeIfUnused(nowMs: number): void {
+    if (this.isBusy) this.#lastUsedMs = nowMs;
+    else if (this.isOpen && nowMs - this.#lastUsedMs >= this.#options.limits.unusedMs) this.close();
+  }
+
+  /** Closes the connection, and reports the loss to all requests and watches that use it. */
+  fail(why: string): void {
+    this.#connection?.close();
+    this.#end("", why);
+  }
+
+  /** Closes the connection without notifying the requests and watches on it. */
+  close(): void {
+    this.#connection?.close();
+    this.#connection = null;
+    this.leaders = null;
+    this.state = "idle";
+    this.#handlers.clear();
+  }
+
+  #end(code: ConnectionEnd["code"], why: string): void {
+    const { clock, limits, seed, index, closed } = this.#options;
+    const nowMs = clock.nowMs();
+    const worked =
+      this.state === "open" && nowMs - this.openedMs >= limits.pingMs && this.leaderlessSinceMs === Infinity;
+    if (worked) this.#failures = 0;
+    this.#connection = null;
+    this.leaders = null;
+    this.state = "idle";
+    this.why = why;
+    this.clientRefusal = code;
+    // If the connection had worked for a while, dial again immediately. Otherwise wait first; the
+    // pause grows with each failure. It is longer if the replica refuses this client.
+    this.dialFromMs = code === "" ? nowMs : nowMs + limits.redialMsMax;
+    if (!worked) {
+      this.dialFromMs += choosePauseMs(limits.redialMsMin, limits.redialMsMax, this.#failures, seed, index);
+      this.#failures += 1;
+    }
+    const handlers = this.#handlers.values();
+    this.#handlers.clear();
+    closed(this);
+    for (const handler of handlers) handler.lost(why);
+  }
+}

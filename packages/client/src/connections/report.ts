@@ -1,0 +1,77 @@
+import type { Code, Detail } from "@quorate/machine";
+import type { Link } from "./link.ts";
+import type { Refusals } from "../requests/refusals.ts";
+import { withFullStop } from "./with-full-stop.ts";
+
+/** Explains why requests get no answer. Used in the errors of requests that failed. */
+export interface NoAnswerReport {
+  /** The most likely cause. Null if a replica is connected and has not refused the last call. */
+  readonly code: Code | null;
+  /** Whole sentences: which nodes answer, which do not, and what to do. */
+  readonly words: string;
+  /**
+   * Details for programs. `answering` and `silent` list the nodes or endpoints that answer, and those
+   * that do not, separated by commas. `refused` is `client` if every node refuses this client. It is
+   * absent if a node has only refused a request.
+   */
+  readonly detail: Detail;
+}
+
+/**
+ * Describes the state of the replicas as this client sees them.
+ *
+ * @param refusals - the refusals of requests to the group that gives no answer.
+ */
+export function createReport(links: readonly Link[], refusals: Refusals): NoAnswerReport {
+  const clientRefusal = findClientRefusal(links);
+  const code = clientRefusal ?? (links.some((link) => link.isOpen) ? refusals.lastCode : "NO_REPLICA");
+  const linkStates = links.map((link) => `${formatName(link)}: ${describeState(link, refusals)}`).join("; ");
+  const listNames = (answering: boolean): string =>
+    links
+      .filter((link) => link.isOpen === answering)
+      .map((link) => (link.node === 0 ? link.endpoint : String(link.node)))
+      .join(",");
+  const [summary, action] = explainCode(code);
+  return {
+    code,
+    words: [summary, withFullStop(linkStates), action].filter((sentence) => sentence !== "").join(" "),
+    detail: {
+      answering: listNames(true),
+      silent: listNames(false),
+      ...(clientRefusal === null ? {} : { refused: "client" }),
+    },
+  };
+}
+
+/** Returns why every node refuses this client; null if one does not, or if the reasons differ. */
+function findClientRefusal(links: readonly Link[]): Code | null {
+  const [refusal = "", ...others] = new Set(links.map((link) => link.clientRefusal));
+  return refusal === "" || others.length > 0 ? null : refusal;
+}
+
+function explainCode(code: Code | null): readonly [summary: string, action: string] {
+  switch (code) {
+    case null:
+      return ["", ""];
+    case "NO_LEADER":
+      return ["No leader is known.", "A majority of the nodes must run and reach each other."];
+    case "NO_REPLICA":
+      return ["No node answers.", "Check the addresses, and that the nodes run."];
+    case "DENIED":
+    case "WRONG_CLUSTER":
+      return ["Every node refuses this client.", "Check the options of the connection."];
+    default:
+      return ["", "Try again later."];
+  }
+}
+
+function formatName(link: Link): string {
+  return link.node === 0 ? link.endpoint : `node ${link.node} at ${link.endpoint}`;
+}
+
+function describeState(link: Link, refusals: Refusals): string {
+  const why = link.why || refusals.reasonOf(link);
+  if (why !== "") return why;
+  if (link.state === "dialling") return "did not answer yet";
+  return link.isOpen ? "answers" : "not tried";
+}

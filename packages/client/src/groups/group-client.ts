@@ -1,0 +1,251 @@
+import {
+  type Caller,
+  type CallOptions,
+  type Clock,
+  type LeaseClock,
+  nameRequest,
+  QuorateError,
+  type ReadOptions,
+  type Reply,
+  type RequestId,
+  SESSION_MACHINE,
+  type SessionLease,
+  type Settled,
+} from "@quorate/machine";
+import { createGroupLinks, type GroupLinks, type GroupLinksOptions } from "../routing/group-links.ts";
+import { limitCall } from "../requests/limit-call.ts";
+import type { ClientLimits } from "../limits.ts";
+import { Requests } from "../requests/requests.ts";
+import type { Session } from "../sessions/session.ts";
+import { Sessions } from "../sessions/sessions.ts";
+import type { KnownOutcomes } from "../requests/settlement.ts";
+import { Watches } from "../watches/watches.ts";
+
+/** Options of a {@link GroupClient}. */
+export interface GroupClientOptions extends GroupLinksOptions {
+  readonly group: number;
+  readonly leaseClock: LeaseClock;
+  /** Maximum error in the speed of a clock, as a fraction. */
+  readonly drift: number;
+  /** The lifetime of the session that the client asks for, in milliseconds. */
+  readonly ttlMs: number;
+  /**
+   * Whether the session lasts as long as the client. If not, only calls renew it, and it expires by
+   * itself.
+   */
+  readonly endsWithClient: boolean;
+  readonly outcomes: KnownOutcomes;
+  wakeAt(atMs: number): void;
+}
+
+/**
+ * The part of a client that talks to one group. It has its own session, requests and watches,
+ * because each group has its own log.
+ */
+export class GroupClient implements Caller {
+  readonly #group: number;
+  readonly #clock: Clock;
+  readonly #limits: ClientLimits;
+  readonly links: GroupLinks;
+  readonly #requests: Requests;
+  readonly #sessions: Sessions;
+  readonly #watches: Watches;
+  readonly #outcomes: KnownOutcomes;
+  /** Next time at which requests or watches need `advance`; Infinity if none is planned. */
+  #dueMs = Infinity;
+  #isClosed = false;
+
+  constructor(options: GroupClientOptions) {
+    const { group, clock, limits, outcomes } = options;
+    const wakeAt = (atMs: number): void => {
+      this.#dueMs = Math.min(this.#dueMs, atMs);
+      options.wakeAt(atMs);
+    };
+    const links = createGroupLinks(group, options);
+    this.#group = group;
+    this.#clock = clock;
+    this.#limits = limits;
+    this.#outcomes = outcomes;
+    this.links = links;
+    this.#sessions = new Sessions({
+      ...options,
+      send: (session, number, bytes, timeoutMs, onEnd) =>
+        this.#requests.askInternally(
+          session,
+          number,
+          { kind: "call", machine: SESSION_MACHINE, bytes },
+          timeoutMs,
+          onEnd,
+        ),
+      report: () => links.endpoints.report(links.refusals),
+      wakeAt,
+    });
+    this.#requests = new Requests({
+      ...options,
+      links,
+      session: () => this.#sessions.sessionForCalls(),
+      leaseTime: () => this.#sessions.leaseTime(),
+      sessionEnded: (session) => this.#sessions.handleSessionEnd(session),
+      settle: (session, number, settled) => this.#sessions.settle(session, number, settled),
+      wakeAt,
+    });
+    this.#watches = new Watches({
+      group,
+      clock,
+      limits,
+      links,
+      seenRevision: () => this.#requests.seenRevision,
+      noteRevision: (revision) => this.#requests.noteRevision(revision),
+      wakeAt,
+    });
+  }
+
+  call(machine: string, command: Uint8Array, options: CallOptions = {}): Promise<Reply> {
+    const refusal = this.#findRefusal(`The call to "${machine}"`, machine, command);
+    if (refusal !== null) return Promise.reject(refusal);
+    return this.#requests.ask({ kind: "call", machine, bytes: command }, options);
+  }
+
+  read(machine: string, query: Uint8Array, options: ReadOptions = {}): Promise<Reply> {
+    const refusal = this.#findRefusal(`The read from "${machine}"`, machine, query);
+    if (refusal !== null) return Promise.reject(refusal);
+    const { level = "linearizable", at = 0 } = options;
+    return this.#requests.ask({ kind: "read", machine, bytes: query, level, at }, options);
+  }
+
+  watch(
+    machine: string,
+    request: (afterRevision: number) => Uint8Array,
+    options: CallOptions = {},
+  ): AsyncIterable<Reply> {
+    return {
+      [Symbol.asyncIterator]: () => {
+        if (!this.#isClosed) return this.#watches.start(machine, request, options);
+        return { next: () => Promise.reject(closedError(`The watch of "${machine}"`)) };
+      },
+    };
+  }
+
+  session(options: CallOptions = {}): Promise<SessionLease> {
+    if (this.#isClosed) return Promise.reject(closedError("To open a session"));
+    return this.#sessions.waitForSession(options);
+  }
+
+  /** Returns whether this object has sent the request, and the log may still know its outcome. */
+  canSettle(request: RequestId): boolean {
+    return this.#findSession(request) !== null;
+  }
+
+  async settle(request: RequestId, options: CallOptions = {}): Promise<Settled> {
+    const what = `To settle request ${nameRequest(request)}`;
+    const knownOutcome = this.#outcomes.findOutcome(request);
+    if (knownOutcome instanceof QuorateError) throw knownOutcome;
+    if (knownOutcome !== null) return knownOutcome;
+    if (this.#isClosed) throw closedError(what);
+    const session = this.#findSession(request);
+    // The request belongs to an earlier session of this client. That session has ended, and the log
+    // has deleted its results.
+    if (session === null) return { outcome: "forgotten" };
+    const { timeoutMs = this.#limits.timeoutMs, signal } = options;
+    return new Promise((resolve, reject) => {
+      const stopLimit = limitCall(this.#clock, timeoutMs, signal, (code, why) =>
+        reject(
+          new QuorateError(code, "unknown", `${what}: ${why}. The log is still being asked; ask again.`, {}, request),
+        ),
+      );
+      this.#sessions.settle(session, request.number, (settlement) => {
+        stopLimit();
+        if (settlement === null) reject(closedError(what));
+        else if (settlement instanceof QuorateError) reject(settlement);
+        else resolve(settlement);
+      });
+    });
+  }
+
+  /**
+   * Returns the session of a request; null if it ended, or if the request went to another group.
+   */
+  #findSession({ group = 1, session }: RequestId): Session | null {
+    return group === this.#group ? this.#sessions.find(session) : null;
+  }
+
+  /** Whether a request or a watch waits for a connection. */
+  get isWaiting(): boolean {
+    return this.#requests.isWaiting || this.#watches.isWaiting;
+  }
+
+  /** Returns the place of this group among those that wait for a connection (see `Requests`). */
+  sendingOrder(nowMs: number): number {
+    return this.#requests.sendingOrder(nowMs);
+  }
+
+  /**
+   * Does everything that is due: renews the session, ends requests past their deadlines, and sends
+   * waiting requests. Returns the time at which this method must run again; Infinity if no run is
+   * planned.
+   */
+  advance(nowMs: number): number {
+    // Check the session each time. If the computer has slept, a renewal is due earlier than
+    // planned.
+    const renewalMs = this.#sessions.advance(nowMs);
+    if (this.#dueMs <= nowMs || this.isWaiting) this.#dueMs = this.#advanceRequests(nowMs);
+    return Math.min(renewalMs, this.#dueMs);
+  }
+
+  #advanceRequests(nowMs: number): number {
+    this.#dueMs = Infinity;
+    const deadlineMs = this.#requests.advance(nowMs);
+    this.#watches.advance();
+    const { refusals, replicas } = this.links;
+    const retryTimes = this.isWaiting ? [refusals.pausedToMs, replicas.nextUseMs(nowMs)] : [];
+    // Requests that cannot be sent yet have scheduled another run for now. Ignore it, because they
+    // can only be sent at one of these times, or when a connection opens.
+    return Math.min(deadlineMs, ...[this.#dueMs, ...retryTimes].filter((atMs) => atMs > nowMs));
+  }
+
+  /**
+   * Fails waiting requests and watches. Must be called when every endpoint refuses this client.
+   */
+  failWaiting(): void {
+    const { endpoints, refusals } = this.links;
+    const { code, words, detail } = endpoints.report(refusals);
+    const createError = (what: string): QuorateError =>
+      new QuorateError(code ?? "NO_REPLICA", "not-applied", `${what}. ${words}`, detail);
+    this.#requests.failUnsent();
+    this.#sessions.rejectWaiters(createError("No session could be opened"));
+    this.#watches.failWaiting(createError("The watch found no replica"));
+  }
+
+  /**
+   * Ends all requests and watches of the user. Calls `done` once the log has closed the session.
+   * Calls it immediately if the session expires by itself (see `endsWithClient`).
+   */
+  close(done: () => void): void {
+    this.#isClosed = true;
+    this.#requests.endAll("CLOSED", "was cut off: the client is closed");
+    this.#watches.endAll(null);
+    this.#sessions.close(done);
+  }
+
+  /** Fails the requests that the client itself has sent. `close` does not end them. */
+  failAll(): void {
+    this.#requests.failAll();
+  }
+
+  #findRefusal(what: string, machine: string, bytes: Uint8Array): QuorateError | null {
+    if (this.#isClosed) return closedError(what);
+    const { requestBytesMax } = this.#limits;
+    if (bytes.length <= requestBytesMax) return null;
+    return new QuorateError(
+      "TOO_LARGE",
+      "not-applied",
+      `${what} has ${bytes.length} bytes, the limit is ${requestBytesMax}: it was not sent. Split it, or store it elsewhere and keep a reference here.`,
+      { machine, bytes: bytes.length, bytesMax: requestBytesMax },
+    );
+  }
+}
+
+/** Returns the error for a request to a closed client. `what` is the subject of its message. */
+export function closedError(what: string): QuorateError {
+  return new QuorateError("CLOSED", "not-applied", `${what}: the client is closed. Make a new one.`);
+}

@@ -1,0 +1,280 @@
+import {
+  type Code,
+  type Detail,
+  type LeaseTime,
+  nameRequest,
+  type Outcome,
+  QuorateError,
+  type ReadLevel,
+  type Reply,
+  type RequestId,
+} from "@quorate/machine";
+import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
+import { parseCode } from "./final-codes.ts";
+import { choosePauseMs } from "../keyed-random.ts";
+import type { ClientLimits } from "../limits.ts";
+import type { ResponseHandler, Link } from "../connections/link.ts";
+import type { NoAnswerReport } from "../connections/report.ts";
+import type { Session } from "../sessions/session.ts";
+import { withFullStop } from "../connections/with-full-stop.ts";
+
+/** Called once per request, with either the error or the reply. */
+export type OnEnd = (error: QuorateError | null, reply: Reply | null) => void;
+
+/** What a request needs from the client that it belongs to. */
+export interface RequestOwner {
+  readonly group: number;
+  /** Called when a reply arrived. The request has ended. */
+  answered(request: Request, link: Link, reply: Reply): void;
+  /**
+   * Called when a replica refused the request, or does not know its outcome. The owner must send
+   * the request again, or end it.
+   */
+  refused(request: Request, link: Link, error: ErrorFrame): void;
+  /**
+   * Called when the connection ended before the reply arrived. The owner must send the request
+   * again.
+   */
+  lost(request: Request): void;
+  /** Returns the current time of the lease clock, which measures the lifetime of a session. */
+  leaseTime(): LeaseTime;
+  /** Returns whether the replica at `link` may pass requests on to the leader. */
+  passesOn(link: Link): boolean;
+}
+
+/** The command or the query that a request sends. */
+export type RequestContent =
+  /** A command. It gets a request number, and is applied exactly once. */
+  | { readonly kind: "call"; readonly machine: string; readonly bytes: Uint8Array }
+  | {
+      readonly kind: "read";
+      readonly machine: string;
+      readonly bytes: Uint8Array;
+      readonly level: ReadLevel;
+      /** The only node that may answer. 0 means any. */
+      readonly at: number;
+    };
+
+/** Returns which replica must answer: the leader, any replica, or the node with the returned id. */
+export function chooseResponder(content: RequestContent): "leader" | "any" | number {
+  if (content.kind === "call") return "leader";
+  if (content.at > 0) return content.at;
+  return content.level === "linearizable" || content.level === "lease" ? "leader" : "any";
+}
+
+/** Returns the id of a request. It contains the group only if that is not group 1. */
+export function createRequestId(group: number, session: number, number: number): RequestId {
+  return group === 1 ? { session, number } : { session, number, group };
+}
+
+/**
+ * One call or read until it is answered. It may be sent several times, for example after a lost
+ * connection. All copies of a call have the same request number, so the log applies only one. At
+ * most one copy waits for a reply at a time.
+ */
+export class Request implements ResponseHandler {
+  readonly content: RequestContent;
+  readonly deadlineMs: number;
+  readonly startedMs: number;
+  readonly timeoutMs: number;
+  readonly onEnd: OnEnd;
+  /**
+   * Whether this is a session command, such as a renewal, and not a request of the user. The limit
+   * on open calls does not apply to session commands.
+   */
+  readonly isInternal: boolean;
+  /**
+   * The session that `number` belongs to. Null for a read, for a request that opens a session, and
+   * for a call that has no number yet.
+   */
+  session: Session | null = null;
+  number = 0;
+  /** Identifies the request within its client. Later requests have higher numbers. */
+  serial = 0;
+  /**
+   * Time at which the first copy was sent; set only for session commands. The client counts the
+   * lifetime of its session from this time, even if it sent more copies later (rule 25).
+   */
+  firstSent: LeaseTime | null = null;
+  /**
+   * Whether an earlier copy may have reached the log, with an outcome that this client does not
+   * know.
+   */
+  isOutcomeUnknown = false;
+  /** The connection on which a copy waits for a reply; null if none does. */
+  link: Link | null = null;
+  /** The refusal of the last copy, used in the final error; null if it was not refused. */
+  refusal: ErrorFrame | null = null;
+  isOver = false;
+  /** Earliest time for the next attempt. The pause grows with the number of refusals. */
+  notBeforeMs = 0;
+  #refusals = 0;
+  /** Removes the listener from the user's AbortSignal. */
+  stopListening: (() => void) | null = null;
+  readonly #owner: RequestOwner;
+  #frameId = 0;
+
+  constructor(
+    owner: RequestOwner,
+    content: RequestContent,
+    nowMs: number,
+    timeoutMs: number,
+    isInternal: boolean,
+    onEnd: OnEnd,
+  ) {
+    this.#owner = owner;
+    this.content = content;
+    this.startedMs = nowMs;
+    this.timeoutMs = timeoutMs;
+    this.deadlineMs = timeoutMs === 0 ? Infinity : nowMs + timeoutMs;
+    this.isInternal = isInternal;
+    this.onEnd = onEnd;
+  }
+
+  /**
+   * Whether the command may have been applied, as far as this client knows (rule 24). Always false
+   * for reads.
+   */
+  get mayBeApplied(): boolean {
+    return this.content.kind === "call" && (this.isOutcomeUnknown || this.link !== null);
+  }
+
+  /** Delays the next attempt, because a replica has refused the last one. */
+  pauseAfterRefusal(nowMs: number, { retryMsMin, retryMsMax }: ClientLimits, seed: number): void {
+    this.notBeforeMs = nowMs + choosePauseMs(retryMsMin, retryMsMax, this.#refusals, seed, 2);
+    this.#refusals += 1;
+  }
+
+  /** Sends one copy of the request. */
+  send(link: Link, minRevision: number): void {
+    this.link = link;
+    this.refusal = null;
+    if (this.isInternal) this.firstSent ??= this.#owner.leaseTime();
+    // A read for one particular node must be answered by that node, so it is not passed on.
+    const passOn = this.#owner.passesOn(link) && typeof chooseResponder(this.content) !== "number";
+    this.#frameId = link.ask((id) => this.#createFrame(id, passOn, minRevision), this);
+  }
+
+  received(frame: ServerFrame, link: Link): void {
+    this.link = null;
+    if (this.isOver) return;
+    if (frame.kind === "reply") {
+      const { bytes, revision, logTimeMs } = frame;
+      this.#owner.answered(this, link, { bytes, revision, logTimeMs });
+    } else if (frame.kind === "error") {
+      if (frame.outcome === "unknown" && !frame.settled) this.isOutcomeUnknown = true;
+      this.refusal = frame;
+      this.#owner.refused(this, link, frame);
+    } else {
+      this.isOutcomeUnknown = true;
+      link.fail(`answered a ${this.content.kind} with a ${frame.kind}`);
+      this.#owner.lost(this);
+    }
+  }
+
+  lost(): void {
+    this.link = null;
+    this.isOutcomeUnknown = true;
+    if (!this.isOver) this.#owner.lost(this);
+  }
+
+  /**
+   * Reports the outcome to the caller. A copy that was already sent may still be applied; its reply
+   * is ignored.
+   */
+  end(error: QuorateError | null, reply: Reply | null): void {
+    if (this.isOver) return;
+    this.isOver = true;
+    this.stopListening?.();
+    this.stopListening = null;
+    this.link?.cancel(this.#frameId);
+    this.onEnd(error, reply);
+  }
+
+  /**
+   * Clears the request number, so that the request can be sent under a new one. Only allowed if the
+   * log can never apply the command under the old number.
+   */
+  clearNumber(): void {
+    this.session = null;
+    this.number = 0;
+    this.isOutcomeUnknown = false;
+  }
+
+  /** The id of a call; null for a read, and for a call that has no number yet. */
+  get id(): RequestId | null {
+    return this.number === 0 ? null : createRequestId(this.#owner.group, this.session?.id ?? 0, this.number);
+  }
+
+  /** Describes the request for error messages. */
+  describe(): string {
+    const { kind, machine } = this.content;
+    const { id } = this;
+    return `${kind === "call" ? "The call to" : "The read from"} "${machine}"${id === null ? "" : ` (request ${nameRequest(id)})`}`;
+  }
+
+  #createFrame(id: number, passOn: boolean, minRevision: number): ClientFrame {
+    const { content } = this;
+    const { group } = this.#owner;
+    if (content.kind === "call") {
+      return {
+        kind: "call",
+        id,
+        group,
+        passOn,
+        session: this.session?.id ?? 0,
+        number: this.number,
+        releasedTo: this.session?.releasedTo ?? 0,
+        machine: content.machine,
+        command: content.bytes,
+      };
+    }
+    return {
+      kind: "read",
+      id,
+      group,
+      passOn,
+      level: content.level,
+      minRevision: content.level === "session" ? minRevision : 0,
+      machine: content.machine,
+      query: content.bytes,
+    };
+  }
+}
+
+/**
+ * Creates the error that the caller of a request gets.
+ *
+ * @param why - what happened, for example "was not sent". In the message, it follows the
+ *   description of the request.
+ * @param explanation - whole sentences: the cause, and what to do.
+ */
+export function requestError(
+  request: Request,
+  code: Code,
+  outcome: Outcome,
+  why: string,
+  explanation: string = "",
+  detail: Detail = {},
+): QuorateError {
+  const settleHint = outcome === "unknown" ? "Whether it was applied is not known yet: settle() asks the log." : "";
+  const sentences = [withFullStop(`${request.describe()} ${why}`), explanation, settleHint].filter(
+    (sentence) => sentence !== "",
+  );
+  return new QuorateError(code, outcome, sentences.join(" "), detail, request.id);
+}
+
+/**
+ * Creates the error for a request without a reply. The message names the cause, if known, and the
+ * nodes that do not answer.
+ */
+export function timeoutError(
+  request: Request,
+  outcome: Outcome,
+  why: string,
+  { code, words, detail }: NoAnswerReport,
+): QuorateError {
+  const refusalCode = request.refusal === null ? null : parseCode(request.refusal.code);
+  const cause = outcome === "unknown" ? "DEADLINE" : (refusalCode ?? code ?? "DEADLINE");
+  return requestError(request, cause, outcome, why, words, detail);
+}

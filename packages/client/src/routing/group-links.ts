@@ -1,0 +1,58 @@
+import type { Clock } from "@quorate/machine";
+import type { CallLinks } from "./call-links.ts";
+import type { Endpoints } from "../connections/endpoints.ts";
+import { LeaderSearch } from "./leader-search.ts";
+import type { ClientLimits } from "../limits.ts";
+import type { Link } from "../connections/link.ts";
+import { Refusals } from "../requests/refusals.ts";
+import { ReplicaChoice } from "./replica-choice.ts";
+import { ReportedLeader } from "./reported-leader.ts";
+
+/**
+ * Chooses the connections for requests to one group. All groups share the same connections. But
+ * refused requests are counted for each group separately, so a group without a leader does not
+ * delay requests to other groups.
+ */
+export interface GroupLinks {
+  readonly endpoints: Endpoints;
+  readonly refusals: Refusals;
+  /** For requests that only the leader can answer. */
+  readonly calls: CallLinks;
+  /** For requests that any replica can answer. */
+  readonly replicas: ReplicaChoice;
+}
+
+/** Options of {@link createGroupLinks}. */
+export interface GroupLinksOptions {
+  readonly clock: Clock;
+  readonly seed: number;
+  readonly limits: ClientLimits;
+  readonly endpoints: Endpoints;
+  readonly staysAtOneNode: boolean;
+}
+
+export function createGroupLinks(group: number, options: GroupLinksOptions): GroupLinks {
+  const { clock, seed, limits, endpoints, staysAtOneNode } = options;
+  const { hedgeMs } = limits;
+  const refusals = new Refusals(clock, seed, limits);
+  const calls =
+    group === 1
+      ? new LeaderSearch({ endpoints, refusals, hedgeMs, staysAtOneNode })
+      : new ReportedLeader({ group, clock, endpoints, refusals, hedgeMs, staysAtOneNode });
+  const replicas = new ReplicaChoice({ clock, seed, limits, endpoints, refusals, listLinks: () => calls.listOpen() });
+  return { endpoints, refusals, calls, replicas };
+}
+
+/**
+ * Returns an open link to a replica that can answer a request. Returns null if there is none now,
+ * and dials a replica if that may help.
+ *
+ * @param responder - which replica must answer: the leader, any replica, or the node with this id.
+ */
+export function chooseLink(
+  { calls, replicas, endpoints }: GroupLinks,
+  responder: "leader" | "any" | number,
+): Link | null {
+  if (responder === "leader") return calls.choose();
+  return responder === "any" ? replicas.choose() : endpoints.linkToNode(responder);
+}

@@ -1,0 +1,124 @@
+import type { CallLinks } from "./call-links.ts";
+import type { ErrorFrame } from "../connections/dial.ts";
+import type { Endpoints } from "../connections/endpoints.ts";
+import { TRY_OTHERS_AFTER_MS } from "../limits.ts";
+import type { Link } from "../connections/link.ts";
+import { describeRefusal, type Refusals } from "../requests/refusals.ts";
+
+/** Options of a {@link LeaderSearch}. */
+export interface LeaderSearchOptions {
+  readonly endpoints: Endpoints;
+  readonly refusals: Refusals;
+  /** If a dialled endpoint has not answered within this time, others are tried. */
+  readonly hedgeMs: number;
+  /** Whether all requests go to one replica, which passes them on to the leader if necessary. */
+  readonly staysAtOneNode: boolean;
+}
+
+/**
+ * Finds the leader of the main group by trying replicas. A replica that does not lead refuses the
+ * call, and usually names the leader. If it names none, the client tries the next replica after a
+ * pause, which grows with each refusal.
+ *
+ * Unlike `ReportedLeader`, this also works with older releases, whose nodes do not report leaders.
+ */
+export class LeaderSearch implements CallLinks {
+  readonly #options: LeaderSearchOptions;
+  /**
+   * Replicas that refused a call or were named as the leader in this round. In a round, the client
+   * tries one replica after the other. The round ends when all were tried, or when one has replied.
+   */
+  readonly #tried = new Set<Link>();
+
+  constructor(options: LeaderSearchOptions) {
+    this.#options = options;
+    options.endpoints.onClosed((link) => this.#handleClosed(link));
+  }
+
+  choose(): Link | null {
+    const { endpoints, refusals, hedgeMs } = this.#options;
+    if (endpoints.isClosed || refusals.isPaused) return null;
+    const { current } = endpoints;
+    if (current.isOpen) return current;
+    current.dialIfDue();
+    // Give this replica a moment to answer before trying others.
+    if (current.isDialledWithin(hedgeMs)) return null;
+    const untried = this.#findUntriedLink();
+    if (untried !== null) return (endpoints.current = untried);
+    // All open links were tried in this round. The connected replicas may never learn which node
+    // leads, for example because they were removed from the cluster. So dial another endpoint. If
+    // none can be dialled, start a new round after a pause.
+    if (!endpoints.dialNext() && this.#tried.size > 0) {
+      this.#tried.clear();
+      refusals.pause();
+    }
+    return null;
+  }
+
+  listOpen(): readonly Link[] {
+    const { current, links } = this.#options.endpoints;
+    return [current, ...links].filter((link) => link.isOpen);
+  }
+
+  passesOn(link: Link): boolean {
+    return this.#options.staysAtOneNode && link.leaders !== null;
+  }
+
+  handleRefusal(link: Link, refusal: ErrorFrame): void {
+    const { endpoints, refusals } = this.#options;
+    const mayBeElection = refusals.lastedMs < TRY_OTHERS_AFTER_MS;
+    if (link === endpoints.current && this.passesOn(link) && mayBeElection)
+      return this.pauseAfterRefusal(link, refusal);
+    const { leader } = refusal;
+    refusals.setReason(link, describeRefusal(refusal));
+    if (link !== endpoints.current) return;
+    const namedLeader = leader > 0 && leader !== link.node ? endpoints.findLinkOfNode(leader) : null;
+    // Go to a named leader only once per round: replicas that were removed from the cluster may
+    // name each other as the leader forever.
+    const untriedLeader = namedLeader !== null && !this.#tried.has(namedLeader) ? namedLeader : null;
+    // During a pause, ignore refusals, unless they name a leader that was not tried yet. For
+    // example, an overloaded follower may refuse one call with `OVERLOADED`, which starts a pause.
+    // It may refuse the next call with the id of the leader. If the client ignored this id, it
+    // might keep sending calls to the follower.
+    if (untriedLeader === null && refusals.isPaused) return;
+    refusals.add(refusal);
+    this.#tried.add(link);
+    if (untriedLeader !== null) {
+      this.#tried.add(untriedLeader);
+      endpoints.current = untriedLeader;
+      return;
+    }
+    if (!mayBeElection) endpoints.leaveIfBehindProxy(link);
+    endpoints.current = endpoints.nextLinkAfter(link, this.#tried);
+    if (this.#tried.has(endpoints.current)) this.#tried.clear();
+    refusals.pause();
+  }
+
+  pauseAfterRefusal(link: Link, refusal: ErrorFrame): void {
+    const { refusals } = this.#options;
+    refusals.setReason(link, describeRefusal(refusal));
+    if (refusals.isPaused) return;
+    refusals.add(refusal);
+    refusals.pause();
+  }
+
+  handleReply(link: Link): void {
+    const { refusals } = this.#options;
+    if (refusals.count === 0) return;
+    refusals.end(link);
+    this.#tried.clear();
+  }
+
+  #handleClosed(link: Link): void {
+    const { endpoints } = this.#options;
+    if (link === endpoints.current)
+      endpoints.current = this.#findUntriedLink() ?? endpoints.nextLinkAfter(link, this.#tried);
+  }
+
+  /**
+   * Returns an open link whose replica has not refused a call in this round; null if there is none.
+   */
+  #findUntriedLink(): Link | null {
+    return this.#options.endpoints.links.find((link) => link.isOpen && !this.#tried.has(link)) ?? null;
+  }
+}

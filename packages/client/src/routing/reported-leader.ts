@@ -1,0 +1,137 @@
+import type { Clock } from "@quorate/machine";
+import type { CallLinks } from "./call-links.ts";
+import type { ErrorFrame } from "../connections/dial.ts";
+import type { Endpoints } from "../connections/endpoints.ts";
+import { TRY_OTHERS_AFTER_MS } from "../limits.ts";
+import type { Link } from "../connections/link.ts";
+import { describeRefusal, type Refusals } from "../requests/refusals.ts";
+
+/** Options of a {@link ReportedLeader}. */
+export interface ReportedLeaderOptions {
+  readonly group: number;
+  readonly clock: Clock;
+  readonly endpoints: Endpoints;
+  readonly refusals: Refusals;
+  /** If a node does not report the leaders within this time, its release is too old to do so. */
+  readonly hedgeMs: number;
+  /** Whether all requests go to one replica, which passes them on to the leader if necessary. */
+  readonly staysAtOneNode: boolean;
+}
+
+/**
+ * If a node has refused a call, the client ignores for this many milliseconds that the node reports
+ * itself as the leader. A node may need a second to report that it no longer leads.
+ */
+const REPORT_DELAY_MS = 2000;
+
+/**
+ * Finds the leader of a keyed group from the reports of the nodes. If the client is connected to
+ * the leader, calls go there. Otherwise, they go to any node, which passes them on to the leader.
+ * Meanwhile, the client connects to the leader in the background.
+ */
+export class ReportedLeader implements CallLinks {
+  readonly #options: ReportedLeaderOptions;
+  /** Replicas that have refused a call in this round. The round ends when all were tried. */
+  readonly #tried = new Set<Link>();
+  /** When each replica last refused a call. */
+  readonly #refusedMs = new WeakMap<Link, number>();
+  /** The connection to the node that passes calls on to the leader; null if none was chosen. */
+  #passingLink: Link | null = null;
+
+  constructor(options: ReportedLeaderOptions) {
+    this.#options = options;
+  }
+
+  choose(): Link | null {
+    const { endpoints, refusals, staysAtOneNode } = this.#options;
+    if (endpoints.isClosed || refusals.isPaused) return null;
+    const leaderLink = this.#findLeaderLink();
+    if (leaderLink !== null) return leaderLink;
+    const passingLink = this.#choosePassingLink();
+    if (passingLink === null) {
+      if (!this.#isReportPending()) endpoints.dialNext();
+    } else if (!staysAtOneNode) {
+      const leader = passingLink.leaders?.get(this.#options.group) ?? passingLink.node;
+      if (leader !== passingLink.node) endpoints.findLinkOfNode(leader)?.dialIfDue();
+    }
+    return passingLink;
+  }
+
+  listOpen(): readonly Link[] {
+    const { current, links } = this.#options.endpoints;
+    return [this.#findLeaderLink(), this.#passingLink, current, ...links].filter(
+      (link) => link !== null && link.leaders !== null,
+    ) as readonly Link[];
+  }
+
+  passesOn(link: Link): boolean {
+    return link.leaders !== null;
+  }
+
+  handleRefusal(link: Link, refusal: ErrorFrame): void {
+    const { endpoints, refusals, clock, staysAtOneNode } = this.#options;
+    refusals.setReason(link, describeRefusal(refusal));
+    this.#refusedMs.set(link, clock.nowMs());
+    if (refusals.isPaused) return;
+    refusals.add(refusal);
+    refusals.pause();
+    if (refusals.lastedMs < TRY_OTHERS_AFTER_MS) {
+      if (staysAtOneNode) return;
+    } else {
+      // The connected nodes may be cut off from the leader. So connect to others, too.
+      endpoints.leaveIfBehindProxy(link);
+      endpoints.dialNext();
+    }
+    this.#tried.add(link);
+  }
+
+  pauseAfterRefusal(link: Link, refusal: ErrorFrame): void {
+    const { refusals } = this.#options;
+    refusals.setReason(link, describeRefusal(refusal));
+    if (refusals.isPaused) return;
+    refusals.add(refusal);
+    refusals.pause();
+  }
+
+  handleReply(link: Link): void {
+    const { refusals } = this.#options;
+    if (refusals.count === 0) return;
+    refusals.end(link);
+    this.#tried.clear();
+  }
+
+  /**
+   * Returns the connection to a node that reports that it leads the group; null if there is none.
+   */
+  #findLeaderLink(): Link | null {
+    const { group, endpoints, staysAtOneNode, clock } = this.#options;
+    if (staysAtOneNode) return null;
+    for (const link of endpoints.links) {
+      if (link.leaders?.get(group) !== link.node) continue;
+      const refusedMs = this.#refusedMs.get(link);
+      if (refusedMs === undefined || clock.nowMs() - refusedMs >= REPORT_DELAY_MS) return link;
+    }
+    return null;
+  }
+
+  #choosePassingLink(): Link | null {
+    const { current, links } = this.#options.endpoints;
+    const canPass = (link: Link | null): boolean => link !== null && link.leaders !== null && !this.#tried.has(link);
+    if (canPass(this.#passingLink)) return this.#passingLink;
+    const findLink = (): Link | null => [current, ...links].find(canPass) ?? null;
+    this.#passingLink = findLink();
+    if (this.#passingLink === null && this.#tried.size > 0) {
+      this.#tried.clear();
+      this.#passingLink = findLink();
+    }
+    return this.#passingLink;
+  }
+
+  /** Returns whether a node has just been connected, and has not reported the leaders yet. */
+  #isReportPending(): boolean {
+    const { endpoints, clock, hedgeMs } = this.#options;
+    return endpoints.links.some(
+      (link) => link.isOpen && link.leaders === null && clock.nowMs() - link.openedMs < hedgeMs,
+    );
+  }
+}

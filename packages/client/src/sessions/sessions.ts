@@ -1,0 +1,324 @@
+import {
+  LocalLease,
+  type CallOptions,
+  type Clock,
+  type LeaseClock,
+  type LeaseTime,
+  QuorateError,
+  type Reply,
+  sessionCommands,
+  sessionResults,
+} from "@quorate/machine";
+import { keyedInteger } from "../keyed-random.ts";
+import { limitCall } from "../requests/limit-call.ts";
+import type { ClientLimits } from "../limits.ts";
+import type { NoAnswerReport } from "../connections/report.ts";
+import { createRequestId, type OnEnd, type Request } from "../requests/request.ts";
+import { Session } from "./session.ts";
+import { decodeSettlement, type KnownOutcomes, type Settlement } from "../requests/settlement.ts";
+
+/** What `Sessions` needs from the other parts of the client. */
+export interface SessionsOptions {
+  readonly group: number;
+  readonly clock: Clock;
+  readonly leaseClock: LeaseClock;
+  readonly seed: number;
+  readonly limits: ClientLimits;
+  readonly outcomes: KnownOutcomes;
+  readonly ttlMs: number;
+  /**
+   * If true, the client renews the session regularly, and closes it when the client is closed. If
+   * false, the client renews it only when it sends a call, and lets it expire. So clients that send
+   * no calls cause no writes to the log.
+   */
+  readonly endsWithClient: boolean;
+  /** Maximum error in the speed of a clock, as a fraction. For example, 0.02 means 2 %. */
+  readonly drift: number;
+  /**
+   * Sends a session command and retries it until the log has answered. A `timeoutMs` of 0 means no
+   * limit.
+   */
+  send(session: Session | null, number: number, command: Uint8Array, timeoutMs: number, onEnd: OnEnd): Request;
+  /** Describes why requests get no answer now. */
+  report(): NoAnswerReport;
+  wakeAt(atMs: number): void;
+}
+
+/** A caller that waits for an open session. */
+interface SessionWaiter {
+  resolve(session: Session): void;
+  reject(error: QuorateError): void;
+}
+
+/**
+ * Maximum number of unanswered renewals. A second renewal is sent because the first may be lost
+ * without an error.
+ */
+const UNANSWERED_RENEWALS_MAX = 2;
+/** Pause after the log refused to open a session, in milliseconds. */
+const REOPEN_PAUSE_MS = 200;
+const NO_REPORT: NoAnswerReport = { code: null, words: "", detail: {} };
+
+/**
+ * Manages the session of a client in one group. There is one session at a time. This class opens
+ * the session when it is first needed, renews it after a third of its lifetime, and opens a new one
+ * after the log has ended it. It also asks the log for the outcomes of requests whose outcome is
+ * unknown.
+ */
+export class Sessions {
+  readonly #options: SessionsOptions;
+  readonly #leaseClock: LeaseClock;
+  readonly #waiting = new Set<SessionWaiter>();
+  /** Callers that wait for the outcome of a request, by session and request number. */
+  readonly #settleCallbacks = new Map<string, ((settlement: Settlement | null) => void)[]>();
+  #current: Session | null = null;
+  /**
+   * The session before the current one, if the client stopped using it because it may have expired.
+   * The log may still know the outcomes of its requests.
+   */
+  #lapsed: Session | null = null;
+  /**
+   * How long new calls may be sent in the session. After this time, the log may have ended the
+   * session, so new calls wait until a renewal has succeeded.
+   */
+  #callLease: LocalLease | null = null;
+  #openingRequest: Request | null = null;
+  #openAttempts = 0;
+  #nextOpenMs = 0;
+  /** When the last request to open or renew the session was sent. */
+  #renewalSent: LeaseTime;
+  /** Number of renewals without a reply. */
+  #unansweredRenewals = 0;
+  #closed = false;
+
+  constructor(options: SessionsOptions) {
+    this.#options = options;
+    this.#leaseClock = options.leaseClock;
+    this.#renewalSent = this.#leaseClock.read();
+  }
+
+  leaseTime(): LeaseTime {
+    return this.#leaseClock.read();
+  }
+
+  /**
+   * Returns the session for new calls. Returns null while a session is being opened. Also returns
+   * null if the current session may have expired, for example after this process was paused. Calls
+   * in an expired session would fail, so they must wait until the log has confirmed the session.
+   */
+  sessionForCalls(): Session | null {
+    const session = this.#current;
+    if (session === null) {
+      this.#open();
+      return null;
+    }
+    const isAlive = this.#isAlive();
+    if (!this.#options.endsWithClient) this.#renewForCall(session, isAlive);
+    return isAlive ? session : null;
+  }
+
+  /** Renews or replaces a session that is renewed only by calls (see `endsWithClient`). */
+  #renewForCall(session: Session, isAlive: boolean): void {
+    if (!isAlive && session.endsInMs() <= 0) {
+      // The last call was so long ago that the session may have expired. Open a new one
+      // immediately, instead of asking the log about the old one first. This is safe, because such
+      // a session holds neither locks nor ephemeral keys.
+      this.#lapsed = session;
+      this.#current = null;
+      this.#unansweredRenewals = 0;
+      this.#open();
+    } else if (session.renewalDueInMs(this.#renewalSent) <= 0) this.#renew(session);
+  }
+
+  /** Resolves with the session once new calls can be sent in it. */
+  waitForSession(options: CallOptions): Promise<Session> {
+    const session = this.sessionForCalls();
+    if (session !== null) return Promise.resolve(session);
+    const { clock, limits, report, wakeAt } = this.#options;
+    const { timeoutMs = limits.timeoutMs, signal } = options;
+    return new Promise((resolve, reject) => {
+      let stopLimit = (): void => undefined;
+      const end = (): void => {
+        this.#waiting.delete(waiter);
+        stopLimit();
+      };
+      const waiter: SessionWaiter = {
+        resolve(opened) {
+          end();
+          resolve(opened);
+        },
+        reject(error) {
+          end();
+          reject(error);
+        },
+      };
+      this.#waiting.add(waiter);
+      stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => {
+        const { code: cause, words, detail } = code === "DEADLINE" ? report() : NO_REPORT;
+        waiter.reject(
+          new QuorateError(cause ?? code, "not-applied", `No session was opened: ${why}. ${words}`.trimEnd(), detail),
+        );
+      });
+      wakeAt(0);
+    });
+  }
+
+  /**
+   * Opens or renews the session if that is due. Returns the time at which this method must run
+   * again; Infinity if no run is planned.
+   */
+  advance(nowMs: number): number {
+    if (this.#waiting.size > 0 && this.#current === null) this.#open();
+    if (this.#current === null) return this.#nextOpenMs > nowMs ? this.#nextOpenMs : Infinity;
+    if (!this.#options.endsWithClient) return Infinity;
+    const dueInMs = this.#current.renewalDueInMs(this.#renewalSent);
+    if (dueInMs > 0) return nowMs + dueInMs;
+    this.#renew(this.#current);
+    return Infinity;
+  }
+
+  /**
+   * Handles the log's report that `session` has ended. A new session is opened when it is needed.
+   */
+  handleSessionEnd(session: Session): void {
+    session.end();
+    if (this.#current !== session) return;
+    this.#current = null;
+    this.#unansweredRenewals = 0;
+    this.#options.wakeAt(0);
+  }
+
+  /**
+   * Asks the log for the outcome of a request. If several callers ask for the same request, they
+   * share one query. `settled` gets null if the client closes first.
+   */
+  settle(session: Session, number: number, settled: (settlement: Settlement | null) => void): void {
+    const { group, outcomes } = this.#options;
+    const request = createRequestId(group, session.id, number);
+    const knownOutcome = outcomes.findOutcome(request);
+    if (knownOutcome !== null) return settled(knownOutcome);
+    const key = `${session.id}/${number}`;
+    const others = this.#settleCallbacks.get(key);
+    if (others !== undefined) return void others.push(settled);
+    this.#settleCallbacks.set(key, [settled]);
+    this.#options.send(session, session.nextNumber(), sessionCommands.encodeSettle(number), 0, (error, reply) => {
+      let settlement: Settlement | null = null;
+      if (reply !== null) {
+        session.markFinished(number);
+        settlement = decodeSettlement(reply.bytes, request);
+      } else if (session.isOver || error?.code === "SESSION_ENDED") settlement = { outcome: "forgotten" };
+      const callbacks = this.#settleCallbacks.get(key) ?? [];
+      this.#settleCallbacks.delete(key);
+      if (settlement !== null) outcomes.add(request, settlement);
+      for (const each of callbacks) each(settlement);
+    });
+  }
+
+  /** Returns the session with this id if the log may still know it, else null. */
+  find(id: number): Session | null {
+    return [this.#current, this.#lapsed].find((session) => session?.id === id) ?? null;
+  }
+
+  /**
+   * Closes the session in the log, if it ends with the client. The client stops relying on the
+   * session before it sends the close request. Calls `done` when the log has closed the session, or
+   * after `closeMs`.
+   */
+  close(done: () => void): void {
+    this.#closed = true;
+    this.#rejectAll(new QuorateError("CLOSED", "not-applied", "No session was opened: the client is closed."));
+    const session = this.#current;
+    this.#current = null;
+    this.#lapsed?.end();
+    if (session === null) return done();
+    session.end();
+    const { send, limits } = this.#options;
+    if (!this.#options.endsWithClient) return done();
+    send(session, session.nextNumber(), sessionCommands.encodeClose(), limits.closeMs, () => done());
+  }
+
+  /**
+   * Rejects all callers that wait for a session. Called when every endpoint refuses this client.
+   */
+  rejectWaiters(error: QuorateError): void {
+    // The next call must not wait for a pause, because it also fails until an endpoint accepts this
+    // client. The pauses between dials limit the load.
+    this.#nextOpenMs = 0;
+    this.#rejectAll(error);
+  }
+
+  #rejectAll(error: QuorateError): void {
+    for (const waiter of [...this.#waiting]) waiter.reject(error);
+  }
+
+  #isAlive(): boolean {
+    return this.#callLease !== null && this.#callLease.remainingMs() > 0;
+  }
+
+  /**
+   * Called when the log has confirmed that `session` exists. Hands the session to the callers that
+   * wait for it.
+   */
+  #handleConfirmation(session: Session): void {
+    // The lifetime is counted from now, not from when the request was sent. So `#isAlive` may still
+    // return true when the log has already ended the session. That is safe, because the log refuses
+    // all calls in an ended session.
+    this.#callLease = new LocalLease(this.#leaseClock, this.#leaseClock.read(), session.ttlMs, this.#options.drift);
+    for (const waiter of [...this.#waiting]) waiter.resolve(session);
+    this.#options.wakeAt(0);
+  }
+
+  #open(): void {
+    const { clock, seed, ttlMs, send, wakeAt } = this.#options;
+    if (this.#openingRequest !== null || this.#closed) return;
+    const nowMs = clock.nowMs();
+    if (nowMs < this.#nextOpenMs) return wakeAt(this.#nextOpenMs);
+    this.#openAttempts += 1;
+    // There is no session yet, so this random number distinguishes the request from those of other
+    // clients.
+    const number = keyedInteger(seed, this.#openAttempts);
+    let isOver = false;
+    const request = send(null, number, sessionCommands.encodeOpen({ ttlMs }), 0, (error, reply) => {
+      isOver = true;
+      const openSentAt = this.#openingRequest?.firstSent ?? null;
+      this.#openingRequest = null;
+      if (this.#closed) return;
+      if (reply !== null && openSentAt !== null) return this.#handleOpened(reply, openSentAt);
+      this.#nextOpenMs = clock.nowMs() + REOPEN_PAUSE_MS;
+      if (error?.code === "DENIED") this.#rejectAll(error);
+      wakeAt(this.#nextOpenMs);
+    });
+    if (!isOver) this.#openingRequest = request;
+  }
+
+  #handleOpened(reply: Reply, openSentAt: LeaseTime): void {
+    const { limits, drift, wakeAt } = this.#options;
+    const { session: id, ttlMs } = sessionResults.decodeOpened(reply.bytes);
+    const session = new Session({
+      id,
+      clock: this.#leaseClock,
+      ttlMs,
+      openSentAt,
+      windowMax: limits.windowMax,
+      drift,
+      renewalMayBeDue: () => wakeAt(0),
+    });
+    this.#current = session;
+    this.#renewalSent = openSentAt;
+    this.#handleConfirmation(session);
+  }
+
+  #renew(session: Session): void {
+    if (this.#unansweredRenewals >= UNANSWERED_RENEWALS_MAX || session.isOver) return;
+    this.#unansweredRenewals += 1;
+    this.#renewalSent = this.#leaseClock.read();
+    const { send, wakeAt } = this.#options;
+    const request = send(session, session.nextNumber(), sessionCommands.encodeRenew(), 0, (_error, reply) => {
+      if (session !== this.#current) return;
+      this.#unansweredRenewals -= 1;
+      if (reply === null) return wakeAt(0);
+      session.handleRenewal(request.firstSent!, sessionResults.decodeRenewed(reply.bytes).ttlMs);
+      this.#handleConfirmation(session);
+    });
+  }
+}

@@ -1,0 +1,122 @@
+import { type CallOptions, type Clock, QuorateError, type Reply } from "@quorate/machine";
+import type { GroupLinks } from "../routing/group-links.ts";
+import { limitCall } from "../requests/limit-call.ts";
+import type { ClientLimits } from "../limits.ts";
+import type { Link } from "../connections/link.ts";
+import { Watch, type WatchOwner } from "./watch.ts";
+
+/** What `Watches` needs from the other parts of the client. */
+export interface WatchesOptions {
+  readonly group: number;
+  readonly clock: Clock;
+  readonly limits: ClientLimits;
+  readonly links: GroupLinks;
+  /** Returns the highest revision that this client has received in a reply or a watch event. */
+  seenRevision(): number;
+  /**
+   * Records the revision of a watch event. Later reads of level `session` must not return an older
+   * state.
+   */
+  noteRevision(revision: number): void;
+  wakeAt(atMs: number): void;
+}
+
+/** All watches of a client in one group. */
+export class Watches implements WatchOwner {
+  readonly group: number;
+  readonly #options: WatchesOptions;
+  readonly #openWatches = new Set<Watch>();
+
+  constructor(options: WatchesOptions) {
+    this.#options = options;
+    this.group = options.group;
+  }
+
+  /** Whether any watch waits for a replica that serves it. */
+  get isWaiting(): boolean {
+    for (const watch of this.#openWatches) if (watch.isWaiting) return true;
+    return false;
+  }
+
+  /**
+   * Starts a watch. It ends when the reader leaves its loop. It ends with an error at its timeout,
+   * when its signal aborts, or when no replica can serve it any more.
+   */
+  start(
+    machine: string,
+    request: (afterRevision: number) => Uint8Array,
+    options: CallOptions,
+  ): AsyncIterator<Reply, undefined> {
+    const { clock, limits } = this.#options;
+    const { timeoutMs = 0, signal } = options;
+    const { watchWindowBytes: windowBytes, timeoutMs: overloadedMs } = limits;
+    const watch = new Watch(this, { machine, request, windowBytes, overloadedMs });
+    this.#openWatches.add(watch);
+    watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
+      watch.end(new QuorateError(code, "not-applied", `The watch of "${machine}" ended: ${why}.`)),
+    );
+    watch.resume();
+    this.#options.wakeAt(0);
+    return {
+      next: () => watch.next(),
+      return: () => {
+        watch.end(null);
+        return Promise.resolve({ done: true, value: undefined });
+      },
+    };
+  }
+
+  /** Tries to start the watches that no replica serves. */
+  advance(): void {
+    for (const watch of [...this.#openWatches]) watch.resume();
+  }
+
+  /** Ends all watches. Without an error, their loops end normally. */
+  endAll(error: QuorateError | null): void {
+    for (const watch of [...this.#openWatches]) watch.end(error);
+  }
+
+  /**
+   * Ends the watches that need not wait for a replica to accept this client. A watch that was sent
+   * before waits, because an operator may correct the tokens of the nodes. But it ends if the
+   * endpoints now belong to another cluster.
+   */
+  failWaiting(error: QuorateError): void {
+    for (const watch of [...this.#openWatches]) {
+      if (!watch.wasSent || error.code === "WRONG_CLUSTER") watch.end(error);
+    }
+  }
+
+  linkForWatches(): Link | null {
+    return this.#options.links.replicas.choose();
+  }
+
+  passesOn(link: Link): boolean {
+    return this.#options.links.calls.passesOn(link);
+  }
+
+  served(link: Link): void {
+    this.#options.links.replicas.handleAnswer(link);
+  }
+
+  refused(link: Link, why: string): void {
+    this.#options.links.replicas.avoid(link, why);
+    this.#options.wakeAt(0);
+  }
+
+  nowMs(): number {
+    return this.#options.clock.nowMs();
+  }
+
+  minRevision(): number {
+    return this.#options.seenRevision();
+  }
+
+  noteRevision(revision: number): void {
+    this.#options.noteRevision(revision);
+  }
+
+  ended(watch: Watch): void {
+    this.#openWatches.delete(watch);
+  }
+}

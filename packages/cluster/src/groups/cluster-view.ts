@@ -1,0 +1,59 @@
+import { type CatalogNode, catalogMachine, type CatalogState } from "@quorate/catalog";
+import type { Client } from "@quorate/client";
+import { QuorateError } from "@quorate/machine";
+import { type AskNode, type GroupState, groupsOf, readView, type View } from "@quorate/placement";
+import type { Quorate } from "@quorate/sdk";
+
+/** The state of the cluster: the catalog, and the reports of all nodes. */
+export interface ClusterView {
+  readonly catalog: CatalogState;
+  readonly view: View;
+  /** The groups in `view`. */
+  readonly groups: readonly GroupState[];
+}
+
+/** How long a command waits for the report of one node. */
+const REPORT_TIMEOUT_MS = 2_000;
+
+/**
+ * Returns the present state of the cluster. Fails while the main group has no leader, because it has
+ * the catalog.
+ */
+export async function readClusterView(quorate: Quorate, limit: { readonly timeoutMs: number }): Promise<ClusterView> {
+  return addReports(quorate, await quorate.machine(catalogMachine).read(null, limit));
+}
+
+/** Asks all nodes for their reports. Nodes that do not answer have none. */
+export async function addReports(quorate: Quorate, catalog: CatalogState): Promise<ClusterView> {
+  const view = await readView(catalog, createAskNode(quorate.client));
+  return { catalog, view, groups: groupsOf(view) };
+}
+
+/**
+ * Returns a function that sends requests to nodes. It needs the addresses of the nodes, so `client`
+ * must have been connected before.
+ */
+export function createAskNode(client: Client): AskNode {
+  return (node, topic, content) => {
+    const endpoint = client.endpoints().find((known) => known.node === node)?.endpoint;
+    if (endpoint !== undefined) return client.askNode(endpoint, topic, content, { timeoutMs: REPORT_TIMEOUT_MS });
+    return Promise.reject(new QuorateError("NO_REPLICA", "not-applied", `no address of node ${node} is known`));
+  };
+}
+
+/**
+ * Returns the entry of a node in the catalog. If the node was removed, returns its last entry.
+ *
+ * @throws QuorateError `BAD_OPTION` if the catalog has never had this node.
+ */
+export function findNode({ nodes }: CatalogState, node: number): CatalogNode {
+  const disks = nodes.filter((entry) => entry.node === node);
+  const found = disks.find(({ state }) => state !== "removed") ?? disks.at(-1);
+  if (found !== undefined) return found;
+  throw new QuorateError("BAD_OPTION", "not-applied", `the cluster has no node ${node}. To see all: quorate node list`);
+}
+
+/** Returns the groups that have a replica on a node. */
+export function groupsOn(groups: readonly GroupState[], node: number): readonly GroupState[] {
+  return groups.filter(({ voters, nonVoters }) => [...voters, ...nonVoters].some(({ member }) => member.node === node));
+}

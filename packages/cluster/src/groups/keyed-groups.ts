@@ -1,0 +1,345 @@
+import { type CatalogCommand, catalogMachine, type CatalogState, mapOfCatalog } from "@quorate/catalog";
+import { groupMapAnswer } from "@quorate/client";
+import type { Host, Replica } from "@quorate/log";
+import { machineAddress, QuorateError } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
+import type { KnownGroups } from "./known-groups.ts";
+import { type GroupCounts, GroupReplicas, type GroupReplicasContext } from "./group-replicas.ts";
+import { GroupsFile, type SavedGroups } from "./groups-file.ts";
+import { readCatalog, type ReadCatalog } from "./read-catalog.ts";
+
+/** What {@link KeyedGroups} needs from its node. */
+export interface KeyedGroupsContext extends GroupReplicasContext {
+  /** The data folder. */
+  readonly data: string;
+  /** The failure domain of this node; empty if it is not set. */
+  readonly zone: string;
+  /** The option `NodeOptions.groups`; null if it is not set. */
+  readonly groupCount: number | null;
+  /** Called with a sentence about an option that has no effect. */
+  readonly warn: (what: string) => void;
+  /** Returns a new client that is connected to this node without a network. */
+  readonly connect: () => Quorate;
+}
+
+/**
+ * Milliseconds between two checks of the catalog. `urgent` is used for `URGENT_MS` after the start
+ * and after each change of the leader, `idle` while nothing is left to do.
+ */
+const CHECK_MS = { urgent: 20, normal: 1_000, idle: 10_000 };
+const URGENT_MS = 5_000;
+
+/** How long a starting node waits for the leaders of its keyed groups, in milliseconds. */
+const LEADER_WAIT_MS = 1_000;
+
+/** Default of `NodeOptions.groups`. */
+const GROUPS_DEFAULT = 64;
+
+/** Time limit of a command to the catalog, in milliseconds. The next check sends it again. */
+const CALL_TIMEOUT_MS = 5_000;
+
+/**
+ * Runs the keyed groups of one node.
+ *
+ * The node registers itself in the catalog, which is in the main group. When all voters of the main
+ * group have done so, its leader creates the keyed groups: the catalog records the first members of
+ * each group, and these nodes then open their replicas.
+ *
+ * The node also saves the list of groups in its data folder. So after a restart, the keyed groups
+ * work even if the main group has no quorum.
+ */
+export class KeyedGroups {
+  readonly #context: KeyedGroupsContext;
+  readonly #file: GroupsFile;
+  readonly #replicas: GroupReplicas;
+  readonly #closing = new AbortController();
+  #host: Host | null = null;
+  /** This node's replica of the main group; null until it is open. */
+  #main: Replica | null = null;
+  #catalog: ReadCatalog | null = null;
+  #knownGroups: KnownGroups | null = null;
+  #hasReadFile = false;
+  #hasOpenedGroups = false;
+  /** Whether this node registers keyed machines that are new to the cluster. */
+  #mayAddMachines: boolean;
+  /** The content of the file in the data folder; null if the file must be written. */
+  #saved: SavedGroups | null = null;
+  /** The revision at which the last command to the catalog was applied. */
+  #commandRevision = 0;
+  /** Why the last command to the catalog failed; empty if it succeeded. */
+  #callError = "";
+  /** Until this time, the catalog is checked every `CHECK_MS.urgent`. */
+  #urgentUntilMs = 0;
+  #endPause: () => void = () => undefined;
+  #work: Promise<void> = Promise.resolve();
+
+  constructor(context: KeyedGroupsContext) {
+    this.#context = context;
+    this.#file = new GroupsFile(context.data);
+    this.#replicas = new GroupReplicas(context);
+    this.#mayAddMachines = context.upgradesAutomatically;
+  }
+
+  /** Opens the groups in the file of the data folder, and then reads the catalog regularly. */
+  begin(host: Host): void {
+    this.#host = host;
+    this.#checkSoon();
+    this.#work = this.#followCatalog();
+  }
+
+  /**
+   * Resolves once the keyed groups on this node have leaders. Also resolves if some have none after
+   * a second, because too few of their members run.
+   *
+   * @param main - this node's replica of the main group.
+   * @throws QuorateError `UNKNOWN_MACHINE` if this program lacks a machine of these groups.
+   */
+  async start(main: Replica): Promise<void> {
+    this.#main = main;
+    main.followLeader(() => this.#checkSoon());
+    await this.#update();
+    const missing = this.#findMissingMachines();
+    if (missing.length > 0) throw missingMachines(this.#context.node, missing);
+    await this.#replicas.untilServed(LEADER_WAIT_MS, (group) => this.#host!.status().fetching.includes(group));
+  }
+
+  /**
+   * Returns the interface to the replica of a keyed group for clients; null if there is none now.
+   */
+  find(group: number): ServedReplica | null {
+    return this.#replicas.find(group);
+  }
+
+  /**
+   * Lets the cluster create the keyed groups if a new release has brought its first keyed machines.
+   * With automatic upgrades, no operator needs to do this.
+   */
+  activateMachines(): void {
+    this.#mayAddMachines = true;
+    this.#checkSoon();
+  }
+
+  /** The open replicas of keyed groups. */
+  get replicas(): readonly Replica[] {
+    return this.#replicas.all;
+  }
+
+  get counts(): GroupCounts {
+    return this.#replicas.counts;
+  }
+
+  /** Returns the answer to the node request `GROUP_MAP_TOPIC`. */
+  encodeMap(): Uint8Array {
+    return groupMapAnswer.encode(this.#knownGroups?.map ?? null);
+  }
+
+  /**
+   * Opens a group because a message of another node shows that this node is a member of it. The
+   * replica gets its data from the other members.
+   */
+  openUnknown(group: number): void {
+    if (this.#knownGroups === null) this.#checkSoon();
+    else if (this.#mayOpen) this.#replicas.open(this.#host!, group, this.#knownGroups);
+  }
+
+  /** Describes the keyed groups for the status of the node. */
+  status(): Readonly<Record<string, string | number>> {
+    const { open, led, withoutLeader } = this.counts;
+    return {
+      groups: open,
+      ledGroups: led,
+      groupsWithoutLeader: withoutLeader,
+      groupProblem: this.#explainProblem(),
+      ...(this.#file.error === "" ? {} : { "groups-not-saved": 1 }),
+    };
+  }
+
+  /** Whether all replicas of keyed groups on this node run and know a leader. */
+  get isServing(): boolean {
+    return this.#replicas.groupsWithoutLeader.length === 0;
+  }
+
+  /** Returns why keyed machines do not serve on this node; empty if they do, or if it has none. */
+  #explainProblem(): string {
+    if (this.#context.machines.keyedNames.length === 0) return "";
+    if (this.#replicas.error !== null) return this.#replicas.error.message;
+    const [group] = this.#replicas.groupsWithoutLeader;
+    if (group !== undefined) return `group ${group} has no leader`;
+    if (this.#knownGroups !== null) return "";
+    if (this.#catalog === null || this.#main === null) return "the catalog of the cluster cannot be read yet";
+    const { openBallot, membership } = this.#main.state();
+    const entry = this.#ownEntry(this.#catalog.state, openBallot !== 0);
+    if (entry === null) return "the leader of the main group has not registered itself yet";
+    if (entry.keyed.length < this.#context.machines.keyedNames.length)
+      return "they are new to this cluster. To use them, run: quorate upgrade activate";
+    return explainMissingGroups(this.#catalog.state, entry, membership.members.voters) || this.#callError;
+  }
+
+  /** Stops everything except the replicas, which the host closes. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.#endPause();
+    await this.#work;
+  }
+
+  async #followCatalog(): Promise<void> {
+    const { signal } = this.#closing;
+    while (!signal.aborted) {
+      await this.#update();
+      const command = this.#nextCommand();
+      if (command !== null && !signal.aborted) await this.#call(command);
+      await this.#save();
+      this.#replicas.findStopped();
+      if (!signal.aborted) await this.#pause(command === null);
+    }
+    await this.#save();
+  }
+
+  /** Checks the catalog immediately, and then often for `URGENT_MS`. */
+  #checkSoon(): void {
+    this.#urgentUntilMs = performance.now() + URGENT_MS;
+    this.#endPause();
+  }
+
+  /** @param hasNoCommand - whether the last check found no command that this node must send. */
+  #pause(hasNoCommand: boolean): Promise<void> {
+    const areGroupsKnown = this.#knownGroups !== null || this.#context.machines.keyedNames.length === 0;
+    const isIdle = hasNoCommand && !this.#isCatalogOutdated && areGroupsKnown;
+    const isUrgent = performance.now() < this.#urgentUntilMs;
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, isIdle ? CHECK_MS.idle : isUrgent ? CHECK_MS.urgent : CHECK_MS.normal);
+      this.#endPause = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+
+  /**
+   * Reads the file and the catalog. Once the groups are known, opens those with a replica on this
+   * node.
+   */
+  async #update(): Promise<void> {
+    const { state, incarnation } = this.#host!.status();
+    if (state !== "formed") return;
+    if (!this.#hasReadFile) {
+      this.#hasReadFile = true;
+      this.#saved = this.#file.read(incarnation);
+      this.#knownGroups = this.#saved;
+    }
+    if (this.#main !== null) this.#catalog = await readCatalog(this.#main, this.#catalog);
+    if (this.#knownGroups === null && this.#catalog !== null) this.#knownGroups = knownGroupsOf(this.#catalog);
+    if (this.#knownGroups === null || this.#hasOpenedGroups || !this.#mayOpen) return;
+    this.#hasOpenedGroups = true;
+    this.#openGroups(this.#knownGroups, incarnation);
+    const { node, groupCount, warn } = this.#context;
+    const { length } = this.#knownGroups.groups;
+    if (groupCount !== null && groupCount !== length)
+      warn(
+        `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${length} groups, and this number cannot change`,
+      );
+  }
+
+  get #mayOpen(): boolean {
+    return !this.#closing.signal.aborted && this.#findMissingMachines().length === 0;
+  }
+
+  /**
+   * Opens each group that has data on this disk, or that has this disk as a first member. Leaves
+   * out groups whose replica was removed: `openUnknown` opens them if they get a new one here.
+   */
+  #openGroups(knownGroups: KnownGroups, incarnation: number): void {
+    const host = this.#host!;
+    const { node } = this.#context;
+    const storedGroups = new Map(host.storedGroups().map(({ group, hasLeft }) => [group, hasLeft]));
+    for (const [index, { firstMembers }] of knownGroups.groups.entries()) {
+      const group = FIRST_KEYED_GROUP + index;
+      const isFirstMember = firstMembers.some((member) => member.node === node && member.incarnation === incarnation);
+      const hasLeft = storedGroups.get(group) ?? !isFirstMember;
+      if (!hasLeft) this.#replicas.open(host, group, knownGroups);
+    }
+  }
+
+  #findMissingMachines(): readonly string[] {
+    const { keyedNames } = this.#context.machines;
+    return this.#saved?.machines.filter((name) => !keyedNames.includes(name)) ?? [];
+  }
+
+  /** Whether the last command of this node is missing in its copy of the catalog. */
+  get #isCatalogOutdated(): boolean {
+    return this.#catalog === null || this.#catalog.revision < this.#commandRevision;
+  }
+
+  #nextCommand(): CatalogCommand | null {
+    if (this.#main === null || this.#catalog === null || this.#isCatalogOutdated) return null;
+    const { role, openBallot, membership, versions } = this.#main.state();
+    // After the disk of a node was replaced, a process with the old disk may still run. Only the
+    // disk that is a member registers itself. Otherwise, both would replace each other's entry
+    // repeatedly.
+    if (role === "removed") return null;
+    const isLeader = openBallot !== 0;
+    const entry = this.#ownEntry(this.#catalog.state, isLeader);
+    if (entry === null) return null;
+    const main = { isLeader, voters: membership.members.voters, machines: new Set(versions.keys()) };
+    return nextCatalogCommand(this.#catalog.state, entry, main, this.#context.groupCount ?? GROUPS_DEFAULT);
+  }
+
+  /** Returns the entry that this node must have in the catalog; null if it must not register yet. */
+  #ownEntry(catalog: CatalogState, isLeader: boolean): OwnEntry | null {
+    const { node, zone, machines } = this.#context;
+    const { incarnation, life } = this.#host!.status();
+    const entry = { node, incarnation, life, zone, keyed: machines.keyedNames };
+    return this.#mayAddMachines ? entry : entryBeforeActivation(catalog, entry, isLeader);
+  }
+
+  async #call(command: CatalogCommand): Promise<void> {
+    const quorate = this.#context.connect();
+    try {
+      const options = { timeoutMs: CALL_TIMEOUT_MS, signal: this.#closing.signal };
+      const address = machineAddress(catalogMachine, command);
+      const reply = await quorate.client.call(address, catalogMachine.codecs.command.encode(command), options);
+      this.#commandRevision = reply.revision;
+      this.#callError = "";
+      this.#urgentUntilMs = performance.now() + URGENT_MS;
+    } catch (error) {
+      // The next check sends the command again. Until then, the status of the node shows the error.
+      this.#callError = error instanceof Error ? error.message : String(error);
+    } finally {
+      await quorate.close();
+    }
+  }
+
+  /** Writes the file in the data folder if the groups have changed. */
+  async #save(): Promise<void> {
+    if (this.#knownGroups === null) return;
+    const { map, groups } = this.#knownGroups;
+    const [replica] = this.#replicas.all;
+    const savedMachines = this.#saved?.machines ?? [];
+    const newMachines = this.#context.machines.keyedNames.filter(
+      (name) => !savedMachines.includes(name) && replica?.state().versions.has(name) === true,
+    );
+    if (this.#saved !== null && newMachines.length === 0) return;
+    const { incarnation } = this.#host!.status();
+    const changed = { incarnation, map, groups, machines: [...savedMachines, ...newMachines] };
+    if (await this.#file.write(changed)) this.#saved = changed;
+  }
+}
+
+function knownGroupsOf({ state, revision }: ReadCatalog): KnownGroups | null {
+  const map = mapOfCatalog(state, revision);
+  return map === null ? null : { map, groups: state.groups };
+}
+
+function missingMachines(node: number, names: readonly string[]): QuorateError {
+  const list = names.map((name) => `"${name}"`).join(", ");
+  return new QuorateError(
+    "UNKNOWN_MACHINE",
+    "not-applied",
+    `Node ${node} cannot start: its groups have the keyed state machines ${list}, and this program does not have them. ` +
+      `Start a release that has them: a machine cannot be removed from a log.`,
+    { node, machines: names.join(", ") },
+  );
+}

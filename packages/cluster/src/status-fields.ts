@@ -1,0 +1,80 @@
+import type { ReplicaReport, StatusFields } from "@quorate/client";
+import type { Host, PendingUpgrade, Replica } from "@quorate/log";
+import { nameNodes, type SupportedMachine } from "@quorate/machine";
+import { joinNodeIds } from "@quorate/sdk";
+import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";
+import type { MachineErrors } from "./machine-errors.ts";
+import { roundOf, showBallot } from "@quorate/paxos";
+
+/**
+ * Returns the status of one node as a flat object, which `quorate status` shows.
+ *
+ * @param replica - the replica of the main group; null if it does not serve.
+ * @param keyedReplicas - the replicas of all other groups.
+ */
+export function statusFields(
+  node: number,
+  cluster: string,
+  host: Host | null,
+  replica: Replica | null,
+  otherFields: StatusFields,
+  machineErrors: MachineErrors,
+  keyedReplicas: readonly Replica[],
+): ReplicaReport {
+  const hostStatus = host?.status();
+  const damage = hostStatus?.faults[0];
+  const common = {
+    node,
+    pid: process.pid,
+    cluster,
+    state: hostStatus?.state ?? "starting",
+    logBytes: hostStatus?.walBytesWritten ?? 0,
+    logDiskBytes: hostStatus?.walBytes ?? 0,
+    diskFull: hostStatus?.diskFull === true ? 1 : 0,
+    shortage: hostStatus?.shortage ?? "",
+    missing: hostStatus?.missing.join(" ") ?? "",
+    damagedPlaces: hostStatus?.faults.length ?? 0,
+    damage: damage === undefined ? "" : `${damage.file} at offset ${damage.offset}: ${damage.why}`,
+    differences: hostStatus?.differences.join("\n") ?? "",
+    fetching: hostStatus?.fetching.join(" ") ?? "",
+    machineErrors: machineErrors.count,
+    machineError: machineErrors.lastError,
+    ...otherFields,
+  };
+  if (replica === null) return common;
+  const status = replica.status();
+  const upgrade = status.upgrade ?? findPendingUpgrade(keyedReplicas);
+  const keyedVersions = [...lowestVersions(keyedReplicas)].filter(([name]) => !status.versions.has(name));
+  return {
+    ...common,
+    role: status.role,
+    leader: status.leader,
+    voters: joinNodeIds(status.membership.members.voters),
+    nonVoters: joinNodeIds(status.membership.members.nonVoters),
+    ballot: showBallot(status.ballot),
+    round: roundOf(status.ballot),
+    chosen: status.chosenTo,
+    applied: status.appliedTo,
+    revision: status.revision,
+    digest: status.digest.toString(16).padStart(8, "0"),
+    logTimeMs: Math.floor(status.logTimeMs),
+    checkpoint: status.checkpointTo,
+    faultySlots: status.damage.faulty,
+    repairedSlots: status.damage.repaired,
+    vote: status.damage.abstains ? "lost" : "",
+    versions: [...status.versions, ...keyedVersions].map(([name, version]) => `${name} ${version}`).join(", "),
+    supportedVersions: status.machines.map(supportedVersions).join(", "),
+    upgrade: upgrade === null ? "" : describeUpgrade(upgrade),
+    checkpointError: status.checkpointError?.message ?? "",
+    error: status.error?.code ?? "",
+  };
+}
+
+function supportedVersions({ name, versionMin, versionMax }: SupportedMachine): string {
+  return versionMin === versionMax ? `${name} ${versionMax}` : `${name} ${versionMin}-${versionMax}`;
+}
+
+function describeUpgrade({ versions, lacking }: PendingUpgrade): string {
+  if (lacking.length === 0) return `${versions} can be activated`;
+  return `${versions} waits for ${nameNodes(lacking)} to run a release that supports it`;
+}

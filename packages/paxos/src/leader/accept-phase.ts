@@ -1,0 +1,202 @@
+import type { Ballot } from "../ballot.ts";
+import type { Core } from "../core.ts";
+import type { Entry } from "../entry.ts";
+import { must } from "../invariants.ts";
+import type { Accept } from "../message.ts";
+import type { Peer } from "../peers.ts";
+import type { Quorum } from "../quorum/quorum.ts";
+
+/**
+ * Phase 2 of one ballot. It tracks which slots are proposed but not chosen yet, and which entries
+ * were sent or must stay in memory. It also tracks which slots the leader may acknowledge, that is,
+ * report as chosen.
+ *
+ * Source: L. Lamport, *Paxos Made Simple*, section 2.2, phase 2, and section 3; rules 4, 8, 10, 15,
+ * 16.
+ */
+export class AcceptPhase {
+  readonly ballot: Ballot;
+  /** First slot proposed in this ballot. It never changes (rule 6). */
+  readonly startSlot: number;
+  nextSlot: number;
+  /** The entries of this slot and all lower ones have been sent to the followers. */
+  sentTo: number;
+  /**
+   * The leader opens, that is, accepts new requests, once this ballot has chosen this slot and this
+   * node has applied it (rule 8). 0 means that the slot is not known yet.
+   */
+  openSlot = 0;
+  /**
+   * First slot that the leader may acknowledge, that is, report to the followers as chosen. The
+   * leader itself has counted the votes for each slot from here to chosenTo (rule 15).
+   */
+  ackFrom: number;
+  /**
+   * Slot of the membership change that is proposed but not chosen yet; 0 if there is none. Until it
+   * is chosen, the leader proposes nothing in higher slots (rule 10).
+   */
+  changeSlot = 0;
+  bytesInFlight = 0;
+  private readonly core: Core;
+
+  constructor(core: Core, ballot: Ballot, startSlot: number) {
+    this.core = core;
+    this.ballot = ballot;
+    this.startSlot = startSlot;
+    this.nextSlot = startSlot;
+    this.sentTo = startSlot - 1;
+    this.ackFrom = startSlot;
+  }
+
+  /**
+   * Whether the window has room for another batch of `bytes` bytes. The window is the range of
+   * slots that are proposed but not yet chosen. While it is empty, it has room for a batch of any
+   * size.
+   */
+  hasRoom(bytes: number): boolean {
+    const { limits } = this.core.config;
+    const slotsInFlight = this.nextSlot - 1 - this.core.learner.chosenTo;
+    return (
+      slotsInFlight === 0 || (slotsInFlight < limits.windowSlots && this.bytesInFlight + bytes <= limits.windowBytesMax)
+    );
+  }
+
+  recordProposal(entry: Entry): void {
+    must(entry.slot === this.nextSlot, "a leader proposes in slot order, one value for each slot (rule 3)");
+    must(this.changeSlot === 0, "nothing is proposed above an undecided membership change (rule 10)");
+    this.nextSlot = entry.slot + 1;
+    this.bytesInFlight += entry.bytes.length;
+    if (entry.kind === "members") this.changeSlot = entry.slot;
+  }
+
+  recordChosen(entry: Entry): void {
+    this.bytesInFlight -= entry.bytes.length;
+    must(this.bytesInFlight >= 0, "only proposed slots become chosen");
+    if (entry.slot === this.changeSlot) this.changeSlot = 0;
+  }
+
+  /**
+   * Skips the slots that this node learned as chosen from another node. This leader did not count
+   * the votes for them, so it must not acknowledge them (rule 15). It opens only after its ballot
+   * has chosen a higher slot (rule 8).
+   */
+  skipLearnedSlots(): void {
+    const { votes, learner } = this.core;
+    const { chosenTo } = learner;
+    this.ackFrom = chosenTo + 1;
+    if (this.openSlot <= chosenTo) this.openSlot = 0;
+    if (this.changeSlot <= chosenTo) this.changeSlot = 0;
+    if (this.nextSlot <= chosenTo) this.nextSlot = chosenTo + 1;
+    if (this.sentTo < chosenTo) this.sentTo = chosenTo;
+    this.bytesInFlight = 0;
+    for (let slot = chosenTo + 1; slot < this.nextSlot; slot++) this.bytesInFlight += votes.get(slot)!.bytes.length;
+  }
+
+  /**
+   * Returns the watermark of a voter: its votes in this ballot are durable up to this slot. The
+   * result is below `startSlot` if the voter has no such votes (rule 16).
+   */
+  watermarkOf(node: number, incarnation: number): number {
+    const { core } = this;
+    if (node !== core.config.self) return core.peers.findOrCreate(node, incarnation).acceptedTo;
+    const { durable } = core.durability;
+    return incarnation === core.config.incarnation && durable.voteBallot === this.ballot ? durable.acceptedTo : -1;
+  }
+
+  /** Returns the watermark of each voter (see `watermarkOf`), for `Engine.fingerprint` in tests. */
+  watermarks(): readonly number[] {
+    const { learner, peers } = this.core;
+    return learner.quorum.voters.map((voter) => peers.findOrCreate(voter.node, voter.incarnation).acceptedTo);
+  }
+
+  /** Whether some proposed entries were not sent yet. */
+  get hasUnsentEntries(): boolean {
+    return this.sentTo < this.nextSlot - 1;
+  }
+
+  /** Sends all proposed entries that were not sent yet to the other members. */
+  sendNew(): void {
+    if (!this.hasUnsentEntries) return;
+    const others = this.core.otherMembers();
+    while (this.hasUnsentEntries) {
+      const accept = this.createAcceptMessage(this.sentTo + 1, this.nextSlot - 1);
+      must(accept !== null, "a leader still has every proposed entry that it has not sent");
+      this.core.send(others, accept);
+      this.sentTo = accept.entries[accept.entries.length - 1]!.slot;
+    }
+  }
+
+  /**
+   * Sends entries again if a follower reports the same `acceptedTo` twice in a row, although the
+   * leader has sent entries of higher slots. An `accept` message was then probably lost.
+   */
+  resendLost(peer: Peer, acceptedTo: number): void {
+    const stuck = acceptedTo === peer.acceptedToBefore && acceptedTo < this.sentTo;
+    peer.acceptedToBefore = acceptedTo;
+    if (!stuck) return;
+    const repeatedMessage = this.createAcceptMessage(acceptedTo + 1, this.sentTo);
+    if (repeatedMessage !== null) this.core.send([peer.node], repeatedMessage);
+  }
+
+  /**
+   * Returns the lowest slot whose entry must stay in memory. A follower that still responds may
+   * have missed this entry, and the leader must then send it again.
+   */
+  lowestSlotToKeep(): number {
+    const { core } = this;
+    let lowestSlotNeeded = this.nextSlot;
+    for (const { node, incarnation } of core.learner.quorum.voters) {
+      if (node === core.config.self) continue;
+      const peer = core.peers.findOrCreate(node, incarnation);
+      if (core.nowMs - peer.answeredMs < core.currentElectionTimeoutMs)
+        lowestSlotNeeded = Math.min(lowestSlotNeeded, peer.acceptedTo + 1);
+    }
+    return Math.max(lowestSlotNeeded, this.nextSlot - core.config.limits.windowSlots);
+  }
+
+  /**
+   * Returns an `accept` message for the slots from `slotFrom` to `slotTo`, or for as many of them
+   * as fit. `null` if the first entry is no longer in memory.
+   */
+  private createAcceptMessage(slotFrom: number, slotTo: number): Accept | null {
+    const { votes, learner, config } = this.core;
+    const { messageEntriesMax, messageBytesMax } = config.limits;
+    const entries: Entry[] = [];
+    let bytes = 0;
+    for (let slot = slotFrom; slot <= slotTo && entries.length < messageEntriesMax; slot++) {
+      const entry = votes.get(slot);
+      if (entry === null || entry.ballot !== this.ballot) break;
+      bytes += entry.bytes.length;
+      if (bytes > messageBytesMax && entries.length > 0) break;
+      entries.push(entry);
+    }
+    if (entries.length === 0) return null;
+    return {
+      kind: "accept",
+      ballot: this.ballot,
+      startSlot: this.startSlot,
+      entries,
+      ackFrom: this.ackFrom,
+      ackTo: learner.chosenTo,
+    };
+  }
+}
+
+/**
+ * Returns the voters that have a durable vote for `slot`, as a bit set.
+ *
+ * @param watermarkOf - returns the last slot up to which the votes of a voter are durable. All
+ * these votes must belong to the same ballot (rule 16).
+ */
+export function votersWithVote(
+  slot: number,
+  quorum: Quorum,
+  watermarkOf: (node: number, incarnation: number) => number,
+): number {
+  let matchingVoters = 0;
+  for (let index = 0; index < quorum.voters.length; index++) {
+    const voter = quorum.voters[index]!;
+    if (watermarkOf(voter.node, voter.incarnation) >= slot) matchingVoters |= 1 << index;
+  }
+  return matchingVoters;
+}

@@ -1,0 +1,94 @@
+import type { Core } from "../core.ts";
+import type { OrderOptions, Refusal } from "../engine.ts";
+import type { EngineActions } from "../engine-actions.ts";
+import { refuseOutdated } from "../membership/outdated-order.ts";
+import type { Peer } from "../peers.ts";
+import { lacksTooManyEntries } from "../membership/settled-members.ts";
+
+/**
+ * Ends a leadership in an orderly way: by a transfer to another node, or because the leader is no
+ * longer a voter.
+ */
+export class Handover {
+  /**
+   * The node that should take over. 0 means none. While it is set, the leader accepts no new
+   * batches.
+   */
+  successor = 0;
+  /** When to cancel the transfer if `successor` has not caught up. */
+  private transferUntilMs = Infinity;
+  /**
+   * When this leader must resign, because it is no longer a voter. Infinity means that it is still
+   * a voter.
+   */
+  private resignAtMs = Infinity;
+  private readonly core: Core;
+  private readonly actions: EngineActions;
+
+  constructor(core: Core, actions: EngineActions) {
+    this.core = core;
+    this.actions = actions;
+  }
+
+  startTransfer(node: number, options: OrderOptions): Refusal | null {
+    const { core } = this;
+    const outdated = refuseOutdated(core, options);
+    if (outdated !== null) return outdated;
+    const voter = core.learner.quorum.voters.find((member) => member.node === node);
+    if (voter === undefined || node === core.config.self) return { why: `node ${node} is not another voter` };
+    const peer = core.peers.findOrCreate(node, voter.incarnation);
+    if (core.nowMs - peer.answeredMs > core.currentElectionTimeoutMs)
+      return { why: `node ${node} has not answered for an election timeout` };
+    if (lacksTooManyEntries(core, peer))
+      return { why: `node ${node} lacks too many entries to take over soon. Choose another voter, or wait` };
+    this.successor = node;
+    this.transferUntilMs = core.nowMs + core.currentElectionTimeoutMs;
+    return null;
+  }
+
+  /** Resigns in favour of `successor` once that node has accepted every slot up to `proposedTo`. */
+  resignOnceCaughtUp(proposedTo: number): void {
+    if (this.successor === 0) return;
+    const { learner, peers } = this.core;
+    const voter = learner.quorum.voters.find((member) => member.node === this.successor);
+    if (voter === undefined) return void (this.successor = 0);
+    const { acceptedTo, isAnswerPresumed } = peers.findOrCreate(voter.node, voter.incarnation);
+    if (acceptedTo >= proposedTo && !isAnswerPresumed) this.actions.resign("handed over", voter.node);
+  }
+
+  onMembershipChange(): void {
+    if (!this.core.isVoter) this.resignAtMs = this.core.nowMs + 2 * this.core.config.electionTimeoutMs;
+  }
+
+  /**
+   * Resigns if this leader is no longer a voter and the new members can continue without it. For
+   * this, an accept quorum of the new voters must know that the membership change is chosen (rule
+   * 13). Of the voters that know it, the one that has accepted the most slots should campaign next.
+   */
+  resignIfRemoved(): void {
+    const { learner, peers, isVoter } = this.core;
+    const { slot } = learner.membership;
+    if (isVoter || slot === 0 || learner.chosenTo < slot) return;
+    let informedVoters = 0;
+    let bestSuccessor: Peer | null = null;
+    for (const [index, voter] of learner.quorum.voters.entries()) {
+      const peer = peers.findOrCreate(voter.node, voter.incarnation);
+      if (peer.chosenTo < slot) continue;
+      informedVoters |= 1 << index;
+      if (bestSuccessor === null || peer.acceptedTo > bestSuccessor.acceptedTo) bestSuccessor = peer;
+    }
+    if (learner.quorum.isAcceptQuorum(informedVoters))
+      this.actions.resign("no longer a member", bestSuccessor?.node ?? 0);
+  }
+
+  /**
+   * Cancels a transfer that took too long. Returns true if `resignAtMs` has passed: this leader is
+   * no longer a voter, and must resign now.
+   */
+  checkDeadlines(): boolean {
+    const { nowMs } = this.core;
+    if (nowMs >= this.resignAtMs) return true;
+    if (nowMs >= this.transferUntilMs) this.successor = 0;
+    return false;
+  }
+}

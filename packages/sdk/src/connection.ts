@@ -1,0 +1,89 @@
+import { type Client, createClient, type Dial } from "@quorate/client";
+import { type Kv, kv } from "@quorate/kv";
+import { lock, type LockClient } from "@quorate/lock";
+import {
+  argument,
+  type AsyncClosable,
+  type Clock,
+  type KeyedMachineDefinition,
+  type MachineDefinition,
+  type Shape,
+} from "@quorate/machine";
+import { CONNECT_ARGUMENTS } from "./arguments.ts";
+import type { ConnectOptions } from "./connect-options.ts";
+import { clientEndpointOf } from "./endpoint.ts";
+import { type KeyedClient, keyedClient } from "./keyed-client.ts";
+import { type MachineClient, machineClient } from "./machine-client.ts";
+import { createProvingDial } from "./proving-dial.ts";
+
+/**
+ * A connection to a cluster: its key-value store, its locks, and the application's own state
+ * machines. `await using` closes it at the end of the block.
+ */
+export interface Quorate extends AsyncClosable {
+  readonly kv: Kv;
+  readonly lock: LockClient;
+  readonly client: Client;
+  /** Name of this client in lock listings: `host:pid`, or `browser:` and random digits. */
+  readonly owner: string;
+  /** Returns the typed client of one of the application's own state machines. */
+  machine<S extends Shape>(definition: MachineDefinition<S>): MachineClient<S>;
+  /** Returns the typed client of many small state machines, one for each key. */
+  keyed<State, Command, Result, Query, Answer>(
+    definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  ): KeyedClient<State, Command, Result, Query, Answer>;
+  /**
+   * Ends the session, then closes the connections. Ephemeral keys are deleted immediately. Locks
+   * that were not released become free after their lock delay, a second by default.
+   */
+  close(): Promise<void>;
+}
+
+/** What a client needs from its environment, Node or a browser. */
+export interface Platform {
+  readonly clock: Clock;
+  /** Returns a function that opens connections to replicas. */
+  readonly createDial: (options: Pick<ConnectOptions, "cluster" | "token" | "tls">) => Dial;
+  /**
+   * A random number below 2^48, new for each client. The client derives its other random numbers
+   * from it.
+   */
+  readonly seed: number;
+  /** Name of this client in lock listings. */
+  readonly owner: string;
+  /** Default of `ConnectOptions.staysAtOneNode`. */
+  readonly staysAtOneNode: boolean;
+}
+
+/** Creates the client that `connect` returns, both in Node and in browsers. */
+export function connectFrom(platform: Platform, options: ConnectOptions | readonly string[] | string): Quorate {
+  argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
+  const connectOptions = optionsOf(options);
+  const { staysAtEndpoints = false } = connectOptions;
+  const { clock, createDial, seed, owner } = platform;
+  const client = createClient({
+    endpoints: connectOptions.endpoints.map((address) => clientEndpointOf(address, connectOptions)),
+    dial:
+      connectOptions.token === undefined ? createDial(connectOptions) : createProvingDial(createDial(connectOptions)),
+    clock,
+    seed,
+    staysAtOneNode: connectOptions.staysAtOneNode ?? (staysAtEndpoints || platform.staysAtOneNode),
+    staysAtEndpoints,
+    ...(connectOptions.sessionTtlMs === undefined ? {} : { sessionTtlMs: connectOptions.sessionTtlMs }),
+  });
+  return {
+    kv: kv(client),
+    lock: lock(client, clock, { owner }),
+    client,
+    owner,
+    machine: (definition) => machineClient(client, definition),
+    keyed: (definition) => keyedClient(client, definition),
+    close: () => client.close(),
+    [Symbol.asyncDispose]: () => client.close(),
+  };
+}
+
+function optionsOf(options: ConnectOptions | readonly string[] | string): ConnectOptions {
+  if (typeof options === "string") return { endpoints: options.split(",").map((endpoint) => endpoint.trim()) };
+  return "endpoints" in options ? options : { endpoints: options };
+}

@@ -1,0 +1,19 @@
+/** What the other packages of the workspace use. Users cannot import this file. */
+export { clusterNameRule, endpointRule, type Rules } from "./arguments.ts";
+export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
+export { connectFrom, type Platform, type Quorate } from "./connection.ts";
+export { clientEndpointOf, endpointOf, isLoopback, isWildcard, parseHostAndPort } from "./endpoint.ts";
+export { joinNodeIds, parseNodeIds } from "./node-ids.ts";
+export { isTransient, pauseAfter } from "./recipes/holding.ts";
+export { checkPeriod, PERIOD_MS_MIN } from "./recipes/period.ts";
+export {
+  LIVE_PATH,
+  type LiveClaim,
+  type LiveData,
+  type LiveKey,
+  type LiveLock,
+  type LiveReplica,
+  type LiveSession,
+  type LiveSlot,
+  type LiveTables,
+} from "./live-data.ts";

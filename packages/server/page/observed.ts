@@ -1,0 +1,162 @@
+import { LIVE_PATH, type LiveData, type LiveReplica, type LiveSlot, type LiveTables } from "@quorate/sdk";
+import type { ReplicaReport } from "@quorate/sdk/browser";
+
+/** What this page knows about one node. */
+export interface ObservedNode {
+  readonly id: number;
+  endpoint: string;
+  /** The last status; `null` if the node does not answer. */
+  report: ReplicaReport | null;
+  /** Time of the last answer, by `performance.now()`. */
+  heardMs: number;
+  /** The last slots of the node's log, by number. */
+  slots: ReadonlyMap<number, LiveSlot>;
+  slotLast: number;
+  tables: LiveTables | null;
+  /** The replicas of the node; none if the cluster has only one group. */
+  replicas: readonly LiveReplica[];
+}
+
+/** The state of a node's process, if `quorate up` started the node. */
+export type ProcessState = "runs" | "frozen" | "cut-off" | "ended";
+
+/** Milliseconds between two requests for the state of a node. */
+const POLL_MS = 500;
+/** Milliseconds without an answer after which a node counts as silent. */
+const SILENT_AFTER_MS = 2_500;
+/** Milliseconds after which the page gives up a request and sends a new one. */
+const REQUEST_TIMEOUT_MS = 5_000;
+
+/**
+ * Reads the present state of one node. Returns null if the node refuses the token.
+ *
+ * Each call sends a new request, instead of reading one endless response. A browser opens at most
+ * six connections to one address. With endless responses, six open pages would use all of them, and
+ * a seventh page would not load.
+ */
+export async function readNode(endpoint: string, token: string): Promise<LiveData | null> {
+  const headers = token === "" ? {} : { authorization: `Bearer ${token}` };
+  const url = `${endpoint.replace(/^ws/u, "http")}${LIVE_PATH}`;
+  const response = await fetch(url, { headers, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  if (response.status === 401) return null;
+  if (!response.ok) throw new Error(await response.text());
+  return (await response.json()) as LiveData;
+}
+
+/** Requests the state of every node at intervals, and keeps the latest answer of each. */
+export class ObservedCluster {
+  readonly nodes = new Map<number, ObservedNode>();
+  /**
+   * State of each node's process. `null` unless `quorate up` started the cluster and this page may
+   * control the processes.
+   */
+  processes: Readonly<Record<number, ProcessState>> | null = null;
+  #controlUrl = "";
+  /**
+   * When the next request to each node is due, by node id. Infinity while a request is under way.
+   */
+  readonly #dueMs = new Map<number, number>();
+  /** When the page started or resumed its requests to the nodes; null while they are paused. */
+  #resumedMs: number | null = null;
+  readonly #token: string;
+
+  /** @param first - the first state that the node at `endpoint` sent. */
+  constructor(endpoint: string, token: string, first: LiveData) {
+    this.#token = token;
+    this.#storeState(first, endpoint);
+  }
+
+  /** The node that leads, according to the reports of all nodes; `null` if there is none. */
+  get leader(): ObservedNode | null {
+    const leaders = [...this.nodes.values()].filter(({ report }) => report?.role === "leader");
+    // Two nodes may claim to lead, because a leader that was cut off does not know its successor
+    // yet. The successor has the higher round.
+    leaders.sort((one, other) => Number(other.report!.round) - Number(one.report!.round));
+    return leaders[0] ?? null;
+  }
+
+  /**
+   * The keys, locks and sessions of the node with the highest revision; `null` if no node answers.
+   */
+  get tables(): LiveTables | null {
+    const answering = [...this.nodes.values()].filter(({ report, tables }) => report !== null && tables !== null);
+    answering.sort((one, other) => Number(other.report!.revision) - Number(one.report!.revision));
+    return answering[0]?.tables ?? null;
+  }
+
+  /**
+   * Requests the state of each node whose next request is due, and marks silent nodes. Call it at
+   * short intervals.
+   */
+  refresh(): void {
+    const nowMs = performance.now();
+    this.#resumedMs ??= nowMs;
+    for (const node of this.nodes.values()) {
+      if (nowMs - Math.max(node.heardMs, this.#resumedMs) > SILENT_AFTER_MS) node.report = null;
+      if (nowMs >= (this.#dueMs.get(node.id) ?? 0)) void this.#ask(node, nowMs);
+    }
+    void this.#readProcesses();
+  }
+
+  /**
+   * Must be called when the page stops asking the nodes. The time until the next `refresh` then
+   * does not count as silence of the nodes.
+   */
+  pause(): void {
+    this.#resumedMs = null;
+  }
+
+  async #ask(node: ObservedNode, nowMs: number): Promise<void> {
+    this.#dueMs.set(node.id, Infinity);
+    try {
+      const state = await readNode(node.endpoint, this.#token);
+      if (state !== null) this.#storeState(state, node.endpoint);
+    } catch {
+      // Ignore the error. `refresh` sends the next request, and marks the node if it stays silent.
+    } finally {
+      this.#dueMs.set(node.id, nowMs + POLL_MS);
+    }
+  }
+
+  #storeState({ control, endpoints, report, slots, tables, replicas }: LiveData, endpoint: string): void {
+    if (control !== "") this.#controlUrl = control;
+    const node = this.#findOrAddNode(report.node, endpoint);
+    node.report = report;
+    node.heardMs = performance.now();
+    node.slots = new Map(slots.map((slot) => [slot.slot, slot]));
+    node.slotLast = slots.at(-1)?.slot ?? 0;
+    node.tables = tables;
+    node.replicas = replicas;
+    for (const [id, address] of Object.entries(endpoints)) {
+      const other = this.#findOrAddNode(Number(id), address);
+      // A silent node may have a new address.
+      if (other.report === null) other.endpoint = address;
+    }
+  }
+
+  #findOrAddNode(id: number, endpoint: string): ObservedNode {
+    const existingNode = this.nodes.get(id);
+    if (existingNode !== undefined) return existingNode;
+    const node = { id, endpoint, report: null, heardMs: 0, slots: new Map(), slotLast: 0, tables: null, replicas: [] };
+    this.nodes.set(id, node);
+    return node;
+  }
+
+  async #readProcesses(): Promise<void> {
+    if (this.#controlUrl === "") return;
+    // `quorate up` serves this URL. The request fails if `quorate up` has ended, even if its nodes
+    // still run.
+    try {
+      const response = await fetch(this.#controlUrl, { signal: AbortSignal.timeout(SILENT_AFTER_MS) });
+      this.processes = (await response.json()) as Readonly<Record<number, ProcessState>>;
+    } catch {
+      this.processes = null;
+    }
+  }
+
+  /** Asks `quorate up` to perform an action, such as `kill` or `restart`, on a node's process. */
+  async control(action: string, node: number): Promise<void> {
+    const response = await fetch(`${this.#controlUrl}/${action}/${node}`, { method: "POST" });
+    if (!response.ok) throw new Error(((await response.json()) as { error: string }).error);
+  }
+}

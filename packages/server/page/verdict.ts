@@ -1,0 +1,102 @@
+import type { ReplicaReport } from "@quorate/sdk/browser";
+import { parseNodeIds } from "@quorate/sdk";
+import type { ObservedCluster } from "./observed.ts";
+
+/** The state of the cluster in one sentence, and what to do about it. */
+export interface Verdict {
+  readonly mood: "good" | "warn" | "bad";
+  readonly sentence: string;
+  readonly advice: string;
+  /** Problems that an operator should solve, one sentence each. */
+  readonly problems: readonly string[];
+}
+
+const NUMBER_WORDS = ["No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine"];
+
+/** Derives the state of the cluster from the reports of its nodes. */
+export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "processes">): Verdict {
+  const { leader } = cluster;
+  const nodes = [...cluster.nodes.values()];
+  const reports = nodes.flatMap(({ report }) => (report === null ? [] : [report]));
+  const latestReport = leader?.report ?? reports.find(({ voters }) => voters !== undefined);
+  const voters = latestReport?.voters === undefined ? nodes.map(({ id }) => id) : parseNodeIds(latestReport.voters);
+  const members = [...voters, ...parseNodeIds(latestReport?.nonVoters)];
+  const isWorking = (id: number): boolean =>
+    cluster.nodes.get(id)?.report?.role !== undefined && (cluster.processes?.[id] ?? "runs") === "runs";
+  const missing = members.filter((id) => !isWorking(id));
+  const missingVoters = missing.filter((id) => voters.includes(id));
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const workingVoterCount = voters.length - missingVoters.length;
+  const problems = [...new Set(nodes.flatMap(({ id, report }) => (report === null ? [] : findProblems(id, report))))];
+
+  if (workingVoterCount < quorum || leader === null || !isWorking(leader.id)) {
+    const isElecting = workingVoterCount >= quorum;
+    return {
+      mood: "bad",
+      sentence: isElecting
+        ? "The nodes elect a new leader."
+        : `Only ${workingVoterCount} of ${voters.length} nodes work together.`,
+      advice: isElecting
+        ? "Writes wait for a moment. Nothing that was acknowledged is lost."
+        : `Writes wait until ${quorum} nodes do. Start node ${missingVoters.join(" or ")} again; nothing is lost.`,
+      problems,
+    };
+  }
+  const advice = adviceFor(workingVoterCount - quorum, missing.length > 0, reports);
+  if (missing.length > 0) {
+    return {
+      mood: "warn",
+      sentence: `Node ${missing.join(" and ")} ${missing.length === 1 ? "is" : "are"} missing. The others go on, and node ${leader.id} leads.`,
+      advice,
+      problems,
+    };
+  }
+  const countWord = NUMBER_WORDS[members.length] ?? String(members.length);
+  return {
+    mood: problems.length > 0 ? "warn" : "good",
+    sentence: `${countWord === "One" ? "The node works" : `All ${countWord.toLowerCase()} nodes work`}, and node ${leader.id} leads.`,
+    advice,
+    problems,
+  };
+}
+
+/**
+ * Says how many nodes may fail now.
+ *
+ * @param spare - how many voters of the main group may fail.
+ * @param isNodeMissing - whether a node has failed already.
+ */
+function adviceFor(
+  spare: number,
+  isNodeMissing: boolean,
+  reports: readonly Pick<ReplicaReport, "groups" | "groupProblem">[],
+): string {
+  if (spare === 0)
+    return isNodeMissing
+      ? "If one more fails, writes stop until it is back."
+      : "None of them may fail: add a third node.";
+  const hasKeyedGroups = reports.some(({ groups = 0 }) => groups > 0);
+  const isKeyedGroupDown = reports.some(({ groupProblem = "" }) => groupProblem !== "");
+  if (isKeyedGroupDown || (hasKeyedGroups && isNodeMissing))
+    return "If a node fails now, some keyed state machines may stop until it is back.";
+  if (isNodeMissing) return `${spare} more may fail.`;
+  // Each keyed group has only three replicas, however many nodes there are.
+  const some = spare === 1 || hasKeyedGroups ? "Any one of them" : `Any ${spare} of them`;
+  return `${some} may fail. The others go on, and no acknowledged write is lost.`;
+}
+
+function findProblems(id: number, report: Readonly<Record<string, string | number | undefined>>): readonly string[] {
+  const problems: string[] = [];
+  if (report["diskFull"] === 1)
+    problems.push(`Node ${id}: the disk is full. Free some space; writes resume by themselves.`);
+  if (report["shortage"]) problems.push(`Node ${id} lacks ${report["shortage"]}.`);
+  if (report["vote"] === "lost") problems.push(`Node ${id} lost its record of votes. Replace it: quorate member.`);
+  if (report["damagedPlaces"])
+    problems.push(`Node ${id}: part of the log was unreadable: ${report["damage"]}. Check the disk.`);
+  if (report["checkpointError"]) problems.push(`Node ${id} cannot save a checkpoint: ${report["checkpointError"]}`);
+  if (report["machineErrors"]) problems.push(`Node ${id}: a state machine failed: ${report["machineError"]}`);
+  if (report["groupProblem"])
+    problems.push(`Node ${id}: some keyed state machines do not work: ${report["groupProblem"]}`);
+  if (report["differences"]) problems.push(...String(report["differences"]).split("\n"));
+  return problems;
+}

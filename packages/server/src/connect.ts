@@ -1,0 +1,27 @@
+import { hostname } from "node:os";
+
+import { createNodeClock } from "@quorate/log/node/clock";
+import { dialWebSocket } from "@quorate/net/node/dial";
+import { connectFrom, type ConnectOptions, LOCAL_ENDPOINTS, type Platform, type Quorate } from "@quorate/sdk";
+import { randomSeed } from "./random-seed.ts";
+import { readClientTls } from "./security/tls-folder.ts";
+
+/**
+ * Returns a client of a cluster. The client connects when you first use it. From then on, it keeps
+ * the process running until you call `close()`, even if all calls have failed.
+ *
+ * @param options - connection options, or only the endpoints: an array, or a string with commas as
+ * in `127.0.0.1:7401,127.0.0.1:7402`. The default is the cluster that `quorate up` starts.
+ * @throws QuorateError `BAD_OPTION` for a malformed endpoint. If no replica can be reached, later
+ * calls throw `NO_REPLICA`, which lists each endpoint and why it failed.
+ */
+export function connect(options: ConnectOptions | readonly string[] | string = LOCAL_ENDPOINTS): Quorate {
+  const clock = createNodeClock();
+  const createDial: Platform["createDial"] = ({ cluster = "", token = "", tls }) => {
+    if (tls === undefined) return dialWebSocket({ clock, cluster, credential: token });
+    readClientTls(tls); // Throws now if the folder cannot be used.
+    return dialWebSocket({ clock, cluster, credential: token, tls: () => readClientTls(tls) });
+  };
+  const owner = `${hostname()}:${process.pid}`;
+  return connectFrom({ clock, createDial, seed: randomSeed(), owner, staysAtOneNode: false }, options);
+}

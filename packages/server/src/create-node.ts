@@ -1,0 +1,71 @@
+import type { ReplicaReport } from "@quorate/client";
+import type { Replica } from "@quorate/log";
+import { argument } from "@quorate/machine";
+import { type Quorate } from "@quorate/sdk";
+import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
+import { connect } from "./connect.ts";
+import type { NodeOptions } from "./node-options.ts";
+import { NodeParts } from "./node-parts.ts";
+import { nodeSettings } from "./node-settings.ts";
+
+/**
+ * A node that runs in this process, and a client of its cluster: `node.kv`, `node.lock` and
+ * `node.machine(…)` work as after `connect`. If the nodes use `tokens` without `tls`, they refuse
+ * this client, because it has neither a token nor a certificate. Use `connect` with a token
+ * instead. `await using` closes the node at the end of the block.
+ */
+export interface QuorateNode extends Quorate {
+  /** Address of this node for `connect`, as `ws://host:port`. */
+  readonly endpoint: string;
+  /** This node's replica of the main group: `kv`, `lock`, and all machines that are not keyed. */
+  readonly replica: Replica;
+  status(): ReplicaReport;
+  /**
+   * Cuts this node off from all others, as a broken cable would, or connects it again. Clients can
+   * still reach the node. For tests and demonstrations.
+   */
+  cutOff(isCutOff: boolean): void;
+  /**
+   * Ends the client's session, settles pending requests, closes the log cleanly and unlocks the
+   * data folder.
+   */
+  close(): Promise<void>;
+}
+
+/**
+ * Starts a node. Resolves once the cluster is formed and the node's replicas serve.
+ *
+ * If there are machines made by `keyed`, `createNode` also waits until their groups have leaders,
+ * but at most for a second. In a new cluster, these groups are created soon after all nodes have
+ * started. `createNode` does not wait for that. Calls of clients wait instead.
+ *
+ * @throws QuorateError `PORT_IN_USE`, `NOT_WRITABLE`, `FOLDER_IN_USE`, `WRONG_CLUSTER`, `WIPED`,
+ * `NOT_FORMED`, `LOG_CORRUPT`, `LOG_NEWER`, `DISK_FULL` or `BAD_OPTION`. After an error, nothing is
+ * left running.
+ */
+export async function createNode(options: NodeOptions): Promise<QuorateNode> {
+  argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
+  const { cluster, id, tls } = options;
+  const settings = nodeSettings(options);
+  const parts = new NodeParts(options, settings);
+  const { endpoint, replica } = await parts.start();
+  const { endpoints } = settings;
+  const quorate = connect({
+    endpoints: [...new Set([endpoints.get(id)!, ...endpoints.values()])],
+    cluster,
+    ...(tls === undefined ? {} : { tls }),
+  });
+  const close = async (): Promise<void> => {
+    await quorate.close();
+    await parts.close();
+  };
+  return {
+    ...quorate,
+    endpoint,
+    replica,
+    status: () => parts.status(replica),
+    cutOff: (isCutOff) => parts.cutOff(isCutOff),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}

@@ -1,0 +1,73 @@
+import { QuorateError } from "@quorate/machine";
+import { ENGINE_DEFAULTS } from "@quorate/paxos";
+import { endpointOf, isWildcard } from "@quorate/sdk";
+import { type NodeLimits, nodeLimits } from "./node-limits.ts";
+import type { NodeOptions } from "./node-options.ts";
+import { checkAddresses } from "./security/node-security.ts";
+
+/** The options of a node after they were checked, with their defaults. */
+export interface NodeSettings {
+  /** Where the node listens, as `host:port`. */
+  readonly address: string;
+  /** The ids of the initial members, in ascending order. */
+  readonly initialNodes: readonly number[];
+  /** The WebSocket URLs of all known nodes, including this one, by node id. */
+  readonly endpoints: ReadonlyMap<number, string>;
+  readonly leaseMs: number;
+  /** The failure domain of the node; empty if it is not set. */
+  readonly zone: string;
+  readonly electionTimeoutMs: number;
+  readonly limits: NodeLimits;
+}
+
+/**
+ * Checks the options of a node, and returns its settings.
+ *
+ * @throws QuorateError `BAD_OPTION`.
+ */
+export function nodeSettings(options: NodeOptions): NodeSettings {
+  const { id, leaseMs = 0, electionTimeoutMs = ENGINE_DEFAULTS.electionTimeoutMs } = options;
+  const peers = toPeerMap(options.peers);
+  if (!Number.isInteger(leaseMs) || (leaseMs !== 0 && !(leaseMs >= 50 && leaseMs <= 60_000))) {
+    throw new QuorateError(
+      "BAD_OPTION",
+      "not-applied",
+      `leaseMs must be 0 or a whole number from 50 to 60000, not ${leaseMs}`,
+    );
+  }
+  const address = options.listen ?? peers.get(id);
+  if (address === undefined) {
+    throw new QuorateError("BAD_OPTION", "not-applied", `node ${id} has no address: add it to peers, or set listen`, {
+      node: id,
+    });
+  }
+  checkAddresses(options, [address, ...peers.values()]);
+  const addresses = new Map([...peers, [id, peers.get(id) ?? address]]);
+  for (const [node, peer] of addresses) if (isWildcard(peer)) throw unreachable(node, peer);
+  const peerEndpoint = (peer: string): string =>
+    options.tls === undefined ? endpointOf(peer) : endpointOf(peer, "wss").replace(/^ws:/, "wss:");
+  return {
+    address,
+    initialNodes: [...peers.keys()].sort((one, other) => one - other),
+    endpoints: new Map([...addresses].map(([node, peer]) => [node, peerEndpoint(peer)])),
+    leaseMs,
+    zone: options.zone ?? "",
+    electionTimeoutMs,
+    limits: nodeLimits(options.limits ?? {}),
+  };
+}
+
+function unreachable(node: number, address: string): QuorateError {
+  return new QuorateError(
+    "BAD_OPTION",
+    "not-applied",
+    `the other nodes cannot connect to node ${node} at ${address}, because this address stands for their own machine. ` +
+      `Add the real address to --peers (peers), as in ${node}=HOST:PORT. To listen on all addresses, set --listen ${address} (listen)`,
+    { node, address },
+  );
+}
+
+function toPeerMap(peers: NodeOptions["peers"]): ReadonlyMap<number, string> {
+  if (peers instanceof Map) return peers as ReadonlyMap<number, string>;
+  return new Map(Object.entries(peers).map(([node, peer]) => [Number(node), peer as string]));
+}

@@ -1,0 +1,314 @@
+import type { Host, Replica, ReplicaState } from "@quorate/log";
+import type { ClientPort, PeerTransport } from "@quorate/net";
+import { LAG_SLOTS_MAX } from "@quorate/placement";
+import type { GroupCounts } from "@quorate/cluster";
+import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
+import type { Observation } from "./observation.ts";
+import type { StateCounts } from "./state-counter.ts";
+
+/** The parts of a node from which the metrics are read, each time somebody requests them. */
+export interface MetricSources {
+  readonly observation: Observation;
+  readonly host: Host;
+  /** The replica of the main group. */
+  readonly replica: Replica | null;
+  readonly transport: PeerTransport;
+  readonly clients: ClientPort;
+  readonly counters: Readonly<Record<string, number>>;
+  /** When the certificate of the node expires, in milliseconds since 1970; `null` without TLS. */
+  readonly certificateEndsMs: number | null;
+  readonly groups: GroupCounts;
+  /** The state of each replica of a keyed group. */
+  readonly keyedReplicas: readonly ReplicaState[];
+  /** The numbers of sessions and locks; `null` while no replica serves. */
+  readonly state: StateCounts | null;
+}
+
+/**
+ * One line of a metric. `metricName` is set only for the parts of a histogram, whose names have a
+ * suffix such as `_bucket`.
+ */
+export interface Sample {
+  readonly labels: Readonly<Record<string, string | number>>;
+  readonly value: number;
+  readonly metricName?: string;
+}
+
+/** A metric as Prometheus shows it. */
+export interface Metric {
+  readonly name: string;
+  readonly type: "counter" | "gauge" | "histogram";
+  readonly help: string;
+  readonly read: (sources: MetricSources) => readonly Sample[];
+}
+
+const singleSample = (value: number): readonly Sample[] => [{ labels: {}, value }];
+const flagSample = (value: boolean): readonly Sample[] => singleSample(value ? 1 : 0);
+
+function samplesBy(label: string, values: Iterable<readonly [string | number, number]>): readonly Sample[] {
+  return [...values].map(([name, value]) => ({ labels: { [label]: name }, value }));
+}
+
+/** Returns the samples of a histogram, in seconds. */
+function histogramSamples(
+  name: string,
+  { counts, sumMs }: Histogram,
+  labels: Sample["labels"] = {},
+): readonly Sample[] {
+  let total = 0;
+  const samples: Sample[] = [];
+  const bounds = [...BUCKET_BOUNDS_MS.map((ms) => String(ms / 1_000)), "+Inf"];
+  for (const [index, le] of bounds.entries()) {
+    total += counts[index]!;
+    samples.push({ metricName: `${name}_bucket`, labels: { ...labels, le }, value: total });
+  }
+  samples.push({ metricName: `${name}_sum`, labels, value: sumMs / 1_000 });
+  samples.push({ metricName: `${name}_count`, labels, value: total });
+  return samples;
+}
+
+/** Returns a function that reads a value from the replica of the main group. */
+function fromReplica(read: (state: ReturnType<Replica["state"]>) => number): Metric["read"] {
+  return ({ replica }) => (replica === null ? [] : singleSample(read(replica.state())));
+}
+
+/** All metrics of a node. `docs/monitoring.md` lists them. */
+export const METRICS: readonly Metric[] = [
+  {
+    name: "quorate_write_duration_seconds",
+    type: "histogram",
+    help: "Time from the arrival of a client's write until its reply is ready.",
+    read: ({ observation }) => histogramSamples("quorate_write_duration_seconds", observation.requests.writes),
+  },
+  {
+    name: "quorate_write_stage_duration_seconds",
+    type: "histogram",
+    help: "Time that batches of writes spend in each stage on the leader: queue (until proposed), replicate (until a quorum has them on disk), apply.",
+    read: ({ observation: { stages } }) =>
+      (["queue", "replicate", "apply"] as const).flatMap((stage) =>
+        histogramSamples("quorate_write_stage_duration_seconds", stages[stage], { stage }),
+      ),
+  },
+  {
+    name: "quorate_log_sync_duration_seconds",
+    type: "histogram",
+    help: "Time that the disk takes to make one write to the log durable.",
+    read: ({ observation }) => histogramSamples("quorate_log_sync_duration_seconds", observation.disk.syncs),
+  },
+  {
+    name: "quorate_reads_total",
+    type: "counter",
+    help: "Reads that clients asked of this node.",
+    read: ({ observation }) => singleSample(observation.requests.reads),
+  },
+  {
+    name: "quorate_requests_refused_total",
+    type: "counter",
+    help: "Requests of clients that were refused and not applied, by error code. NO_LEADER is normal on followers: the client asks the leader next.",
+    read: ({ observation }) => samplesBy("code", observation.requests.refused),
+  },
+  {
+    name: "quorate_connections_refused_total",
+    type: "counter",
+    help: "Connections of clients and peers that were refused, by reason.",
+    read: ({ counters }) =>
+      samplesBy(
+        "reason",
+        Object.entries(counters)
+          .filter(([name]) => name.startsWith("refused-"))
+          .map(([name, count]) => [name.slice("refused-".length), count] as const),
+      ),
+  },
+  {
+    name: "quorate_events_total",
+    type: "counter",
+    help: "Events of this node by kind. It also writes them to standard error.",
+    read: ({ observation }) => samplesBy("event", observation.eventCounts),
+  },
+  {
+    name: "quorate_leader",
+    type: "gauge",
+    help: "Id of the node that leads, as far as this node knows; 0 if it knows none.",
+    read: fromReplica(({ leader }) => leader),
+  },
+  {
+    name: "quorate_is_leader",
+    type: "gauge",
+    help: "1 if this node leads and accepts writes, otherwise 0.",
+    read: fromReplica(({ openBallot }) => (openBallot === 0 ? 0 : 1)),
+  },
+  {
+    name: "quorate_leader_changes_total",
+    type: "counter",
+    help: "How often the leader changed, as seen by this node.",
+    read: ({ observation }) => singleSample(observation.leaders.count),
+  },
+  {
+    name: "quorate_elections_total",
+    type: "counter",
+    help: "Elections that this node started.",
+    read: ({ observation }) => singleSample(observation.elections),
+  },
+  {
+    name: "quorate_log_chosen_slot",
+    type: "gauge",
+    help: "Last slot of the log that this node knows to be chosen.",
+    read: fromReplica(({ chosenTo }) => chosenTo),
+  },
+  {
+    name: "quorate_log_applied_slot",
+    type: "gauge",
+    help: "Last slot of the log that this node has applied.",
+    read: fromReplica(({ appliedTo }) => appliedTo),
+  },
+  {
+    name: "quorate_peer_lag_slots",
+    type: "gauge",
+    help: "Number of chosen slots that a peer has not yet reported as applied. Peers report about once a second.",
+    read: ({ observation, replica }) => {
+      const chosenTo = replica?.state().chosenTo ?? 0;
+      return samplesBy(
+        "peer",
+        [...observation.peersApplied].map(([peer, slot]) => [peer, Math.max(0, chosenTo - slot)] as const),
+      );
+    },
+  },
+  {
+    name: "quorate_peer_connected",
+    type: "gauge",
+    help: "1 if the link to a peer is open, otherwise 0.",
+    read: ({ transport }) =>
+      samplesBy(
+        "peer",
+        transport.status().map(({ node, state }) => [node, state === "open" ? 1 : 0] as const),
+      ),
+  },
+  {
+    name: "quorate_peer_queue_bytes",
+    type: "gauge",
+    help: "Bytes that wait to be sent to a peer.",
+    read: ({ transport }) =>
+      samplesBy(
+        "peer",
+        transport.status().map(({ node, queuedBytes }) => [node, queuedBytes] as const),
+      ),
+  },
+  {
+    name: "quorate_queue_commands",
+    type: "gauge",
+    help: "Commands that wait to be proposed.",
+    read: fromReplica(({ waiting }) => waiting),
+  },
+  {
+    name: "quorate_queue_bytes",
+    type: "gauge",
+    help: "Size of the commands that wait to be proposed, in bytes.",
+    read: fromReplica(({ waitingBytes }) => waitingBytes),
+  },
+  {
+    name: "quorate_undecided_batches",
+    type: "gauge",
+    help: "Batches that this node proposed and that are not applied yet.",
+    read: fromReplica(({ undecided }) => undecided),
+  },
+  {
+    name: "quorate_log_disk_bytes",
+    type: "gauge",
+    help: "Size of the log on disk, with space that is reserved and not used yet, in bytes.",
+    read: ({ host }) => singleSample(host.status().walBytes),
+  },
+  {
+    name: "quorate_log_bytes",
+    type: "gauge",
+    help: "Bytes of the log on disk that are in use.",
+    read: ({ host }) => singleSample(host.status().walBytesWritten),
+  },
+  {
+    name: "quorate_disk_full",
+    type: "gauge",
+    help: "1 if the disk has no space for the log, so that the node refuses writes, otherwise 0.",
+    read: ({ host }) => flagSample(host.status().diskFull),
+  },
+  {
+    name: "quorate_checkpoint_slot",
+    type: "gauge",
+    help: "Last slot that the newest checkpoint on disk covers.",
+    read: fromReplica(({ checkpointTo }) => checkpointTo),
+  },
+  {
+    name: "quorate_client_connections",
+    type: "gauge",
+    help: "Open connections of clients.",
+    read: ({ clients }) => singleSample(clients.connections()),
+  },
+  {
+    name: "quorate_watches",
+    type: "gauge",
+    help: "Open watches of clients on this node.",
+    read: ({ replica, keyedReplicas }) =>
+      singleSample(keyedReplicas.reduce((sum, { watchers }) => sum + watchers, replica?.state().watchers ?? 0)),
+  },
+  {
+    name: "quorate_sessions",
+    type: "gauge",
+    help: "Living sessions of clients in the main group. Clients of keyed state machines have further sessions in other groups.",
+    read: ({ state }) => (state === null ? [] : singleSample(state.sessions)),
+  },
+  {
+    name: "quorate_locks",
+    type: "gauge",
+    help: "Locks in the cluster that are held or waited for. The number may be out of date: by up to 20 s with 10,000 locks, and by several minutes with 100,000 locks.",
+    read: ({ state }) => (state === null ? [] : singleSample(state.locks)),
+  },
+  {
+    name: "quorate_main_group_underreplicated",
+    type: "gauge",
+    help: "1 if this node leads the main group, and the group lacks a vote: the node of a voter is down, or the voter has lost its vote or has not caught up. Otherwise 0.",
+    read: fromReplica(({ voterLag }) => (voterLag >= LAG_SLOTS_MAX ? 1 : 0)),
+  },
+  {
+    name: "quorate_groups",
+    type: "gauge",
+    help: "Groups of keyed state machines that have a replica on this node.",
+    read: ({ groups }) => singleSample(groups.open),
+  },
+  {
+    name: "quorate_groups_led",
+    type: "gauge",
+    help: "Groups of keyed state machines that this node leads.",
+    read: ({ groups }) => singleSample(groups.led),
+  },
+  {
+    name: "quorate_groups_without_leader",
+    type: "gauge",
+    help: "Groups of keyed state machines whose replica on this node knows no leader, or has stopped. If this lasts, the keys of these groups may be unavailable.",
+    read: ({ groups }) => singleSample(groups.withoutLeader),
+  },
+  {
+    name: "quorate_groups_underreplicated",
+    type: "gauge",
+    help: "Groups of keyed state machines that this node leads and that lack a copy of their data: the node of a voter is down, or the voter has not caught up.",
+    read: ({ keyedReplicas }) => singleSample(keyedReplicas.filter(({ voterLag }) => voterLag >= LAG_SLOTS_MAX).length),
+  },
+  {
+    name: "quorate_certificate_expiry_timestamp_seconds",
+    type: "gauge",
+    help: "When the certificate of this node expires, in seconds since 1970. Missing without TLS.",
+    read: ({ certificateEndsMs }) => (certificateEndsMs === null ? [] : singleSample(certificateEndsMs / 1_000)),
+  },
+  {
+    name: "process_cpu_seconds_total",
+    type: "counter",
+    help: "Processor time that the process has used, in seconds.",
+    read: () => {
+      const { user, system } = process.cpuUsage();
+      return singleSample((user + system) / 1e6);
+    },
+  },
+  {
+    name: "process_resident_memory_bytes",
+    type: "gauge",
+    help: "Memory of the process, in bytes.",
+    read: () => singleSample(process.memoryUsage.rss()),
+  },
+];

@@ -1,0 +1,132 @@
+import { X509Certificate } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { join } from "node:path";
+
+import { QuorateError } from "@quorate/machine";
+import { readCertificateOwner, type Listener, type NodeTls } from "@quorate/net/node";
+import { isLoopback } from "@quorate/sdk";
+import { ClientAccess } from "./client-access.ts";
+import type { Permission } from "./permission.ts";
+import { readTokens } from "./tokens.ts";
+import { readNodeTls, TLS_FILES } from "./tls-folder.ts";
+import { watchFiles } from "./watch-files.ts";
+
+/** The options of a node that decide who may use it. */
+export interface SecurityOptions {
+  readonly cluster: string;
+  readonly id: number;
+  readonly tls?: string;
+  readonly tokens?: string;
+  readonly insecure?: boolean;
+}
+
+/**
+ * Throws if other machines can reach one of the addresses, the node has no TLS, and `insecure` is
+ * not set.
+ *
+ * @param addresses - where this node listens, and the addresses of all nodes.
+ * @throws QuorateError `BAD_OPTION`. Its message explains how to create certificates.
+ */
+export function checkAddresses({ cluster, tls, insecure }: SecurityOptions, addresses: readonly string[]): void {
+  const exposed = addresses.find((address) => !isLoopback(address));
+  if (exposed === undefined || tls !== undefined || insecure === true) return;
+  throw new QuorateError(
+    "BAD_OPTION",
+    "not-applied",
+    `${exposed} can be reached from other machines, and without TLS everybody there could read and change everything. ` +
+      `Make certificates with "quorate certs --cluster ${cluster} --peers ID=HOST:PORT,…", and start each node with --tls FOLDER (tls: "FOLDER"). ` +
+      `If you trust everybody in that network, set --insecure (insecure: true)`,
+    { address: exposed },
+  );
+}
+
+/** The certificates and tokens of one node, kept up to date with their files. */
+export class NodeSecurity {
+  /** Decides what clients may do; undefined if every client may do everything. */
+  readonly access: ClientAccess | undefined;
+  /** Returns the present certificates; undefined if the node does not use TLS. */
+  readonly tls: (() => NodeTls) | undefined;
+  readonly #options: SecurityOptions;
+  readonly #report: (error: QuorateError) => void;
+  #certificates: NodeTls = {};
+  readonly #stopWatching: (() => void)[] = [];
+
+  /**
+   * @param report - called with an error if the files have changed and cannot be used. The node
+   *   then keeps the previous certificates and tokens.
+   * @throws QuorateError `BAD_OPTION` if the files cannot be used.
+   */
+  constructor(options: SecurityOptions, report: (error: QuorateError) => void) {
+    this.#options = options;
+    this.#report = report;
+    const { tls, tokens, cluster } = options;
+    if (tls !== undefined || tokens !== undefined) {
+      this.access = new ClientAccess(cluster, tokens === undefined ? [] : readTokens(tokens));
+    }
+    if (tls === undefined) return;
+    this.#certificates = readNodeTls(tls, cluster, options.id);
+    this.tls = () => this.#certificates;
+  }
+
+  /**
+   * Returns the time at which the certificate of this node expires, in milliseconds since 1970.
+   * Returns null if the node does not use TLS.
+   */
+  certificateEndsMs(): number | null {
+    const { cert } = this.#certificates;
+    return cert === undefined ? null : Date.parse(new X509Certificate(cert).validTo);
+  }
+
+  /**
+   * Returns whether the sender of an HTTP request may read a page that requires these permissions.
+   * The sender identifies itself by a token in the header `Authorization`, or else by its
+   * certificate.
+   */
+  mayRead(permissions: readonly Permission[], { headers, socket }: IncomingMessage): boolean {
+    if (this.access === undefined) return true;
+    const token = /^Bearer (\S+)$/i.exec(headers.authorization ?? "")?.[1] ?? "";
+    return this.access.mayRead(permissions, token, readCertificateOwner(socket));
+  }
+
+  /**
+   * Watches the files until `close` is called. After a change, uses the new certificates and tokens
+   * without a restart.
+   */
+  reloadOnChange(listener: Listener): void {
+    const { tls, tokens, cluster, id } = this.#options;
+    if (tokens !== undefined) {
+      this.#watch(tokens, [tokens], () => this.access?.replaceTokens(readTokens(tokens)));
+    }
+    if (tls !== undefined) {
+      const paths = Object.values(TLS_FILES).map((name) => join(tls, name));
+      this.#watch(tls, paths, () => {
+        const certificates = readNodeTls(tls, cluster, id);
+        listener.renew(certificates);
+        this.#certificates = certificates;
+      });
+    }
+  }
+
+  close(): void {
+    for (const stop of this.#stopWatching) stop();
+  }
+
+  #watch(what: string, paths: readonly string[], use: () => void): void {
+    const tryToUse = (): void => {
+      try {
+        use();
+      } catch (error) {
+        // This error may be temporary: while somebody replaces the files, the certificate may not
+        // match the key. After the next change, the node reads the files again.
+        this.#report(unusableFilesError(what, error));
+      }
+    };
+    this.#stopWatching.push(watchFiles(paths, tryToUse));
+  }
+}
+
+function unusableFilesError(what: string, error: unknown): QuorateError {
+  const why = error instanceof Error ? error.message : String(error);
+  const message = `the changes in ${what} cannot be used, so the previous content stays in use: ${why}`;
+  return new QuorateError("BAD_OPTION", "not-applied", message, {}, null, error);
+}
