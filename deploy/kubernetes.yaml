@@ -24,7 +24,7 @@ spec:
   selector:
     matchLabels: { app: quorate }
 ---
-# Only pods with the label quorate-client may connect, and each still needs a token or a certificate.
+# Only Prometheus and pods with the label quorate-client may connect. Each still needs a token or a certificate.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -39,6 +39,11 @@ spec:
             matchLabels: { app: quorate }
         - podSelector:
             matchLabels: { quorate-client: "true" }
+        # A podSelector alone matches only pods of this namespace.
+        - namespaceSelector:
+            matchLabels: { kubernetes.io/metadata.name: monitoring }
+          podSelector:
+            matchLabels: { app.kubernetes.io/name: prometheus }
       ports:
         - port: 7401
 ---
@@ -52,6 +57,9 @@ spec:
   # No node is ready before a quorum runs. With the default, OrderedReady, the first pod would wait for
   # the others for ever, also after a power failure.
   podManagementPolicy: Parallel
+  # With Parallel, a RollingUpdate stops a pod although another one is down, and so loses the quorum
+  # (kubernetes#96218). roll.sh replaces the pods instead.
+  updateStrategy: { type: OnDelete }
   selector:
     matchLabels: { app: quorate }
   template:

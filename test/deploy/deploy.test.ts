@@ -69,6 +69,14 @@ test("Kubernetes accepts every resource", () => {
   );
 });
 
+test("Kubernetes replaces no pod by itself, and Prometheus may connect from its own namespace", () => {
+  const resources = parseAllDocuments(read("kubernetes.yaml")).map((document) => document.toJS());
+  const specOf = (kind: string) => resources.find((resource) => resource.kind === kind).spec;
+  assert.equal(specOf("StatefulSet").updateStrategy.type, "OnDelete");
+  // Both selectors must be in one entry. As two entries, they would admit the whole namespace.
+  assert.deepEqual(Object.keys(specOf("NetworkPolicy").ingress[0].from.at(-1)), ["namespaceSelector", "podSelector"]);
+});
+
 /** How Docker Compose is started here: as a program of its own, or as a part of `docker`. */
 const compose = lacks("docker-compose", "version") === false ? ["docker-compose"] : ["docker", "compose"];
 

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { parseAllDocuments } from "yaml";
@@ -16,6 +17,10 @@ const skip = lacks("kube-apiserver", "--version") || lacks("etcd", "--version") 
 interface Api {
   /** Runs `kubectl` as an administrator. Returns what it printed, and throws if it fails. */
   kubectl(args: readonly string[], input?: string): string;
+  /** The arguments with which `kubectl` reaches this server. */
+  readonly access: readonly string[];
+  /** Starts the controller that creates the pods of StatefulSets. */
+  startController(): void;
   stop(): Promise<void>;
 }
 
@@ -63,14 +68,29 @@ async function startApi(folder: string): Promise<Api> {
   while (run(["get", "namespace", "default"]).status !== 0) {
     assert.equal(server.exitCode, null, readFileSync(join(folder, "log"), "utf8"));
   }
+  const children = [server, etcd];
   return {
+    access,
+    startController() {
+      const kubeconfig = {
+        apiVersion: "v1",
+        kind: "Config",
+        "current-context": "test",
+        contexts: [{ name: "test", context: { cluster: "test", user: "admin" } }],
+        clusters: [{ name: "test", cluster: { server: access[1], "insecure-skip-tls-verify": true } }],
+        users: [{ name: "admin", user: { token: "admin" } }],
+      };
+      writeFileSync(join(folder, "kubeconfig"), JSON.stringify(kubeconfig));
+      const options = { kubeconfig: "kubeconfig", controllers: "statefulset", "leader-elect": "false" };
+      children.unshift(start("kube-controller-manager", { ...options, "secure-port": "0" }));
+    },
     kubectl(args, input) {
       const { status, stdout, stderr } = run(args, input);
       assert.equal(status, 0, String(stderr));
       return String(stdout);
     },
     async stop() {
-      for (const child of [server, etcd]) {
+      for (const child of children) {
         child.kill("SIGKILL");
         if (child.exitCode === null && child.signalCode === null) await once(child, "exit");
       }
@@ -94,6 +114,37 @@ test("the Kubernetes API accepts the resources, and the pods meet its strictest 
     await api.stop();
     rmSync(folder, { recursive: true });
   }
+});
+
+test("roll.sh replaces a pod only while all others are ready", { skip }, async (context) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-kubernetes-"));
+  const api = await startApi(folder);
+  context.after(() => api.stop().then(() => rmSync(folder, { recursive: true })));
+  api.startController();
+  api.kubectl(["apply", "--filename", exampleFile("kubernetes.yaml")]);
+  const imageOf = (pod: number): string =>
+    api.kubectl(["get", "pod", `quorate-${pod}`, "--ignore-not-found", "-o", "jsonpath={.spec.containers[0].image}"]);
+  // No kubelet runs, so the test reports the pods as ready.
+  const becomeReady = (pod: number, image: string): void => {
+    while (imageOf(pod) !== image);
+    const status = JSON.stringify({ status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } });
+    api.kubectl(["patch", "pod", `quorate-${pod}`, "--subresource=status", "--type=merge", "--patch", status]);
+  };
+  for (const pod of [1, 2]) becomeReady(pod, "quorate");
+  api.kubectl(["set", "image", "statefulset/quorate", "quorate=quorate:2"]);
+  const roll = spawn(exampleFile("roll.sh"), api.access, { stdio: ["ignore", "pipe", "inherit"] });
+  context.after(() => void roll.kill());
+  const exit = once(roll, "exit");
+  const replaced: number[] = [];
+  for await (const line of createInterface({ input: roll.stdout })) {
+    if (line.startsWith("replacing")) replaced.push(Number(line.at(-1)));
+    if (!line.startsWith("waiting:")) continue;
+    assert.equal(line, "waiting: 2 of 3 pods are ready");
+    for (const pod of [0, 1, 2]) if (!replaced.includes(pod)) assert.equal(imageOf(pod), "quorate");
+    becomeReady(replaced.at(-1)!, "quorate:2");
+  }
+  assert.deepEqual(await exit, [0, null]);
+  assert.deepEqual(replaced, [0, 2, 1]);
 });
 
 interface Resource {
