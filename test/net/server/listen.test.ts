@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { get } from "node:http";
+import { Agent, get } from "node:http";
 import { connect } from "node:net";
 import { after, test } from "node:test";
 import { createClientPort } from "@quorate/net";
@@ -33,14 +33,35 @@ test("what is no WebSocket is handed on as HTTP", async () => {
   assert.equal(body, "asked /health");
 });
 
-test("a caller that does not wait for the reply to its last request is cut off", async () => {
+test("a caller that sends many requests without waiting for replies is cut off", async () => {
   let count = 0;
   const { port } = await serve({ http: () => (count += 1) });
   const caller = connect({ port, host: "127.0.0.1" });
   caller.on("error", () => undefined).resume();
   caller.write("GET /readyz HTTP/1.1\r\nHost: a\r\n\r\n".repeat(100));
   await once(caller, "close");
-  assert.equal(count, 1);
+  assert.equal(count, 8);
+});
+
+test("a request that arrives before the previous response has closed is answered", async () => {
+  const { port } = await serve({ http: (request, response) => void setImmediate(() => response.end(request.url)) });
+  const caller = connect({ port, host: "127.0.0.1" });
+  caller.write("GET /first HTTP/1.1\r\nHost: a\r\n\r\nGET /second HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+  assert.match((await caller.toArray()).join(""), /Keep-Alive: timeout=120.*\/first.*\/second$/su);
+});
+
+test("an offer to upgrade to HTTP/2 is declined, and the connection serves further requests", async () => {
+  const { port } = await serve({ http: (request, response) => void response.end(String(request.socket.remotePort)) });
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  const headers = { connection: "Upgrade, HTTP2-Settings", upgrade: "h2c", "http2-settings": "" };
+  const callers = new Set();
+  for (let count = 0; count < 20; count++) {
+    const [response] = await once(get({ host: "127.0.0.1", port, headers, agent }), "response");
+    assert.equal(response.statusCode, 200);
+    callers.add((await response.toArray()).join(""));
+  }
+  assert.equal(callers.size, 1);
+  agent.destroy();
 });
 
 test("an address that is not loopback needs TLS or to be called insecure", async () => {

@@ -1,5 +1,5 @@
 import { constants } from "node:crypto";
-import { createServer as createHttpServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+import { createServer as createHttpServer, IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
@@ -22,6 +22,18 @@ const BACKLOG = 4096;
 
 /** Milliseconds between two checks for connections that are too slow to send a request. */
 const REQUEST_CHECK_MS = 1_000;
+
+/**
+ * An idle connection stays open longer than the pools of load balancers (60 s) and Go programs (90 s)
+ * keep it. If the node closed it first, a request that is under way would be reset.
+ */
+const KEEP_ALIVE_MS = 120_000;
+
+/**
+ * Unfinished responses on one connection. Even a caller that waits for each response needs two: it
+ * may read the response before Node.js reports that it was written.
+ */
+const OPEN_RESPONSES_MAX = 8;
 
 /**
  * Maximum number of attempts to open the port while the system lacks file descriptors or memory,
@@ -127,24 +139,44 @@ function createServer(
   { tls, http = replyNotFound }: ListenOptions,
   headersMs: number,
 ): { readonly server: Server; readonly renew: (tls: NodeTls) => void } {
-  const timeLimits = { headersTimeout: headersMs, connectionsCheckingInterval: REQUEST_CHECK_MS };
-  const handler = limitToOneRequest(http);
-  if (tls === undefined) return { server: createHttpServer(timeLimits, handler), renew: () => undefined };
-  const server = createHttpsServer({ ...tls, ...TLS_OPTIONS, ...timeLimits }, handler);
+  const httpOptions = {
+    IncomingMessage: Request,
+    headersTimeout: headersMs,
+    keepAliveTimeout: KEEP_ALIVE_MS,
+    connectionsCheckingInterval: REQUEST_CHECK_MS,
+  };
+  const handler = limitOpenResponses(http);
+  if (tls === undefined) return { server: createHttpServer(httpOptions, handler), renew: () => undefined };
+  const server = createHttpsServer({ ...tls, ...TLS_OPTIONS, ...httpOptions }, handler);
   return { server, renew: (renewed) => server.setSecureContext({ ...renewed, ...TLS_OPTIONS }) };
 }
 
 /**
- * Closes a connection that sends a request before its previous request was answered. Otherwise an
- * attacker could keep the node busy with thousands of requests in one packet.
+ * A request whose offer to upgrade counts only for WebSockets. Java and `curl --http2` offer `h2c`,
+ * and expect a plain response from a server that declines. Node.js sets and then reads `upgrade` to
+ * choose between its events `upgrade` and `request`; `shouldUpgradeCallback` needs Node.js 22.21.
  */
-function limitToOneRequest(http: NonNullable<ListenOptions["http"]>): NonNullable<ListenOptions["http"]> {
-  const busyConnections = new WeakSet<Duplex>();
+class Request extends IncomingMessage {
+  declare private offersUpgrade: boolean;
+
+  get upgrade(): boolean {
+    return this.offersUpgrade && (this.method === "CONNECT" || /\bwebsocket\b/i.test(this.headers.upgrade ?? ""));
+  }
+
+  set upgrade(offersUpgrade: boolean) {
+    this.offersUpgrade = offersUpgrade;
+  }
+}
+
+/** Closes a connection that could keep the node busy with thousands of requests in one packet. */
+function limitOpenResponses(http: NonNullable<ListenOptions["http"]>): NonNullable<ListenOptions["http"]> {
+  const counts = new WeakMap<Duplex, number>();
   return (request, response) => {
     const { socket } = request;
-    if (busyConnections.has(socket)) return void socket.destroy();
-    busyConnections.add(socket);
-    response.on("close", () => busyConnections.delete(socket));
+    const count = counts.get(socket) ?? 0;
+    if (count === OPEN_RESPONSES_MAX) return void socket.destroy();
+    counts.set(socket, count + 1);
+    response.on("close", () => counts.set(socket, counts.get(socket)! - 1));
     http(request, response);
   };
 }
