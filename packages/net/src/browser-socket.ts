@@ -19,6 +19,13 @@ export type PlatformSocketConstructor = new (url: string, protocols: string[]) =
 
 const READY_STATE_OPEN = 1;
 
+/** The globals of a web page or worker that this file uses. Other platforms have no `location`. */
+const page = globalThis as unknown as {
+  readonly WebSocket?: PlatformSocketConstructor;
+  readonly location?: unknown;
+  fetch(url: string, options: Readonly<Record<string, string>>): Promise<unknown>;
+};
+
 /**
  * Returns a function that opens sockets with the `WebSocket` of a browser, or of any other platform
  * that has one.
@@ -27,10 +34,57 @@ const READY_STATE_OPEN = 1;
  */
 export function browserSocket(make?: PlatformSocketConstructor): OpenSocket {
   return (url, events) => {
-    const WebSocketConstructor = make ?? (globalThis as unknown as { WebSocket?: PlatformSocketConstructor }).WebSocket;
+    const WebSocketConstructor = make ?? page.WebSocket;
     if (WebSocketConstructor === undefined)
       throw new Error("this platform has no WebSocket: hand one to browserSocket()");
-    return wrap(new WebSocketConstructor(url, [SUB_PROTOCOL]), events);
+    const open = (to: SocketEvents): Socket => wrap(new WebSocketConstructor(url, [SUB_PROTOCOL]), to);
+    return page.location !== undefined && url.startsWith("wss:") ? openWithTls(url, open, events) : open(events);
+  };
+}
+
+/**
+ * A node asks every caller for an optional certificate. Chromium cancels a WebSocket at that
+ * question, unless an HTTP request to the same port has answered it before (crbug.com/329884). So
+ * if the socket does not open, this function makes such a request, and tries once more.
+ */
+function openWithTls(url: string, open: (events: SocketEvents) => Socket, events: SocketEvents): Socket {
+  let mayRetry = true;
+  let socket = open({
+    opened() {
+      mayRetry = false;
+      events.opened();
+    },
+    message: (bytes) => events.message(bytes),
+    alive: () => events.alive(),
+    drained: () => events.drained(),
+    closed(end) {
+      if (!mayRetry) return events.closed(end);
+      const livez = url.replace("wss:", "https:").replace(/[^/]*$/, "livez");
+      // The browser remembers the answer only for requests with credentials.
+      page
+        .fetch(livez, { method: "HEAD", mode: "no-cors", credentials: "include", cache: "no-store" })
+        .then(retry, retry);
+      // A page with Cross-Origin-Embedder-Policy gets an error although the node has answered.
+      function retry(): void {
+        if (mayRetry) socket = open(events);
+        else events.closed(end);
+      }
+    },
+  });
+  return {
+    send: (message) => socket.send(message),
+    get queuedBytes() {
+      return socket.queuedBytes;
+    },
+    ping: () => socket.ping(),
+    close(code, reason) {
+      mayRetry = false;
+      socket.close(code, reason);
+    },
+    terminate() {
+      mayRetry = false;
+      socket.terminate();
+    },
   };
 }
 
