@@ -125,3 +125,13 @@ test("a log on the real disk is read back after its process closed it, and after
   assert.equal(third.groups.get(1)!.durable.accepted.length, 21);
   await ended<void>((done) => third.wal.close(done));
 });
+
+test("on Windows, a data folder is refused in plain words, before anything is written", async (context) => {
+  const { platform } = process;
+  context.after(() => void Object.defineProperty(process, "platform", { value: platform }));
+  Object.defineProperty(process, "platform", { value: "win32" });
+  const data = folder();
+  const error = await new Promise((resolve) => createNodeDisk(data).claim(resolve));
+  assert.match(String(error), /nodes do not run on Windows.*WSL 2/u);
+  assert.ok(!existsSync(data));
+});

@@ -47,6 +47,11 @@ class NodeDisk implements Disk {
   }
 
   claim(done: Done<() => void>, lost: (error: QuorateError) => void = () => undefined): void {
+    // Windows cannot sync a folder, and the lock on the folder is a Unix socket.
+    if (process.platform === "win32") {
+      const message = `${this.#folder} cannot be a data folder: nodes do not run on Windows, where they could lose acknowledged writes. Run the node in WSL 2 or in a container. Clients do run on Windows`;
+      return void setImmediate(done, new QuorateError("BAD_OPTION", "not-applied", message), () => undefined);
+    }
     this.#makeFolder(this.#folder, (error) => {
       if (error === null) claimFolder(this.#folder, done, lost);
       else
