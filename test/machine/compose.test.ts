@@ -164,7 +164,8 @@ test("settle says what was applied, and burns what was not", () => {
   const log = logOf();
   const session = log.open(5000);
   const applied = log.note(session, 1, "a");
-  const fault = log.note(session, 2, "boom");
+  const { reason, ...fault } = log.note(session, 2, "boom");
+  assert.equal(reason, "boom");
   const told = [1, 2, 3, 3].map((number, index) =>
     sessionResults.decodeSettled(log.settle(session, 10 + index, number).bytes),
   );

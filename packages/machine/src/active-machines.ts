@@ -3,7 +3,7 @@ import type { SupportedMachine } from "./composite.ts";
 import { readWholeImage } from "./record-image.ts";
 import { noMachine, unusableMachine } from "./refusals.ts";
 import { isResourceFailure, outOfResources } from "./resource-failure.ts";
-import { SESSION_SUPPORT } from "./session/command.ts";
+import { SESSION_MACHINE, SESSION_SUPPORT } from "./session/command.ts";
 import type { SessionTable } from "./session/table.ts";
 import type {
   LockKeeper,
@@ -14,9 +14,23 @@ import type {
   Shape,
   StateMachine,
 } from "./state-machine.ts";
+import { ignoreRejection, refuseAsync } from "./synchronous.ts";
 import { supportedBy, versionError } from "./versions.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
+const MACHINE_METHODS = [
+  "apply",
+  "undo",
+  "dueMs",
+  "advance",
+  "dueMsFor",
+  "advanceFor",
+  "sessionEnded",
+  "upgrade",
+  "query",
+  "watch",
+  "image",
+] as const;
 
 /** A state machine that is part of a log. */
 export interface ActiveMachine {
@@ -43,7 +57,7 @@ export function commandDueMs(active: ActiveMachine, command: unknown, onFault: O
 
 function catchFault({ definition }: ActiveMachine, readDueMs: () => number, onFault: OnMachineFault): number {
   try {
-    return readDueMs();
+    return ignoreRejection(readDueMs());
   } catch (error) {
     if (isResourceFailure(error)) throw outOfResources(definition.name, null, error);
     onFault(definition.name, "dueMs", error);
@@ -81,6 +95,10 @@ export class ActiveMachines implements MachineContext {
     return this.table.limits.resultBytesMax;
   }
 
+  get logVersion(): number {
+    return this.versions.get(SESSION_MACHINE) ?? SESSION_SUPPORT.versionMax;
+  }
+
   find(name: string): ActiveMachine | undefined {
     return this.#byName.get(name);
   }
@@ -95,11 +113,19 @@ export class ActiveMachines implements MachineContext {
   /**
    * Returns the initial state of machine `name` as bytes (its image). The batch that adds the
    * machine to a log contains this image. The image of "session" is empty, because a new log has no
-   * sessions.
+   * sessions. Every replica that supports `logVersion` can read the image.
    */
-  initialImage(name: string): Uint8Array {
+  initialImage(name: string, logVersion: number = this.logVersion): Uint8Array {
     const definition = this.#definitions.get(name);
-    return definition === undefined ? EMPTY : readWholeImage(definition.create(this).image());
+    if (definition === undefined) return EMPTY;
+    const machine = definition.create({
+      logVersion,
+      resultBytesMax: this.resultBytesMax,
+      holdsLock: (lock, token) => this.holdsLock(lock, token),
+      sessionLives: (session) => this.sessionLives(session),
+    });
+    refuseAsync(name, machine, MACHINE_METHODS);
+    return readWholeImage(machine.image());
   }
 
   /** @throws QuorateError `BAD_OPTION` if a machine cannot create or encode its initial state. */

@@ -1,4 +1,5 @@
 import type { ActiveMachine } from "./active-machines.ts";
+import { reasonOf } from "./describe-thrown.ts";
 import { isResourceFailure, outOfResources } from "./resource-failure.ts";
 import { sessionCommands } from "./session/command.ts";
 
@@ -9,20 +10,22 @@ export interface DecodedCommand {
 }
 
 /**
- * Decodes a command for `active`. Returns null if the version in force does not understand the
+ * Decodes a command for `active`. Returns a reason if the version in force does not understand the
  * command. A newer version in this program may understand it, but other replicas may lack that
  * version, and all must get the same result.
  */
-export function decodeCommand({ definition, version }: ActiveMachine, command: Uint8Array): DecodedCommand | null {
+export function decodeCommand(
+  { definition, version }: ActiveMachine,
+  command: Uint8Array,
+): DecodedCommand | { readonly reason: string } {
   try {
     const decoded = definition.codecs.command.decode(command);
-    if (version < definition.version && definition.versionFor!(decoded) > version) return null;
+    if (version < definition.version && definition.versionFor!(decoded) > version)
+      return { reason: `it needs a newer version than ${version}` };
     return { command: decoded, position: definition.positions?.ofCommand(decoded) ?? null };
   } catch (error) {
     if (isResourceFailure(error)) throw outOfResources(definition.name, null, error);
-    // Ignore the error itself: releases may word it differently, and all replicas must give the
-    // same result.
-    return null;
+    return { reason: reasonOf(error) };
   }
 }
 

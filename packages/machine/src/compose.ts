@@ -13,6 +13,7 @@ import {
 import { compositeImage, compositeRestore, type LogPosition } from "./composite-image.ts";
 import type { Composite, Settlement, SupportedMachine } from "./composite.ts";
 import { checkDefinitions } from "./definitions.ts";
+import { reasonOf } from "./describe-thrown.ts";
 import { digestReply, digestStep } from "./digest.ts";
 import type { Code, RequestId } from "./errors.ts";
 import { nextLogTimeMs } from "./log-time.ts";
@@ -25,6 +26,7 @@ import { isResourceFailure, outOfResources } from "./resource-failure.ts";
 import { sessionLimits } from "./session/limits.ts";
 import { type Session, SessionTable } from "./session/table.ts";
 import type { At, Image, MachineDefinition, Restore, Shape, Watcher } from "./state-machine.ts";
+import { ignoreRejection } from "./synchronous.ts";
 import { machineNameOf, machineVersionOf } from "./versions.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -127,8 +129,9 @@ class ComposedMachine implements Composite {
     return dueMs;
   }
 
-  activation(machine: string, version: number): Activation {
-    return { machine, version, image: this.versions.has(machine) ? EMPTY : this.#activeMachines.initialImage(machine) };
+  activation(machine: string, version: number, logVersion?: number): Activation {
+    const image = this.versions.has(machine) ? EMPTY : this.#activeMachines.initialImage(machine, logVersion);
+    return { machine, version, image };
   }
 
   image(): Image {
@@ -162,7 +165,7 @@ class ComposedMachine implements Composite {
     const active = this.#activeMachines.upgradeTo(name, version);
     this.revision++;
     try {
-      active?.machine.upgrade?.(this.#currentAt(0, active));
+      ignoreRejection(active?.machine.upgrade?.(this.#currentAt(0, active)));
     } catch (cause) {
       throw upgradeFailed(name, version, cause);
     }
@@ -266,14 +269,15 @@ class ComposedMachine implements Composite {
       return this.#refusedSettlement("OVERLOADED", "the session has too many unreleased results");
     }
     const decoded = decodeCommand(active, command);
-    if (decoded === null) return this.#refusedSettlement("BAD_COMMAND", "the machine does not understand the command");
+    if ("reason" in decoded)
+      return { ...this.#refusedSettlement("BAD_COMMAND", "the machine does not understand the command"), ...decoded };
     if (!this.#activeMachines.owns(decoded.position)) return this.#refusedSettlement("WRONG_GROUP");
     this.#advanceFor(active, decoded.command);
     this.revision++;
     if (this.#settings.isSkipped(request)) return this.#settleFault(machine, request, null, "the command was skipped");
     let result: unknown;
     try {
-      result = active.machine.apply(decoded.command, this.#currentAt(session.id, active));
+      result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(session.id, active)));
     } catch (error) {
       return this.#settleFault(machine, request, error, "the machine failed at the command");
     }
@@ -361,9 +365,8 @@ class ComposedMachine implements Composite {
   }
 
   /**
-   * Reports a fault, and returns the settlement of the command that caused it. The settlement does
-   * not contain the message of `error`: JavaScript engines word it differently, and the settlement
-   * must be the same on every replica.
+   * Reports a fault, and returns the settlement of the command that caused it. Only its `reason`
+   * has the message of `error`, because the other fields must be the same on every replica.
    */
   #settleFault(machine: string, ownRequest: RequestId, error: unknown, words: string): Settlement {
     const request = this.#settings.identify(ownRequest);
@@ -372,6 +375,7 @@ class ComposedMachine implements Composite {
     return {
       error: "MACHINE_FAULT",
       bytes: utf8Encoder.encode(words),
+      ...(error === null ? {} : { reason: reasonOf(error) }),
       revision: this.revision,
       logTimeMs: this.logTimeMs,
     };
@@ -381,9 +385,9 @@ class ComposedMachine implements Composite {
    * Calls `run` and returns whether it succeeded. If one machine throws at a clock step or at the
    * end of a session, the step continues with the other machines, in the same way on every replica.
    */
-  #runCatching(active: ActiveMachine, during: MachineFault["during"], run: () => void): boolean {
+  #runCatching(active: ActiveMachine, during: MachineFault["during"], run: () => unknown): boolean {
     try {
-      run();
+      ignoreRejection(run());
       return true;
     } catch (error) {
       if (isResourceFailure(error)) throw outOfResources(active.definition.name, null, error);

@@ -17,6 +17,11 @@ export interface Settlement {
   readonly error: Code | "";
   /** The result, or an error message in UTF-8, which may be empty. The same on every replica. */
   readonly bytes: Uint8Array;
+  /**
+   * What the machine threw, for the caller. Engines and releases word errors differently, so this is
+   * not part of the digest or the image, and a replica that restored the settlement lacks it.
+   */
+  readonly reason?: string;
   /** The revision of the step that applied the command; 0 if it was not applied. */
   readonly revision: number;
   readonly logTimeMs: number;
@@ -92,8 +97,10 @@ export interface Composite {
   /**
    * Returns the part of a batch that brings `version` of `machine` into force. If the log does not
    * have the machine yet, that part includes the initial image.
+   *
+   * @param logVersion - the version of "session", if the same batch activates one.
    */
-  activation(machine: string, version: number): Activation;
+  activation(machine: string, version: number, logVersion?: number): Activation;
   /** The revision of the last step; 0 before the first one. */
   readonly revision: number;
   readonly logTimeMs: number;

@@ -9,3 +9,28 @@ export function describeThrown(thrown: unknown): string {
     return "a value that cannot be converted to text";
   }
 }
+
+/** Sessions keep a reason for each unreleased fault, so its length is limited. */
+const REASON_LENGTH_MAX = 1_000;
+
+/** Returns what a machine threw as a short, well-formed text for the caller. Never throws. */
+export function reasonOf(thrown: unknown): string {
+  const text = messageOf(thrown);
+  const short = text.length > REASON_LENGTH_MAX ? `${text.slice(0, REASON_LENGTH_MAX)}…` : text;
+  // Splitting also copies the characters: a slice would keep the whole text in memory.
+  return short
+    .split("")
+    .join("")
+    .replace(/[\uD800-\uDFFF]/gu, "\uFFFD");
+}
+
+function messageOf(thrown: unknown): string {
+  try {
+    if (typeof thrown !== "object" || thrown === null) return String(thrown);
+    const { message } = thrown as { readonly message?: unknown };
+    if (typeof message === "string" && message !== "") return message;
+    return Object.getPrototypeOf(thrown) === Object.prototype ? JSON.stringify(thrown) : describeThrown(thrown);
+  } catch {
+    return describeThrown(thrown);
+  }
+}

@@ -179,7 +179,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ],
   MACHINE_FAULT: [
     "The state machine threw an error or did not understand the command. This result is final.",
-    "Use the same version in clients and nodes. If that does not help, correct the state machine.",
+    "Read what the machine threw, in the message or in the log of a node. Correct the command or the machine.",
   ],
   LOCK_LOST: [
     "The client does not hold the lock any more, or cannot be sure that it does.",

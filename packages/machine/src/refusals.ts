@@ -1,4 +1,4 @@
-import { describeThrown } from "./describe-thrown.ts";
+import { describeThrown, reasonOf } from "./describe-thrown.ts";
 import { QuorateError } from "./errors.ts";
 import { isResourceFailure, outOfResources } from "./resource-failure.ts";
 
@@ -20,7 +20,7 @@ export function decodeRequest<T>(machine: string, decode: () => T): T {
   try {
     return decode();
   } catch (cause) {
-    throw refusedRequest(machine, "it does not understand the request", cause);
+    throw refusedRequest(machine, `it does not understand the request: ${reasonOf(cause)}`, cause);
   }
 }
 

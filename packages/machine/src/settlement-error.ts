@@ -12,15 +12,16 @@ import { codeEntry, nameRequest, type Outcome, QuorateError, type RequestId } fr
  *   another copy of the request may still open a session.
  */
 export function settlementError(request: RequestId, settlement: Settlement): QuorateError | null {
-  const { error, bytes } = settlement;
+  const { error, bytes, reason, revision } = settlement;
   if (error === "") return null;
   const { meaning, action } = codeEntry(error);
-  const words = bytes.length === 0 ? meaning : `${new TextDecoder().decode(bytes)}.`;
+  const what = new TextDecoder().decode(bytes);
+  const words = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
   return new QuorateError(
     error,
     outcomeOf(request, settlement),
-    `Request ${nameRequest(request)}: ${words} To do: ${action}`,
-    { session: request.session, number: request.number, revision: settlement.revision },
+    `Request ${nameRequest(request)}: ${words}`,
+    { session: request.session, number: request.number, revision, ...(reason === undefined ? {} : { reason }) },
     request,
   );
 }

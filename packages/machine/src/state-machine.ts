@@ -152,6 +152,11 @@ export interface MachineContext {
    */
   readonly resultBytesMax: number;
   /**
+   * The version of the log's own rules that is in force (see `SESSION_SUPPORT`). It can rise between
+   * two steps. If it is absent, the newest rules apply.
+   */
+  readonly logVersion?: number;
+  /**
    * Returns whether the lock named `lock` is held with the fencing token `token`. Always false if
    * no machine of the log keeps locks.
    */

@@ -59,8 +59,8 @@ export class ObservedComposite implements Composite {
     return this.#inner.versions;
   }
 
-  activation(machine: string, version: number): Activation {
-    return this.#inner.activation(machine, version);
+  activation(machine: string, version: number, logVersion?: number): Activation {
+    return this.#inner.activation(machine, version, logVersion);
   }
 
   step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void): void {

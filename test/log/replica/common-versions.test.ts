@@ -13,7 +13,7 @@ const jobs = fromReducer({ name: "jobs", version: 1, ...count });
 test("a log does not begin a machine that it must only keep, whatever the other nodes support", () => {
   const log = compose([rooms, jobs], { onlyIfPresent: ["rooms"] });
   const expected = [
-    ["session", 2],
+    ["session", 3],
     ["jobs", 1],
   ];
   assert.deepEqual(findCommonVersions(log, [log.machines, log.machines]), expected);
@@ -28,4 +28,10 @@ test("a log that has such a machine keeps it, and gets its new versions", () => 
   const log = restore.end();
   assert.deepEqual(findCommonVersions(log, [log.machines]), [["rooms", 2]]);
   assert.deepEqual(findNewerVersions(log, [log.machines]), [["rooms", 2]]);
+});
+
+test("nodes of two releases begin a log with the version of sessions that both support", () => {
+  const release = (versionMax: number) => [{ name: "session", versionMin: 1, versionMax }];
+  const log = { versions: new Map(), onlyIfPresent: [], machines: release(3) };
+  assert.deepEqual(findCommonVersions(log, [release(3), release(2)]), [["session", 2]]);
 });

@@ -1,4 +1,4 @@
-import type { Composite, SupportedMachine } from "@quorate/machine";
+import { type Composite, SESSION_MACHINE, type SupportedMachine } from "@quorate/machine";
 
 /** A version of a state machine. */
 export type MachineVersion = readonly [machine: string, version: number];
@@ -41,8 +41,9 @@ export function findCommonVersions(
     const inForce = log.versions.get(name) ?? 0;
     const newest = others.map((other) => other.find((machine) => machine.name === name)?.versionMax ?? 0);
     // A new state machine begins with this program's newest version, because the initial state has
-    // the format of that version.
-    const version = inForce === 0 ? versionMax : Math.min(versionMax, ...newest);
+    // the format of that version. "session" has no initial state, so nodes of two releases can begin
+    // a log together.
+    const version = inForce === 0 && name !== SESSION_MACHINE ? versionMax : Math.min(versionMax, ...newest);
     const isNewer = version > inForce && mayActivate(log, name);
     if (isNewer && others.every((other) => supports(other, [name, version]))) common.push([name, version]);
   }

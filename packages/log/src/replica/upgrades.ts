@@ -1,4 +1,11 @@
-import { type Activation, type Composite, nameNodes, QuorateError, type SupportedMachine } from "@quorate/machine";
+import {
+  type Activation,
+  type Composite,
+  nameNodes,
+  QuorateError,
+  SESSION_MACHINE,
+  type SupportedMachine,
+} from "@quorate/machine";
 import { type Ballot, type Member, type Members, quorumOf } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader } from "../errors.ts";
@@ -139,7 +146,8 @@ export class Upgrades {
     }
     this.#proposedMs = nowMs;
     this.dueMs = this.#nextCheckMs;
-    return versions.map(([machine, version]) => composite.activation(machine, version));
+    const logVersion = versions.find(([machine]) => machine === SESSION_MACHINE)?.[1];
+    return versions.map(([machine, version]) => composite.activation(machine, version, logVersion));
   }
 
   /** The upgrade that is pending; null if there is none, or if this node does not lead. */

@@ -11,8 +11,9 @@ export const SESSION_MACHINE = "session";
  *
  * - 1: The first version.
  * - 2: The log calls `StateMachine.advanceFor` before a command.
+ * - 3: States of reducers keep shared references and cannot change in place. Late timers fire again.
  */
-export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 2 };
+export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 3 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */
 export const ADVANCES_FOR_COMMANDS_SINCE = 2;
 
