@@ -99,8 +99,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
       "@quorate/sdk",
     ],
-    libraries: {},
-    nodePlaces: [""],
+    ...pure,
   },
   server: {
     folder: "packages/server",

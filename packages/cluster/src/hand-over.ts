@@ -1,7 +1,5 @@
-import { setTimeout as delay } from "node:timers/promises";
-
 import type { Replica } from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
+import type { Clock, QuorateError } from "@quorate/machine";
 
 /**
  * Hands over the leadership of all groups that this node leads, so that clients need not wait for
@@ -9,11 +7,16 @@ import type { QuorateError } from "@quorate/machine";
  *
  * @param node - the id of this node.
  */
-export async function handOverAll(node: number, replicas: readonly Replica[], timeoutMs: number): Promise<void> {
-  const timeout = new AbortController();
-  const hasTimedOut = delay(timeoutMs, undefined, { signal: timeout.signal }).catch(() => undefined);
+export async function handOverAll(
+  clock: Clock,
+  node: number,
+  replicas: readonly Replica[],
+  timeoutMs: number,
+): Promise<void> {
+  let cancelTimeout = (): void => undefined;
+  const hasTimedOut = new Promise<void>((resolve) => (cancelTimeout = clock.after(timeoutMs, resolve)));
   await Promise.race([Promise.all(replicas.map((replica) => handOver(node, replica))), hasTimedOut]);
-  timeout.abort();
+  cancelTimeout();
 }
 
 /** Resolves once another node leads, or if no other voter can take over. */

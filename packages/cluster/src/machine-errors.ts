@@ -1,4 +1,4 @@
-import { describeThrown, type MachineFault, QuorateError } from "@quorate/machine";
+import { type Clock, describeThrown, type MachineFault, QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 
 /**
@@ -13,10 +13,12 @@ export class MachineErrors {
   count = 0;
   /** Description of the latest error; empty if there is none. */
   lastError = "";
+  readonly #clock: Clock;
   readonly #report: (error: QuorateError) => void;
   readonly #reportedMs = new Map<string, number>();
 
-  constructor(report: (error: QuorateError) => void) {
+  constructor(clock: Clock, report: (error: QuorateError) => void) {
+    this.#clock = clock;
     this.#report = report;
   }
 
@@ -26,7 +28,7 @@ export class MachineErrors {
     const where = group === MAIN_GROUP ? "" : ` of group ${group}`;
     const what = `machine "${machine}"${where} threw in ${during} at revision ${revision}`;
     this.lastError = `${what}: ${describeThrown(error)}`;
-    const nowMs = performance.now();
+    const nowMs = this.#clock.nowMs();
     const key = `${machine} ${during}`;
     if (nowMs - (this.#reportedMs.get(key) ?? -Infinity) < REPORT_INTERVAL_MS) return;
     this.#reportedMs.set(key, nowMs);
@@ -41,21 +43,4 @@ export class MachineErrors {
       ),
     );
   }
-}
-
-/** Prints an error that the node survives, with the stack trace if a state machine threw it. */
-export function printNodeError(error: QuorateError): void {
-  const { cause } = error;
-  const stack = cause instanceof Error && cause.stack !== undefined ? `\n${cause.stack}` : "";
-  printLine(`${error.message}${stack}`);
-}
-
-/** Prints a line to standard error, for a program that has not set a callback. */
-export function printLine(text: string): void {
-  const { stderr } = process;
-  const ignore = (): void => undefined;
-  // Without a listener, the process would end if standard error is a file on a full disk. The stream
-  // emits the error right after the callback.
-  stderr.on("error", ignore);
-  stderr.write(`quorate: ${text}\n`, () => setImmediate(() => stderr.off("error", ignore)));
 }

@@ -1,5 +1,6 @@
 import type { Replica } from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
+import type { Clock, QuorateError } from "@quorate/machine";
+import { repeat } from "./timers.ts";
 
 /** Milliseconds between two checks of the replica's state. */
 const POLL_MS = 1_000;
@@ -9,16 +10,15 @@ const POLL_MS = 1_000;
  * it differs. The length is stored in the log with the set of members, so that all replicas agree
  * on it. Returns the function that stops the checks.
  */
-export function adjustLease(replica: Replica, leaseMs: number): () => void {
-  const timer = setInterval(() => {
+export function adjustLease(clock: Clock, replica: Replica, leaseMs: number): () => void {
+  return repeat(clock, POLL_MS, () => {
     const { role, membership } = replica.state();
     if (role !== "leader" || membership.members.leaseMs === leaseMs) return;
     // Ignore the result. If the change is refused, for example because another one is in progress,
     // the next check tries again.
     const options = { plannedAtSlot: membership.slot };
     replica.changeMembers({ ...membership.members, leaseMs }, () => undefined, options);
-  }, POLL_MS);
-  return () => clearInterval(timer);
+  });
 }
 
 /**
@@ -26,12 +26,15 @@ export function adjustLease(replica: Replica, leaseMs: number): () => void {
  * several failures in a row, only the first is reported. Returns the function that stops the
  * reporting.
  */
-export function reportCheckpointErrors(replica: Replica, report: (error: QuorateError) => void): () => void {
+export function reportCheckpointErrors(
+  clock: Clock,
+  replica: Replica,
+  report: (error: QuorateError) => void,
+): () => void {
   let lastError: QuorateError | null = null;
-  const timer = setInterval(() => {
+  return repeat(clock, POLL_MS, () => {
     const { checkpointError } = replica.state();
     if (checkpointError !== null && lastError === null) report(checkpointError);
     lastError = checkpointError;
-  }, POLL_MS);
-  return () => clearInterval(timer);
+  });
 }

@@ -4,6 +4,7 @@ import { nameNodes, type SupportedMachine } from "@quorate/machine";
 import { joinNodeIds } from "@quorate/sdk";
 import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";
 import type { MachineErrors } from "./machine-errors.ts";
+import type { AssembleNodeOptions } from "./node-options.ts";
 import { roundOf, showBallot } from "@quorate/paxos";
 
 /**
@@ -13,8 +14,7 @@ import { roundOf, showBallot } from "@quorate/paxos";
  * @param keyedReplicas - the replicas of all other groups.
  */
 export function statusFields(
-  node: number,
-  cluster: string,
+  { id: node, pid, cluster }: Pick<AssembleNodeOptions, "id" | "pid" | "cluster">,
   host: Host | null,
   replica: Replica | null,
   otherFields: StatusFields,
@@ -25,7 +25,7 @@ export function statusFields(
   const damage = hostStatus?.faults[0];
   const common = {
     node,
-    pid: process.pid,
+    pid,
     cluster,
     state: hostStatus?.state ?? "starting",
     logBytes: hostStatus?.walBytesWritten ?? 0,

@@ -1,5 +1,6 @@
 import type { Host } from "@quorate/log";
-import { nameNodes } from "@quorate/machine";
+import { type Clock, nameNodes } from "@quorate/machine";
+import { repeat } from "./timers.ts";
 
 /** Milliseconds between two calls of `report` in `watchWaitReason`. */
 const POLL_MS = 1_000;
@@ -8,14 +9,17 @@ const POLL_MS = 1_000;
  * Calls `report` each second with the reason why the node does not serve yet, until the returned
  * function is called. `isNew` says whether the reason has changed.
  */
-export function watchWaitReason(reason: () => string, report: (what: string, isNew: boolean) => void): () => void {
+export function watchWaitReason(
+  clock: Clock,
+  reason: () => string,
+  report: (what: string, isNew: boolean) => void,
+): () => void {
   let lastReason = "";
-  const timer = setInterval(() => {
+  return repeat(clock, POLL_MS, () => {
     const what = reason();
     report(what, what !== lastReason);
     lastReason = what;
-  }, POLL_MS);
-  return () => clearInterval(timer);
+  });
 }
 
 /** Describes why the node does not serve yet. */

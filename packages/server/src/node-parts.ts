@@ -1,8 +1,8 @@
 import type { ReplicaReport } from "@quorate/client";
-import { createHost, type Host, initialMembers, type Replica } from "@quorate/log";
+import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
+import type { Replica } from "@quorate/log";
 import { createDescriptorReserve, createNodeClock, createNodeDisk, type DescriptorReserve } from "@quorate/log/node";
 import type { QuorateError } from "@quorate/machine";
-import { type ClientPort, createClientPort, type ServedReplica } from "@quorate/net";
 import {
   createPeerTransport,
   listen,
@@ -11,30 +11,10 @@ import {
   type NodePeerTransport,
 } from "@quorate/net/node";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
-import { parseHostAndPort, type Quorate } from "@quorate/sdk";
-import {
-  adjustLease,
-  answerTopics,
-  changeMembers,
-  describeWaitReason,
-  GroupMachines,
-  groupTopics,
-  guardCallback,
-  handOverAll,
-  KeyedGroups,
-  MachineErrors,
-  memberIncarnation,
-  mustReach,
-  NodePlacement,
-  printLine,
-  printNodeError,
-  reportCheckpointErrors,
-  statusFields,
-  watchWaitReason,
-} from "@quorate/cluster";
-import { connectInProcess } from "./connect-in-process.ts";
-import { connectionLimits } from "./connection-limits.ts";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { parseHostAndPort } from "@quorate/sdk";
+import { connectionLimits } from "./connection-limits.ts";
+import { guardCallback } from "./guard-callback.ts";
 import { createNodePages } from "./http/node-pages.ts";
 import type { HttpHandler } from "./http/pages.ts";
 import { entryDescriber } from "./live/describe-entry.ts";
@@ -44,6 +24,7 @@ import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
 import type { MetricSources } from "./observe/metrics.ts";
 import { Observation } from "./observe/observation.ts";
+import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
 import { NodeSecurity } from "./security/node-security.ts";
 import { readAddresses, saveAddresses } from "./saved-addresses.ts";
@@ -52,9 +33,8 @@ import { readAddresses, saveAddresses } from "./saved-addresses.ts";
 const HEARTBEATS_PER_TIMEOUT = 6;
 
 /**
- * Creates the parts of one node and connects them: the disk, the links to other nodes, the port,
- * the HTTP pages, and the host. The host is the object that runs the replica and writes its log to
- * disk.
+ * Runs an assembled node in this process: gives it a real disk and real links to other nodes, and adds
+ * the listener, security, events, metrics and HTTP pages.
  */
 export class NodeParts {
   readonly #options: NodeOptions;
@@ -63,26 +43,14 @@ export class NodeParts {
   readonly #clock = createNodeClock();
   readonly #seed = randomSeed();
   readonly #onError: (error: QuorateError) => void;
-  readonly #machineErrors = new MachineErrors((error) => this.#report(error));
   readonly #security: NodeSecurity;
   readonly #descriptors: DescriptorReserve;
   readonly #observation: Observation;
-  readonly #machines: GroupMachines;
   readonly #trace: LogTrace;
   readonly #transport: NodePeerTransport;
-  readonly #clients: ClientPort;
-  readonly #keyedGroups: KeyedGroups;
-  readonly #placement: NodePlacement;
+  readonly #node: AssembledNode;
   #listener: Listener | null = null;
-  #host: Host | null = null;
-  /** The replica of the main group; `null` while the node starts, and once it stops. */
-  #replica: Replica | null = null;
-  /** The same replica for clients, wrapped to count their requests. */
-  #served: ServedReplica | null = null;
-  /** Reports an error that ends the start; `null` once the node has started. */
-  #failStart: ((error: QuorateError) => void) | null = null;
   #addressSaveError = "";
-  #stopUpkeep: () => void = () => undefined;
 
   /** @throws QuorateError `BAD_OPTION` if the files with certificates or tokens cannot be used. */
   constructor(options: NodeOptions, settings: NodeSettings) {
@@ -95,16 +63,9 @@ export class NodeParts {
     const disk = createNodeDisk(options.data, this.#descriptors);
     const reportEvent = guardCallback("onEvent", onEvent, ({ kind }) => kind);
     this.#observation = new Observation(options.id, disk, reportEvent);
-    this.#machines = new GroupMachines({
-      machines: options.machines ?? [],
-      skippedRequests: options.skippedRequests ?? [],
-      onFault: (group, fault) => this.#machineErrors.add(group, fault),
-    });
-    this.#trace = new LogTrace(entryDescriber(this.#machines.definitions));
     this.#transport = this.#createTransport();
-    this.#keyedGroups = this.#createKeyedGroups();
-    this.#placement = this.#createPlacement();
-    this.#clients = this.#createClientPort();
+    this.#node = this.#assemble();
+    this.#trace = new LogTrace(entryDescriber(this.#node.machines.definitions));
   }
 
   /**
@@ -115,48 +76,26 @@ export class NodeParts {
     const listener = await this.#listen();
     this.#listener = listener;
     this.#security.reloadOnChange(listener);
-    const stopWaiting = watchWaitReason(
-      () => this.#waitsFor(),
-      (what, isNew) => {
-        if (isNew) this.#observation.emit({ kind: "waiting", what });
-        const { id, onWaiting } = this.#options;
-        if (onWaiting !== undefined) onWaiting(what);
-        else if (isNew) printLine(`node ${id} does not serve yet: it ${what}`);
-      },
-    );
+    const started = this.#node.start();
+    this.#pollNode();
     let replica: Replica;
     try {
-      replica = await this.#openReplicas();
+      replica = await started;
     } catch (error) {
-      this.#replica = null;
       this.#observation.stop();
-      await this.#keyedGroups.close();
       await this.#release();
       throw error;
-    } finally {
-      this.#failStart = null;
-      stopWaiting();
     }
-    this.#placement.start(this.#host!);
     const { endpoint } = listener;
     const startMs = Math.round(performance.now() - this.#startedMs);
     this.#observation.emit({ kind: "started", endpoint, data: this.#options.data, startMs });
-    this.#observation.reportStartProblems(this.#host!, replica, endpoint);
-    const stopAdjusting =
-      this.#options.leaseMs === undefined ? undefined : adjustLease(replica, this.#settings.leaseMs);
-    const stopReporting = reportCheckpointErrors(replica, (error) => this.#report(error));
-    this.#stopUpkeep = () => {
-      stopReporting();
-      stopAdjusting?.();
-    };
+    this.#observation.reportStartProblems(this.#node.host!, replica, endpoint);
     return { endpoint, replica };
   }
 
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null): ReplicaReport {
-    const { id, cluster } = this.#options;
-    const fields = { ...this.#counters(), ...this.#keyedGroups.status() };
-    return statusFields(id, cluster, this.#host, replica, fields, this.#machineErrors, this.#keyedGroups.replicas);
+    return this.#node.status(replica);
   }
 
   cutOff(isCutOff: boolean): void {
@@ -164,27 +103,16 @@ export class NodeParts {
   }
 
   async close(): Promise<void> {
-    const replica = this.#replica;
-    await this.#placement.close();
-    await this.#keyedGroups.close();
-    if (replica !== null) {
-      this.#observation.emit({ kind: "stopping" });
-      await handOverAll(this.#options.id, this.#replicas, this.#settings.electionTimeoutMs);
-    }
-    this.#replica = null;
+    if (this.#node.replica !== null) this.#observation.emit({ kind: "stopping" });
+    await this.#node.handOver();
     this.#observation.stop();
-    this.#stopUpkeep();
-    this.#clients.close();
+    await this.#node.close();
     await this.#release();
-    const checkpointError = replica?.state().checkpointError ?? null;
-    if (checkpointError !== null) this.#report(checkpointError);
     this.#observation.emit({ kind: "stopped" });
   }
 
   async #release(): Promise<void> {
-    const host = this.#host;
     this.#security.close();
-    await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
     await new Promise<void>((resolve) => this.#listener!.close(resolve));
     this.#descriptors.close();
   }
@@ -198,7 +126,7 @@ export class NodeParts {
     return {
       ...this.#listener?.counters(),
       ...this.#transport.counters(),
-      ...this.#clients.counters(),
+      ...this.#node.clients.counters(),
       ...(this.#addressSaveError === "" ? {} : { "addresses-not-saved": 1 }),
     };
   }
@@ -209,11 +137,11 @@ export class NodeParts {
     return createPeerTransport({
       cluster,
       node: id,
-      incarnation: () => this.#host?.status().incarnation ?? 0,
+      incarnation: () => this.#node.incarnation(),
       peers: this.#settings.endpoints,
       savedAddresses: readAddresses(data),
-      isMember: (node) => mustReach(node, this.#replica, this.#keyedGroups.replicas),
-      memberIncarnation: (node) => memberIncarnation(node, this.#replica),
+      isMember: (node) => this.#node.mustReach(node),
+      memberIncarnation: (node) => this.#node.memberIncarnation(node),
       saveAddresses: (addresses) => (this.#addressSaveError = saveAddresses(data, addresses)),
       clock: this.#clock,
       seed: this.#seed,
@@ -221,66 +149,70 @@ export class NodeParts {
     });
   }
 
-  #createClientPort(): ClientPort {
-    const { cluster, id } = this.#options;
-    return createClientPort({
+  #assemble(): AssembledNode {
+    const { cluster, id, join = false, machines = [], skippedRequests = [], upgrades } = this.#options;
+    const { groups, leaseMs, repairAfterMs } = this.#options;
+    const { initialNodes, zone, limits, electionTimeoutMs } = this.#settings;
+    const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT };
+    return assembleNode({
+      disk: this.#observation.disk,
+      transport: this.#observation.observeTransport(this.#transport),
+      peers: this.#transport,
+      clock: this.#clock,
+      seed: this.#seed,
       cluster,
-      node: id,
-      endpoints: this.#transport.endpoints,
-      replica: (group) => this.#findReplica(group),
-      leaders: () => this.#host?.leaders() ?? new Map(),
-      relays: { carrier: () => this.#host, seed: this.#seed },
-      status: () => this.status(this.#replica),
-      changeMembers: (change, done) => changeMembers(id, this.#replica, this.#transport.status(), change, done),
-      answerNodeRequest: answerTopics({ ...groupTopics(this.#keyedGroups), ...this.#placement.topics }),
-      clock: this.#clock,
-      limits: connectionLimits(this.#options, this.#settings),
-    });
-  }
-
-  /** The open replicas of all groups. */
-  get #replicas(): readonly Replica[] {
-    return this.#replica === null ? [] : [this.#replica, ...this.#keyedGroups.replicas];
-  }
-
-  #findReplica(group: number): ServedReplica | null {
-    if (group !== MAIN_GROUP) return this.#keyedGroups.find(group);
-    return this.#replica === null ? null : this.#served;
-  }
-
-  #createKeyedGroups(): KeyedGroups {
-    const { id, data, upgrades, groups = null } = this.#options;
-    return new KeyedGroups({
-      node: id,
-      data,
-      zone: this.#settings.zone,
-      groupCount: groups,
-      machines: this.#machines,
+      id,
+      pid: process.pid,
+      initialNodes,
+      join,
+      zone,
+      machines,
+      skippedRequests,
+      groups,
+      leaseMs,
+      repairAfterMs,
       upgradesAutomatically: upgrades !== "manual",
-      observe: (replica) => this.#observation.requests.observe(replica, null),
-      connect: () => this.#connectInProcess(),
-      warn: (what) => this.#observation.emit({ kind: "nodes-differ", what }),
-      report: (error) => this.#report(error),
+      hostLimits: { limits, walLimits: limits, snapshotLimits: limits, protocol },
+      portLimits: connectionLimits(this.#options, this.#settings),
+      hooks: this.#createHooks(),
     });
   }
 
-  #createPlacement(): NodePlacement {
-    return new NodePlacement({
-      node: this.#options.id,
-      clock: this.#clock,
-      machines: this.#machines.composeMainGroup().machines,
-      repairAfterMs: this.#options.repairAfterMs,
-      replicas: () => this.#replicas,
-      connect: () => this.#connectInProcess(),
-      port: () => this.#clients,
-    });
+  #createHooks(): NodeHooks {
+    const { id, onWaiting, onFailed = printNodeError } = this.#options;
+    const observation = this.#observation;
+    return {
+      beforeOpen: (options) =>
+        options.group === MAIN_GROUP ? { ...options, observer: bothObservers(observation, this.#trace) } : options,
+      serve: (replica) =>
+        observation.requests.observe(replica, replica.group === MAIN_GROUP ? observation.stages : null),
+      onFailed: (error) => {
+        observation.emit({ kind: "failed", error });
+        onFailed(error);
+      },
+      onGroupFailed: (error) => this.#report(error),
+      onError: (error) => this.#report(error),
+      onWarning: (what) => observation.emit({ kind: "nodes-differ", what }),
+      onWaiting: (what, isNew) => {
+        if (isNew) observation.emit({ kind: "waiting", what });
+        if (onWaiting !== undefined) onWaiting(what);
+        else if (isNew) printLine(`node ${id} does not serve yet: it ${what}`);
+      },
+      moreStatus: () => this.#counters(),
+    };
   }
 
-  /** Returns a client for calls of this node itself. */
-  #connectInProcess(): Quorate {
-    const { cluster, id } = this.#options;
-    const endpoint = this.#settings.endpoints.get(id)!;
-    return connectInProcess({ cluster, node: id, endpoint, port: this.#clients, clock: this.#clock });
+  #pollNode(): void {
+    const { host } = this.#node;
+    // The host has refused its options, so the start fails.
+    if (host === null) return;
+    this.#observation.start({
+      host,
+      replica: () => this.#node.replica,
+      transport: this.#transport,
+      counters: () => this.#counters(),
+      certificateEndsMs: () => this.#security.certificateEndsMs(),
+    });
   }
 
   #listen(): Promise<Listener> {
@@ -289,7 +221,7 @@ export class NodeParts {
     const listenOptions: ListenOptions = {
       ...parseHostAndPort(this.#settings.address),
       peers: this.#transport,
-      clients: this.#clients,
+      clients: this.#node.clients,
       http: this.#pages(),
       hasDescriptors: () => this.#descriptors.refill(),
       limits: connectionLimits(this.#options, this.#settings),
@@ -312,93 +244,30 @@ export class NodeParts {
       options: this.#options,
       endpoints: this.#transport.endpoints,
       trace: this.#trace,
-      host: () => this.#host,
-      replica: () => this.#replica,
-      waitsFor: () => this.#waitsFor(),
-      areGroupsServing: () => this.#keyedGroups.isServing,
-      hasCaughtUp: () => this.#placement.hasCaughtUp(),
-      status: () => this.status(this.#replica),
-      replicas: () => this.#placement.liveReplicas(),
+      host: () => this.#node.host,
+      replica: () => this.#node.replica,
+      waitsFor: () => this.#node.waitsFor(),
+      areGroupsServing: () => this.#node.keyedGroups.isServing,
+      hasCaughtUp: () => this.#node.placement.hasCaughtUp(),
+      status: () => this.status(this.#node.replica),
+      replicas: () => this.#node.placement.liveReplicas(),
       metrics: () => this.#metricSources(),
       mayRead: (permissions, request) => this.#security.mayRead(permissions, request),
     });
   }
 
   #metricSources(): Omit<MetricSources, "state"> | null {
-    if (this.#host === null) return null;
+    if (this.#node.host === null) return null;
     return {
       observation: this.#observation,
-      host: this.#host,
-      replica: this.#replica,
+      host: this.#node.host,
+      replica: this.#node.replica,
       transport: this.#transport,
-      clients: this.#clients,
+      clients: this.#node.clients,
       counters: this.#counters(),
       certificateEndsMs: this.#security.certificateEndsMs(),
-      groups: this.#keyedGroups.counts,
-      keyedReplicas: this.#keyedGroups.replicas.map((replica) => replica.state()),
+      groups: this.#node.keyedGroups.counts,
+      keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };
-  }
-
-  #waitsFor(): string {
-    return describeWaitReason(this.#host, this.#options.join === true);
-  }
-
-  /** Resolves with the replica of the main group once all replicas serve. */
-  #openReplicas(): Promise<Replica> {
-    return new Promise((resolve, reject) => {
-      this.#failStart = reject;
-      const host = this.#createHost();
-      this.#host = host;
-      this.#observation.start({
-        host,
-        replica: () => this.#replica,
-        transport: this.#transport,
-        counters: () => this.#counters(),
-        certificateEndsMs: () => this.#security.certificateEndsMs(),
-      });
-      this.#keyedGroups.begin(host);
-      const { leaseMs, upgrades } = this.#options;
-      host.open(
-        {
-          group: MAIN_GROUP,
-          machine: this.#machines.composeMainGroup(),
-          members: initialMembers([], leaseMs),
-          upgradesAutomatically: upgrades !== "manual",
-          observer: bothObservers(this.#observation, this.#trace),
-        },
-        (error, replica) => {
-          if (error !== null) return reject(error);
-          this.#replica = replica;
-          this.#served = this.#observation.requests.observe(replica, this.#observation.stages);
-          this.#keyedGroups.start(replica).then(() => resolve(replica), reject);
-        },
-      );
-    });
-  }
-
-  #createHost(): Host {
-    const { cluster, id, join = false, onFailed = printNodeError } = this.#options;
-    const { limits, electionTimeoutMs, initialNodes } = this.#settings;
-    return createHost({
-      cluster,
-      id,
-      initialNodes,
-      join,
-      disk: this.#observation.disk,
-      transport: this.#observation.observeTransport(this.#transport),
-      clock: this.#clock,
-      seed: this.#seed,
-      limits,
-      walLimits: limits,
-      snapshotLimits: limits,
-      onRelay: (from, message) => this.#clients.receiveRelay(from.node, message),
-      onUnknownGroup: (group) => this.#keyedGroups.openUnknown(group),
-      protocol: { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT },
-      onFailed: (error) => {
-        if (this.#failStart !== null) return this.#failStart(error);
-        this.#observation.emit({ kind: "failed", error });
-        onFailed(error);
-      },
-    });
   }
 }

@@ -19,6 +19,10 @@ import { type KnownGroups, machinesInMainGroup } from "./known-groups.ts";
 export interface GroupMachinesOptions {
   /** The application's own state machines. */
   readonly machines: readonly MachineDefinition<Shape>[];
+  /** The key-value store and the locks. The simulator passes variants with lower limits or more versions. */
+  readonly services?: readonly MachineDefinition<Shape>[];
+  /** Limits of sessions and results that differ from the defaults. They must be the same on all nodes. */
+  readonly sessionLimits?: ComposeOptions["limits"];
   readonly skippedRequests: readonly RequestId[];
   /** Called when a machine threw an error. */
   readonly onFault: (group: number, fault: MachineFault) => void;
@@ -34,7 +38,7 @@ export class GroupMachines {
 
   constructor(options: GroupMachinesOptions) {
     this.#options = options;
-    const ownMachines = [kvMachine(), lockMachine, catalogMachine, rangesMachine([])];
+    const ownMachines = [...(options.services ?? [kvMachine(), lockMachine]), catalogMachine, rangesMachine([])];
     this.definitions = [...(ownMachines as MachineDefinition<Shape>[]), ...options.machines];
     this.keyedNames = this.definitions
       .filter(isKeyed)
@@ -66,9 +70,10 @@ export class GroupMachines {
     definitions: readonly MachineDefinition<Shape>[],
     onlyIfPresent: NonNullable<ComposeOptions["onlyIfPresent"]>,
   ): Composite {
-    const { skippedRequests, onFault } = this.#options;
+    const { skippedRequests, sessionLimits = {}, onFault } = this.#options;
     return compose(definitions, {
       group,
+      limits: sessionLimits,
       skippedRequests,
       onFault: (fault) => onFault(group, fault),
       onlyIfPresent,

@@ -1,10 +1,9 @@
-import { setTimeout as delay } from "node:timers/promises";
-
-import type { Host, Replica } from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
+import type { Host, Replica, ReplicaOptions } from "@quorate/log";
+import type { Clock, QuorateError } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { MAJORITY } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import { delay } from "../timers.ts";
 import { electionPriorities } from "./election-priorities.ts";
 import { findKnownGroup, type KnownGroups } from "./known-groups.ts";
 import type { GroupMachines } from "./group-machines.ts";
@@ -22,8 +21,11 @@ const REPORT_INTERVAL_MS = 10_000;
 export interface GroupReplicasContext {
   /** The id of this node. */
   readonly node: number;
+  readonly clock: Clock;
   readonly machines: GroupMachines;
   readonly upgradesAutomatically: boolean;
+  /** See `NodeHooks.beforeOpen`. */
+  readonly beforeOpen: (options: ReplicaOptions) => ReplicaOptions;
   /** Returns the interface to a replica for clients, which counts their requests. */
   readonly observe: (replica: Replica) => ServedReplica;
   /** Called with an error that stopped the replica of a group. */
@@ -98,7 +100,7 @@ export class GroupReplicas {
   open(host: Host, group: number, knownGroups: KnownGroups): void {
     const record = findKnownGroup(knownGroups, group);
     if (this.#replicas.has(group) || record === undefined) return;
-    const { node, machines, upgradesAutomatically, observe } = this.#context;
+    const { node, machines, upgradesAutomatically, beforeOpen, observe } = this.#context;
     this.#priorities ??= electionPriorities(knownGroups.groups, node);
     const local: LocalReplica = { replica: null, served: null, leader: 0, error: null };
     this.#replicas.set(group, local);
@@ -117,7 +119,7 @@ export class GroupReplicas {
       leavesWhenRemoved: true,
       onLeft: () => this.#replicas.delete(group),
     };
-    host.open(options, (error, replica) => {
+    host.open(beforeOpen(options), (error, replica) => {
       if (error === null) {
         local.replica = replica;
         local.served = withFreshSnapshots(observe(replica));
@@ -140,13 +142,14 @@ export class GroupReplicas {
    * be down.
    */
   async untilServed(leaderMsMax: number, isFetching: (group: number) => boolean): Promise<void> {
+    const { clock } = this.#context;
     let openedMs: number | null = null;
     for (;;) {
       const running = [...this.#replicas].filter(([group, { error }]) => error === null && !isFetching(group));
       if (running.every(([, { leader }]) => leader !== 0)) return;
-      if (running.every(([, { replica }]) => replica !== null)) openedMs ??= performance.now();
-      if (openedMs !== null && performance.now() - openedMs >= leaderMsMax) return;
-      await delay(POLL_MS);
+      if (running.every(([, { replica }]) => replica !== null)) openedMs ??= clock.nowMs();
+      if (openedMs !== null && clock.nowMs() - openedMs >= leaderMsMax) return;
+      await delay(clock, POLL_MS);
     }
   }
 
@@ -169,7 +172,7 @@ export class GroupReplicas {
     local.served = null;
     // The whole node stops, so this is no failure of the group.
     if (error.code === "CLOSED") return;
-    const nowMs = performance.now();
+    const nowMs = this.#context.clock.nowMs();
     if (nowMs - (this.#reportedMs.get(error.code) ?? -Infinity) < REPORT_INTERVAL_MS) return;
     this.#reportedMs.set(error.code, nowMs);
     this.#context.report(error);

@@ -1,10 +1,8 @@
-import { readFileSync } from "node:fs";
-import { open, rename } from "node:fs/promises";
-import { join } from "node:path";
-
 import type { NodeDisk } from "@quorate/catalog";
-import { crc32c } from "@quorate/machine";
+import { type Disk, readWholeFile, replaceFile } from "@quorate/log";
+import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
 import { groupMapField } from "@quorate/ranges";
+import { delay } from "../timers.ts";
 import type { KnownGroups } from "./known-groups.ts";
 
 /** The name of the file in the data folder. */
@@ -12,6 +10,12 @@ const GROUPS_FILE = "groups.json";
 
 /** The format version that this code writes, and the only one that it reads. */
 const FORMAT_VERSION = 1;
+
+/** A longer file is damaged. One with `GROUPS_MAX` groups has less than a megabyte. */
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** Milliseconds between two attempts to read the file while the process lacks file descriptors. */
+const RETRY_MS = 100;
 
 /**
  * The content of the file. With it, a node can run its keyed groups while the main group has no
@@ -26,25 +30,32 @@ export interface SavedGroups extends KnownGroups {
 
 /** The file in the data folder in which a node saves the list of keyed groups. */
 export class GroupsFile {
-  readonly #path: string;
+  readonly #disk: Disk;
+  readonly #clock: Clock;
   /** Why the last attempt to write the file failed; empty if it succeeded. */
   error = "";
 
-  constructor(data: string) {
-    this.#path = join(data, GROUPS_FILE);
+  constructor(disk: Disk, clock: Clock) {
+    this.#disk = disk;
+    this.#clock = clock;
   }
 
   /**
    * Returns the content of the file. Returns null if the file is missing or damaged, if it belongs
    * to another disk, or if another release wrote it in another format. The node then learns the
    * groups from the catalog, and writes the file again.
+   *
+   * A shortage of file descriptors says nothing about the file, so this method waits until it ends, or
+   * until `signal` is aborted.
    */
-  read(incarnation: number): SavedGroups | null {
-    try {
-      const groups = decodeGroups(readFileSync(this.#path, "utf8"));
-      return groups?.incarnation === incarnation ? groups : null;
-    } catch {
-      return null;
+  async read(incarnation: number, signal?: AbortSignal): Promise<SavedGroups | null> {
+    for (;;) {
+      const [error, bytes] = await new Promise<readonly [QuorateError | null, Uint8Array]>((resolve) =>
+        readWholeFile(this.#disk, GROUPS_FILE, FILE_BYTES_MAX, (...result) => resolve(result)),
+      );
+      if (error === null) return groupsOfDisk(bytes, incarnation);
+      if (error.code !== "OVERLOADED" || signal?.aborted === true) return null;
+      await delay(this.#clock, RETRY_MS);
     }
   }
 
@@ -53,20 +64,21 @@ export class GroupsFile {
    * the new one.
    */
   async write(groups: SavedGroups): Promise<boolean> {
-    try {
-      const file = await open(`${this.#path}.new`, "w");
-      try {
-        await file.writeFile(encodeGroups(groups));
-        await file.sync();
-      } finally {
-        await file.close();
-      }
-      await rename(`${this.#path}.new`, this.#path);
-      this.error = "";
-    } catch (error) {
-      this.error = error instanceof Error ? error.message : String(error);
-    }
-    return this.error === "";
+    const bytes = new TextEncoder().encode(encodeGroups(groups));
+    const error = await new Promise<QuorateError | null>((resolve) =>
+      replaceFile(this.#disk, GROUPS_FILE, bytes, resolve),
+    );
+    this.error = error?.message ?? "";
+    return error === null;
+  }
+}
+
+function groupsOfDisk(bytes: Uint8Array, incarnation: number): SavedGroups | null {
+  try {
+    const groups = decodeGroups(new TextDecoder().decode(bytes));
+    return groups?.incarnation === incarnation ? groups : null;
+  } catch {
+    return null;
   }
 }
 

@@ -1,6 +1,6 @@
 import { type CatalogCommand, catalogMachine, type CatalogState, mapOfCatalog } from "@quorate/catalog";
 import { groupMapAnswer } from "@quorate/client";
-import type { Host, Replica } from "@quorate/log";
+import type { Disk, Host, Replica } from "@quorate/log";
 import { machineAddress, QuorateError } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
@@ -13,8 +13,7 @@ import { readCatalog, type ReadCatalog } from "./read-catalog.ts";
 
 /** What {@link KeyedGroups} needs from its node. */
 export interface KeyedGroupsContext extends GroupReplicasContext {
-  /** The data folder. */
-  readonly data: string;
+  readonly disk: Disk;
   /** The failure domain of this node; empty if it is not set. */
   readonly zone: string;
   /** The option `NodeOptions.groups`; null if it is not set. */
@@ -61,7 +60,8 @@ export class KeyedGroups {
   #main: Replica | null = null;
   #catalog: ReadCatalog | null = null;
   #knownGroups: KnownGroups | null = null;
-  #hasReadFile = false;
+  /** Resolves once the file was read; null until that has begun. */
+  #fileRead: Promise<void> | null = null;
   #hasOpenedGroups = false;
   /** Whether this node registers keyed machines that are new to the cluster. */
   #mayAddMachines: boolean;
@@ -78,7 +78,7 @@ export class KeyedGroups {
 
   constructor(context: KeyedGroupsContext) {
     this.#context = context;
-    this.#file = new GroupsFile(context.data);
+    this.#file = new GroupsFile(context.disk, context.clock);
     this.#replicas = new GroupReplicas(context);
     this.#mayAddMachines = context.upgradesAutomatically;
   }
@@ -200,7 +200,7 @@ export class KeyedGroups {
 
   /** Checks the catalog immediately, and then often for `URGENT_MS`. */
   #checkSoon(): void {
-    this.#urgentUntilMs = performance.now() + URGENT_MS;
+    this.#urgentUntilMs = this.#context.clock.nowMs() + URGENT_MS;
     this.#endPause();
   }
 
@@ -208,11 +208,12 @@ export class KeyedGroups {
   #pause(hasNoCommand: boolean): Promise<void> {
     const areGroupsKnown = this.#knownGroups !== null || this.#context.machines.keyedNames.length === 0;
     const isIdle = hasNoCommand && !this.#isCatalogOutdated && areGroupsKnown;
-    const isUrgent = performance.now() < this.#urgentUntilMs;
+    const isUrgent = this.#context.clock.nowMs() < this.#urgentUntilMs;
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, isIdle ? CHECK_MS.idle : isUrgent ? CHECK_MS.urgent : CHECK_MS.normal);
+      const pauseMs = isIdle ? CHECK_MS.idle : isUrgent ? CHECK_MS.urgent : CHECK_MS.normal;
+      const cancel = this.#context.clock.after(pauseMs, resolve);
       this.#endPause = () => {
-        clearTimeout(timer);
+        cancel();
         resolve();
       };
     });
@@ -225,11 +226,7 @@ export class KeyedGroups {
   async #update(): Promise<void> {
     const { state, incarnation } = this.#host!.status();
     if (state !== "formed") return;
-    if (!this.#hasReadFile) {
-      this.#hasReadFile = true;
-      this.#saved = this.#file.read(incarnation);
-      this.#knownGroups = this.#saved;
-    }
+    await (this.#fileRead ??= this.#readFile(incarnation));
     if (this.#main !== null) this.#catalog = await readCatalog(this.#main, this.#catalog);
     if (this.#knownGroups === null && this.#catalog !== null) this.#knownGroups = knownGroupsOf(this.#catalog);
     if (this.#knownGroups === null || this.#hasOpenedGroups || !this.#mayOpen) return;
@@ -241,6 +238,11 @@ export class KeyedGroups {
       warn(
         `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${length} groups, and this number cannot change`,
       );
+  }
+
+  async #readFile(incarnation: number): Promise<void> {
+    this.#saved = await this.#file.read(incarnation, this.#closing.signal);
+    this.#knownGroups = this.#saved;
   }
 
   get #mayOpen(): boolean {
@@ -303,7 +305,7 @@ export class KeyedGroups {
       const reply = await quorate.client.call(address, catalogMachine.codecs.command.encode(command), options);
       this.#commandRevision = reply.revision;
       this.#callError = "";
-      this.#urgentUntilMs = performance.now() + URGENT_MS;
+      this.#urgentUntilMs = this.#context.clock.nowMs() + URGENT_MS;
     } catch (error) {
       // The next check sends the command again. Until then, the status of the node shows the error.
       this.#callError = error instanceof Error ? error.message : String(error);

@@ -3,7 +3,6 @@ import type { Host, Replica } from "@quorate/log";
 import { type Clock, QuorateError, type SupportedMachine } from "@quorate/machine";
 import type { ClientPort } from "@quorate/net";
 import {
-  startStep,
   explainedGroupCodec,
   forwardedRequestCodec,
   nodeReportCodec,
@@ -18,6 +17,7 @@ import {
 import type { LiveReplica, Quorate } from "@quorate/sdk";
 import { toLiveReplicas } from "./live-replicas.ts";
 import type { AnswerTopic } from "../node-requests.ts";
+import type { NodeHooks } from "../node-options.ts";
 import { CatchUp } from "./catch-up.ts";
 
 /**
@@ -47,6 +47,7 @@ export interface NodePlacementContext {
   readonly connect: () => Quorate;
   /** Returns the port that sends requests to other nodes. */
   readonly port: () => Pick<ClientPort, "askNode">;
+  readonly startStep: NonNullable<NodeHooks["startStep"]>;
 }
 
 /**
@@ -133,7 +134,7 @@ export class NodePlacement {
   };
 
   #startStep(step: Step): Promise<Uint8Array> {
-    const { node, replicas } = this.#context;
+    const { node, replicas, startStep } = this.#context;
     const replica = replicas().find(({ group }) => group === step.group);
     if (replica === undefined) {
       const message = `node ${node} has no replica of group ${step.group}`;

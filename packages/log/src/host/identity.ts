@@ -1,6 +1,7 @@
 import { crc32c, QuorateError } from "@quorate/machine";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
+import { readWholeFile, replaceFile } from "../disk/whole-file.ts";
 import { logCorrupt, logNewer, wiped, wrongCluster } from "../errors.ts";
 import type { FormedMember } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
@@ -34,7 +35,6 @@ export interface Identity {
 export const IDENTITY_FILE = "identity";
 /** A second copy, so that the node keeps its identity if one of the files is damaged. */
 const COPY_FILE = "identity.copy";
-const UNFINISHED_SUFFIX = ".new";
 const FORMAT_VERSION = 1;
 const FIRST_LINE_START = "quorate identity ";
 /** Longer files are rejected. An identity with 1,023 members is shorter. */
@@ -224,24 +224,16 @@ function readIdentityFile(disk: Disk, path: string, done: Done<Identity>): void 
   const fail = (error: QuorateError): void => {
     done(error, undefined as never);
   };
-  disk.open(path, (openError, file) => {
-    if (openError !== null) return fail(openError);
-    if (file.bytes > IDENTITY_BYTES_MAX)
-      return fail(logCorrupt(path, IDENTITY_BYTES_MAX, "the file is too long for an identity"));
-    file.read(0, file.bytes, (readError, bytes) => {
-      file.close((closeError) => {
-        const error = readError ?? closeError;
-        if (error !== null) return fail(error);
-        let identity: Identity;
-        try {
-          identity = decodeIdentity(bytes);
-        } catch (thrown) {
-          if (thrown instanceof QuorateError) return fail(thrown);
-          return fail(logCorrupt(path, 0, "the fields cannot be read", thrown));
-        }
-        done(null, identity);
-      });
-    });
+  readWholeFile(disk, path, IDENTITY_BYTES_MAX, (error, bytes) => {
+    if (error !== null) return fail(error);
+    let identity: Identity;
+    try {
+      identity = decodeIdentity(bytes);
+    } catch (thrown) {
+      if (thrown instanceof QuorateError) return fail(thrown);
+      return fail(logCorrupt(path, 0, "the fields cannot be read", thrown));
+    }
+    done(null, identity);
   });
 }
 
@@ -251,24 +243,5 @@ function readIdentityFile(disk: Disk, path: string, done: Done<Identity>): void 
  */
 export function writeIdentity(disk: Disk, identity: Identity, done: Done): void {
   const bytes = encodeIdentity(identity);
-  runInOrder([IDENTITY_FILE, COPY_FILE], (path, next) => writeIdentityFile(disk, path, bytes, next), done);
-}
-
-function writeIdentityFile(disk: Disk, path: string, bytes: Uint8Array, done: Done): void {
-  const unfinishedPath = path + UNFINISHED_SUFFIX;
-  disk.remove(unfinishedPath, (removeError) => {
-    if (removeError !== null) return done(removeError);
-    disk.create(
-      unfinishedPath,
-      bytes.length,
-      (position, length) => bytes.subarray(position, position + length),
-      (createError, file) => {
-        if (createError !== null) return done(createError);
-        file.close((closeError) => {
-          if (closeError !== null) return done(closeError);
-          disk.rename(unfinishedPath, path, done);
-        });
-      },
-    );
-  });
+  runInOrder([IDENTITY_FILE, COPY_FILE], (path, next) => replaceFile(disk, path, bytes, next), done);
 }

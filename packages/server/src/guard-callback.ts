@@ -1,5 +1,5 @@
 import { describeThrown, QuorateError } from "@quorate/machine";
-import { printNodeError } from "./machine-errors.ts";
+import { printNodeError } from "./print-error.ts";
 
 /**
  * Returns a function that calls `callback`, and prints the errors that it throws.

@@ -1,0 +1,274 @@
+import type { ReplicaReport } from "@quorate/client";
+import { createHost, type Host, initialMembers, random48Bits, type Replica } from "@quorate/log";
+import type { QuorateError } from "@quorate/machine";
+import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } from "@quorate/net";
+import { startStep } from "@quorate/placement";
+import { MAIN_GROUP } from "@quorate/ranges";
+import { connectFrom, type Quorate } from "@quorate/sdk";
+import { GroupMachines } from "./groups/group-machines.ts";
+import { groupTopics } from "./groups/group-topics.ts";
+import { KeyedGroups } from "./groups/keyed-groups.ts";
+import { NodePlacement } from "./groups/node-placement.ts";
+import { handOverAll } from "./hand-over.ts";
+import { MachineErrors } from "./machine-errors.ts";
+import { changeMembers } from "./member-change.ts";
+import { memberIncarnation, mustReach } from "./must-reach.ts";
+import type { AssembleNodeOptions } from "./node-options.ts";
+import { answerTopics } from "./node-requests.ts";
+import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
+import { statusFields } from "./status-fields.ts";
+import { describeWaitReason, watchWaitReason } from "./wait-reason.ts";
+
+/**
+ * Default of `ownSessionTtlMs`. If the node dies, another node can get its lock after this time. A
+ * shorter lifetime would need more renewals, and each renewal is a write to the log.
+ */
+const OWN_SESSION_TTL_MS = 30_000;
+
+/**
+ * Builds a node from a disk, a transport, a clock and a seed. `createNode` passes real ones, the
+ * simulator simulated ones. The node touches none of them before `start`.
+ */
+export function assembleNode(options: AssembleNodeOptions): AssembledNode {
+  return new AssembledNode(options);
+}
+
+/** The host with its replicas, the keyed groups, the placement and the client port of one node. */
+export class AssembledNode {
+  readonly machines: GroupMachines;
+  readonly keyedGroups: KeyedGroups;
+  readonly placement: NodePlacement;
+  readonly clients: ClientPort;
+  readonly #options: AssembleNodeOptions;
+  readonly #machineErrors: MachineErrors;
+  #host: Host | null = null;
+  #replica: Replica | null = null;
+  /** The replica of the main group as clients reach it. */
+  #served: ServedReplica | null = null;
+  /** Reports an error that ends the start; `null` once the node has started. */
+  #failStart: ((error: QuorateError) => void) | null = null;
+  #stopUpkeep: () => void = () => undefined;
+  #ownClientCount = 0;
+
+  constructor(options: AssembleNodeOptions) {
+    const { clock, hooks } = options;
+    this.#options = options;
+    this.#machineErrors = new MachineErrors(clock, hooks.onError);
+    this.machines = new GroupMachines({
+      ...options,
+      onFault: (group, fault) => {
+        hooks.onMachineFault?.(group, fault);
+        this.#machineErrors.add(group, fault);
+      },
+    });
+    this.keyedGroups = this.#createKeyedGroups();
+    this.placement = this.#createPlacement();
+    this.clients = this.#createClientPort();
+  }
+
+  /** `null` until `start` is called. */
+  get host(): Host | null {
+    return this.#host;
+  }
+
+  /** The replica of the main group; `null` while the node starts, and once it stops. */
+  get replica(): Replica | null {
+    return this.#replica;
+  }
+
+  /**
+   * Opens the replicas. Resolves with that of the main group once the cluster is formed and the
+   * replicas serve (see `createNode`). After an error, nothing is left running.
+   */
+  async start(): Promise<Replica> {
+    const { clock, leaseMs, hooks } = this.#options;
+    const stopWaiting = watchWaitReason(
+      clock,
+      () => this.waitsFor(),
+      (what, isNew) => hooks.onWaiting?.(what, isNew),
+    );
+    let replica: Replica;
+    try {
+      replica = await this.#openReplicas();
+    } catch (error) {
+      this.#replica = null;
+      await this.keyedGroups.close();
+      await this.close();
+      throw error;
+    } finally {
+      this.#failStart = null;
+      stopWaiting();
+    }
+    this.placement.start(this.#host!);
+    const stopAdjusting = leaseMs === undefined ? undefined : adjustLease(clock, replica, leaseMs);
+    const stopReporting = reportCheckpointErrors(clock, replica, hooks.onError);
+    this.#stopUpkeep = () => {
+      stopReporting();
+      stopAdjusting?.();
+    };
+    return replica;
+  }
+
+  /** The first half of an orderly stop: gives up the controller's lock, and the leadership of all groups. */
+  async handOver(): Promise<void> {
+    const { id, clock, hostLimits } = this.#options;
+    await this.placement.close();
+    await this.keyedGroups.close();
+    await handOverAll(clock, id, this.#replicas, hostLimits.protocol.electionTimeoutMs);
+  }
+
+  /** The second half: closes the connections and the log, and releases the data folder. */
+  async close(): Promise<void> {
+    const host = this.#host;
+    const replica = this.#replica;
+    this.#replica = null;
+    this.#stopUpkeep();
+    this.clients.close();
+    await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
+    const checkpointError = replica?.state().checkpointError ?? null;
+    if (checkpointError !== null) this.#options.hooks.onError(checkpointError);
+  }
+
+  /** Returns the status of the node and, unless `replica` is null, of that replica. */
+  status(replica: Replica | null = this.#replica): ReplicaReport {
+    const fields = { ...this.#options.hooks.moreStatus?.(), ...this.keyedGroups.status() };
+    return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups.replicas);
+  }
+
+  /** Describes why the node does not serve yet. */
+  waitsFor(): string {
+    return describeWaitReason(this.#host, this.#options.join);
+  }
+
+  /** See `PeerTransportOptions.incarnation`. */
+  incarnation(): number {
+    return this.#host?.status().incarnation ?? 0;
+  }
+
+  /** See `PeerTransportOptions.isMember`. */
+  mustReach(node: number): boolean {
+    return mustReach(node, this.#replica, this.keyedGroups.replicas);
+  }
+
+  /** See `PeerTransportOptions.memberIncarnation`. */
+  memberIncarnation(node: number): number {
+    return memberIncarnation(node, this.#replica);
+  }
+
+  /** The open replicas of all groups. */
+  get #replicas(): readonly Replica[] {
+    return this.#replica === null ? [] : [this.#replica, ...this.keyedGroups.replicas];
+  }
+
+  #findReplica(group: number): ServedReplica | null {
+    if (group !== MAIN_GROUP) return this.keyedGroups.find(group);
+    return this.#replica === null ? null : this.#served;
+  }
+
+  #createClientPort(): ClientPort {
+    const { cluster, id, peers, clock, seed, portLimits, hooks } = this.#options;
+    const { relayObserver: observer } = hooks;
+    return createClientPort({
+      cluster,
+      node: id,
+      endpoints: peers.endpoints,
+      replica: (group) => this.#findReplica(group),
+      leaders: () => this.#host?.leaders() ?? new Map(),
+      relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
+      status: () => this.status(),
+      changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
+      answerNodeRequest: answerTopics({ ...groupTopics(this.keyedGroups), ...this.placement.topics }),
+      clock,
+      limits: portLimits,
+    });
+  }
+
+  #createKeyedGroups(): KeyedGroups {
+    const { id, disk, clock, zone, upgradesAutomatically, groups = null, hooks } = this.#options;
+    return new KeyedGroups({
+      node: id,
+      disk,
+      clock,
+      zone,
+      groupCount: groups,
+      machines: this.machines,
+      upgradesAutomatically,
+      beforeOpen: hooks.beforeOpen,
+      observe: hooks.serve,
+      connect: () => this.#connectInProcess(),
+      warn: (what) => hooks.onWarning?.(what),
+      report: hooks.onGroupFailed,
+    });
+  }
+
+  #createPlacement(): NodePlacement {
+    const { id, clock, repairAfterMs, hooks } = this.#options;
+    return new NodePlacement({
+      node: id,
+      clock,
+      machines: this.machines.composeMainGroup().machines,
+      repairAfterMs,
+      replicas: () => this.#replicas,
+      connect: () => this.#connectInProcess(),
+      port: () => this.clients,
+      startStep: hooks.startStep ?? startStep,
+    });
+  }
+
+  /**
+   * Returns a client for calls of the node itself. It is connected to the client port in the same
+   * process, without a network, so it needs neither a token nor a certificate. The node passes the
+   * calls on to the leader.
+   */
+  #connectInProcess(): Quorate {
+    const { cluster, id, peers, clock, ownSessionTtlMs = OWN_SESSION_TTL_MS, hooks } = this.#options;
+    const dial = dialInProcess({ clock, cluster, port: this.clients });
+    const createDial = (): typeof dial => hooks.wrapOwnDial?.(dial) ?? dial;
+    const seed = random48Bits(this.#options.seed, `own client ${++this.#ownClientCount}`);
+    return connectFrom(
+      { clock, createDial, seed, owner: `node ${id}`, staysAtOneNode: true },
+      { endpoints: [peers.endpoints.get(id)!], sessionTtlMs: ownSessionTtlMs },
+    );
+  }
+
+  /** Resolves with the replica of the main group once all replicas serve. */
+  #openReplicas(): Promise<Replica> {
+    return new Promise((resolve, reject) => {
+      this.#failStart = reject;
+      const host = this.#createHost();
+      this.#host = host;
+      this.keyedGroups.begin(host);
+      const { leaseMs, upgradesAutomatically, hooks } = this.#options;
+      const options = {
+        group: MAIN_GROUP,
+        machine: this.machines.composeMainGroup(),
+        members: initialMembers([], leaseMs),
+        upgradesAutomatically,
+      };
+      host.open(hooks.beforeOpen(options), (error, replica) => {
+        if (error !== null) return reject(error);
+        this.#replica = replica;
+        this.#served = hooks.serve(replica);
+        this.keyedGroups.start(replica).then(() => resolve(replica), reject);
+      });
+    });
+  }
+
+  #createHost(): Host {
+    const { cluster, id, initialNodes, join, disk, transport, clock, seed, hostLimits, hooks } = this.#options;
+    return createHost({
+      cluster,
+      id,
+      initialNodes,
+      join,
+      disk,
+      transport,
+      clock,
+      seed,
+      ...hostLimits,
+      onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
+      onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),
+      onFailed: (error) => (this.#failStart ?? hooks.onFailed)(error),
+    });
+  }
+}

@@ -1,0 +1,64 @@
+import type { Dial, StatusFields } from "@quorate/client";
+import type { Disk, HostOptions, Replica, ReplicaOptions, Transport } from "@quorate/log";
+import type { Clock, MachineFault, QuorateError } from "@quorate/machine";
+import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
+import type { startStep } from "@quorate/placement";
+import type { GroupMachinesOptions } from "./groups/group-machines.ts";
+
+/** Options of `assembleNode`. Those without a comment are described at `NodeOptions` of `createNode`. */
+export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault"> {
+  readonly disk: Disk;
+  readonly transport: Transport;
+  /** The addresses of the nodes, and the state of the links that `transport` uses. */
+  readonly peers: Pick<PeerTransport, "endpoints" | "status">;
+  readonly clock: Clock;
+  /** A random integer below 2^53, new at each start. All random numbers of the node derive from it. */
+  readonly seed: number;
+  readonly cluster: string;
+  readonly id: number;
+  /** The id of the process, for the status. */
+  readonly pid: number;
+  /** See `HostOptions.initialNodes`. */
+  readonly initialNodes: readonly number[];
+  readonly join: boolean;
+  /** Empty if it is not set. */
+  readonly zone: string;
+  readonly groups?: number | undefined;
+  readonly leaseMs?: number | undefined;
+  readonly repairAfterMs?: number | undefined;
+  /** Lifetime of the sessions that the node opens for its own calls, in milliseconds. */
+  readonly ownSessionTtlMs?: number;
+  readonly upgradesAutomatically: boolean;
+  readonly hostLimits: Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol">;
+  readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
+  readonly hooks: NodeHooks;
+}
+
+/** How the program around a node observes it: the server for logs and metrics, the simulator for its checks. */
+export interface NodeHooks {
+  /** Called before a replica is opened. Returns the options to use, for instance with an observer. */
+  readonly beforeOpen: (options: ReplicaOptions) => ReplicaOptions;
+  /** Called when a replica is open. Returns the interface through which clients reach it. */
+  readonly serve: (replica: Replica) => ServedReplica;
+  /** Called once if the node stops permanently after `start` has resolved. */
+  readonly onFailed: (error: QuorateError) => void;
+  /** Called with an error that stopped the replica of a keyed group. */
+  readonly onGroupFailed: (error: QuorateError) => void;
+  /** Called with an error that the node survives: a machine threw, or a checkpoint failed. */
+  readonly onError: (error: QuorateError) => void;
+  /** Called each time a machine throws. `onError` gets these faults at a limited rate. */
+  readonly onMachineFault?: (group: number, fault: MachineFault) => void;
+  /** Called with a sentence about an option that has no effect. */
+  readonly onWarning?: (what: string) => void;
+  /** Called each second until the node serves. `isNew` says whether the reason has changed. */
+  readonly onWaiting?: (what: string, isNew: boolean) => void;
+  /** Returns more fields for the status of the node. */
+  readonly moreStatus?: () => StatusFields;
+  /** Wraps the connections for the node's own calls. */
+  readonly wrapOwnDial?: (dial: Dial) => Dial;
+  /** Wraps `startStep` of the placement, which it must call unless it refuses the step. */
+  readonly startStep?: (step: Parameters<typeof startStep>[0], replica: Replica, done: StepDone) => void;
+  readonly relayObserver?: NonNullable<ClientPortOptions["relays"]>["observer"];
+}
+
+type StepDone = Parameters<typeof startStep>[2];
