@@ -52,7 +52,7 @@ export function addBench(program: Command, withCommon: (command: Command) => Com
         ]),
       );
       const { error } = rows.find(({ error }) => error !== "") ?? { error: "" };
-      if (error !== "") print(`\nThe first failure: ${error}`);
+      if (error !== "") for (const line of ["", `The first failure: ${error}`]) print(line);
     });
 }
 

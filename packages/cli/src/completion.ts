@@ -1,7 +1,6 @@
 import { Argument, type Command } from "commander";
 
 import { allCommands, pathOf } from "./command-tree.ts";
-import { print } from "./output.ts";
 
 const HELP = `
 bash: eval "$(quorate completion bash)"
@@ -17,7 +16,10 @@ export function addCompletion(program: Command, createProgram: () => Promise<Com
     .command("completion")
     .addArgument(new Argument("<shell>").choices(["bash", "zsh", "fish"]))
     .addHelpText("after", HELP)
-    .action(async (shell: "bash" | "zsh" | "fish") => print(completionScript(await createProgram(), shell)));
+    .action(
+      async (shell: "bash" | "zsh" | "fish") =>
+        void process.stdout.write(`${completionScript(await createProgram(), shell)}\n`),
+    );
 }
 
 /**

@@ -1,23 +1,41 @@
+import { escapeControls } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
+
+/**
+ * Keys, values and names come from other users. A terminal gets their control characters escaped,
+ * so that they cannot steer it or forge a line. A pipe gets the text unchanged.
+ */
+function safeFor(stream: NodeJS.WriteStream, text: string): string {
+  return stream.isTTY ? escapeControls(text) : text;
+}
+
+function writeLine(stream: NodeJS.WriteStream, line: string): void {
+  stream.write(`${safeFor(stream, line)}\n`);
+}
 
 /** Prints a value as one line of JSON to standard output. */
 export function printJson(value: unknown): void {
-  process.stdout.write(`${JSON.stringify(value)}\n`);
+  print(JSON.stringify(value));
 }
 
 /** Prints one line to standard output. */
 export function print(line: string): void {
-  process.stdout.write(`${line}\n`);
+  writeLine(process.stdout, line);
+}
+
+/** Prints one line of cells that tabs separate. */
+export function printRow(...cells: readonly string[]): void {
+  process.stdout.write(`${cells.map((cell) => safeFor(process.stdout, cell)).join("\t")}\n`);
 }
 
 /** Prints a message to standard error, so that it does not mix with the result of the command. */
 export function printMessage(line: string): void {
-  process.stderr.write(`quorate: ${line}\n`);
+  writeLine(process.stderr, `quorate: ${line}`);
 }
 
 /** Prints a table with a header row and aligned columns. */
 export function printTable(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): void {
-  const cells = [columns, ...rows].map((row) => row.map(String));
+  const cells = [columns, ...rows].map((row) => row.map((cell) => safeFor(process.stdout, String(cell))));
   const widths = columns.map((_, column) => Math.max(...cells.map((row) => row[column]!.length)));
   for (const row of cells)
     print(
@@ -33,6 +51,6 @@ export function printError(error: unknown, json: boolean): void {
   const code = error instanceof QuorateError ? error.code : "";
   const message = error instanceof Error ? error.message : String(error);
   const outcome = error instanceof QuorateError ? error.outcome : "";
-  if (json) process.stderr.write(`${JSON.stringify({ error: code, outcome, message })}\n`);
-  else process.stderr.write(`quorate: ${message}${code === "" ? "" : ` (${code})`}\n`);
+  if (json) writeLine(process.stderr, JSON.stringify({ error: code, outcome, message }));
+  else printMessage(`${message}${code === "" ? "" : ` (${code})`}`);
 }

@@ -1,0 +1,4 @@
+export { durationMs } from "./duration.ts";
+export { replaceFile, type ReplaceOptions } from "./replace-file.ts";
+export { escapeControls, escapeControlsInLines, shellWord } from "./terminal-text.ts";
+export { inputError, type InputLine, inputName, readInput, readLines, readTextFile } from "./text-input.ts";

@@ -1,0 +1,110 @@
+import * as v from "valibot";
+
+import { normalName, Numeral } from "./values.ts";
+
+/** Checks a value from {@link readJson}, and converts it to a `T`. */
+export type Schema<T> = v.GenericSchema<unknown, T>;
+
+/** Fields that people add for other people, because JSON has no comments. */
+const NOTE = /^(?:[$_]?comments?|description|notes?|\$schema|\/\/.*|#.*)$/i;
+const SHOWN_CHARACTERS_MAX = 40;
+
+/** Describes a value for an error. */
+export function shown(value: unknown): string {
+  if (value instanceof Numeral) return value.text.slice(0, SHOWN_CHARACTERS_MAX);
+  if (typeof value === "object" && value !== null) return Array.isArray(value) ? "a list" : "an object";
+  if (typeof value !== "string") return String(value);
+  return JSON.stringify(value.length > SHOWN_CHARACTERS_MAX ? `${value.slice(0, SHOWN_CHARACTERS_MAX)}…` : value);
+}
+
+/** Converts what `schema` returns. `convert` calls `refuse` with the reason if it cannot. */
+export function converted<Input, Output>(
+  schema: Schema<Input>,
+  convert: (input: Input, refuse: (why: string) => never) => Output,
+): Schema<Output> {
+  return v.pipe(
+    schema,
+    v.rawTransform(({ dataset, addIssue, NEVER }) => {
+      try {
+        return convert(dataset.value, refuse);
+      } catch (error) {
+        if (!(error instanceof Refusal)) throw error;
+        addIssue({ message: error.message });
+        return NEVER;
+      }
+    }),
+  );
+}
+
+class Refusal extends Error {}
+
+function refuse(why: string): never {
+  throw new Refusal(why);
+}
+
+/** Text. A number stands for its digits. */
+export const text: Schema<string> = converted(v.unknown(), (value) => {
+  if (value instanceof Numeral) return value.text;
+  if (typeof value !== "string") return refuse(`must be text in quotes, not ${shown(value)}`);
+  return /\p{Cs}/u.test(value) ? refuse("has half of a surrogate pair, which UTF-8 cannot encode") : value;
+});
+
+/** True or false, also in quotes, or as 1 or 0. */
+export const flag: Schema<boolean> = converted(v.unknown(), (value) => {
+  const word = typeof value === "boolean" ? String(value) : wordOf(value).toLowerCase();
+  if (word === "true" || word === "1") return true;
+  return word === "false" || word === "0" ? false : refuse(`must be true or false, not ${shown(value)}`);
+});
+
+/** A whole number, also in quotes. There it must be plain digits: `"1.000"` may mean a thousand. */
+export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER): Schema<number> {
+  return converted(v.unknown(), (value) => {
+    const number = value instanceof Numeral || /^[+-]?\d+$/.test(wordOf(value)) ? Number(wordOf(value)) : NaN;
+    if (Number.isInteger(number) && number >= min && number <= max) return number + 0;
+    return refuse(`must be a whole number from ${min} to ${max}, not ${shown(value)}`);
+  });
+}
+
+function wordOf(value: unknown): string {
+  return value instanceof Numeral ? value.text : typeof value === "string" ? value.trim() : "";
+}
+
+export function listOf<T>(element: Schema<T>): Schema<T[]> {
+  return v.array(element, ({ input }) => `must be a list in [ ], not ${shown(input)}`);
+}
+
+/**
+ * An object with these fields and no others. Their names may be in any letter case, and with `_` or
+ * `-`. Notes such as `"comment"` are dropped, unless `allowsNotes` is false.
+ */
+export function fields<Entries extends v.ObjectEntries>(
+  entries: Entries,
+  { allowsNotes = true }: { readonly allowsNotes?: boolean } = {},
+): Schema<v.InferOutput<v.StrictObjectSchema<Entries, undefined>>> {
+  const names = new Map(Object.keys(entries).map((name) => [normalName(name), name]));
+  const renamed = converted(v.unknown(), (value) => {
+    const isObject = typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
+    if (!isObject) return refuse(`must be a JSON object, not ${shown(value)}`);
+    const object = Object.create(null) as Record<string, unknown>;
+    for (const [written, each] of Object.entries(value)) {
+      const name = names.get(normalName(written));
+      if (name !== undefined || !(allowsNotes && NOTE.test(written))) object[name ?? written] = each;
+    }
+    // Named before a missing field, which is often the same field, misspelt.
+    const unknown = Object.keys(object).find((name) => !Object.hasOwn(entries, name));
+    return { object, unknown };
+  });
+  return v.pipe(
+    renamed,
+    v.rawCheck(({ dataset, addIssue }) => {
+      if (!dataset.typed || dataset.value.unknown === undefined) return;
+      const { object: input, unknown: key } = dataset.value;
+      addIssue({
+        message: `the field ${shown(key)} is unknown. Known are ${Object.keys(entries).join(", ")}`,
+        path: [{ type: "object", origin: "key", input, key, value: input[key] }],
+      });
+    }),
+    v.transform(({ object }): unknown => object),
+    v.strictObject(entries, "this field is missing") as Schema<v.InferOutput<v.StrictObjectSchema<Entries, undefined>>>,
+  );
+}
