@@ -22,7 +22,7 @@ HELLO, CALL, READ, WATCH, MORE, CANCEL = 0, 1, 2, 3, 4, 5  # items that clients 
 ERROR, WATCH_ENDED, ENDPOINTS = 2, 4, 8  # items that nodes send, besides replies and events (3.3)
 QUEUED, DELAYED, HELD, REVOKED = 1, 2, 3, 4  # states of a claim (5)
 FINAL = """TOO_LARGE BAD_COMMAND UNKNOWN_MACHINE DENIED WRONG_CLUSTER COMPACTED DISK_FULL
-    MACHINE_FAULT BURNT RELEASED SESSION_ENDED WRONG_GROUP""".split()  # (3.5)
+    MEMORY_FULL MACHINE_FAULT BURNT RELEASED SESSION_ENDED WRONG_GROUP""".split()  # (3.5)
 
 
 class QuorateError(Exception):

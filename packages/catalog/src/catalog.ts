@@ -27,8 +27,10 @@ export type CatalogQuery = null | "without-groups";
  * The keyed groups work without it. They need neither the addresses of nodes, which the nodes
  * announce to each other, nor a list of members, which is in the log of each group.
  */
-export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogCommand, CatalogResult, CatalogQuery> =
-  fromReducer({
+export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogCommand, CatalogResult, CatalogQuery> = {
+  // Operators add nodes to get more memory.
+  ignoresFullMemory: true,
+  ...fromReducer({
     // Applications may have machines of their own, so no short name such as "catalog" is used here.
     name: "quorate.catalog",
     version: 1,
@@ -46,7 +48,8 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
     },
     query: (state: CatalogState, query: CatalogQuery) =>
       query === "without-groups" ? { ...state, groups: [] } : state,
-  });
+  }),
+};
 
 /**
  * Returns the map that says which group owns which keys; null if the keyed groups do not exist yet.

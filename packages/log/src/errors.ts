@@ -95,6 +95,17 @@ export function writesPaused(group: number, request: RequestId): QuorateError {
   );
 }
 
+/** Creates the error for a write that needs memory while the memory of `node` is full. */
+export function memoryFull(group: number, node: number, request: RequestId): QuorateError {
+  return new QuorateError(
+    "MEMORY_FULL",
+    "not-applied",
+    `group ${group} refuses writes that need memory, because the memory of node ${node} is full. Delete data, or restart the node with more memory; writes resume by themselves`,
+    { group, node },
+    request,
+  );
+}
+
 /**
  * Creates the error for a closing node that could not finish its last checkpoint within
  * `closeMsMax`.

@@ -14,6 +14,7 @@ export type Code =
   | "NO_LEADER"
   | "OVERLOADED"
   | "DISK_FULL"
+  | "MEMORY_FULL"
   | "TOO_LARGE"
   | "BAD_COMMAND"
   | "UNKNOWN_MACHINE"
@@ -145,6 +146,10 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   DISK_FULL: [
     "The node's disk has no space for more log.",
     "Free space on that disk. The node then accepts writes again by itself. Reads always work.",
+  ],
+  MEMORY_FULL: [
+    "The command needs memory, and the memory of a node is full.",
+    "Delete data, or restart the node with more memory. Reads, locks and commands that need no memory still work.",
   ],
   TOO_LARGE: ["The request or its result is larger than a limit.", "Split the command, or read in several parts."],
   BAD_COMMAND: [

@@ -55,6 +55,12 @@ export interface StateMachine<S extends Shape> {
    */
   undo?(): void;
   /**
+   * Returns whether `command` would make the present state larger, without changing it. While the
+   * memory of a node is full, the leader refuses such commands with `MEMORY_FULL`. Without this
+   * method, it refuses all commands.
+   */
+  needsMemory?(command: S["command"], at: At): boolean;
+  /**
    * Returns the earliest log time at which `advance` would change the state. Infinity means never.
    * Without this method, `advance` is never called.
    */
@@ -63,7 +69,7 @@ export interface StateMachine<S extends Shape> {
    * Expires everything that is due at `at.logTimeMs`. This is a separate step, called a clock step.
    * It has its own revision, and runs before the commands of the same batch.
    */
-  advance?(at: At): void;
+  advance?(at: At, enter?: EnterKey): void;
   /**
    * Returns the earliest log time at which something expires that concerns `command`. Only needed
    * if `advance` limits how much expires in one step, and only called if it has left something.
@@ -74,17 +80,25 @@ export interface StateMachine<S extends Shape> {
    * Expires everything that is due and concerns `command`. Called before `apply`, but only if the
    * clock step of the batch has not expired all of it. This is a separate step with its own revision.
    */
-  advanceFor?(command: S["command"], at: At): void;
+  advanceFor?(command: S["command"], at: At, enter?: EnterKey): void;
   /**
    * Releases everything that `session` owned. Called when the session was closed or has expired.
    */
-  sessionEnded?(session: number, at: At): void;
+  sessionEnded?(session: number, at: At, enter?: EnterKey): void;
   /**
    * Converts the state from the previous version to `at.version`, which comes into force with this
    * step. It is called for each version in order, without gaps. If it throws, the replica stops,
    * since it cannot apply any later step. By default, the state stays as it is.
+   *
+   * @param input - what `upgradeInput` returned on the leader. Absent for all but the last of several
+   * versions that come into force together, and while the log has members of an older Quorate.
    */
-  upgrade?(at: At): void;
+  upgrade?(at: At, input?: Uint8Array): void;
+  /**
+   * Returns data for the upgrade to `version` that depends on the release. The leader writes it into
+   * the log, so that replicas of all releases get the same. Must not change the state.
+   */
+  upgradeInput?(version: number): Uint8Array;
   /**
    * Answers a query without changing the state. Queries run between steps, and `at` describes the
    * last step. The machine must limit the size of the answer itself, for instance by pages.
@@ -100,7 +114,18 @@ export interface StateMachine<S extends Shape> {
    * must not change when later steps are applied: it is encoded while they run.
    */
   image(): Image;
+  /**
+   * Like `image`, but split by key, in ascending order, so that a difference between replicas can be
+   * traced to a key. Each `bytes` is valid until the next pair is read.
+   */
+  parts?(): Iterable<readonly [key: string, bytes: Uint8Array]>;
 }
+
+/**
+ * A machine with a state for each key calls this before it runs the application's code for `key`. If
+ * it throws, the machine treats that as an error of this code.
+ */
+export type EnterKey = (key: string) => void;
 
 /**
  * A snapshot of a state, read in chunks. Equal states must give equal bytes, whatever commands led
@@ -216,6 +241,10 @@ export interface MachineDefinition<S extends Shape> {
    * default is `version`.
    */
   versionFor?(command: S["command"]): number;
+  /** Returns the lowest `MachineContext.logVersion` under which the machine understands `command`. */
+  logVersionFor?(command: S["command"]): number;
+  /** Whether all commands are accepted while memory is full. Only for small states. The default is false. */
+  readonly ignoresFullMemory?: boolean;
   /** Encodes and decodes the six message types. */
   readonly codecs: { readonly [K in keyof S]: Codec<S[K]> };
   /**

@@ -10,6 +10,7 @@ export const FINAL_CODES: ReadonlySet<Code> = new Set<Code>([
   "WRONG_GROUP",
   "COMPACTED",
   "DISK_FULL",
+  "MEMORY_FULL",
   "MACHINE_FAULT",
   "BURNT",
   "RELEASED",

@@ -28,6 +28,7 @@ import { History, findStateAt } from "./history.ts";
 import { KvImage, KvRestore } from "./image.ts";
 import { toKeyTuple } from "./key-state.ts";
 import { KV_LIMITS, type KvLimits } from "./limits.ts";
+import { needsMemory } from "./memory.ts";
 import { dueMsOfCommand, listOverdueKeys } from "./overdue.ts";
 import { pastStatesIn } from "./past.ts";
 import { toBounds, isDescending, collectPage } from "./range.ts";
@@ -127,6 +128,10 @@ class KvMachine implements StateMachine<KvShape> {
       this.#step.rollBack();
       throw error;
     }
+  }
+
+  needsMemory(command: Command): boolean {
+    return needsMemory(this.#store, command);
   }
 
   dueMs(): number {

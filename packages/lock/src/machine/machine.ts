@@ -84,6 +84,7 @@ export const lockMachine: MachineDefinition<LockShape> = {
   version: LOCK_VERSION,
   versionMin: 1,
   versionFor: () => 1,
+  ignoresFullMemory: true,
   codecs: {
     command: commandCodec,
     result: resultCodec,

@@ -5,13 +5,14 @@ import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
 
 /**
  * Returns what a node announces to its peers: its state machines, limits and settings, and whether
- * its disk is full.
+ * its disk or its memory is full.
  */
 export function createAnnouncement(
   composites: Iterable<Composite>,
   limits: LogLimits,
   walLimits: WalLimits,
   diskFull: boolean,
+  memoryFull: boolean,
 ): Announcement {
   const compositeList = [...composites];
   const machines = compositeList.flatMap((composite) => composite.machines);
@@ -23,5 +24,6 @@ export function createAnnouncement(
     settings: Object.fromEntries(compositeList.flatMap((composite) => Object.entries(composite.limits))),
     addresses: [],
     diskFull,
+    ...(memoryFull ? { memoryFull } : {}),
   };
 }

@@ -45,6 +45,8 @@ export interface HostStatus {
   /** Bytes that the log takes on disk, without preallocated space. */
   readonly walBytesWritten: number;
   readonly diskFull: boolean;
+  /** See `HostOptions.isMemoryFull`. */
+  readonly memoryFull: boolean;
   /**
    * Whether the log has lost records, so that records of promised ballots may be missing. This node
    * then never votes again in the affected groups, unless it gets a new disk.

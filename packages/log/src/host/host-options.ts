@@ -51,6 +51,11 @@ export interface HostOptions {
    * here. Called at most once per second for each group. By default, such messages are ignored.
    */
   readonly onUnknownGroup?: (group: number, from: number) => void;
+  /**
+   * Returns whether this node has no memory for more state. The leaders of its groups then refuse
+   * commands that need memory. Called once per tick. By default, the memory is never full.
+   */
+  readonly isMemoryFull?: () => boolean;
   /** Called once if the node stops permanently. The error says why, and what to do. */
   readonly onFailed: (error: QuorateError) => void;
 }

@@ -55,8 +55,9 @@ class RunningHost implements Host {
   #parts: HostParts | null = null;
   #state: "starting" | "running" | "failed" | "closed" = "starting";
   #error: QuorateError | null = null;
-  /** Whether groups were opened since the last announcement. */
+  /** Whether the last announcement is outdated. */
   #mustAnnounce = false;
+  #isMemoryFull = false;
   #cancelTick: () => void = () => undefined;
 
   constructor(given: HostOptions) {
@@ -110,6 +111,7 @@ class RunningHost implements Host {
       walBytes: wal?.bytes ?? 0,
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: wal?.isDiskFull ?? false,
+      memoryFull: this.#isMemoryFull,
       hasLostPromises: this.#folder.log?.hasLostPromises ?? false,
       shortage: this.#disk.shortage?.message ?? "",
       faults: this.#folder.faults,
@@ -205,8 +207,16 @@ class RunningHost implements Host {
     this.#scheduleTick();
     this.#parts?.logBudget.requestCheckpoints();
     this.#parts?.replayBudget.requestCheckpoints();
+    this.#checkMemory();
     this.#schedule.tick();
   };
+
+  #checkMemory(): void {
+    if ((this.#options.isMemoryFull?.() ?? false) === this.#isMemoryFull) return;
+    this.#isMemoryFull = !this.#isMemoryFull;
+    this.#mustAnnounce = true;
+    this.#schedule.wake();
+  }
 
   /**
    * Handles all input that arrived since the last turn.
@@ -273,7 +283,7 @@ class RunningHost implements Host {
     this.#mustAnnounce = false;
     const { limits, walLimits, transport } = this.#options;
     const hasChanged = this.#directory.setOwnAnnouncement(
-      createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull()),
+      createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
     );
     if (!hasChanged) return;
     transport.announce(this.#sender(), this.#directory.ownAnnouncement);

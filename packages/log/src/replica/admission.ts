@@ -1,8 +1,10 @@
 import { MACHINE_ADDRESS_LENGTH_MAX, type QuorateError, type RequestId } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../errors.ts";
+import type { Applier } from "./applier.ts";
 import type { Batcher } from "./batcher.ts";
 import type { EngineView } from "./engine-view.ts";
 import type { FullDiskPolicy } from "./full-disk.ts";
+import { findMemoryRefusal } from "./full-memory.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
 /** Decides whether this replica can accept a command now. */
@@ -11,12 +13,14 @@ export class Admission {
   readonly #view: EngineView;
   readonly #batcher: Batcher;
   readonly #fullDisk: FullDiskPolicy;
+  readonly #applier: Applier;
 
-  constructor(context: ReplicaContext, view: EngineView, batcher: Batcher, fullDisk: FullDiskPolicy) {
+  constructor(context: ReplicaContext, view: EngineView, batcher: Batcher, fullDisk: FullDiskPolicy, applier: Applier) {
     this.#context = context;
     this.#view = view;
     this.#batcher = batcher;
     this.#fullDisk = fullDisk;
+    this.#applier = applier;
   }
 
   /**
@@ -41,7 +45,14 @@ export class Admission {
       return overloaded(group, "waitingCommandsMax", waitingCommandsMax, request);
     if (this.#batcher.waitingBytes >= waitingBytesMax)
       return overloaded(group, "waitingBytesMax", waitingBytesMax, request);
-    return null;
+    if (!this.#context.directory.hasFullMemory) return null;
+    const { members } = this.#view.membership;
+    return findMemoryRefusal(this.#context, members, this.#applier.composite, {
+      request,
+      releasedTo,
+      machine,
+      command,
+    });
   }
 
   /** Refuses a command that exceeds the `commandBytesMax` of any member. */

@@ -35,6 +35,8 @@ export class PeerDirectory {
   entryBytesLowest: number = Infinity;
   /** Whether any node announced that its disk has no space for new entries. */
   hasFullDisk = false;
+  /** Whether any node announced that its memory is full. */
+  hasFullMemory = false;
 
   constructor(node: number) {
     this.#node = node;
@@ -105,6 +107,7 @@ export class PeerDirectory {
     this.commandBytesLowest = lowest("commandBytesMax");
     this.entryBytesLowest = lowest("entryBytesMax");
     this.hasFullDisk = all.some(({ diskFull }) => diskFull);
+    this.hasFullMemory = all.some(({ memoryFull }) => memoryFull === true);
   }
 
   #describeDifferencesTo(peer: number, peerAnnouncement: Announcement): readonly string[] {

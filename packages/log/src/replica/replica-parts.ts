@@ -86,7 +86,7 @@ export function createReplicaParts(
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
   const intake = new EntryIntake(context);
   const inbox = new Inbox(context, intake, counters);
-  const admission = new Admission(context, view, batcher, fullDisk);
+  const admission = new Admission(context, view, batcher, fullDisk, applier);
   const send = (from: Sender, to: readonly number[], message: Message): void => {
     if (message.kind !== "fetch") return context.send(from, to, message);
     watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());

@@ -126,6 +126,8 @@ export interface Announcement {
   readonly addresses: readonly NodeAddress[];
   /** Whether the node's disk has no space for new entries. */
   readonly diskFull: boolean;
+  /** Present while the node has no memory for more state. */
+  readonly memoryFull?: true;
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */

@@ -15,6 +15,7 @@ export function encodeAnnouncement({
   settings,
   addresses,
   diskFull,
+  memoryFull,
 }: Announcement): readonly Tuple[] {
   return [
     ["machines", machines.map(({ name, versionMin, versionMax }) => [name, versionMin, versionMax])],
@@ -22,6 +23,7 @@ export function encodeAnnouncement({
     ["settings", Object.entries(settings)],
     ["addresses", addresses.map(({ node, version, endpoint }) => [node, version, endpoint])],
     ["diskFull", diskFull],
+    ...(memoryFull === true ? [["memoryFull", true]] : []),
   ];
 }
 
@@ -55,5 +57,6 @@ export function decodeAnnouncement(value: unknown): Announcement {
       endpoint: readText(endpoint),
     })),
     diskFull: fields.get("diskFull") === true,
+    ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
   };
 }

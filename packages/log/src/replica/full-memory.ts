@@ -1,0 +1,37 @@
+import type { BatchCommand, Composite, QuorateError } from "@quorate/machine";
+import type { Members } from "@quorate/paxos";
+import { memoryFull } from "../errors.ts";
+import type { ReplicaContext } from "./replica-context.ts";
+
+/**
+ * Refuses a command that needs memory while that of a member is full. The leader decides this before
+ * the command is in the log, so no result depends on the memory of a replica.
+ */
+export function findMemoryRefusal(
+  context: ReplicaContext,
+  members: Members,
+  composite: Composite,
+  { request, machine }: BatchCommand,
+): QuorateError | null {
+  const node = findMemberWithFullMemory(context, members);
+  return node !== 0 && machine !== "session" && composite.versions.size > 0
+    ? memoryFull(context.group, node, request)
+    : null;
+}
+
+/**
+ * Returns a member that has announced that its memory is full; 0 if there is none. Every member
+ * applies every command, so unlike a full disk, one is enough to refuse writes. A member that is
+ * down does not count: it could never take its announcement back.
+ */
+function findMemberWithFullMemory(
+  { node: self, directory, heardNodes }: ReplicaContext,
+  { voters, nonVoters }: Members,
+): number {
+  const isAlive = (node: number): boolean =>
+    node === self || [...heardNodes.all()].some((heard) => heard.from.node === node && heard.isAlive);
+  const full = [...voters, ...nonVoters].find(
+    ({ node, incarnation }) => directory.announcementOf(node, incarnation)?.memoryFull === true && isAlive(node),
+  );
+  return full?.node ?? 0;
+}
