@@ -1,126 +1,93 @@
 /**
  * Runs the tests.
  *
- * - no argument: all static checks (`npm run check`), and then all tests, as in CI
- * - `paxos log`: the tests of test/paxos and test/log
- * - `test/paxos/ballot.test.ts`: one file
+ * - no argument: all static checks (`npm run check`), then all tests that need no long wait
+ * - `--slow`: the other tests, which are in the files `*.slow.test.ts`
+ * - `paxos log`, `test/paxos/ballot.test.ts`: all tests of these folders or files, with source maps
+ * - `--times`: gives each file a process of its own, and lists how long each one took
+ * - `--no-skips`: fails if a test is skipped, for example because a program is not installed
  *
  * This program finds the test files itself. Otherwise, a run without any test would count as a
  * success.
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { dirname, join, relative, resolve } from "node:path";
+import { mkdtempSync, rmSync } from "node:fs";
+import { join, relative } from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { parseArgs } from "node:util";
+import { bundle, shareProcesses } from "./runner/bundle.ts";
+import { isSlow, isUnitTest, ROOT, TEST_FOLDER, testFilesNamed, testFilesUnder } from "./runner/find.ts";
 
-const testFolder = fileURLToPath(new URL(".", import.meta.url));
-const root = resolve(testFolder, "..");
+/** A process with tests that takes longer is stopped, and counts as failed. */
+const FILE_TIMEOUT_MS = 600_000;
 
-function testFilesUnder(folder: string): string[] {
-  return readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".test.ts") && !name.includes("node_modules"))
-    .map((name) => join(folder, name))
-    .sort();
+function fail(exitCode: number, message: string): never {
+  console.error(`npm test: ${message}`);
+  process.exit(exitCode);
 }
 
-/**
- * Returns the test files that an argument names. If there are none, ends the process with code 2.
- */
+function runScript(script: string): void {
+  const { status } = spawnSync("npm", ["run", "--silent", script], { cwd: ROOT, stdio: "inherit" });
+  if (status !== 0) fail(1, `npm run ${script} failed; the tests were not run`);
+}
+
 function named(argument: string): string[] {
-  for (const candidate of [join(testFolder, argument), resolve(root, argument)]) {
-    if (!existsSync(candidate)) continue;
-    const files = statSync(candidate).isDirectory() ? testFilesUnder(candidate) : [candidate];
-    if (files.length > 0) return files;
-  }
-  console.error(`npm test: "${argument}" names no test file and no folder under test/ with a *.test.ts in it`);
-  process.exit(2);
+  const found = testFilesNamed(argument);
+  if (found.length === 0) fail(2, `"${argument}" names no test file and no folder under test/ with a *.test.ts in it`);
+  return found;
 }
 
-/** The tests in these folders start no other processes, and change nothing in their own process. */
-const SHARED_FOLDERS = [
-  "catalog",
-  "check",
-  "client",
-  "kv",
-  "lock",
-  "log",
-  "machine",
-  "net",
-  "paxos",
-  "placement",
-  "ranges",
-];
-const FILES_PER_PROCESS_MAX = 12;
-/** Such hooks would run for the tests of other files, too. */
-const HOOKS_OF_FILE = /^(?:before|after)(?:Each)?\(/mu;
-
-/**
- * Combines test files of the same folder, so that they share a process. To start a process and to
- * compile the packages in it takes longer than the tests in most files.
- *
- * @param folder - the folder in which this function creates a file for each process. This file
- * imports the test files.
- */
-function combine(testFiles: readonly string[], folder: string): readonly string[] {
-  const combined: string[] = [];
-  const byFolder = new Map<string, string[]>();
-  for (const file of testFiles) {
-    const isShared = SHARED_FOLDERS.some((name) => file.startsWith(join(testFolder, name, "/")));
-    if (!isShared || HOOKS_OF_FILE.test(readFileSync(file, "utf8"))) combined.push(file);
-    else byFolder.set(dirname(file), [...(byFolder.get(dirname(file)) ?? []), file]);
-  }
-  for (const [of, shared] of byFolder) {
-    for (let first = 0; first < shared.length; first += FILES_PER_PROCESS_MAX) {
-      const imports = shared
-        .slice(first, first + FILES_PER_PROCESS_MAX)
-        .map((file) => `import ${JSON.stringify(pathToFileURL(file).href)};\n`);
-      const name = `${relative(testFolder, of).replaceAll("/", "-")}-${first}.mjs`;
-      writeFileSync(join(folder, name), imports.join(""));
-      combined.push(join(folder, name));
-    }
-  }
-  return combined;
-}
-
-const names = process.argv.slice(2);
-const files = names.length === 0 ? testFilesUnder(testFolder) : [...new Set(names.flatMap(named))];
-if (files.length === 0) {
-  console.error(`npm test: no *.test.ts found under ${relative(process.cwd(), testFolder) || "."}`);
-  process.exit(2);
-}
-
-if (names.length === 0) {
-  const check = spawnSync("npm", ["run", "--silent", "check"], { cwd: root, stdio: "inherit" });
-  if (check.status !== 0) {
-    console.error("npm test: a static check failed (npm run check); the tests were not run");
-    process.exit(1);
-  }
-  // The check has compiled all packages. So the tests need not compile their sources again.
-  process.execArgv = process.execArgv.filter((argument) => argument !== "--conditions=quorate-source");
-}
+const flag = { type: "boolean", default: false } as const;
+const { values: flags, positionals: names } = parseArgs({
+  options: { slow: flag, times: flag, "no-skips": flag },
+  allowPositionals: true,
+});
+const files =
+  names.length === 0
+    ? testFilesUnder(TEST_FOLDER).filter((file) => isSlow(file) === flags.slow)
+    : [...new Set(names.flatMap(named))].filter((file) => isSlow(file) || !flags.slow);
+if (files.length === 0) fail(2, "no test file found");
 
 // Each Node process parses the certificates in `NODE_EXTRA_CA_CERTS` when it starts, which can take
 // 0.2 s. Only `npm install` needs them (see release/installed.ts).
 process.env["REGISTRY_CA_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"] ?? "";
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
-/** A process with tests that takes longer is stopped, and counts as failed. */
-const FILE_TIMEOUT_MS = 600_000;
+const needsBuild = !files.every(isUnitTest);
+if (names.length === 0 && !flags.slow) runScript("check");
+else if (needsBuild) runScript("dist");
 
+const folder = mkdtempSync(join(ROOT, ".tests-"));
+process.on("exit", () => rmSync(folder, { recursive: true }));
+const execArgv = [...(needsBuild ? [] : ["--conditions=quorate-source"]), "--import", "tsx"];
+const hasSourceMap = names.length > 0 && !flags.times;
+/** The first test file of each program. */
+const programs = new Map<string, string>();
+for (const shared of flags.times ? files.map((file) => [file]) : shareProcesses(files))
+  programs.set(await bundle(shared, { folder, execArgv, hasSourceMap }), relative(ROOT, shared[0]!));
+
+process.execArgv = hasSourceMap ? ["--enable-source-maps"] : [];
+const tests = run({ files: [...programs.keys()], concurrency: 2, timeout: FILE_TIMEOUT_MS });
 let passed = 0;
-const combinedFolder = mkdtempSync(join(tmpdir(), "quorate-tests-"));
-process.on("exit", () => rmSync(combinedFolder, { recursive: true }));
-const tests = run({ files: [...combine(files, combinedFolder)], concurrency: 2, timeout: FILE_TIMEOUT_MS });
-tests.on("test:pass", () => {
-  passed += 1;
+const skipped: string[] = [];
+const times: [seconds: number, file: string][] = [];
+tests.on("test:pass", ({ name, skip }) => {
+  if (skip === undefined || skip === false) passed += 1;
+  else skipped.push(name);
 });
 tests.on("test:fail", (event) => {
   if (event.todo === undefined || event.todo === false) process.exitCode = 1;
 });
-tests.on("end", () => {
-  if (passed === 0) process.exitCode = 1;
+tests.on("test:complete", ({ name, details }) => {
+  if (programs.has(name)) times.push([details.duration_ms / 1000, programs.get(name)!]);
 });
-tests.compose(new spec()).pipe(process.stdout);
+const report = tests.compose(new spec());
+report.pipe(process.stdout);
+report.on("end", () => {
+  if (flags.times)
+    for (const [seconds, file] of times.sort(([one], [other]) => other - one))
+      console.log(`${seconds.toFixed(1).padStart(6)} s  ${file}`);
+  if (passed === 0) fail(1, "no test ran");
+  if (flags["no-skips"] && skipped.length > 0) fail(1, `these tests were skipped:\n${skipped.join("\n")}`);
+});

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import {
   chmodSync,
+  chownSync,
   constants,
   existsSync,
   mkdtempSync,
@@ -24,6 +25,7 @@ after(() => {
   rmSync(root, { recursive: true, force: true });
 });
 let folders = 0;
+const NOBODY = 65_534;
 
 function folder(): string {
   folders += 1;
@@ -88,10 +90,17 @@ function linkOf(path: string): string | null {
   return existsSync(path) ? readlinkSync(path) : null;
 }
 
-test("a folder that may not be written is NOT_WRITABLE", { skip: process.getuid?.() === 0 }, async () => {
+test("a folder that may not be written is NOT_WRITABLE", async (t) => {
   const path = folder();
   (await ended<() => void>((done) => createNodeDisk(path).claim(done)))();
   chmodSync(path, 0o500);
+  // Root may write everywhere.
+  if (process.geteuid?.() === 0) {
+    chmodSync(root, 0o755);
+    chownSync(path, NOBODY, NOBODY);
+    process.seteuid!(NOBODY);
+    t.after(() => process.seteuid!(0));
+  }
   await assert.rejects(
     ended<() => void>((done) => createNodeDisk(path).claim(done)),
     { code: "NOT_WRITABLE" },

@@ -1,0 +1,78 @@
+/**
+ * Compiles test files into one program for each process. Loading the sources module by module with
+ * tsx takes two seconds of CPU time per process, which is more than most test files need.
+ */
+import { readFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { pathToFileURL } from "node:url";
+import { build, type Plugin } from "esbuild";
+import { isSlow, isUnitTest, ROOT } from "./find.ts";
+
+const FILES_PER_PROCESS_MAX = 12;
+/** Such hooks would run for the tests of other files, too. */
+const HOOKS_OF_FILE = /^(?:before|after)(?:Each)?\(/mu;
+
+/** Returns the files of each process. Unit tests of one folder share a process, and its compiled code. */
+export function shareProcesses(files: readonly string[]): string[][] {
+  const processes: string[][] = [];
+  const lastOfFolder = new Map<string, string[]>();
+  for (const file of files) {
+    const isShared = isUnitTest(file) && !isSlow(file) && !HOOKS_OF_FILE.test(readFileSync(file, "utf8"));
+    const last = isShared ? lastOfFolder.get(dirname(file)) : undefined;
+    if (last !== undefined && last.length < FILES_PER_PROCESS_MAX) last.push(file);
+    else {
+      processes.push([file]);
+      if (isShared) lastOfFolder.set(dirname(file), processes.at(-1)!);
+    }
+  }
+  return processes;
+}
+
+/** Bundles the workspace packages, and leaves out libraries and `quorate`, the build that users get. */
+const workspace: Plugin = {
+  name: "workspace",
+  setup(bundler) {
+    bundler.onResolve({ filter: /^[^./]/ }, ({ path }) => (path.startsWith("@quorate/") ? null : { external: true }));
+    bundler.onLoad({ filter: /\.(?:ts|mjs)$/ }, ({ path }) => {
+      const url = JSON.stringify(pathToFileURL(path).href);
+      const contents = readFileSync(path, "utf8")
+        .replaceAll("import.meta.url", () => url)
+        .replaceAll("import.meta.filename", () => JSON.stringify(path))
+        .replaceAll("import.meta.dirname", () => JSON.stringify(dirname(path)))
+        .replaceAll(/import\.meta\.resolve\(("\.[^"]*")\)/gu, (_call, name) => `new URL(${name}, ${url}).href`);
+      return { contents, loader: "ts" };
+    });
+  },
+};
+
+export interface BundleOptions {
+  /** Must be in the workspace, where Node finds `quorate` and the libraries. */
+  readonly folder: string;
+  /** What the tests see as `process.execArgv`, and pass to the TypeScript programs that they start. */
+  readonly execArgv: readonly string[];
+  readonly hasSourceMap: boolean;
+}
+
+/** Writes a program that runs `files`, and returns its path. */
+export async function bundle(files: readonly string[], options: BundleOptions): Promise<string> {
+  const outfile = join(options.folder, `${relative(ROOT, files[0]!).replaceAll(/[/\\]/gu, "-")}.mjs`);
+  await build({
+    stdin: {
+      contents: files.map((file) => `import ${JSON.stringify(`./${relative(ROOT, file)}`)};`).join("\n"),
+      resolveDir: ROOT,
+    },
+    outfile,
+    bundle: true,
+    // The root package declares that its files have no side effects, but those of tests are the point.
+    ignoreAnnotations: true,
+    format: "esm",
+    platform: "node",
+    target: "node20",
+    conditions: ["quorate-source"],
+    tsconfig: join(ROOT, "tsconfig.base.json"),
+    sourcemap: options.hasSourceMap,
+    banner: { js: `process.execArgv = ${JSON.stringify(options.execArgv)};` },
+    plugins: [workspace],
+  });
+  return outfile;
+}

@@ -1,0 +1,46 @@
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const TEST_FOLDER: string = fileURLToPath(new URL("..", import.meta.url));
+export const ROOT: string = resolve(TEST_FOLDER, "..");
+
+export function testFilesUnder(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
+    .filter((name) => name.endsWith(".test.ts") && !name.includes("node_modules"))
+    .map((name) => join(folder, name))
+    .sort();
+}
+
+/** Returns the test files that an argument names: a file, or a folder in `test/` or in the root. */
+export function testFilesNamed(argument: string): string[] {
+  for (const candidate of [join(TEST_FOLDER, argument), resolve(ROOT, argument)]) {
+    if (!existsSync(candidate)) continue;
+    const files = statSync(candidate).isDirectory() ? testFilesUnder(candidate) : [candidate];
+    if (files.length > 0) return files;
+  }
+  return [];
+}
+
+export function isSlow(file: string): boolean {
+  return file.endsWith(".slow.test.ts");
+}
+
+/** The tests in these folders need no build, and change nothing in their own process. */
+const UNIT_FOLDERS = [
+  "catalog",
+  "check",
+  "client",
+  "kv",
+  "lock",
+  "log",
+  "machine",
+  "net",
+  "paxos",
+  "placement",
+  "ranges",
+];
+
+export function isUnitTest(file: string): boolean {
+  return UNIT_FOLDERS.some((name) => file.startsWith(join(TEST_FOLDER, name, "/")));
+}
