@@ -97,7 +97,7 @@ export function lives(pid: number): boolean {
 export function runs(pid: number): boolean {
   if (process.platform !== "linux") return lives(pid);
   try {
-    return readFileSync(`/proc/${pid}/environ`).length > 0;
+    return !/\) [ZX] [^)]*$/.test(readFileSync(`/proc/${pid}/stat`, "latin1"));
   } catch (error) {
     if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code!)) return false;
     throw error;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { hostname } from "node:os";
 import { createInterface } from "node:readline";
@@ -7,6 +7,7 @@ import { after, before, describe, test } from "node:test";
 
 import { connect, freePorts, startTestCluster, type TestCluster } from "quorate";
 
+import { listProcesses } from "../../packages/cli/src/guard/process-table.ts";
 import { allGone, BIN, finished, quorate, runs } from "./command.ts";
 import { startSecured } from "./security/cluster.ts";
 import { until } from "../net/sockets.ts";
@@ -26,6 +27,7 @@ const GRANDCHILD = `
 class Running {
   readonly process: ChildProcess;
   readonly ended: ReturnType<typeof finished>;
+  stderr = "";
   readonly #lines: AsyncIterator<string>;
 
   constructor(args: readonly string[], env: Readonly<Record<string, string>>) {
@@ -35,6 +37,7 @@ class Running {
       detached: true,
     });
     this.ended = finished(this.process);
+    this.process.stderr!.on("data", (text) => (this.stderr += text));
     this.#lines = createInterface({ input: this.process.stdout! })[Symbol.asyncIterator]();
   }
 
@@ -67,6 +70,71 @@ describe("quorate lock run", () => {
     const pid = await run.pid();
     run.process.kill("SIGKILL");
     await allGone([pid]);
+  });
+
+  /** Shell scripts that print the id of a process that has none of the command's environment. */
+  const HIDDEN = {
+    "env -i": `exec env -i sh -c 'echo $$; exec sleep 600'`,
+    "a process title": `exec perl -e '$| = 1; $0 = "w) Z 1"; print "$$\\n"; sleep 600'`,
+    "an orphan that ignores SIGTERM": `env -i sh -c '(trap "" TERM; sleep 600 & echo $!)'; exec sleep 600`,
+    "a daemon": `env -i setsid -f sh -c 'echo $$; exec sleep 600'; exec sleep 600`,
+  };
+  describe("after a forced release", { concurrency: true }, () => {
+    for (const [what, script] of Object.entries(HIDDEN)) {
+      for (const atTerminal of [false, true]) {
+        const name = `${what}${atTerminal ? " at a terminal" : ""}`;
+        test(`${name} is gone before the next holder runs`, { skip: process.platform !== "linux" }, async () => {
+          await using connection = connect(cluster.endpoints);
+          // The shell outlives `lock run`, because the end of a terminal would send SIGHUP.
+          const line = `"${process.execPath}" "${BIN}" lock run "$NAME" -- sh -c "$SCRIPT"; echo $?; read end`;
+          const [file, ...args] = atTerminal ? ["script", "-qfec", line, "/dev/null"] : ["sh", "-c", line];
+          const shell = spawn(file, args, {
+            detached: true,
+            env: { ...process.env, ...env, NAME: name, SCRIPT: script },
+          });
+          const lines = createInterface({ input: shell.stdout })[Symbol.asyncIterator]();
+          const pid = Number((await lines.next()).value);
+          assert.ok(runs(pid));
+          await connection.lock.forceRelease(name, { reason: "test" });
+          await connection.lock.acquire(name, { timeoutMs: 0 });
+          assert.ok(!runs(pid));
+          let last = "";
+          while (!/^\d+$/.test(last)) last = (await lines.next()).value;
+          assert.equal(last, "76");
+          shell.stdin.end("\n");
+          await once(shell, "exit");
+        });
+      }
+    }
+  });
+
+  test("the command of a lock run that hangs is gone before the next holder runs", async () => {
+    await using connection = connect(cluster.endpoints);
+    const run = under("hangs", STAYS, "--ttl", "4s");
+    const pid = await run.pid();
+    run.process.kill("SIGSTOP");
+    await connection.lock.acquire("hangs", { timeoutMs: 0 });
+    const stillRuns = runs(pid);
+    run.process.kill("SIGCONT");
+    assert.deepEqual([stillRuns, (await run.ended).code], [false, 76]);
+  });
+
+  test("a guard that was killed is replaced", async () => {
+    const run = new Running(["lock", "run", "guard", "env", "-i", "sh", "-c", "echo $$; exec sleep 600"], env);
+    const pid = await run.pid();
+    const findGuard = () => listProcesses().find((row) => row.parent === run.process.pid && row.pid !== pid)?.pid;
+    const first = findGuard()!;
+    process.kill(first, "SIGKILL");
+    await until(() => ![first, undefined].includes(findGuard()));
+    await until(() => run.stderr.includes("was replaced"));
+    run.process.kill("SIGKILL");
+    await until(() => !runs(pid));
+  });
+
+  test("without --, the command gets its own flags and the user's umask", async () => {
+    const command = ["sh", "-c", 'echo "$(umask) $*"', "sh", "--quiet", "--json", "--", "--help"];
+    const { stdout } = await quorate(["lock", "run", "--ttl", "9s", "flags", "--try", ...command], env);
+    assert.equal(stdout, `${execSync("umask").toString().trim()} --quiet --json -- --help\n`);
   });
 
   test("a signal for the whole process group reaches the command once, and the exit code is the command's", async () => {

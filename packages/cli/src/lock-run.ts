@@ -4,7 +4,7 @@ import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
 import { type CallOptions, QuorateError } from "@quorate/machine";
 
 import { checkPeriod, pauseAfter, type Quorate } from "@quorate/sdk";
-import { GuardedCommand, hasTerminal } from "./guarded-command.ts";
+import { checkCanGuard, GuardedCommand, hasTerminal } from "./guard/guarded-command.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { printMessage } from "./output.ts";
 
@@ -77,6 +77,7 @@ export function runWhileLeader(name: string, command: readonly string[], options
 }
 
 async function runWithCluster(options: LockRunOptions, work: (quorate: Quorate) => Promise<number>): Promise<number> {
+  checkCanGuard();
   try {
     return await withCluster({ ...options, sessionTtlMs: options.ttl }, work);
   } catch (error) {
@@ -229,12 +230,14 @@ async function runHolding(
   command: readonly string[],
   onSuccess: () => Promise<void> = () => Promise.resolve(),
 ): Promise<number> {
-  const guardedCommand = await GuardedCommand.start(command, { QUORATE_FENCING_TOKEN: String(held.token) });
   const atTerminal = hasTerminal();
   const forward = (signal: NodeJS.Signals): void => {
     if (!atTerminal || !TERMINAL_SIGNALS.includes(signal)) guardedCommand.signal(signal);
   };
+  // Before the command starts, or its first Ctrl-C could end this process.
   for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
+  const env = { QUORATE_FENCING_TOKEN: String(held.token) };
+  const guardedCommand = new GuardedCommand(command, env, () => held.remainingMs());
   let isLost = false;
   const signalCommand = (): void => {
     const { state } = held;
@@ -242,12 +245,14 @@ async function runHolding(
     if (state === "held") return guardedCommand.signal("SIGCONT");
     if (state === "jeopardy" && held.remainingMs() === 0) return guardedCommand.signal("SIGSTOP");
     isLost = true;
-    guardedCommand.signal(state === "lost" ? "SIGKILL" : "SIGTERM");
+    if (state === "lost") void guardedCommand.kill();
+    else guardedCommand.signal("SIGTERM");
   };
   const stopListening = held.onState(signalCommand);
   if (held.state !== "held") signalCommand();
   const code = await guardedCommand.exitCode;
   stopListening();
+  isLost ||= guardedCommand.isOverdue;
   // Processes that a killed command leaves behind must not keep running without the lock.
   if (isLost || (code > SIGNAL_EXIT_CODE && code < SIGNAL_EXIT_CODE + 32)) await guardedCommand.kill();
   guardedCommand.release();

@@ -21,6 +21,12 @@ function parsePeriodMs(text: string): number {
 }
 
 const RUN_HELP = `
+Options of quorate come before the command. All words after its first one are its own.
+
+If the lock is lost, or quorate dies or hangs, the command is killed with its descendants and their process
+groups. On Linux, this includes daemons that it has started. Work that it hands to another service, as
+"docker run" and "ssh" do, goes on: protect that by the fencing token.
+
 The exit code is that of the command, or:
   69   no cluster can be reached
   75   the lock is busy (with --try immediately, otherwise after --timeout)
