@@ -1,8 +1,6 @@
-import type { OnMachineFault } from "./compose-options.ts";
 import type { SupportedMachine } from "./composite.ts";
 import { readWholeImage } from "./record-image.ts";
 import { noMachine, unusableMachine } from "./refusals.ts";
-import { isResourceFailure, outOfResources } from "./resource-failure.ts";
 import { SESSION_MACHINE, SESSION_SUPPORT } from "./session/command.ts";
 import type { SessionTable } from "./session/table.ts";
 import type {
@@ -14,7 +12,7 @@ import type {
   Shape,
   StateMachine,
 } from "./state-machine.ts";
-import { ignoreRejection, refuseAsync } from "./synchronous.ts";
+import { refuseAsync } from "./synchronous.ts";
 import { supportedBy, versionError } from "./versions.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -38,31 +36,6 @@ export interface ActiveMachine {
   readonly machine: StateMachine<Shape>;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
-}
-
-/**
- * Returns the earliest log time at which something in the machine expires; Infinity if nothing ever
- * does. If the machine throws, calls `onFault` and returns Infinity.
- */
-export function machineDueMs(active: ActiveMachine, onFault: OnMachineFault): number {
-  const { machine } = active;
-  return machine.dueMs === undefined ? Infinity : catchFault(active, () => machine.dueMs!(), onFault);
-}
-
-/** The same as `machineDueMs`, but only for what concerns `command`. */
-export function commandDueMs(active: ActiveMachine, command: unknown, onFault: OnMachineFault): number {
-  const { machine } = active;
-  return machine.dueMsFor === undefined ? Infinity : catchFault(active, () => machine.dueMsFor!(command), onFault);
-}
-
-function catchFault({ definition }: ActiveMachine, readDueMs: () => number, onFault: OnMachineFault): number {
-  try {
-    return ignoreRejection(readDueMs());
-  } catch (error) {
-    if (isResourceFailure(error)) throw outOfResources(definition.name, null, error);
-    onFault(definition.name, "dueMs", error);
-    return Infinity;
-  }
 }
 
 /**

@@ -1,21 +1,27 @@
 import type { ActiveMachine, ActiveMachines } from "./active-machines.ts";
 import { encodeAnswer } from "./bounded-encoding.ts";
+import { keyOf } from "./command-decoding.ts";
 import type { MachineFault, OnMachineFault } from "./compose-options.ts";
 import { QuorateError } from "./errors.ts";
+import type { MachineCalls } from "./machine-calls.ts";
 import { decodeRequest, refusedRequest, wrongGroup } from "./refusals.ts";
 import type { At, Watcher } from "./state-machine.ts";
 
 /** Decodes a query, asks the machine, and encodes its answer. Errors: see `Composite.query`. */
 export function answerQuery(
   machines: ActiveMachines,
-  { definition, machine }: ActiveMachine,
+  active: ActiveMachine,
   query: Uint8Array,
   at: At,
   onFault: OnMachineFault,
+  calls: MachineCalls,
 ): Uint8Array {
+  const { definition, machine } = active;
   const { name, codecs, positions } = definition;
   if (machine.query === undefined) throw refusedRequest(name, "it answers no queries");
+  calls.beginQuery(name, "");
   const decoded = decodeRequest(name, () => codecs.query.decode(query));
+  calls.beginQuery(name, keyOf(active, decoded));
   if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
   return callMachine(name, "query", onFault, () =>
     encodeAnswer(name, codecs.answer, machine.query!(decoded, at), machines.resultBytesMax),

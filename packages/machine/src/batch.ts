@@ -1,6 +1,7 @@
 import { QuorateError, type RequestId } from "./errors.ts";
 import { TextCache } from "./text-cache.ts";
 import { plainBytes } from "./plain-bytes.ts";
+import { SESSION_MACHINE } from "./session/command.ts";
 import { xxh32 } from "./xxh32.ts";
 
 /** One request in a batch. */
@@ -42,6 +43,23 @@ export interface Batch {
   readonly commands: readonly BatchCommand[];
   /** Versions that come into force before the commands of this batch. Usually empty. */
   readonly activations: readonly Activation[];
+}
+
+/**
+ * Returns the activation that carries `note` from the leader to the replicas. It activates version 1
+ * of "session", which is in force in every log that has begun. So it changes nothing in any release.
+ */
+export function noteActivation(note: Uint8Array): Activation {
+  return { machine: SESSION_MACHINE, version: 1, image: note };
+}
+
+/** Returns the note in a batch (see `noteActivation`); null if it has none. */
+export function findNote(batch: Uint8Array): Uint8Array | null {
+  return batch[0] === FORMAT_ACTIVATING ? (decodeAll(batch).activations.find(isNote)?.image ?? null) : null;
+}
+
+function isNote({ machine, image }: Activation): boolean {
+  return machine === SESSION_MACHINE && image.length > 0;
 }
 
 /** The longest machine address (the name and the needed version), in characters. */
@@ -151,6 +169,12 @@ export function encodeBatch(
  * @throws QuorateError `LOG_CORRUPT` for bytes that `encodeBatch` cannot have made.
  */
 export function decodeBatch(bytes: Uint8Array): Batch {
+  const batch = decodeAll(bytes);
+  if (batch.activations.length === 0) return batch;
+  return { ...batch, activations: batch.activations.filter((activation) => !isNote(activation)) };
+}
+
+function decodeAll(bytes: Uint8Array): Batch {
   const checksumPosition = bytes.length - CHECKSUM_BYTES;
   if (checksumPosition < HEAD_BYTES + 2) throw corrupt(`${bytes.length} bytes are too few`);
   if (!isFormat(bytes[0]!))

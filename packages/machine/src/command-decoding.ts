@@ -1,7 +1,8 @@
 import type { ActiveMachine } from "./active-machines.ts";
 import { reasonOf } from "./describe-thrown.ts";
-import { isResourceFailure, outOfResources } from "./resource-failure.ts";
+import { isResourceFailure } from "./resource-failure.ts";
 import { sessionCommands } from "./session/command.ts";
+import { decodeCbor } from "./value/cbor.ts";
 
 /** A decoded command, and the position of its key; null if it has none. */
 export interface DecodedCommand {
@@ -24,8 +25,25 @@ export function decodeCommand(
       return { reason: `it needs a newer version than ${version}` };
     return { command: decoded, position: definition.positions?.ofCommand(decoded) ?? null };
   } catch (error) {
-    if (isResourceFailure(error)) throw outOfResources(definition.name, null, error);
+    if (isResourceFailure(error)) throw error;
     return { reason: reasonOf(error) };
+  }
+}
+
+/** Returns the key in a decoded command or query of a keyed machine; otherwise an empty text. */
+export function keyOf({ definition }: ActiveMachine, message: unknown): string {
+  if (definition.positions === undefined) return "";
+  const key: unknown = Array.isArray(message) ? message[0] : (message as { readonly key?: unknown } | null)?.key;
+  return typeof key === "string" ? key : "";
+}
+
+/** The same as `keyOf` for an encoded command. It runs no code of the application. */
+export function keyOfEncoded(active: ActiveMachine, command: Uint8Array): string {
+  try {
+    return active.definition.positions === undefined ? "" : keyOf(active, decodeCbor(command));
+  } catch {
+    // The log refuses such a command, so it concerns no key.
+    return "";
   }
 }
 

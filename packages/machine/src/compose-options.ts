@@ -1,4 +1,5 @@
 import type { RequestId } from "./errors.ts";
+import type { CallTracer, MachineCall } from "./machine-calls.ts";
 import type { SessionLimits } from "./session/limits.ts";
 
 /**
@@ -7,7 +8,9 @@ import type { SessionLimits } from "./session/limits.ts";
  */
 export interface MachineFault {
   readonly machine: string;
-  readonly during: "apply" | "undo" | "dueMs" | "advance" | "sessionEnded" | "query" | "watch" | "image";
+  readonly during: MachineCall["during"] | "watch" | "image";
+  /** The key of a keyed machine, if the fault concerns one. */
+  readonly key?: string;
   readonly revision: number;
   /** The request that was being applied if `during` is `apply`; otherwise null. */
   readonly request: RequestId | null;
@@ -38,10 +41,8 @@ export interface ComposeOptions {
    * Requests to skip: each gets the result `MACHINE_FAULT`, and no machine applies it. Requests of
    * other groups have no effect. The default is none.
    *
-   * Use this after a command that made every replica run out of memory or stack
-   * (`OUT_OF_RESOURCES`). No replica got past such a command, so all can still agree on this
-   * result. Give the same list to every node. The list must contain only requests at which all
-   * nodes stopped.
+   * Nothing checks this list: it must be the same on every node, and contain only requests that no
+   * replica has applied. `ReplicaOptions.skippedSteps` is safer.
    */
   readonly skippedRequests?: readonly RequestId[];
   /**
@@ -49,10 +50,20 @@ export interface ComposeOptions {
    * they stay. The default is none.
    */
   readonly onlyIfPresent?: readonly string[];
+  /**
+   * Names of the machines whose states the replicas compare within seconds of a change. They
+   * compare the others after checkpoints. The default is none.
+   */
+  readonly auditedOften?: readonly string[];
+  /** Learns of each call of a machine. The default is none. */
+  readonly tracer?: CallTracer;
 }
 
 /** The options of `compose` that are not about limits, with defaults filled in. */
 export interface ComposeSettings {
+  readonly group: number;
+  readonly auditedOften: ReadonlySet<string>;
+  readonly tracer: CallTracer | null;
   readonly onFault: (fault: MachineFault) => void;
   readonly onlyIfPresent: readonly string[];
   /** Returns whether `request` is one of `skippedRequests`. */
@@ -65,6 +76,9 @@ export function composeSettings(options: ComposeOptions): ComposeSettings {
   const { group = 1, onFault = () => {}, skippedRequests = [], onlyIfPresent = [] } = options;
   const skipped = skippedRequests.filter((request) => (request.group ?? 1) === group);
   return {
+    group,
+    auditedOften: new Set(options.auditedOften),
+    tracer: options.tracer ?? null,
     onFault,
     onlyIfPresent,
     isSkipped: ({ session, number }) => skipped.some((each) => each.session === session && each.number === number),

@@ -1,28 +1,23 @@
-import { ActiveMachines, commandDueMs, machineDueMs, type ActiveMachine } from "./active-machines.ts";
+import { ActiveMachines, type ActiveMachine } from "./active-machines.ts";
 import { answerQuery, openWatch } from "./answers.ts";
 import { encodeWithin } from "./bounded-encoding.ts";
 import { type Activation, type BatchCommand, decodeBatch } from "./batch.ts";
-import { decodeCommand, openingTtlMs } from "./command-decoding.ts";
-import {
-  type ComposeOptions,
-  type ComposeSettings,
-  composeSettings,
-  type MachineFault,
-  type OnMachineFault,
-} from "./compose-options.ts";
-import { compositeImage, compositeRestore, type LogPosition } from "./composite-image.ts";
-import type { Composite, Settlement, SupportedMachine } from "./composite.ts";
+import { decodeCommand, keyOf, keyOfEncoded, openingTtlMs } from "./command-decoding.ts";
+import { type ComposeOptions, type ComposeSettings, composeSettings, type OnMachineFault } from "./compose-options.ts";
+import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
+import type { Composite, FrozenMachine, Settlement, SupportedMachine } from "./composite.ts";
 import { checkDefinitions } from "./definitions.ts";
 import { reasonOf } from "./describe-thrown.ts";
 import { digestReply, digestStep } from "./digest.ts";
 import type { Code, RequestId } from "./errors.ts";
 import { nextLogTimeMs } from "./log-time.ts";
+import { type BatchPlace, CallFailure, type MachineCall, MachineCalls, skippedCall } from "./machine-calls.ts";
 import { namedLimits } from "./named-limits.ts";
 import { listSessions } from "./session/query.ts";
 import { applySessionCommand } from "./session/apply-command.ts";
 import { ADVANCES_FOR_COMMANDS_SINCE, SESSION_MACHINE, sessionResults } from "./session/command.ts";
-import { decodeRequest, upgradeFailed } from "./refusals.ts";
-import { isResourceFailure, outOfResources } from "./resource-failure.ts";
+import { decodeRequest } from "./refusals.ts";
+import { isResourceFailure } from "./resource-failure.ts";
 import { sessionLimits } from "./session/limits.ts";
 import { type Session, SessionTable } from "./session/table.ts";
 import type { At, Image, MachineDefinition, Restore, Shape, Watcher } from "./state-machine.ts";
@@ -30,7 +25,11 @@ import { ignoreRejection } from "./synchronous.ts";
 import { machineNameOf, machineVersionOf } from "./versions.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
+const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
+const SKIPPED = "the command was skipped";
 const utf8Encoder = new TextEncoder();
+
+type OnReply = (request: RequestId, settlement: Settlement) => void;
 
 /**
  * Combines the machines of one log with its sessions and its log time. A replica applies the
@@ -65,11 +64,13 @@ class ComposedMachine implements Composite {
   revision: number;
   logTimeMs: number;
   digest: number;
+  auditedChanges = 0;
   readonly limits: Readonly<Record<string, number>>;
   readonly #definitions: readonly MachineDefinition<Shape>[];
   readonly #settings: ComposeSettings;
   readonly #table: SessionTable;
   readonly #activeMachines: ActiveMachines;
+  readonly #calls: MachineCalls;
   /** The `At` that is passed to the machines. One object is reused, to save allocations. */
   readonly #at = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
@@ -81,6 +82,7 @@ class ComposedMachine implements Composite {
   ) {
     this.#definitions = definitions;
     this.#settings = settings;
+    this.#calls = new MachineCalls(settings.group, settings.tracer);
     this.#table = machines.table;
     this.limits = namedLimits([{ name: SESSION_MACHINE, limits: machines.table.limits }, ...definitions]);
     this.#activeMachines = machines;
@@ -101,22 +103,27 @@ class ComposedMachine implements Composite {
     return this.#settings.onlyIfPresent;
   }
 
-  step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void): void {
+  step(batch: Uint8Array, reply: OnReply, place: BatchPlace = NOWHERE): void {
     const { logTimeMs, commands, activations } = decodeBatch(batch);
     this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);
-    for (const activation of activations) this.#activate(activation);
-    this.#clockStep();
-    for (const command of commands) {
-      const settlement = command.request.session === 0 ? this.#openSession(command) : this.#applyOnce(command);
-      this.digest = digestReply(this.digest, command.request, settlement);
-      reply(command.request, settlement);
+    this.#calls.beginBatch(place);
+    try {
+      for (const activation of activations) this.#activate(activation);
+      this.#clockStep();
+      this.#applyCommands(commands, reply);
+    } finally {
+      this.#calls.end();
     }
   }
 
   query(machine: string, query: Uint8Array): Uint8Array {
     if (machine === SESSION_MACHINE) return decodeRequest(machine, () => listSessions(this.#table, query));
     const active = this.#activeMachines.get(machine);
-    return answerQuery(this.#activeMachines, active, query, this.#currentAt(0, active), this.#noteFault);
+    try {
+      return answerQuery(this.#activeMachines, active, query, this.#currentAt(0, active), this.#noteFault, this.#calls);
+    } finally {
+      this.#calls.end();
+    }
   }
 
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
@@ -125,7 +132,14 @@ class ComposedMachine implements Composite {
 
   dueMs(): number {
     let dueMs = this.#table.dueMs();
-    for (const active of this.#activeMachines.all) dueMs = Math.min(dueMs, machineDueMs(active, this.#noteFault));
+    for (const { definition, machine } of this.#activeMachines.all) {
+      try {
+        dueMs = Math.min(dueMs, ignoreRejection(machine.dueMs?.() ?? Infinity));
+      } catch (error) {
+        // Outside of a step, even a lack of stack changes nothing.
+        this.#noteFault(definition.name, "dueMs", error);
+      }
+    }
     return dueMs;
   }
 
@@ -135,7 +149,29 @@ class ComposedMachine implements Composite {
   }
 
   image(): Image {
-    return compositeImage(this, this.#activeMachines, (machine, error) => this.#noteFault(machine, "image", error));
+    return compositeImage(this, this.#activeMachines, this.#noteImageFault);
+  }
+
+  freezeMachines(all: boolean): readonly FrozenMachine[] {
+    const machines = this.#activeMachines.all
+      .filter(({ definition }) => all || this.#settings.auditedOften.has(definition.name))
+      .map((active) => ({
+        name: active.definition.name,
+        image: createFaultReportingImage(active, this.#noteImageFault),
+        parts: active.machine.parts?.() ?? null,
+      }));
+    if (!all) return machines;
+    const sessions = { table: this.#table, versions: this.#activeMachines.versions, all: [] };
+    const image = compositeImage(this, sessions, this.#noteImageFault);
+    return [...machines, { name: SESSION_MACHINE, image, parts: null }];
+  }
+
+  findTargets(batch: Uint8Array): ReturnType<Required<Composite>["findTargets"]> {
+    return decodeBatch(batch).commands.map(({ machine: address, command }) => {
+      const machine = machineNameOf(address);
+      const active = this.#activeMachines.find(machine);
+      return { machine, key: active === undefined ? "" : keyOfEncoded(active, command) };
+    });
   }
 
   restore(): Restore<Composite> {
@@ -143,6 +179,44 @@ class ComposedMachine implements Composite {
     const settings = this.#settings;
     const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits));
     return compositeRestore(machines, (position) => new ComposedMachine(definitions, settings, machines, position));
+  }
+
+  #applyCommands(commands: readonly BatchCommand[], reply: OnReply): void {
+    for (let index = 0; index < commands.length; index++) {
+      const command = commands[index]!;
+      let settlement: Settlement;
+      try {
+        settlement = command.request.session === 0 ? this.#openSession(command) : this.#applyOnce(command);
+      } catch (thrown) {
+        if (thrown instanceof CallFailure && this.#hasChangedNothing(thrown.call))
+          thrown.resume = (skipped) => this.#resume(thrown.call, commands.slice(index), reply, skipped);
+        throw thrown;
+      }
+      this.digest = digestReply(this.digest, command.request, settlement);
+      reply(command.request, settlement);
+    }
+  }
+
+  /** A reducer cannot change its state in place. Other machines may stop halfway through a change. */
+  #hasChangedNothing({ machine, during }: MachineCall): boolean {
+    return (
+      during === "checkCommand" || (during === "apply" && "reducer" in this.#activeMachines.get(machine).definition)
+    );
+  }
+
+  /** Skips `call`, at which the first of `commands` has failed, and applies the others. */
+  #resume(call: MachineCall, commands: readonly BatchCommand[], reply: OnReply, skipped: readonly number[]): void {
+    const { request } = commands[0]!;
+    const settlement = this.#settleSkipped(call, request);
+    this.#table.storeSettlement(this.#table.getForUpdate(request.session)!, request.number, settlement);
+    this.digest = digestReply(this.digest, request, settlement);
+    reply(request, settlement);
+    this.#calls.skipped = skipped;
+    try {
+      this.#applyCommands(commands.slice(1), reply);
+    } finally {
+      this.#calls.end();
+    }
   }
 
   /**
@@ -158,7 +232,11 @@ class ComposedMachine implements Composite {
       restore?.push(image.slice());
       return restore?.end();
     }
-    for (let next = versionInForce + 1; next <= version; next++) this.#upgrade(machine, next);
+    for (let next = versionInForce + 1; next <= version; next++) {
+      // If the upgrade is skipped, the older version stays in force.
+      if (!this.#begin(machine, "upgrade")) return this.#noteFault(machine, "upgrade", skippedCall());
+      this.#upgrade(machine, next);
+    }
   }
 
   #upgrade(name: string, version: number): void {
@@ -167,7 +245,7 @@ class ComposedMachine implements Composite {
     try {
       ignoreRejection(active?.machine.upgrade?.(this.#currentAt(0, active)));
     } catch (cause) {
-      throw upgradeFailed(name, version, cause);
+      throw new CallFailure(this.#calls.current, cause, ` at version ${version}`);
     }
     this.digest = digestStep(this.digest, this.revision);
   }
@@ -178,13 +256,14 @@ class ComposedMachine implements Composite {
    * same step.
    */
   #clockStep(): void {
-    if (this.dueMs() > this.logTimeMs) return;
+    if (this.#table.dueMs() > this.logTimeMs && !this.#activeMachines.all.some(this.#isDue)) return;
     this.revision++;
     this.#notifyOfEndedSessions(this.#table.expire(this.logTimeMs));
     for (const active of this.#activeMachines.all) {
-      if (machineDueMs(active, this.#noteFault) <= this.logTimeMs) {
-        this.#runCatching(active, "advance", () => active.machine.advance?.(this.#currentAt(0, active)));
-      }
+      if (!this.#isDue(active)) continue;
+      this.#runCatching(active, "advance", () =>
+        active.machine.advance?.(this.#currentAt(0, active), this.#calls.enterKey),
+      );
     }
     this.digest = digestStep(this.digest, this.revision);
   }
@@ -194,12 +273,29 @@ class ComposedMachine implements Composite {
    * expire in a step of its own.
    */
   #advanceFor(active: ActiveMachine, command: unknown): void {
-    if (active.machine.advanceFor === undefined || machineDueMs(active, this.#noteFault) > this.logTimeMs) return;
+    if (active.machine.advanceFor === undefined || !this.#isDue(active)) return;
     if (this.versions.get(SESSION_MACHINE)! < ADVANCES_FOR_COMMANDS_SINCE) return;
-    if (commandDueMs(active, command, this.#noteFault) > this.logTimeMs) return;
+    if (!this.#readsAsDue(active, () => active.machine.dueMsFor?.(command) ?? Infinity)) return;
     this.revision++;
-    this.#runCatching(active, "advance", () => active.machine.advanceFor?.(command, this.#currentAt(0, active)));
+    this.#runCatching(active, "advance", () =>
+      active.machine.advanceFor?.(command, this.#currentAt(0, active), this.#calls.enterKey),
+    );
     this.digest = digestStep(this.digest, this.revision);
+  }
+
+  readonly #isDue = (active: ActiveMachine): boolean =>
+    active.machine.dueMs !== undefined && this.#readsAsDue(active, () => active.machine.dueMs!());
+
+  /** Whether the log time that `readDueMs` returns has come. False if it throws. */
+  #readsAsDue({ definition }: ActiveMachine, readDueMs: () => number): boolean {
+    try {
+      if (!this.#calls.begin(definition.name, "dueMs", "", null)) throw skippedCall();
+      return ignoreRejection(readDueMs()) <= this.logTimeMs;
+    } catch (error) {
+      this.#calls.refuseResourceFailure(error);
+      this.#noteFault(definition.name, "dueMs", error);
+      return false;
+    }
   }
 
   /**
@@ -268,18 +364,33 @@ class ComposedMachine implements Composite {
       this.#notifyOfEndedSessions(endedSessions);
       return this.#refusedSettlement("OVERLOADED", "the session has too many unreleased results");
     }
-    const decoded = decodeCommand(active, command);
+    return this.#checkAndApply(active, request, command);
+  }
+
+  #checkAndApply(active: ActiveMachine, request: RequestId, command: Uint8Array): Settlement {
+    const { name } = active.definition;
+    const calls = this.#calls;
+    if (!calls.begin(name, "checkCommand", "", request))
+      return this.#settleSkipped({ ...calls.current, key: keyOfEncoded(active, command) }, request);
+    let decoded: ReturnType<typeof decodeCommand>;
+    try {
+      decoded = decodeCommand(active, command);
+    } catch (cause) {
+      throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, command) }, cause);
+    }
     if ("reason" in decoded)
       return { ...this.#refusedSettlement("BAD_COMMAND", "the machine does not understand the command"), ...decoded };
     if (!this.#activeMachines.owns(decoded.position)) return this.#refusedSettlement("WRONG_GROUP");
     this.#advanceFor(active, decoded.command);
     this.revision++;
-    if (this.#settings.isSkipped(request)) return this.#settleFault(machine, request, null, "the command was skipped");
+    if (!this.#begin(name, "apply", keyOf(active, decoded.command), request))
+      return this.#settleSkipped(calls.current, request);
+    if (this.#settings.isSkipped(request)) return this.#settleFault(calls.current, request, null, SKIPPED);
     let result: unknown;
     try {
-      result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(session.id, active)));
+      result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(request.session, active)));
     } catch (error) {
-      return this.#settleFault(machine, request, error, "the machine failed at the command");
+      return this.#settleFault(calls.current, request, error, "the machine failed at the command");
     }
     return this.#settleResult(active, request, result);
   }
@@ -290,13 +401,17 @@ class ComposedMachine implements Composite {
    */
   #settleResult(active: ActiveMachine, request: RequestId, result: unknown): Settlement {
     const { resultBytesMax } = this.#table.limits;
-    const { name, codecs } = active.definition;
+    const { codecs } = active.definition;
     let bytes: Uint8Array | null;
     try {
       bytes = encodeWithin(codecs.result, result, resultBytesMax);
     } catch (error) {
+      const call = { ...this.#calls.current };
+      // A skipped command takes no call for `undo`, so this one must not count either.
+      if (isResourceFailure(error) && this.#hasChangedNothing(call)) active.machine.undo!();
+      this.#calls.refuseResourceFailure(error);
       this.#undo(active);
-      return this.#settleFault(name, request, error, "the result of the machine cannot be encoded");
+      return this.#settleFault(call, request, error, "the result of the machine cannot be encoded");
     }
     if (bytes !== null) return this.#appliedSettlement(bytes);
     if (this.#undo(active))
@@ -322,7 +437,8 @@ class ComposedMachine implements Composite {
       if (!table.isAlive(session.id)) this.#notifyOfEndedSessions([session.id]);
       return this.#appliedSettlement(bytes);
     } catch (error) {
-      return this.#settleFault(SESSION_MACHINE, request, error, "not a command of sessions");
+      if (error instanceof CallFailure) throw error;
+      return this.#settleFault({ machine: SESSION_MACHINE, key: "" }, request, error, "not a command of sessions");
     }
   }
 
@@ -338,7 +454,10 @@ class ComposedMachine implements Composite {
   #notifyOfEndedSessions(ids: readonly number[]): void {
     for (const id of ids) {
       for (const active of this.#activeMachines.all) {
-        this.#runCatching(active, "sessionEnded", () => active.machine.sessionEnded?.(id, this.#currentAt(0, active)));
+        if (active.machine.sessionEnded === undefined) continue;
+        this.#runCatching(active, "sessionEnded", () =>
+          active.machine.sessionEnded!(id, this.#currentAt(0, active), this.#calls.enterKey),
+        );
       }
     }
   }
@@ -368,10 +487,15 @@ class ComposedMachine implements Composite {
    * Reports a fault, and returns the settlement of the command that caused it. Only its `reason`
    * has the message of `error`, because the other fields must be the same on every replica.
    */
-  #settleFault(machine: string, ownRequest: RequestId, error: unknown, words: string): Settlement {
+  #settleFault(
+    { machine, key }: Pick<MachineCall, "machine" | "key">,
+    ownRequest: RequestId,
+    error: unknown,
+    words: string,
+  ): Settlement {
     const request = this.#settings.identify(ownRequest);
-    if (isResourceFailure(error)) throw outOfResources(machine, request, error);
-    this.#settings.onFault({ machine, during: "apply", revision: this.revision, request, error });
+    this.#calls.refuseResourceFailure(error);
+    this.#settings.onFault({ machine, during: "apply", revision: this.revision, request, error, ...withKey(key) });
     return {
       error: "MACHINE_FAULT",
       bytes: utf8Encoder.encode(words),
@@ -381,22 +505,41 @@ class ComposedMachine implements Composite {
     };
   }
 
+  #settleSkipped(call: MachineCall, request: RequestId): Settlement {
+    if (call.during === "checkCommand") this.revision++;
+    return this.#settleFault(call, request, skippedCall(), SKIPPED);
+  }
+
+  /** Begins a call that may change the state of `machine`. Returns false if it must be skipped. */
+  #begin(machine: string, during: MachineCall["during"], key: string = "", request: RequestId | null = null): boolean {
+    if (this.#settings.auditedOften.has(machine)) this.auditedChanges++;
+    return this.#calls.begin(machine, during, key, request);
+  }
+
   /**
    * Calls `run` and returns whether it succeeded. If one machine throws at a clock step or at the
    * end of a session, the step continues with the other machines, in the same way on every replica.
    */
-  #runCatching(active: ActiveMachine, during: MachineFault["during"], run: () => unknown): boolean {
+  #runCatching(active: ActiveMachine, during: MachineCall["during"], run: () => unknown): boolean {
     try {
+      if (!this.#begin(active.definition.name, during)) throw skippedCall();
       ignoreRejection(run());
       return true;
     } catch (error) {
-      if (isResourceFailure(error)) throw outOfResources(active.definition.name, null, error);
+      this.#calls.refuseResourceFailure(error);
       this.#noteFault(active.definition.name, during, error);
       return false;
     }
   }
 
   readonly #noteFault: OnMachineFault = (machine, during, error) => {
-    this.#settings.onFault({ machine, during, revision: this.revision, request: null, error });
+    const key = during === "query" ? this.#calls.current.key : "";
+    this.#settings.onFault({ machine, during, revision: this.revision, request: null, error, ...withKey(key) });
   };
+
+  readonly #noteImageFault = (machine: string, error: unknown): void => this.#noteFault(machine, "image", error);
+}
+
+function withKey(key: string): { readonly key?: string } {
+  return key === "" ? {} : { key };
 }

@@ -114,7 +114,7 @@ const settlementCodec: Codec<SettlementTuple> = tupleCodec(
  */
 export function compositeImage(
   position: LogPosition,
-  { table, versions, all }: ActiveMachines,
+  { table, versions, all }: Pick<ActiveMachines, "table" | "versions" | "all">,
   onFault: (machine: string, error: unknown) => void,
 ): Image {
   const { revision, logTimeMs, digest } = position;
@@ -134,7 +134,8 @@ export function compositeImage(
   });
 }
 
-function createFaultReportingImage(
+/** Returns the image of one machine. If the machine throws, `next` throws `MACHINE_FAULT`. */
+export function createFaultReportingImage(
   { definition, machine }: ActiveMachines["all"][number],
   onFault: (machine: string, error: unknown) => void,
 ): Image {
@@ -273,7 +274,7 @@ class ImageReader {
       }
       section.restore.end();
     } catch (cause) {
-      if (isResourceFailure(cause)) throw outOfResources(section.name, null, cause);
+      if (isResourceFailure(cause)) throw outOfResources(section.name, cause);
       if (cause instanceof QuorateError) throw cause;
       throw corruptImage(`machine "${section.name}" refuses its part (${describeThrown(cause)})`, cause);
     }

@@ -1,5 +1,6 @@
 import type { Activation } from "./batch.ts";
 import type { Code, RequestId } from "./errors.ts";
+import type { BatchPlace } from "./machine-calls.ts";
 import type { Image, Restore, Watcher } from "./state-machine.ts";
 
 /**
@@ -36,6 +37,14 @@ export interface SupportedMachine {
   readonly versionMax: number;
 }
 
+/** The state of one machine at one moment. */
+export interface FrozenMachine {
+  readonly name: string;
+  readonly image: Image;
+  /** See `StateMachine.parts`; null if the machine has none. */
+  readonly parts: Iterable<readonly [key: string, bytes: Uint8Array]> | null;
+}
+
 /**
  * All state machines of one log, with its sessions and its log time. A replica uses them through
  * this interface, which handles only names and bytes, not typed commands.
@@ -48,11 +57,11 @@ export interface Composite {
    *
    * @throws QuorateError if this replica must stop, because it cannot apply any later batch. The
    * code is `LOG_CORRUPT` for bytes that `encodeBatch` cannot have made. It is `LOG_NEWER`,
-   * `LOG_OLDER` or `UNKNOWN_MACHINE` for a version that this program does not support. It is
-   * `UPGRADE_FAILED` if a machine threw during its upgrade, and `OUT_OF_RESOURCES` if the process
-   * ran out of memory or stack.
+   * `LOG_OLDER` or `UNKNOWN_MACHINE` for a version that this program does not support.
+   * @throws CallFailure `UPGRADE_FAILED` if a machine threw during its upgrade, and
+   * `OUT_OF_RESOURCES` if the process ran out of memory or stack.
    */
-  step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void): void;
+  step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void;
   /**
    * Sends an encoded query to `machine` and returns the encoded answer.
    *
@@ -72,6 +81,17 @@ export interface Composite {
   /** Returns the earliest log time at which something expires; Infinity if nothing will expire. */
   dueMs(): number;
   image(): Image;
+  /**
+   * Freezes the state of each machine, to compare it with other replicas. The caller must release
+   * the images.
+   *
+   * @param all - whether to include the sessions, and the machines that are not `auditedOften`.
+   */
+  freezeMachines?(all: boolean): readonly FrozenMachine[];
+  /** Rises whenever the state of a machine in `ComposeOptions.auditedOften` may have changed. */
+  readonly auditedChanges?: number;
+  /** Returns the machine and the key (empty if there is none) of each command in a batch. */
+  findTargets?(batch: Uint8Array): readonly { readonly machine: string; readonly key: string }[];
   /**
    * Returns an object that builds a new composite from an image. The new composite supports the
    * same machines as this one. Watches on this composite stay open, so the replica must close them

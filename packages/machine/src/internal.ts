@@ -1,2 +1,13 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
+export { findNote, noteActivation } from "./batch.ts";
+export type { FrozenMachine } from "./composite.ts";
+export {
+  type BatchPlace,
+  CALL_KINDS,
+  CallFailure,
+  type CallTracer,
+  describeCall,
+  type MachineCall,
+  nameStep,
+} from "./machine-calls.ts";

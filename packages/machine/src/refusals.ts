@@ -1,6 +1,5 @@
 import { describeThrown, reasonOf } from "./describe-thrown.ts";
 import { QuorateError } from "./errors.ts";
-import { isResourceFailure, outOfResources } from "./resource-failure.ts";
 
 /** Returns the error for a query to a machine that the log does not have, or does not have yet. */
 export function noMachine(machine: string, known: readonly string[]): QuorateError {
@@ -33,15 +32,6 @@ export function refusedRequest(machine: string, what: string, cause?: unknown): 
 export function wrongGroup(machine: string): QuorateError {
   const words = `Machine "${machine}": another group owns this key. Ask the group that a newer map of the groups names.`;
   return new QuorateError("WRONG_GROUP", "not-applied", words, { machine });
-}
-
-/** Returns the error for an upgrade that threw. Every replica stops with this error. */
-export function upgradeFailed(machine: string, version: number, cause: unknown): QuorateError {
-  if (isResourceFailure(cause)) return outOfResources(machine, null, cause);
-  const words =
-    `Machine "${machine}" threw while it upgraded its state to version ${version}: ${describeThrown(cause)}. Nothing after that was applied. Correct the upgrade, and start ` +
-    `the corrected release on all nodes.`;
-  return new QuorateError("UPGRADE_FAILED", "not-applied", words, { machine, version }, null, cause);
 }
 
 /** Returns the error for a snapshot that `machine` cannot write. The machine continues to run. */

@@ -1,7 +1,7 @@
-import { nameRequest, QuorateError, type RequestId } from "./errors.ts";
+import { QuorateError } from "./errors.ts";
 
 /**
- * Matches the error messages of JavaScript engines when memory or stack runs out. These errors stop
+ * Matches the error messages of JavaScript engines when memory or stack runs out. These errors halt
  * the replica. So does a full `Map` or `Set`: in V8, its capacity also depends on how many entries
  * this process has deleted.
  *
@@ -26,24 +26,8 @@ export function isResourceFailure(error: unknown): boolean {
   return cause instanceof QuorateError && cause.code === "OUT_OF_RESOURCES";
 }
 
-/**
- * Returns the error with which a replica stops because its process ran out of memory or stack.
- *
- * @param request - the request that the machine was applying; null if the machine was doing
- * something else, for instance firing a timer or restoring an image.
- */
-export function outOfResources(machine: string, request: RequestId | null, cause: unknown): QuorateError {
-  const what = request === null ? "" : ` request ${nameRequest(request)},`;
-  const skipAdvice =
-    request === null
-      ? ""
-      : ` If every node stops at this request, start all of them with it in \`skippedRequests\`: it is then settled as MACHINE_FAULT, and the log goes on.`;
-  return new QuorateError(
-    "OUT_OF_RESOURCES",
-    "unknown",
-    `Machine "${machine}" ran out of memory or stack at${what} so the state of this replica cannot be trusted, and it stops. Start the node again, with more memory if need be: it applies the log anew.${skipAdvice}`,
-    request === null ? { machine } : { machine, ...request },
-    request,
-    cause,
-  );
+/** Returns the error for a process that ran out of memory or stack while it restored `machine`. */
+export function outOfResources(machine: string, cause: unknown): QuorateError {
+  const words = `Machine "${machine}" ran out of memory or stack while it read a snapshot. Start the node again with more of it.`;
+  return new QuorateError("OUT_OF_RESOURCES", "not-applied", words, { machine }, null, cause);
 }
