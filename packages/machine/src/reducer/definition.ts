@@ -27,14 +27,14 @@ export interface ReducerMachineDefinition<
 }
 
 /**
- * The argument of `fromReducer`. All functions must be pure.
+ * The argument of `fromReducer`. All functions must be pure and synchronous.
  *
  * Commands, results and states are immutable values that `encodeCbor` supports: texts, numbers,
  * arrays, plain objects, `Map`, `Set`, `Date` and so on. If `apply` returns anything else, the
  * command fails with `MACHINE_FAULT` and changes nothing.
  *
- * A state is frozen, so a function that tries to change it throws. Only typed arrays cannot be
- * protected in this way. If a function changes one of them, even in a query, replicas diverge.
+ * A function that changes the state in place fails, and the state stays as it was. To notice this,
+ * each call copies the typed arrays of the state, and outside of strict mode the whole state.
  */
 export type ReducerDefinition<State, Command, Result, Query = null, Answer = State> = ReducerFunctions<
   State,
@@ -79,7 +79,7 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
   readonly initial: State;
   /**
    * Returns the next state and the result. It must not change `state`. If it throws, the command
-   * fails with `MACHINE_FAULT` and changes nothing.
+   * fails with `MACHINE_FAULT` and changes nothing. The caller gets the message in `detail.reason`.
    */
   apply(state: State, command: Command, at: At): readonly [State, Result];
   /** Changes the state at a certain log time, without a command. By default, there is no timer. */
@@ -131,9 +131,9 @@ export interface ReducerTimer<State> {
    */
   dueMs(state: State, at: Pick<At, "version">): number;
   /**
-   * Returns the state after the timer has fired. `dueMs` of that state must be later than
-   * `at.logTimeMs`. If it is not, or if `fire` throws, the state stays as it is, and the timer is
-   * off until the next command or the end of a session.
+   * Returns the state after the timer has fired. While that state is due, `fire` is called again, so
+   * it may handle one deadline at a time, and a late tick catches up. If `fire` throws, or never moves
+   * the due time, the timer is off until the next command or the end of a session.
    */
   fire(state: State, at: At): State;
 }

@@ -1,12 +1,13 @@
 import { checkNull } from "../check.ts";
 import { recordImage, recordRestore, corruptImage } from "../record-image.ts";
-import type { At, Image, StateMachine, Watcher } from "../state-machine.ts";
-import { cbor, decodeCbor, encodeCbor, encodePrepared } from "../value/cbor.ts";
+import type { At, Image, MachineContext, StateMachine, Watcher } from "../state-machine.ts";
+import { requireSynchronous } from "../synchronous.ts";
+import { cbor, decodeCbor, encodeCbor } from "../value/cbor.ts";
 import type { RequiresEncodable } from "../value/encodable.ts";
-import { prepareValue } from "../value/prepare.ts";
+import { checkDefinition } from "./check-definition.ts";
 import type { ReducerDefinition, ReducerMachineDefinition, ReducerShape } from "./definition.ts";
-import { checkSessionEndedSince } from "./session-ended-since.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
+import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";
 import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed-reducer.ts";
 
@@ -18,27 +19,29 @@ import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed
  * `query` function. If the state has more than 4 MiB, such watches and queries fail, but commands
  * still work.
  *
- * After a restart, two references to one object become two equal objects: compare parts of the
- * state by value, not by identity. A `Buffer` in a new state becomes a `Uint8Array` immediately.
+ * A state behaves the same before and after a restart. Two references to one object stay references
+ * to one object. An object is copied when it enters the state, so no part of a state is identical to a
+ * constant of your program, and a `Buffer` becomes a `Uint8Array`.
  *
  * The compiler refuses states, commands and results with functions, symbols or class instances.
  *
  * @throws TypeError if `initial` cannot be encoded, with the path to the invalid part.
- * @throws QuorateError `BAD_OPTION` if `sessionEndedSince` is missing or invalid.
+ * @throws QuorateError `BAD_OPTION` if a function is `async`, or `sessionEndedSince` is missing or
+ * invalid.
  */
 export function fromReducer<State, Command, Result, Query = null, Answer = State>(
   definition: ReducerDefinition<State, Command, Result, Query, Answer> &
     RequiresEncodable<[State, Command, Result, Query, Answer]>,
 ): ReducerMachineDefinition<State, Command, Result, Query, Answer> {
   const { name, version, versionMin = version } = definition;
-  prepareValue(definition.initial);
-  checkSessionEndedSince(definition);
-  const reducer = new TimedReducer<State, Command, Result, Query, Answer>(definition);
+  checkDefinition(definition, hasSloppyCaller(fromReducer));
+  const reducerOf = (context: MachineContext): TimedReducer<State, Command, Result, Query, Answer> =>
+    new TimedReducer(definition, context);
   return {
     name,
     version,
     versionMin,
-    versionFor: (command) => definition.versionFor?.(command) ?? version,
+    versionFor: (command) => requireSynchronous("versionFor", definition.versionFor?.(command)) ?? version,
     reducer: definition,
     codecs: {
       command: cbor(createCommandCheck(definition)),
@@ -48,8 +51,12 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
       watch: cbor(checkNull),
       event: cbor((value) => value as State),
     },
-    create: () => new ReducerMachine(reducer, reducer.initial()),
-    restore: () => {
+    create: (context) => {
+      const reducer = reducerOf(context);
+      return new ReducerMachine(reducer, reducer.initial());
+    },
+    restore: (context) => {
+      const reducer = reducerOf(context);
       const records: Uint8Array[] = [];
       return recordRestore(
         (bytes) => records.push(bytes),
@@ -57,7 +64,7 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
           const [state, dueMs] = records;
           if (state === undefined || dueMs === undefined) throw corruptImage("it lacks the state or its timer");
           return new ReducerMachine(reducer, {
-            state: decodeCbor(state) as State,
+            state: reducer.decode(state),
             dueMs: decodeDueMs(decodeCbor(dueMs)),
           });
         },
@@ -96,11 +103,12 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     return this.#current.dueMs;
   }
 
-  advance(at: At): void {
+  advance(at: At, enter?: (key: string) => void): void {
     const { state } = this.#current;
     // Turn the timer off first. If `fire` throws, the timer then stays off until the next command
     // or the end of a session.
     this.#current = { state, dueMs: Infinity };
+    enter?.("");
     this.#replaceState(this.#reducer.fire(state, at));
   }
 
@@ -129,7 +137,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
    * Yields the records of an image. The state is immutable, so later steps cannot change the image.
    */
   *#records({ state, dueMs }: TimedState<State>): Generator<Uint8Array> {
-    yield encodePrepared(this.#reducer.prepare(state));
+    yield new Uint8Array(this.#reducer.encode(state));
     yield encodeCbor(encodeDueMs(dueMs));
   }
 

@@ -1,4 +1,5 @@
 import { type Check, checkNull } from "../check.ts";
+import { ignoreRejection } from "../synchronous.ts";
 import type { ReducerFunctions } from "./definition.ts";
 
 /**
@@ -8,7 +9,7 @@ import type { ReducerFunctions } from "./definition.ts";
 export function createCommandCheck<State, Command, Result, Query, Answer>({
   checkCommand,
 }: ReducerFunctions<State, Command, Result, Query, Answer>): Check<Command> {
-  return checkCommand ?? ((value) => value as Command);
+  return checkCommand === undefined ? (value) => value as Command : (value) => ignoreRejection(checkCommand(value));
 }
 
 /**

@@ -1,7 +1,20 @@
 import { checkNullable, checkNumber } from "../check.ts";
-import type { At } from "../state-machine.ts";
-import { decodeCbor, encodePrepared } from "../value/cbor.ts";
-import { checkState, type KnownContainers, prepareState } from "../value/prepare.ts";
+import { isResourceFailure } from "../resource-failure.ts";
+import type { At, MachineContext } from "../state-machine.ts";
+import { VALUE_WEIGHT, weightOf } from "../state/sealed.ts";
+import {
+  encodeState,
+  FROZEN_STATES,
+  type Guard,
+  SEALED_STATES,
+  sealedForm,
+  type StateRules,
+  weighState,
+} from "../state/state-rules.ts";
+import { ignoreRejectionsIn } from "../state/stray-promises.ts";
+import { ignoreRejection, requireSynchronous } from "../synchronous.ts";
+import { prepareValue } from "../value/prepare.ts";
+import { isSloppy } from "./check-definition.ts";
 import type { ReducerDefinition } from "./definition.ts";
 
 /** A state, and the log time at which its timer fires. */
@@ -31,19 +44,37 @@ function copyAt(at: At): At {
   return { ...at };
 }
 
+/** The first version of the log that has `SEALED_STATES`, and in which a late timer fires again. */
+const SEALED_SINCE = 3;
+/** A timer that is still due after this many firings continues in the next clock step. */
+const FIRINGS_MAX = 100;
 /**
- * Runs the functions of a reducer. A state that cannot be encoded is refused immediately: otherwise
- * the next checkpoint would fail on every replica.
+ * A timer may fire this often without moving its due time, and once more for each value of the state,
+ * which could be a deadline.
+ */
+const STALLED_FIRINGS_MIN = 1_000;
+
+/**
+ * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
+ * otherwise the next checkpoint would fail on every replica.
  */
 export class TimedReducer<State, Command, Result, Query, Answer> {
   readonly #definition: ReducerDefinition<State, Command, Result, Query, Answer>;
-  /** Parts of states that are known to be encodable. They are immutable, so one check is enough. */
-  readonly #knownEncodable: KnownContainers = new WeakMap();
-  /** The states that `checkState` has frozen. */
-  readonly #frozenStates = new WeakSet<object>();
+  readonly #log: Pick<MachineContext, "logVersion">;
+  /** The guard for the functions that return a state. Others cannot lose a change. */
+  readonly #stepGuard: Guard;
 
-  constructor(definition: ReducerDefinition<State, Command, Result, Query, Answer>) {
+  constructor(
+    definition: ReducerDefinition<State, Command, Result, Query, Answer>,
+    log: Pick<MachineContext, "logVersion"> = { logVersion: 2 },
+  ) {
     this.#definition = definition;
+    this.#log = log;
+    this.#stepGuard = isSloppy(definition) ? "all" : "small";
+  }
+
+  get #rules(): StateRules {
+    return (this.#log.logVersion ?? SEALED_SINCE) < SEALED_SINCE ? FROZEN_STATES : SEALED_STATES;
   }
 
   /** Returns whether the end of a session can change the state while `version` is in force. */
@@ -52,80 +83,155 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return sessionEnded !== undefined && version >= sessionEndedSince;
   }
 
-  /** Returns the state of a new log. */
+  /** Returns the state of a new log or key. */
+  initialState(): State {
+    return this.#rules.keep(this.#definition.initial);
+  }
+
   initial(): TimedState<State> {
-    return this.#withDueTime(this.#definition.initial, this.#definition.version);
+    return this.#withDueTime(this.initialState(), this.#definition.version);
   }
 
   apply(state: State, command: Command, at: At): readonly [TimedState<State>, Result] {
-    const [next, result] = this.#definition.apply(this.#freeze(state), command, copyAt(at));
-    return [this.#withDueTime(next, at.version), result];
+    const rules = this.#rules;
+    if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
+    const loan = rules.lend(state, this.#stepGuard);
+    const returned = this.#definition.apply(loan.state, command, copyAt(at));
+    try {
+      loan.check("apply", returned);
+      if (rules === SEALED_STATES && !Array.isArray(returned))
+        throw new TypeError(`"apply" must return an array of the next state and the result.`);
+      const [next, result] = returned;
+      return [this.#withDueTime(loan.keep(next), at.version), result];
+    } catch (error) {
+      ignoreRejectionsIn(returned);
+      throw error;
+    }
   }
 
-  /** @throws TypeError if the timer would fire again at the same time. */
+  /**
+   * Fires the timer until it is no longer due. The state that is returned may still be due, if the
+   * timer is far behind, or if it failed after some progress.
+   *
+   * @throws what the timer threw, or a TypeError if it makes no progress.
+   */
   fire(state: State, at: At): TimedState<State> {
-    const { timer } = this.#definition;
-    if (timer === undefined) return { state, dueMs: Infinity };
-    const next = this.#withDueTime(timer.fire(this.#freeze(state), copyAt(at)), at.version);
-    if (next.dueMs > at.logTimeMs) return next;
-    // Without this error, the timer would be due again immediately. The leader would then propose
-    // one empty batch after another, only to let the timer fire.
-    throw new TypeError(
-      `The timer of "${this.#definition.name}" fired at log time ${at.logTimeMs}, and the new state is due at ${next.dueMs}. Return a state that is due later.`,
-    );
+    let current = this.#fireOnce(state, at);
+    if (current.dueMs > at.logTimeMs) return current;
+    if (this.#rules === FROZEN_STATES) throw this.#stalled(current, at);
+    let reached = this.#withDueTime(state, at.version);
+    const first = reached;
+    let stallsLeft = this.#stallsMax(state);
+    for (let firings = 1; current.dueMs <= at.logTimeMs; firings++) {
+      if (current.dueMs > reached.dueMs) {
+        if (firings >= FIRINGS_MAX) break;
+        reached = current;
+        stallsLeft = this.#stallsMax(current.state);
+      } else if (current.state === state || --stallsLeft < 0) {
+        // If there was progress, keep it. The next clock step then stalls at once, and reports it.
+        if (reached !== first) return reached;
+        throw this.#stalled(current, at);
+      }
+      ({ state } = current);
+      try {
+        current = this.#fireOnce(state, at);
+      } catch (error) {
+        if (isResourceFailure(error)) throw error;
+        // Keep the earlier firings. The next clock step meets the error first, and reports it.
+        break;
+      }
+    }
+    return current;
   }
 
   sessionEnded(state: State, session: number, at: At): TimedState<State> {
-    const next = this.handlesSessionEnd(at.version)
-      ? this.#definition.sessionEnded!(this.#freeze(state), session, copyAt(at))
-      : state;
-    return this.#withDueTime(next, at.version);
+    if (!this.handlesSessionEnd(at.version)) return this.#withDueTime(state, at.version);
+    return this.#step("sessionEnded", state, at, (lent) => this.#definition.sessionEnded!(lent, session, copyAt(at)));
   }
 
   /** Converts a state from the previous version to `version`. */
   upgrade(state: State, version: number): TimedState<State> {
-    const { upgrade } = this.#definition;
-    if (upgrade === undefined) return this.#withDueTime(state, version);
+    if (this.#definition.upgrade === undefined) return this.#withDueTime(state, version);
     // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
-    return this.#withDueTime(upgrade.call(this.#definition, this.copy(state), version), version);
+    const next = this.#definition.upgrade(this.#rules.thaw(state), version);
+    try {
+      return this.#withDueTime(this.#rules.keep(requireSynchronous("upgrade", next)), version);
+    } catch (error) {
+      ignoreRejectionsIn(next);
+      throw error;
+    }
   }
 
   query(state: State, query: Query): Answer {
-    const { query: answerQuery } = this.#definition;
-    return answerQuery === undefined
-      ? (state as unknown as Answer)
-      : answerQuery.call(this.#definition, this.#freeze(state), query);
+    if (this.#definition.query === undefined) return state as unknown as Answer;
+    const loan = this.#rules.lend(state, "small");
+    const answer = this.#definition.query(loan.state, query);
+    try {
+      return loan.check("query", answer);
+    } catch (error) {
+      ignoreRejectionsIn(answer);
+      throw error;
+    }
+  }
+
+  /** Returns the same bytes on every replica. Use them at once, or copy them. */
+  encode(state: State): Uint8Array {
+    return encodeState(state);
+  }
+
+  decode(bytes: Uint8Array): State {
+    return this.#rules.decode(bytes) as State;
+  }
+
+  /** Returns the rough size of a state in bytes, in constant time from log version 3 on. */
+  weigh(state: State): number {
+    return weighState(state);
   }
 
   /** Returns `state` in the form that `encodePrepared` needs. */
   prepare(state: State): unknown {
-    return prepareState(state, this.#knownEncodable);
+    return prepareValue(state);
   }
 
   /** Returns an equal state that shares nothing with `state`, as a restore does. */
   copy(state: State): State {
-    return decodeCbor(encodePrepared(this.prepare(state))) as State;
+    return this.decode(this.encode(state));
   }
 
-  /** Freezes a state that was restored from an image. All others are frozen already. */
-  #freeze(state: State): State {
-    return typeof state === "object" && state !== null && !this.#frozenStates.has(state) ? this.#check(state) : state;
+  #fireOnce(state: State, at: At): TimedState<State> {
+    const { timer } = this.#definition;
+    if (timer === undefined) return { state, dueMs: Infinity };
+    return this.#step("fire", state, at, (lent) => timer.fire(lent, copyAt(at)));
   }
 
-  #check(state: State): State {
-    const checked = checkState(state, this.#knownEncodable);
-    if (typeof checked === "object" && checked !== null) this.#frozenStates.add(checked);
-    return checked;
+  #stallsMax(state: State): number {
+    return STALLED_FIRINGS_MIN + weightOf(sealedForm(state)) / VALUE_WEIGHT;
   }
 
-  #withDueTime(next: State, version: number): TimedState<State> {
-    const state = this.#check(next);
-    const dueMs = state === undefined ? Infinity : (this.#definition.timer?.dueMs(state, { version }) ?? Infinity);
-    if (dueMs !== Infinity && !Number.isFinite(dueMs)) {
-      throw new TypeError(
-        `dueMs of "${this.#definition.name}" returned ${String(dueMs)}. Return a log time, or Infinity for never.`,
-      );
+  /** Without this error, the leader would propose one clock step after another for this timer. */
+  #stalled({ dueMs }: TimedState<State>, { logTimeMs }: At): TypeError {
+    return new TypeError(
+      `The timer of "${this.#definition.name}" fired at log time ${logTimeMs}, and the new state is still due at ${dueMs}. Return a state that is due later.`,
+    );
+  }
+
+  #step(name: string, state: State, { version }: At, call: (lent: State) => State): TimedState<State> {
+    const loan = this.#rules.lend(state, this.#stepGuard);
+    const next = call(loan.state);
+    try {
+      return this.#withDueTime(loan.keep(loan.check(name, next)), version);
+    } catch (error) {
+      ignoreRejectionsIn(next);
+      throw error;
     }
-    return { state, dueMs };
+  }
+
+  #withDueTime(state: State, version: number): TimedState<State> {
+    const { name, timer } = this.#definition;
+    if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
+    const loan = this.#rules.lend(state, "bytes");
+    const dueMs = loan.check("dueMs", ignoreRejection(timer.dueMs(loan.state, { version }))) ?? Infinity;
+    if (dueMs === Infinity || Number.isFinite(dueMs)) return { state, dueMs };
+    throw new TypeError(`dueMs of "${name}" returned ${String(dueMs)}. Return a log time, or Infinity for never.`);
   }
 }

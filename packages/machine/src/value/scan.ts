@@ -1,4 +1,4 @@
-import { BIGINT_BITS_MAX, VALUE_DEPTH_MAX } from "./prepare.ts";
+import { BIGINT_BITS_MAX, VALUE_DEPTH_MAX } from "./flaws.ts";
 
 // Major types of CBOR items (RFC 8949, section 3.1).
 const BYTES = 2;

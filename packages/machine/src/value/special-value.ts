@@ -24,6 +24,10 @@ export function isDatePrototype(prototype: unknown): boolean {
   return prototype === Date.prototype;
 }
 
+export function copyDate(date: Date): Date {
+  return new Date(date.getTime());
+}
+
 /** Returns the value that `content` stands for. */
 export function decodeSpecialValue(content: unknown): number | Date {
   if (typeof content === "number") return new Date(content);

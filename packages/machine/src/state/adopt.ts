@@ -1,0 +1,74 @@
+import { cannotEncode, flawOfObject, flawOfPrimitive, flawOfProperty, VALUE_DEPTH_MAX } from "../value/flaws.ts";
+import { unifyNans } from "../value/unify-nans.ts";
+import { isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
+import { levelsOf, seal } from "./sealed.ts";
+
+/**
+ * Returns `value` as a sealed state: exactly what decoding its encoding would give. Sealed parts are
+ * kept, and all others are copied. Two references to one object stay references to one object.
+ *
+ * @param replacements - the sealed objects to use in place of others. The copies are added to it.
+ * @throws TypeError with the path to the part that cannot be encoded.
+ */
+export function adopt<T>(value: T, replacements?: Map<object, object | null>): T {
+  if (isObject(value)) return new Adoption(replacements ?? new Map()).visit(value) as T;
+  const flaw = flawOfPrimitive(value);
+  if (flaw !== null) throw cannotEncode([], flaw);
+  return value;
+}
+
+class Adoption {
+  /** Null while the parts of the object are being visited. */
+  readonly #replacements: Map<object, object | null>;
+  /** The objects that are being visited, and the index of the current part of each. */
+  readonly #parents: object[] = [];
+  readonly #indexes: number[] = [];
+
+  constructor(replacements: Map<object, object | null>) {
+    this.#replacements = replacements;
+  }
+
+  visit(object: object): object {
+    let sealed: object | null | undefined = object;
+    let levels = levelsOf(object);
+    if (levels === 0) {
+      sealed = this.#replacements.get(object);
+      if (sealed === null) this.#refuse("a cycle");
+      levels = sealed ? levelsOf(sealed) : 1;
+    }
+    if (this.#parents.length + levels > VALUE_DEPTH_MAX) this.#refuse(`more than ${VALUE_DEPTH_MAX} levels`);
+    return sealed ?? this.#copy(object);
+  }
+
+  #copy(object: object): object {
+    this.#refuse(flawOfObject(object));
+    this.#replacements.set(object, null);
+    const level = this.#parents.push(object) - 1;
+    if (Object.getPrototypeOf(object) === Object.prototype) {
+      Object.keys(object).forEach((key, index) => {
+        this.#indexes[level] = index;
+        this.#refuse(flawOfProperty(object, key));
+      });
+    }
+    const parts = partsOf(object);
+    for (let index = 0; index < parts.length; index++) {
+      this.#indexes[level] = index;
+      const part = parts[index];
+      if (isObject(part)) parts[index] = this.visit(part);
+      else this.#refuse(flawOfPrimitive(part));
+    }
+    this.#parents.pop();
+    const isFloats = object instanceof Float32Array || object instanceof Float64Array;
+    const copy = seal(withParts(isFloats ? unifyNans(object) : object, parts), parts);
+    this.#replacements.set(object, copy);
+    return copy;
+  }
+
+  #refuse(flaw: string | null): void {
+    if (flaw === null) return;
+    throw cannotEncode(
+      this.#parents.map((parent, level) => keyOfPart(parent, this.#indexes[level]!)),
+      flaw,
+    );
+  }
+}

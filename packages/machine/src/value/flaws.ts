@@ -1,0 +1,88 @@
+/** The rules for values that can be encoded. Each function looks at one value, not at its parts. */
+import { isDatePrototype } from "./special-value.ts";
+
+/** Maximum nesting depth of containers. Deeper values are refused before they can exhaust the stack. */
+export const VALUE_DEPTH_MAX = 64;
+/** Largest bigint, in bits. The time to decode one grows with the square of its length. */
+export const BIGINT_BITS_MAX = 8192;
+
+export const TYPED_ARRAYS: ReadonlySet<unknown> = new Set(
+  [
+    Uint8Array,
+    Uint8ClampedArray,
+    Uint16Array,
+    Uint32Array,
+    Int8Array,
+    Int16Array,
+    Int32Array,
+    Float32Array,
+    Float64Array,
+    BigUint64Array,
+    BigInt64Array,
+  ].map((type) => type.prototype as object),
+);
+
+/** Returns why a value that is not an object cannot be encoded; null if it can. */
+export function flawOfPrimitive(value: unknown): string | null {
+  switch (typeof value) {
+    case "string":
+      return isWellFormed(value) ? null : "a string with half a surrogate pair";
+    case "bigint":
+      return BigInt.asIntN(BIGINT_BITS_MAX, value) === value ? null : `a bigint of over ${BIGINT_BITS_MAX} bits`;
+    case "function":
+    case "symbol":
+      return `a ${typeof value}`;
+    default:
+      return null;
+  }
+}
+
+/** Returns why an object cannot be encoded, whatever its properties contain; null if it can. */
+export function flawOfObject(value: object): string | null {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  if (ArrayBuffer.isView(value))
+    return TYPED_ARRAYS.has(prototype) || value instanceof Uint8Array ? null : describe(value);
+  const keyCount = Object.keys(value).length;
+  const hasSymbols = Object.getOwnPropertySymbols(value).length > 0;
+  if (prototype === Array.prototype) {
+    const isDense = keyCount === (value as unknown[]).length && !hasSymbols;
+    return isDense ? null : "an array with holes, or with properties of its own";
+  }
+  if (prototype === Object.prototype) {
+    const isVisible = Object.getOwnPropertyNames(value).length === keyCount && !hasSymbols;
+    return isVisible ? null : "an object with symbols, or with properties that are not enumerable";
+  }
+  if (prototype !== Map.prototype && prototype !== Set.prototype && !isDatePrototype(prototype)) return describe(value);
+  if (keyCount > 0 || hasSymbols) return `${describe(value)} with properties of its own`;
+  return isDatePrototype(prototype) && Number.isNaN((value as Date).getTime()) ? "an invalid Date" : null;
+}
+
+/** Returns why a property of an array or a plain object cannot be encoded, whatever its value. */
+export function flawOfProperty(object: object, key: string | number): string | null {
+  if (key === "__proto__") return `a property with the key "__proto__"`;
+  if (typeof key === "string" && !isWellFormed(key)) return "a property whose key has half a surrogate pair";
+  return Object.getOwnPropertyDescriptor(object, key)?.get === undefined ? null : "a property with a getter";
+}
+
+/** @param path - the keys that lead from the whole value to the part that has the flaw. */
+export function cannotEncode(path: readonly unknown[], flaw: string): TypeError {
+  const place = path.length === 0 ? "the value" : `the value at ${describePath(path)}`;
+  return new TypeError(
+    `Cannot encode ${place}: it is ${flaw}. Use null, undefined, booleans, numbers, bigints, texts, typed arrays, arrays, plain objects, Map, Set and Date.`,
+  );
+}
+
+export function describePath(path: readonly unknown[]): string {
+  const names = path.map((key) => (typeof key === "object" && key !== null ? describe(key) : String(key)));
+  return names.map((name) => `[${JSON.stringify(name)}]`).join("");
+}
+
+function describe(value: object): string {
+  const { constructor } = value as { constructor?: unknown };
+  return typeof constructor === "function" ? `an instance of ${constructor.name}` : "an object without a prototype";
+}
+
+const isWellFormed: (text: string) => boolean =
+  "isWellFormed" in String.prototype
+    ? (text) => (text as unknown as { isWellFormed(): boolean }).isWellFormed()
+    : (text) => !/[\uD800-\uDFFF]/u.test(text);
