@@ -18,7 +18,8 @@ import {
   whileLeader,
 } from "quorate";
 
-import { type Grants, hashOf, newToken, writeTokens } from "../../packages/server/src/security/tokens.ts";
+import { type Grants, hashOf, newToken } from "../../packages/server/src/security/tokens.ts";
+import { writeTokens } from "../quorate/write-tokens.ts";
 
 const page = readFileSync(fileURLToPath(new URL("../../docs/security.md", import.meta.url)), "utf8");
 

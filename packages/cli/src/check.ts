@@ -1,10 +1,10 @@
-import { readFileSync } from "node:fs";
-
 import type { Command } from "commander";
 
 import { check, CheckError, type CheckResult, MODEL_NAMES, readHistory, STEPS_MAX_DEFAULT } from "@quorate/check";
+import { readInput } from "@quorate/io";
+import { QuorateError } from "@quorate/machine";
 import { wholeNumber } from "./options.ts";
-import { print, printJson } from "./output.ts";
+import { print, printJson, printMessage } from "./output.ts";
 
 interface CheckCommandOptions {
   readonly model: string;
@@ -21,7 +21,8 @@ JSON lines, one event each:
   {"process": 0, "type": "invoke", "f": "cas", "key": "k", "value": ["a", "b"]}
 "type" is invoke, ok, fail or info. "key" is a string or a whole number. "value" is the argument of an invoke, and the result of an ok.
 A "fail" without "error" means that a condition was false, for example that a compare-and-set found another value.
-A "fail" with "error" was not applied. An "info" may have been applied.`;
+A "fail" with "error" was not applied. An "info" may have been applied.
+In EDN and JSON arrays, Jepsen's rules hold: each "fail" was not applied, and any process may release a mutex.`;
 
 /**
  * Adds the command `quorate check`, which checks whether recorded histories are linearizable. The
@@ -31,7 +32,7 @@ A "fail" with "error" was not applied. An "info" may have been applied.`;
 export function addCheckCommand(program: Command): void {
   program
     .command("check")
-    .argument("<files...>", "Jepsen logs, key-value logs, or JSON lines")
+    .argument("<files...>", "histories of Jepsen (EDN, JSON array or log), or JSON lines; - reads standard input")
     .option("--model <name>", `one of ${MODEL_NAMES.join(", ")}, if the file format does not determine it`, "")
     .option(
       "--steps-max <count>",
@@ -41,24 +42,24 @@ export function addCheckCommand(program: Command): void {
     )
     .option("--json", "print JSON", false)
     .addHelpText("after", JSON_LINES)
-    .action((files: string[], options: CheckCommandOptions) => {
-      const codes = files.map((file) => checkFile(file, options));
+    .action(async (files: string[], options: CheckCommandOptions) => {
+      const codes: number[] = [];
+      for (const file of files) codes.push(await checkFile(file, options));
       const worst = [EXIT_UNREADABLE, EXIT_NOT_LINEARIZABLE, EXIT_UNKNOWN].find((code) => codes.includes(code));
       process.exitCode = worst ?? 0;
     });
 }
 
-function checkFile(file: string, { model, stepsMax, json }: CheckCommandOptions): number {
+async function checkFile(file: string, { model, stepsMax, json }: CheckCommandOptions): Promise<number> {
   let result: CheckResult;
   try {
-    const read = readHistory(readFileSync(file, "utf8"), { model });
+    const read = readHistory(await readInput(file), { model: model.toLowerCase() });
     result = check(read.history, read.model, { stepsMax });
   } catch (error) {
-    const isBadFile = error instanceof CheckError || (error as NodeJS.ErrnoException).syscall !== undefined;
-    if (!isBadFile) throw error;
-    const message = (error as Error).message;
+    if (!(error instanceof CheckError || error instanceof QuorateError)) throw error;
+    const { message } = error;
     if (json) printJson({ file, verdict: "unreadable", message });
-    else process.stderr.write(`quorate: ${file}: ${message}\n`);
+    else printMessage(error instanceof CheckError ? `${file}: ${message}` : message);
     return EXIT_UNREADABLE;
   }
   const { verdict, firstBadEventAt, witness, steps } = result;

@@ -1,7 +1,9 @@
+import { inputName, readInput } from "@quorate/io";
+import { converted, fields, flag, listOf, optional, readJson, type Refuse, text, wholeNumber } from "@quorate/io/json";
 import { compare, type Condition, type Operation, operation, type OperationResult } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 
-import { valueFromJson, jsonValue } from "./kv-value.ts";
+import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
+import { jsonValue } from "./kv-value.ts";
 
 /** A transaction that was parsed from the input of `quorate kv txn`. */
 export interface ParsedTransaction {
@@ -10,57 +12,87 @@ export interface ParsedTransaction {
   readonly otherwise: readonly Operation[];
 }
 
-type Fields = Readonly<Record<string, unknown>>;
+/** Far more than fits into one command. */
+const FILE_BYTES_MAX = 64 * 2 ** 20;
 
-/** Help text of `quorate kv txn`. */
-export const TRANSACTION_HELP = `
-The file has one JSON object. If all conditions in "when" are true, the operations in "do" run. If not, those in "otherwise" run.
-  {"when": [{"key": "a", "value": "1"}, {"key": "b", "absent": true}, {"key": "c", "modRevision": 7},
-            {"lock": "job", "token": 12}],
-   "do": [{"put": "a", "value": "2", "ttlMs": 60000}, {"delete": "b"}, {"increment": "n", "by": 2}],
-   "otherwise": [{"get": "a"}]}
-The whole transaction is one atomic step. The exit code is 1 if a condition was false.`;
+/** The fields that each operation takes besides its own. */
+const FIELDS_OF: Readonly<Record<string, readonly string[]>> = {
+  put: ["value", "base64", "ttlMs", "ttl"],
+  delete: [],
+  deletePrefix: [],
+  increment: ["by"],
+  get: [],
+};
+
+// A guard that is null is refused, not skipped: the script that wrote the file found no value for it.
+const conditionFields = fields({
+  key: optional(key),
+  absent: optional(flag),
+  modRevision: optional(wholeNumber(0)),
+  ...VALUE_FIELDS,
+  lock: optional(text),
+  token: optional(wholeNumber(1)),
+});
+
+/** One object may have several conditions, which must all hold. */
+const conditions = converted(conditionFields, (given, refuse: Refuse): Condition[] => {
+  const { key: name, absent, modRevision, lock, token } = given;
+  if ((lock === undefined) !== (token === undefined)) refuse(`"lock" and "token" must be given together`);
+  const onLock = lock === undefined ? [] : [compare.lockHeld(lock, token!)];
+  const hasValue = given.value !== undefined || given.base64 !== undefined;
+  const hasTest = hasValue || absent !== undefined || modRevision !== undefined;
+  if (name === undefined) return hasTest || lock === undefined ? refuse(`no "key" in the condition`) : onLock;
+  if (!hasTest) refuse(`no "value", "base64", "absent" or "modRevision" in the condition`);
+  // `kv get --json` prints an absent key as "value": null and "modRevision": 0.
+  const isAbsent = (absent === true || modRevision === 0) && (given.value ?? given.base64 ?? null) === null;
+  return [
+    ...onLock,
+    ...(absent === undefined ? [] : [absent ? compare.absent(name) : compare.present(name)]),
+    ...(modRevision === undefined ? [] : [compare.modRevision(name, "=", modRevision)]),
+    ...(hasValue && !isAbsent ? [compare.value(name, "=", valueOf(given, refuse))] : []),
+  ];
+});
+
+const operationFields = fields({
+  put: optional(key),
+  ...VALUE_FIELDS,
+  ...TTL_FIELDS,
+  delete: optional(key),
+  deletePrefix: optional(text),
+  increment: optional(key),
+  by: optional(wholeNumber(-Number.MAX_SAFE_INTEGER)),
+  get: optional(key),
+});
+
+const oneOperation = converted(operationFields, (given, refuse: Refuse): Operation => {
+  const names = Object.entries(given).flatMap(([name, value]) => (value === null ? [] : [name]));
+  const [kind, second] = names.filter((name) => name in FIELDS_OF);
+  if (kind === undefined) refuse("no operation in this object: give put, delete, deletePrefix, increment or get");
+  if (second !== undefined) refuse(`"${kind}" and "${second}" are two operations: give each its own object`);
+  const stray = names.find((name) => name !== kind && !FIELDS_OF[kind]!.includes(name));
+  if (stray !== undefined) refuse(`"${kind}" takes no "${stray}"`);
+  if (given.put !== undefined)
+    return operation.put(given.put, valueOf(given, refuse), { ttlMs: ttlMsOf(given, refuse) });
+  if (given.delete !== undefined) return operation.delete(given.delete);
+  if (given.deletePrefix !== undefined) return operation.deleteRange({ prefix: given.deletePrefix });
+  if (given.increment !== undefined) return operation.increment(given.increment, given.by);
+  return operation.get(given.get!);
+});
+
+const transaction = fields({
+  when: optional(listOf(conditions), []),
+  do: optional(listOf(oneOperation), []),
+  otherwise: optional(listOf(oneOperation), []),
+});
 
 /**
- * Parses a transaction in JSON.
+ * Reads a transaction from a file, or from standard input for `-`.
  *
  * @throws QuorateError `BAD_OPTION` if it is not valid.
  */
-export function parseTransaction(text: string): ParsedTransaction {
-  try {
-    const { when = [], do: operations = [], otherwise = [], ...others } = JSON.parse(text) as Record<string, Fields[]>;
-    const [unknown] = Object.keys(others);
-    if (unknown !== undefined) throw new TypeError(`unknown field "${unknown}"`);
-    return {
-      when: when.map(parseCondition),
-      operations: operations.map(parseOperation),
-      otherwise: otherwise.map(parseOperation),
-    };
-  } catch (error) {
-    if (error instanceof QuorateError) throw error;
-    throw new QuorateError("BAD_OPTION", "not-applied", `the transaction is not valid: ${(error as Error).message}`);
-  }
-}
-
-function parseCondition(fields: Fields): Condition {
-  const { lock, token, key, absent, modRevision } = fields;
-  if (typeof lock === "string" && typeof token === "number") return compare.lockHeld(lock, token);
-  if (typeof key !== "string") throw new TypeError(`no "key" in the condition ${JSON.stringify(fields)}`);
-  if (typeof absent === "boolean") return absent ? compare.absent(key) : compare.present(key);
-  if (typeof modRevision === "number") return compare.modRevision(key, "=", modRevision);
-  return compare.value(key, "=", valueFromJson(fields));
-}
-
-function parseOperation(fields: Fields): Operation {
-  const { put, ttlMs, delete: deleted, deletePrefix, increment, by, get } = fields;
-  if (typeof put === "string") {
-    return operation.put(put, valueFromJson(fields), typeof ttlMs === "number" ? { ttlMs } : {});
-  }
-  if (typeof deleted === "string") return operation.delete(deleted);
-  if (typeof deletePrefix === "string") return operation.deleteRange({ prefix: deletePrefix });
-  if (typeof increment === "string") return operation.increment(increment, typeof by === "number" ? by : 1);
-  if (typeof get === "string") return operation.get(get);
-  throw new TypeError(`no operation in ${JSON.stringify(fields)}: give put, delete, deletePrefix, increment or get`);
+export async function readTransaction(file: string): Promise<ParsedTransaction> {
+  const given = readJson({ file: inputName(file), text: await readInput(file, FILE_BYTES_MAX) }, transaction);
+  return { when: given.when.flat(), operations: given.do, otherwise: given.otherwise };
 }
 
 /** Converts the result of one operation to JSON. */

@@ -23,15 +23,6 @@ export function lineOf(entry: KvEntry): string {
   return textOf(entry) ?? `(${entry.value.length} bytes, not text)`;
 }
 
-/**
- * Converts the JSON of `jsonValue` back to a value. Throws a TypeError if `object` has no value.
- */
-export function valueFromJson(object: { readonly value?: unknown; readonly base64?: unknown }): string | Uint8Array {
-  if (typeof object.value === "string") return object.value;
-  if (typeof object.base64 === "string") return new Uint8Array(Buffer.from(object.base64, "base64"));
-  throw new TypeError(`no "value" or "base64" in ${JSON.stringify(object)}`);
-}
-
 /** Returns the value as text, or null if it is not valid UTF-8. */
 export function textOf(entry: KvEntry): string | null {
   try {

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { Kv, KvChange, KvRange } from "@quorate/kv";
 
 import { jsonValue, lineOf } from "./kv-value.ts";
-import { print, printJson } from "./output.ts";
+import { printJson, printMessage, printRow } from "./output.ts";
 
 /** Options of `watchKeys`. */
 export interface WatchCommandOptions {
@@ -26,12 +26,10 @@ export async function watchKeys(
 ): Promise<number> {
   const watch = kv.watch(range, { fromRevision, signal });
   const revisionBefore = await watch.started();
-  process.stderr.write(`quorate: watching from revision ${revisionBefore + 1}\n`);
+  printMessage(`watching from revision ${revisionBefore + 1}`);
   for await (const event of watch) {
     if (event.kind === "compacted") {
-      process.stderr.write(
-        `quorate: the cluster no longer has the changes up to revision ${event.revision}: read the keys again\n`,
-      );
+      printMessage(`the cluster no longer has the changes up to revision ${event.revision}: read the keys again`);
       return 1;
     }
     if (event.kind !== "changes") continue;
@@ -40,8 +38,8 @@ export async function watchKeys(
         const code = await runCommand(change, event.revision, command);
         if (code !== 0) return code;
       } else if (json) printJson(toJson(change, event.revision));
-      else if (change.kind === "put") print(`put\t${change.key}\t${lineOf(change.entry)}`);
-      else print(`delete\t${change.key}\t${change.cause}`);
+      else if (change.kind === "put") printRow("put", change.key, lineOf(change.entry));
+      else printRow("delete", change.key, change.cause);
     }
   }
   return 0;
@@ -61,7 +59,13 @@ function toJson(change: KvChange, revision: number): unknown {
 async function runCommand(change: KvChange, revision: number, [file, ...args]: readonly string[]): Promise<number> {
   const child = spawn(file!, args, {
     stdio: ["pipe", "inherit", "inherit"],
-    env: { ...process.env, QUORATE_TYPE: change.kind, QUORATE_KEY: change.key, QUORATE_REVISION: String(revision) },
+    env: {
+      ...process.env,
+      QUORATE_TYPE: change.kind,
+      QUORATE_KEY: change.key.replaceAll("\0", "\\u0000"),
+      QUORATE_KEY_JSON: JSON.stringify(change.key),
+      QUORATE_REVISION: String(revision),
+    },
   });
   // Ignore write errors: the command may exit without reading the value.
   child.stdin.on("error", () => undefined);

@@ -1,17 +1,14 @@
-import { readFileSync } from "node:fs";
-import { text } from "node:stream/consumers";
-
 import { type Command, Option } from "commander";
 
-import type { ExpectedState } from "@quorate/kv";
+import { escapeControlsInLines } from "@quorate/io";
+import type { ExpectedState, KvEntry } from "@quorate/kv";
 import { QuorateError } from "@quorate/machine";
 
-import { parseTransaction, resultToJson, TRANSACTION_HELP } from "./kv-transaction.ts";
-import { exportKeys, importKeys } from "./kv-transfer.ts";
+import { exportKeys } from "./kv-export.ts";
 import { jsonValue, lineOf, textOf, valueFrom } from "./kv-value.ts";
 import { watchKeys } from "./kv-watch.ts";
-import { type CommonOptions, parseDurationMs, timeoutOf, wholeNumber, withCluster } from "./options.ts";
-import { print, printJson } from "./output.ts";
+import { type CommonOptions, durationWithWarning, timeoutOf, wholeNumber, withCluster } from "./options.ts";
+import { print, printJson, printMessage, printRow } from "./output.ts";
 
 type WithCommon = (command: Command) => Command;
 
@@ -41,6 +38,20 @@ interface WatchOptions extends CommonOptions {
   readonly exact: boolean;
 }
 
+const TRANSACTION_HELP = `
+The file has one JSON object. If all conditions in "when" are true, the operations in "do" run. If not, those in "otherwise" run.
+  {"when": [{"key": "a", "value": "1"}, {"key": "b", "absent": true}, {"key": "c", "modRevision": 7},
+            {"lock": "job", "token": 12}],
+   "do": [{"put": "a", "value": "2", "ttlMs": 60000}, {"delete": "b"}, {"increment": "n", "by": 2}],
+   "otherwise": [{"get": "a"}]}
+The whole transaction is one atomic step. The exit code is 1 if a condition was false.`;
+
+const IMPORT_HELP = `
+Each line is one JSON object of at most 8 MiB, with "value" or "base64", and optionally "ttlMs" or "ttl":
+  {"key": "session/7", "value": "ann", "ttl": "30m"}
+An export has the time that each key had left, which starts again at the import. Ephemeral keys are skipped.
+A file is checked before the first write. A pipe is imported as it arrives, up to the first bad line.`;
+
 const parseRevision = wholeNumber(1, Number.MAX_SAFE_INTEGER);
 
 /** Adds the commands of `quorate kv`. */
@@ -55,7 +66,7 @@ function addReads(group: Command, withCommon: WithCommon): void {
   withCommon(group.command("get").description("read a key").argument("<key>"))
     .option("--rev <revision>", "read the value that the key had at this revision", parseRevision)
     .option("--at <node>", "read the copy of this node, which may be old", wholeNumber(1, 1023))
-    .option("--raw", "print the exact bytes of the value, without a line feed", false)
+    .option("--raw", "write the exact bytes of the value to a pipe or file, without a line feed", false)
     .action(get);
 
   withCommon(group.command("range").description("list keys with a prefix"))
@@ -75,13 +86,18 @@ function addReads(group: Command, withCommon: WithCommon): void {
 Prints one line for each change. With --json, each line is a JSON object. You can also run a command for each change:
   quorate kv watch config/ -- ./reload.sh
 The command gets the new value on standard input. The environment variable QUORATE_TYPE is put or delete, and
-QUORATE_KEY and QUORATE_REVISION name the key and the revision. If the command fails, the watch ends.`,
+QUORATE_KEY and QUORATE_REVISION name the key and the revision. If the command fails, the watch ends.
+No variable can hold a zero byte: QUORATE_KEY has \\u0000 instead, and QUORATE_KEY_JSON has each key exactly, as JSON.`,
     )
     .action(watch);
 }
 
 function addWrites(group: Command, withCommon: WithCommon): void {
-  const ttlOption = ["--ttl <duration>", "delete the key after this time", parseDurationMs] as const;
+  const ttlOption = [
+    "--ttl <duration>",
+    "delete the key after this time, such as 30s or 1h30m",
+    durationWithWarning("--ttl", Infinity),
+  ] as const;
 
   withCommon(group.command("put").description("write a key").argument("<key>"))
     .argument("<value>", "the value; - reads it from standard input")
@@ -129,9 +145,12 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
 
   withCommon(group.command("import").description("write all keys of an exported file"))
     .argument("<file>", "exported file; - reads standard input")
+    .addHelpText("after", IMPORT_HELP)
     .action(async (file: string, options: CommonOptions) => {
-      const keys = await withCluster(options, ({ kv }) => importKeys(kv, file, timeoutOf(options).timeoutMs));
-      if (options.json) printJson({ file, keys });
+      const { importKeys } = await import("./kv-import.ts");
+      const { keys, skipped } = await importKeys(file, options);
+      if (skipped > 0) printMessage(`skipped ${skipped} ephemeral keys, which only their own clients can write again`);
+      if (options.json) printJson({ file, keys, ...(skipped > 0 ? { skipped } : {}) });
       else print(`imported ${keys} keys`);
     });
 }
@@ -147,9 +166,14 @@ async function get(key: string, options: GetOptions): Promise<void> {
   if (options.json) {
     const value = entry === null ? { value: null } : jsonValue(entry);
     printJson({ key, ...value, modRevision: entry?.modRevision ?? 0, revision: readResult.revision });
-  } else if (entry === null) process.stderr.write(`quorate: no key "${key}" at revision ${readResult.revision}\n`);
-  // Binary values are written unchanged, so that the output can be redirected to a file.
-  else if (options.raw || textOf(entry) === null) process.stdout.write(entry.value);
+  } else if (entry === null) printMessage(`no key "${key}" at revision ${readResult.revision}`);
+  else printValue(entry, options.raw);
+}
+
+/** Binary values go to a pipe unchanged, so that the output can be redirected to a file. */
+function printValue(entry: KvEntry, isRaw: boolean): void {
+  if (process.stdout.isTTY) process.stdout.write(`${escapeControlsInLines(lineOf(entry))}${isRaw ? "" : "\n"}`);
+  else if (isRaw || textOf(entry) === null) process.stdout.write(entry.value);
   else print(lineOf(entry));
 }
 
@@ -171,8 +195,8 @@ async function range(prefix: string, options: RangeOptions): Promise<void> {
     printJson({ revision: page.revision, entries, more: page.next !== "" });
     return;
   }
-  for (const entry of page.entries) print(`${entry.key}\t${lineOf(entry)}`);
-  if (page.next !== "") process.stderr.write("quorate: there are more keys; raise --limit to see them\n");
+  for (const entry of page.entries) printRow(entry.key, lineOf(entry));
+  if (page.next !== "") printMessage("there are more keys; raise --limit to see them");
 }
 
 async function watch(prefix: string, command: readonly string[], options: WatchOptions): Promise<void> {
@@ -223,10 +247,7 @@ async function compareAndSet(key: string, value: string, options: CasOptions): P
   if (!swapped) process.exitCode = 1;
   if (options.json) printJson({ key, swapped, found: found === null ? null : jsonValue(found), revision: rev });
   else if (swapped) print(`revision ${rev}`);
-  else
-    process.stderr.write(
-      `quorate: not written: ${found === null ? "the key does not exist" : `the value is ${lineOf(found)}`}\n`,
-    );
+  else printMessage(`not written: ${found === null ? "the key does not exist" : `the value is ${lineOf(found)}`}`);
 }
 
 function parseExpectedState({ was, wasAbsent, wasRev }: CasOptions): ExpectedState {
@@ -241,9 +262,8 @@ function parseExpectedState({ was, wasAbsent, wasRev }: CasOptions): ExpectedSta
 }
 
 async function transact(file: string, options: CommonOptions): Promise<void> {
-  const { when, operations, otherwise } = parseTransaction(
-    file === "-" ? await text(process.stdin) : readFileSync(file, "utf8"),
-  );
+  const { readTransaction, resultToJson } = await import("./kv-transaction.ts");
+  const { when, operations, otherwise } = await readTransaction(file);
   const result = await withCluster(options, ({ kv }) =>
     kv
       .transaction()

@@ -5,13 +5,13 @@ import { Option } from "commander";
 
 import { type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
-import { wholeNumber } from "./options.ts";
+import { parsePath, splitList, wholeNumber } from "./options.ts";
 
 /** Returns the option `--machine <file>`, which may be given several times. */
 export function machineOption(): Option {
   const add = (text: string, earlierFiles: readonly string[]): readonly string[] => [
     ...earlierFiles,
-    ...text.split(",").map((file) => file.trim()),
+    ...splitList(text).map(parsePath),
   ];
   return new Option("--machine <file>", "add the state machines that this JavaScript file exports")
     .argParser(add)

@@ -1,12 +1,15 @@
-import { readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { homedir } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 
 import type { Client } from "@quorate/client";
+import { durationMs, readTextFile } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
 
 import { clientEndpointOf, type ConnectOptions, LOCAL_ENDPOINTS, type Quorate } from "@quorate/sdk";
+import { printMessage } from "./output.ts";
 
 /** Options that all commands for a cluster share. */
 export interface CommonOptions {
@@ -23,6 +26,8 @@ export interface CommonOptions {
 
 const TIMEOUT_MS = 10_000;
 const REACH_TIMEOUT_MS = 1_500;
+/** A timer of Node with a longer delay fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
  * The environment variable with a client's token. There is no command-line option for the token
@@ -43,11 +48,15 @@ export function withCommon(command: Command): Command {
     .option(
       "--timeout <duration>",
       "give up after this time (default: 10s, or 1.5s if no node can be reached)",
-      parseDurationMs,
+      durationWithWarning("--timeout", 1_000),
     )
-    .addOption(new Option("--tls <folder>", "certificates for TLS (quorate certs)").env("QUORATE_TLS"))
     .addOption(
-      new Option("--token-file <file>", `file with the token (or ${TOKEN_VARIABLE})`).env("QUORATE_TOKEN_FILE"),
+      new Option("--tls <folder>", "certificates for TLS (quorate certs)").argParser(parsePath).env("QUORATE_TLS"),
+    )
+    .addOption(
+      new Option("--token-file <file>", `file with the token (or ${TOKEN_VARIABLE})`)
+        .argParser(parsePath)
+        .env("QUORATE_TOKEN_FILE"),
     )
     .hook("preAction", (_, called) => {
       // Convert each address to the URL that `connect` uses. A client identifies its connections by
@@ -63,13 +72,13 @@ export function withCommon(command: Command): Command {
 
 /** Returns the options of `connect` that say who the client is. */
 function identityOf({ tls, tokenFile }: CommonOptions): Pick<ConnectOptions, "tls" | "token"> {
-  const token = tokenFile === undefined ? (process.env[TOKEN_VARIABLE] ?? "") : readToken(tokenFile);
+  const token = tokenFile === undefined ? (process.env[TOKEN_VARIABLE] ?? "").trim() : readToken(tokenFile);
   return { ...(tls === undefined ? {} : { tls }), ...(token === "" ? {} : { token }) };
 }
 
 function readToken(file: string): string {
   try {
-    return readFileSync(file, "utf8").trim();
+    return readTextFile(file).trim();
   } catch (cause) {
     const message = `the token cannot be read: ${(cause as Error).message}. Check --token-file`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
@@ -81,25 +90,58 @@ export function timeoutOf({ timeout = TIMEOUT_MS }: CommonOptions): { readonly t
   return { timeoutMs: timeout };
 }
 
-/** Parses a duration such as `10s`, `500ms` or `2m`; a plain number is in milliseconds. */
+/** Parses a duration such as `500ms`, `30 s` or `1h30m`; a plain number is in milliseconds. */
 export function parseDurationMs(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text);
-  if (match === null) throw new InvalidArgumentError("not a duration such as 500ms, 10s or 2m");
-  const unit = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 }[(match[2] ?? "ms") as "ms" | "s" | "m" | "h"];
-  return Number(match[1]) * unit;
+  const ms = durationMs(text);
+  if (ms === null) throw new InvalidArgumentError("not a duration such as 500ms, 10s, 1h30m or 7d");
+  return ms;
+}
+
+/**
+ * Returns a parser for durations that warns about a plain number below `belowMs`, because other
+ * tools count in seconds.
+ */
+export function durationWithWarning(flag: string, belowMs: number): (text: string) => number {
+  return (text) => {
+    const ms = parseDurationMs(text);
+    if (!/[a-z]/i.test(text) && ms > 0 && ms < belowMs) {
+      printMessage(`${flag} ${text} means ${ms} ms. Write ${text.trim()}s for seconds, or ${ms}ms to confirm`);
+    }
+    return ms;
+  };
+}
+
+/**
+ * Expands `~`, which no shell does in a file, a unit of systemd or `--data=~/x`. A path that exists
+ * under a folder called `~` stays, because it may hold the data of a node.
+ */
+export function parsePath(text: string): string {
+  return /^~(?:$|[/\\])/.test(text) && !existsSync(text) ? homedir() + text.slice(1) : text;
 }
 
 /** Returns a parser for whole numbers from `min` to `max`. */
 export function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = Number(text);
-    if (!/^\d+$/.test(text) || value < min || value > max)
+    if (!/^\d+$/.test(text.trim()) || value < min || value > max)
       throw new InvalidArgumentError(`not a whole number from ${min} to ${max}`);
     return value;
   };
 }
 
-function splitList(text: string): string[] {
+/** Parses the text of a variable or of a setting in a file, as the flag of `option` would. */
+export function parseSetting(option: Option, text: string): unknown {
+  const word = text.trim().toLowerCase();
+  if (option.isBoolean()) {
+    if (["true", "1", "false", "0"].includes(word)) return word === "true" || word === "1";
+    throw new InvalidArgumentError("it must be true or false");
+  }
+  if (option.parseArg === undefined) return text;
+  return option.parseArg(option.argChoices === undefined ? text : word, option.defaultValue);
+}
+
+/** Splits a list at its commas. Spaces and a trailing comma are allowed. */
+export function splitList(text: string): string[] {
   return text
     .split(",")
     .map((part) => part.trim())
@@ -154,7 +196,7 @@ export async function withCluster<T>(
 
 /** Rejects if no replica has answered the client within `ms`. Otherwise stays pending. */
 async function rejectIfUnreachable(client: Client, ms: number, signal: AbortSignal): Promise<never> {
-  const hasWorkEnded = await delay(ms, false, { signal }).catch(() => true);
+  const hasWorkEnded = await delay(Math.min(ms, TIMER_MS_MAX), false, { signal }).catch(() => true);
   const endpoints = client.endpoints();
   if (hasWorkEnded || endpoints.some(({ node }) => node > 0)) return new Promise(() => undefined);
   const tried = endpoints.map(({ endpoint, why }) => `${endpoint}: ${why === "" ? "no answer" : why}`).join("; ");

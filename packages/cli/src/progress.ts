@@ -47,3 +47,26 @@ export class Progress {
     if (this.#stream.isTTY === true) this.#stream.write("\r\u001B[K");
   }
 }
+
+const REDRAW_MS = 100;
+
+/** Counts keys on standard error, if that is a terminal. */
+export class KeyProgress {
+  readonly #bar = process.stderr.isTTY ? new Progress(process.stderr) : null;
+  readonly #verb: string;
+  #drawnMs = performance.now();
+
+  constructor(verb: string) {
+    this.#verb = verb;
+  }
+
+  show(share: number, keys: number): void {
+    if (this.#bar === null || performance.now() - this.#drawnMs < REDRAW_MS) return;
+    this.#drawnMs = performance.now();
+    this.#bar.show(share, `${keys.toLocaleString("en")} keys ${this.#verb}`);
+  }
+
+  end(): void {
+    this.#bar?.end();
+  }
+}

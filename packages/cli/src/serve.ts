@@ -11,7 +11,7 @@ import {
   type QuorateNode,
 } from "@quorate/server";
 import { groupsOption, loadMachines, machineOption } from "./load-machines.ts";
-import { parseDurationMs, wholeNumber } from "./options.ts";
+import { durationWithWarning, parseDurationMs, parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
 
@@ -70,12 +70,19 @@ export interface FailedNotice {
 /** Parses addresses by node id, for instance `1=127.0.0.1:7401,2=127.0.0.1:7402`. */
 export function parsePeers(text: string): ReadonlyMap<number, string> {
   const peers = new Map<number, string>();
-  for (const part of text.split(",")) {
-    const match = /^\s*(\d+)=(\S+)\s*$/.exec(part);
+  for (const part of splitList(text)) {
+    const match = /^(\d+)\s*=\s*(\S+)$/.exec(part);
     if (match === null)
       throw new QuorateError("BAD_OPTION", "not-applied", `"${part}" is not id=host:port, as in 1=127.0.0.1:7401`);
+    if (peers.has(Number(match[1])))
+      throw new QuorateError(
+        "BAD_OPTION",
+        "not-applied",
+        `node ${match[1]} is twice in the peers: give each node its own id`,
+      );
     peers.set(Number(match[1]), match[2]!);
   }
+  if (peers.size === 0) throw new QuorateError("BAD_OPTION", "not-applied", "the list of peers is empty");
   return peers;
 }
 
@@ -85,8 +92,8 @@ export function parsePeers(text: string): ReadonlyMap<number, string> {
  */
 function parseLimits(text: string, earlierLimits: Readonly<Record<string, number>>): Readonly<Record<string, number>> {
   const limits = { ...earlierLimits };
-  for (const part of splitAtCommas(text)) {
-    const match = /^(\w+)=(\d+)$/.exec(part);
+  for (const part of splitList(text)) {
+    const match = /^(\w+)\s*=\s*(\d+)$/.exec(part);
     if (match === null)
       throw new QuorateError(
         "BAD_OPTION",
@@ -98,18 +105,14 @@ function parseLimits(text: string, earlierLimits: Readonly<Record<string, number
   return limits;
 }
 
-function splitAtCommas(text: string): string[] {
-  return text.split(",").map((item) => item.trim());
-}
-
 /** Adds the command `quorate serve`, which runs one replica until it is stopped. */
 export function addServe(program: Command): void {
   program
     .command("serve")
-    .option("--config <file>", "JSON file with settings, see below")
+    .option("--config <file>", "JSON file with settings, see below", parsePath)
     .option("--cluster <name>", "name of the cluster; required")
     .option("--id <node>", "id of this node, from 1 to 1023; required", wholeNumber(1, 1023))
-    .option("--data <folder>", "data folder, for this node alone; required")
+    .option("--data <folder>", "data folder, for this node alone; required", parsePath)
     .option("--peers <list>", "addresses of all nodes: 1=host:port,2=host:port,…; required", parsePeers)
     .option("--join", "join the running cluster in --peers; then run quorate node add, or quorate member add", false)
     .option("--listen <address>", "host:port to listen on (default: this node's address in --peers)")
@@ -122,13 +125,13 @@ export function addServe(program: Command): void {
     .option(
       "--repair-after <duration>",
       "copy the data of a node to other nodes after it has been silent for this time (default: 5m)",
-      parseDurationMs,
+      durationWithWarning("--repair-after", 10_000),
     )
     .option("--manual-upgrades", "use new versions of state machines only after: quorate upgrade activate", false)
-    .option("--tls <folder>", "certificates of this node: ca.crt, tls.crt and tls.key (quorate certs)")
-    .option("--tokens <file>", "tokens of clients and what they allow (quorate token)")
+    .option("--tls <folder>", "certificates of this node: ca.crt, tls.crt and tls.key (quorate certs)", parsePath)
+    .option("--tokens <file>", "tokens of clients and what they allow (quorate token)", parsePath)
     .option("--insecure", "allow access from other machines without TLS; everybody there can then do everything", false)
-    .option("--origins <list>", "web origins that may connect, such as https://admin.example.org", splitAtCommas)
+    .option("--origins <list>", "web origins that may connect, such as https://admin.example.org", splitList)
     .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
     .addOption(machineOption())
     .addOption(groupsOption())
@@ -140,10 +143,10 @@ export function addServe(program: Command): void {
     )
     .option("--json", "print JSON", false)
     .addHelpText("after", SETTINGS_HELP)
-    .action((options: ServeOptions, command: Command) => {
+    .action(async (options: ServeOptions, command: Command) => {
       // `completeOptions` reads missing options from environment variables and a file. A parent
       // process passes all options as flags, so its replicas must not read any others.
-      if (!isStoppedByParent) completeOptions(command, ["cluster", "id", "data", "peers"]);
+      if (!isStoppedByParent) await completeOptions(command, ["cluster", "id", "data", "peers"]);
       return serve({ ...options, ...command.opts<ServeOptions>() });
     });
 }

@@ -1,8 +1,7 @@
-import { readFileSync } from "node:fs";
-
 import type { Command, Option } from "commander";
 
 import { QuorateError } from "@quorate/machine";
+import { parseSetting } from "./options.ts";
 
 /** The option with the path of the settings file. */
 const CONFIG_OPTION = "config";
@@ -22,24 +21,23 @@ If an option is set several times, the command line is used first, then the envi
  * @throws QuorateError `BAD_OPTION` for a file that cannot be read, an unknown key or a wrong
  *   value.
  */
-export function completeOptions(command: Command, required: readonly string[]): void {
+export async function completeOptions(command: Command, required: readonly string[]): Promise<void> {
   const options = command.options.filter((option) => option.attributeName() !== "json");
   for (const option of options) {
     const text = process.env[environmentVariable(option)];
-    if (text !== undefined && text !== "") setOption(command, option, text, environmentVariable(option), "env");
+    if (text !== undefined && text !== "" && isUnset(command, option.attributeName())) {
+      command.setOptionValueWithSource(option.attributeName(), parseVariable(option, text), "env");
+    }
   }
   const file = command.getOptionValue(CONFIG_OPTION) as string | undefined;
   if (file !== undefined) {
-    const optionsByName = new Map(options.map((option) => [option.attributeName(), option]));
-    optionsByName.delete(CONFIG_OPTION);
-    for (const [name, value] of Object.entries(readSettings(file))) {
-      const option = optionsByName.get(name);
-      if (option === undefined)
-        throw settingError(
-          `${file} has the unknown key "${name}"`,
-          `known are ${[...optionsByName.keys()].join(", ")}`,
-        );
-      setOption(command, option, toFlagText(value), `"${name}" in ${file}`, "config");
+    const { readSettings } = await import("./settings-file.ts");
+    const settings = readSettings(
+      file,
+      options.filter((option) => option.attributeName() !== CONFIG_OPTION),
+    );
+    for (const [name, value] of Object.entries(settings)) {
+      if (value !== null && isUnset(command, name)) command.setOptionValueWithSource(name, value, "config");
     }
   }
   for (const option of options) {
@@ -56,53 +54,15 @@ function environmentVariable(option: Option): string {
   return `QUORATE_${option.name().toUpperCase().replaceAll("-", "_")}`;
 }
 
-/**
- * Sets one option, unless a source with a higher priority has set it already. `place` names the
- * source in errors.
- */
-function setOption(command: Command, option: Option, text: string, place: string, source: "env" | "config"): void {
-  const name = option.attributeName();
-  const currentSource = command.getOptionValueSource(name);
-  if (currentSource !== undefined && currentSource !== "default") return;
-  command.setOptionValueWithSource(name, parseValue(option, text, place), source);
+function isUnset(command: Command, name: string): boolean {
+  return (command.getOptionValueSource(name) ?? "default") === "default";
 }
 
-function parseValue(option: Option, text: string, place: string): unknown {
-  if (option.isBoolean()) {
-    if (text === "true" || text === "1") return true;
-    if (text === "false" || text === "0") return false;
-    throw settingError(`${place} is ${JSON.stringify(text)}`, "it must be true or false");
-  }
+function parseVariable(option: Option, text: string): unknown {
   try {
-    return option.parseArg === undefined ? text : option.parseArg(text, option.defaultValue);
+    return parseSetting(option, text);
   } catch (error) {
-    throw settingError(`${place} is ${JSON.stringify(text)}`, (error as Error).message);
+    const message = `${environmentVariable(option)} is ${JSON.stringify(text)}: ${(error as Error).message}`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
   }
-}
-
-function readSettings(file: string): object {
-  let settings: unknown;
-  try {
-    settings = JSON.parse(readFileSync(file, "utf8"));
-  } catch (error) {
-    throw settingError(`the settings in ${file} cannot be read`, (error as Error).message);
-  }
-  if (typeof settings === "object" && settings !== null && !Array.isArray(settings)) return settings;
-  throw settingError(`${file} has no settings`, "it must be a JSON object");
-}
-
-/**
- * Converts a value from the file to the text that its command-line option takes, for instance
- * `{ "1": "a:7401" }` to `1=a:7401`.
- */
-function toFlagText(value: unknown): string {
-  if (Array.isArray(value)) return value.join(",");
-  if (typeof value !== "object" || value === null) return String(value);
-  return Object.entries(value)
-    .map(([name, each]) => `${name}=${each}`)
-    .join(",");
-}
-
-function settingError(what: string, why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `${what}: ${why}`);
 }

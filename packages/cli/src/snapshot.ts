@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { shellWord } from "@quorate/io";
 import type { SavedSnapshot } from "@quorate/log";
 import { QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -13,7 +14,7 @@ import {
   toSavedCluster,
 } from "@quorate/server";
 import { loadMachines, machineOption } from "./load-machines.ts";
-import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { type CommonOptions, splitList, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 
 interface SaveOptions extends CommonOptions {
@@ -119,7 +120,9 @@ async function restore(file: string, options: RestoreOptions): Promise<void> {
   const peers = restored.nodes.map(({ node }) => `${node}=HOST:PORT`).join(",");
   print("Start each node with your own addresses:");
   for (const { node, folder } of restored.nodes)
-    print(`  quorate serve --cluster ${restored.cluster} --id ${node} --data ${folder} --peers ${peers}`);
+    print(
+      `  quorate serve --cluster ${shellWord(restored.cluster)} --id ${node} --data ${shellWord(folder)} --peers ${peers}`,
+    );
 }
 
 /** Returns warnings about what is lost when a restored cluster replaces the original one. */
@@ -172,7 +175,7 @@ function groupToJson({ note, head }: SavedSnapshot): Readonly<Record<string, unk
 }
 
 function parseNodes(text: string): number[] {
-  const nodes = text.split(",").map(Number);
+  const nodes = splitList(text).map(Number);
   if (nodes.some((node) => !Number.isInteger(node)))
     throw new QuorateError("BAD_OPTION", "not-applied", `--nodes ${text} is not a list of node ids such as 1,2,3`);
   return nodes;

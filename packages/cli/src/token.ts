@@ -1,16 +1,8 @@
-import { existsSync } from "node:fs";
-
 import { QuorateError } from "@quorate/machine";
 import { type Command, Option } from "commander";
-import {
-  allowsRequests,
-  type Grants,
-  hashOf,
-  newToken,
-  readTokens,
-  type StoredToken,
-  writeTokens,
-} from "@quorate/server";
+import { allowsRequests, type Grants, hashOf, newToken, type StoredToken } from "@quorate/server";
+import { changeTokens, readTokens } from "@quorate/server/tokens-file";
+import { parsePath } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
 interface FileOptions {
@@ -55,7 +47,12 @@ export function addToken(program: Command): void {
 
 function withFile(command: Command): Command {
   return command
-    .addOption(new Option("--tokens <file>", "the tokens file").env("QUORATE_TOKENS").default("tokens.json"))
+    .addOption(
+      new Option("--tokens <file>", "the tokens file")
+        .argParser(parsePath)
+        .env("QUORATE_TOKENS")
+        .default("tokens.json"),
+    )
     .option("--json", "print JSON", false);
 }
 
@@ -63,19 +60,22 @@ function collect(value: string, earlierValues: readonly string[]): readonly stri
   return [...earlierValues, value];
 }
 
-function add(name: string, { tokens: file, json, read, write, lock, machine, metrics, admin }: AddOptions): void {
+async function add(
+  name: string,
+  { tokens: file, json, read, write, lock, machine, metrics, admin }: AddOptions,
+): Promise<void> {
+  if (name === "") throw tokensError("the name is empty");
   const grants: Grants = { read, write, lock, machines: machine, metrics, admin };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
       `token "${name}" would allow nothing: add --read, --write, --lock, --machine, --metrics or --admin`,
     );
   }
-  const tokens = existsSync(file) ? readTokens(file) : [];
-  if (tokens.some((each) => each.name === name)) {
-    throw tokensError(`${file} has a token "${name}" already: remove it first, or choose another name`);
-  }
   const token = newToken();
-  writeTokens(file, [...tokens, { name, sha256: hashOf(token), ...grants }]);
+  await changeTokens(file, (tokens) => {
+    if (!tokens.some((each) => each.name === name)) return [...tokens, { name, sha256: hashOf(token), ...grants }];
+    throw tokensError(`${file} has a token "${name}" already: remove it first, or choose another name`);
+  });
   if (json) printJson({ name, token });
   else print(token);
 }
@@ -90,11 +90,11 @@ function list({ tokens: file, json }: FileOptions): void {
   );
 }
 
-function remove(name: string, { tokens: file, json }: FileOptions): void {
-  const tokens = readTokens(file);
-  const remainingTokens = tokens.filter((token) => token.name !== name);
-  if (remainingTokens.length === tokens.length) throw tokensError(`${file} has no token "${name}"`);
-  writeTokens(file, remainingTokens);
+async function remove(name: string, { tokens: file, json }: FileOptions): Promise<void> {
+  await changeTokens(file, (tokens) => {
+    if (tokens.some((token) => token.name === name)) return tokens.filter((token) => token.name !== name);
+    throw tokensError(`${file} has no token "${name}"`);
+  });
   if (json) printJson({ removed: name });
   else print(`removed ${name}`);
 }

@@ -3,14 +3,15 @@ import { join } from "node:path";
 
 import type { Command } from "commander";
 
+import { shellWord } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
 import { type LoadedIdentity, loadIdentity } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
 import { CONTROL_URL_VARIABLE, promiseOf } from "@quorate/server";
 import { groupsOption, machineOption } from "./load-machines.ts";
-import { wholeNumber } from "./options.ts";
-import { print, printJson } from "./output.ts";
+import { parsePath, splitList, wholeNumber } from "./options.ts";
+import { print, printJson, printMessage } from "./output.ts";
 import type { FailedNotice, ServeNotice } from "./serve.ts";
 import { serveControl } from "./up-control.ts";
 import { UpReplica } from "./up-replica.ts";
@@ -40,7 +41,7 @@ export function addUp(program: Command): void {
   program
     .command("up")
     .option("--ports <list>", "ports of the three nodes", parsePorts, [7401, 7402, 7403])
-    .option("--data <folder>", "create one folder per node in this folder", ".quorate")
+    .option("--data <folder>", "create one folder per node in this folder", parsePath, ".quorate")
     .option("--without <id>", "do not start this node, for example because its folder is lost", wholeNumber(1, 3))
     .addOption(machineOption())
     .addOption(groupsOption())
@@ -50,13 +51,17 @@ export function addUp(program: Command): void {
 }
 
 function parseZones(text: string): string[] {
-  const zones = text.split(",").map((zone) => zone.trim());
+  // A zone may be empty, so only a fourth, empty one counts as a trailing comma.
+  const zones = text
+    .replace(/^((?:[^,]*,){2}[^,]*),\s*$/, "$1")
+    .split(",")
+    .map((zone) => zone.trim());
   if (zones.length === 3) return zones;
   throw new QuorateError("BAD_OPTION", "not-applied", `--zones ${text} is not a list of three names such as a,b,c`);
 }
 
 function parsePorts(text: string): number[] {
-  const ports = text.split(",").map(Number);
+  const ports = splitList(text).map(Number);
   const isInvalid =
     ports.length !== 3 ||
     new Set(ports).size !== 3 ||
@@ -120,7 +125,7 @@ async function up(options: UpOptions): Promise<void> {
   });
   const onEnded = (member: UpReplica, code: number | null, signal: string | null): void => {
     if (stopping || member.isKilled) return;
-    process.stderr.write(`quorate: ${describeEnd(member, code, signal)}\n`);
+    printMessage(describeEnd(member, code, signal));
     if (members.every(({ state }) => state === "ended")) void stop(1);
   };
   const readyPromises = [...addresses]
@@ -153,7 +158,7 @@ async function up(options: UpOptions): Promise<void> {
       for (const line of exampleCommands(members)) print(line);
     }
   } catch (error) {
-    if (!stopping) process.stderr.write(`quorate: ${error instanceof Error ? error.message : String(error)}\n`);
+    if (!stopping) printMessage(error instanceof Error ? error.message : String(error));
     await stop(1);
   }
 }
@@ -220,7 +225,7 @@ function failIfStalled<T>(members: readonly UpReplica[], ready: Promise<T>): Pro
 
 function describeEnd({ id, args }: UpReplica, code: number | null, signal: string | null): string {
   const how = signal === null ? `exit code ${code}` : signal;
-  const restartCommand = `${commandHere()} serve ${args.join(" ")}`;
+  const restartCommand = `${commandHere()} serve ${args.map((word) => shellWord(word)).join(" ")}`;
   return `node ${id} stopped (${how}). The cluster works as long as two nodes run. Start it again with: ${restartCommand}`;
 }
 

@@ -1,8 +1,9 @@
 /** Options of `connect`. */
 export interface ConnectOptions {
   /**
-   * Addresses of any replicas, at least one, each as `ws://host:port` or `host:port`. The client
-   * learns the other addresses from the first replica that answers.
+   * Addresses of any replicas, at least one, each as `host:port`, `ws://host:port` or, behind a
+   * proxy, `wss://host/path`. The client learns the other addresses from the first replica that
+   * answers.
    */
   readonly endpoints: readonly string[];
   /**

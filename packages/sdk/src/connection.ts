@@ -84,6 +84,8 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
 }
 
 function optionsOf(options: ConnectOptions | readonly string[] | string): ConnectOptions {
-  if (typeof options === "string") return { endpoints: options.split(",").map((endpoint) => endpoint.trim()) };
-  return "endpoints" in options ? options : { endpoints: options };
+  if (typeof options === "string") return { endpoints: options.replace(/,\s*$/, "").split(",") };
+  if (!("endpoints" in options)) return { endpoints: options };
+  // A token that was read from a file ends with a line break.
+  return options.token === undefined ? options : { ...options, token: options.token.trim() };
 }

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/machine";
 
 const ADDRESS_PATTERN =
-  /^(?:(?<scheme>wss?):\/\/)?(?:\[(?<six>[0-9a-fA-F:.%]+)\]|(?<name>[^\s:/@?#[\]]+)):(?<port>\d{1,5})\/?$/;
+  /^(?:(?<scheme>wss?):\/\/)?(?:\[(?<six>[0-9a-f:.%]+)\]|(?<name>[^\s:/@?#[\],]+))(?::(?<port>\d{1,5}))?(?<path>\/[^\s?#,]*)?$/i;
 
 /** A host and a port, of a listening socket or of a node to connect to. */
 export interface HostAndPort {
@@ -10,7 +10,8 @@ export interface HostAndPort {
 }
 
 /**
- * Parses an address of the form `host:port`, `ws://host:port` or `[::1]:port`.
+ * Parses an address of the form `host:port`, `ws://host:port` or `[::1]:port`. With a scheme, the
+ * port may be missing. A path, as a reverse proxy may need it, is allowed.
  *
  * @throws QuorateError `BAD_OPTION` for any other form, and for a port above 65535.
  */
@@ -26,9 +27,9 @@ export function parseHostAndPort(address: string): HostAndPort {
  * @param defaultScheme - the scheme of the URL if the address has none.
  */
 export function endpointOf(address: string, defaultScheme: "ws" | "wss" = "ws"): string {
-  const { scheme = defaultScheme, host, port } = parseAddress(address);
+  const { scheme = defaultScheme, host, port, path } = parseAddress(address);
   if (port === 0) throw addressError(address, "nobody can be reached at port 0");
-  return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+  return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${port}${path}`;
 }
 
 /**
@@ -58,14 +59,16 @@ export function isWildcard(address: string): boolean {
   return /^[0.:]+$/.test(parseAddress(address).host);
 }
 
-function parseAddress(address: unknown): HostAndPort & { readonly scheme: string | undefined } {
+function parseAddress(address: unknown): HostAndPort & { readonly scheme: string | undefined; readonly path: string } {
   if (typeof address !== "string") throw addressError(address, "it is not a string");
-  if (/^https?:/.test(address)) throw addressError(address, "nodes speak WebSocket: write ws:// or leave it out");
-  const parts = ADDRESS_PATTERN.exec(address)?.groups;
-  if (parts === undefined) throw addressError(address, "it is not host:port");
-  const port = Number(parts["port"]);
+  if (/^\s*https?:\//i.test(address)) throw addressError(address, "nodes speak WebSocket: write ws:// or leave it out");
+  const parts = ADDRESS_PATTERN.exec(address.trim())?.groups;
+  const scheme = parts?.["scheme"]?.toLowerCase();
+  if (parts === undefined || (scheme ?? parts["port"]) === undefined)
+    throw addressError(address, "it is not host:port");
+  const port = Number(parts["port"] ?? (scheme === "wss" ? 443 : 80));
   if (port > 65_535) throw addressError(address, "the highest port is 65535");
-  return { scheme: parts["scheme"], host: (parts["six"] ?? parts["name"])!, port };
+  return { scheme, host: (parts["six"] ?? parts["name"])!, port, path: (parts["path"] ?? "").replace(/\/+$/, "") };
 }
 
 function addressError(address: unknown, why: string): QuorateError {

@@ -7,6 +7,7 @@ import { connect } from "./connect.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
 import { nodeSettings } from "./node-settings.ts";
+import { tokenSource } from "./security/node-security.ts";
 
 /**
  * A node that runs in this process, and a client of its cluster: `node.kv`, `node.lock` and
@@ -47,7 +48,7 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
   const { cluster, id, tls } = options;
   const settings = nodeSettings(options);
-  const parts = new NodeParts(options, settings);
+  const parts = new NodeParts(options, settings, await tokenSource(options.tokens));
   const { endpoint, replica } = await parts.start();
   const { endpoints } = settings;
   const quorate = connect({

@@ -7,15 +7,7 @@ export { LOG_LEVELS, type LogLevel } from "./observe/event-lines.ts";
 export { createEventLog } from "./observe/event-log.ts";
 export type { NodeEvent } from "./observe/node-event.ts";
 export { TLS_FILES } from "./security/tls-folder.ts";
-export {
-  allowsRequests,
-  type Grants,
-  hashOf,
-  newToken,
-  readTokens,
-  type StoredToken,
-  writeTokens,
-} from "./security/tokens.ts";
+export { allowsRequests, type Grants, hashOf, newToken, type StoredToken } from "./security/tokens.ts";
 export { type RestoredCluster, type RestoredNode, restoreSnapshot } from "./snapshot/restore-snapshot.ts";
 export { type SavedFolders, saveFolders } from "./snapshot/save-folders.ts";
 export { saveSnapshot } from "./snapshot/save-snapshot.ts";

@@ -26,8 +26,8 @@ import type { MetricSources } from "./observe/metrics.ts";
 import { Observation } from "./observe/observation.ts";
 import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
-import { NodeSecurity } from "./security/node-security.ts";
-import { readAddresses, saveAddresses } from "./saved-addresses.ts";
+import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
+import { AddressesFile } from "./saved-addresses.ts";
 
 /** Number of heartbeats that a leader sends within one election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 6;
@@ -50,19 +50,20 @@ export class NodeParts {
   readonly #transport: NodePeerTransport;
   readonly #node: AssembledNode;
   #listener: Listener | null = null;
-  #addressSaveError = "";
+  readonly #addressesFile: AddressesFile;
 
   /** @throws QuorateError `BAD_OPTION` if the files with certificates or tokens cannot be used. */
-  constructor(options: NodeOptions, settings: NodeSettings) {
+  constructor(options: NodeOptions, settings: NodeSettings, readTokens: TokenSource) {
     this.#options = options;
     this.#settings = settings;
     const { onError = printNodeError, onEvent = (): void => undefined } = options;
     this.#onError = guardCallback("onError", onError, ({ message }) => message);
-    this.#security = new NodeSecurity(options, (error) => this.#report(error));
+    this.#security = new NodeSecurity(options, readTokens, (error) => this.#report(error));
     this.#descriptors = createDescriptorReserve();
     const disk = createNodeDisk(options.data, this.#descriptors);
     const reportEvent = guardCallback("onEvent", onEvent, ({ kind }) => kind);
     this.#observation = new Observation(options.id, disk, reportEvent);
+    this.#addressesFile = new AddressesFile(options.data);
     this.#transport = this.#createTransport();
     this.#node = this.#assemble();
     this.#trace = new LogTrace(entryDescriber(this.#node.machines.definitions));
@@ -113,6 +114,7 @@ export class NodeParts {
 
   async #release(): Promise<void> {
     this.#security.close();
+    await this.#addressesFile.close();
     await new Promise<void>((resolve) => this.#listener!.close(resolve));
     this.#descriptors.close();
   }
@@ -127,22 +129,22 @@ export class NodeParts {
       ...this.#listener?.counters(),
       ...this.#transport.counters(),
       ...this.#node.clients.counters(),
-      ...(this.#addressSaveError === "" ? {} : { "addresses-not-saved": 1 }),
+      ...(this.#addressesFile.error === "" ? {} : { "addresses-not-saved": 1 }),
     };
   }
 
   #createTransport(): NodePeerTransport {
-    const { cluster, id, data } = this.#options;
+    const { cluster, id } = this.#options;
     const { tls } = this.#security;
     return createPeerTransport({
       cluster,
       node: id,
       incarnation: () => this.#node.incarnation(),
       peers: this.#settings.endpoints,
-      savedAddresses: readAddresses(data),
+      savedAddresses: this.#addressesFile.read(),
       isMember: (node) => this.#node.mustReach(node),
       memberIncarnation: (node) => this.#node.memberIncarnation(node),
-      saveAddresses: (addresses) => (this.#addressSaveError = saveAddresses(data, addresses)),
+      saveAddresses: (addresses) => this.#addressesFile.save(addresses),
       clock: this.#clock,
       seed: this.#seed,
       ...(tls === undefined ? {} : { tls }),
@@ -216,7 +218,8 @@ export class NodeParts {
   }
 
   #listen(): Promise<Listener> {
-    const { insecure, origins } = this.#options;
+    const { insecure } = this.#options;
+    const { origins } = this.#settings;
     const { tls, access } = this.#security;
     const listenOptions: ListenOptions = {
       ...parseHostAndPort(this.#settings.address),
@@ -228,7 +231,7 @@ export class NodeParts {
       ...(tls === undefined ? {} : { tls: tls() }),
       ...(access === undefined ? {} : { access }),
       ...(insecure === undefined ? {} : { insecure }),
-      ...(origins === undefined ? {} : { origins }),
+      origins,
     };
     return new Promise((resolve, reject) =>
       listen(listenOptions, (error, listener) => {

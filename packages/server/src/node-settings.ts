@@ -13,6 +13,8 @@ export interface NodeSettings {
   readonly initialNodes: readonly number[];
   /** The WebSocket URLs of all known nodes, including this one, by node id. */
   readonly endpoints: ReadonlyMap<number, string>;
+  /** The allowed origins, as browsers send them. */
+  readonly origins: readonly string[];
   readonly leaseMs: number;
   /** The failure domain of the node; empty if it is not set. */
   readonly zone: string;
@@ -41,6 +43,10 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
       node: id,
     });
   }
+  if (/[^:/]\/[^\s/]/.test(address)) {
+    const message = `a node cannot listen on a path, as in ${address}: set listen to host:port, and let a proxy remove the path`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message, { address });
+  }
   checkAddresses(options, [address, ...peers.values()]);
   const addresses = new Map([...peers, [id, peers.get(id) ?? address]]);
   for (const [node, peer] of addresses) if (isWildcard(peer)) throw unreachable(node, peer);
@@ -50,11 +56,24 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
     address,
     initialNodes: [...peers.keys()].sort((one, other) => one - other),
     endpoints: new Map([...addresses].map(([node, peer]) => [node, peerEndpoint(peer)])),
+    origins: (options.origins ?? []).map(originOf),
     leaseMs,
     zone: options.zone ?? "",
     electionTimeoutMs,
     limits: nodeLimits(options.limits ?? {}),
   };
+}
+
+/** Browsers send an origin in lower case, without a slash and without a default port. */
+function originOf(written: string): string {
+  const origin = written.trim().replace(/\/$/, "");
+  if (origin === "null") return origin;
+  if (!/^[a-z][a-z\d+.-]*:\/\/[^/?#*@]*$/i.test(origin) || !URL.canParse(origin)) {
+    const message = `"${written}" is not an origin. Give the scheme and host of one site, as in https://admin.example.org`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+  // `URL` knows no origin for schemes such as `chrome-extension:`.
+  return /^https?:/i.test(origin) ? new URL(origin).origin : origin;
 }
 
 function unreachable(node: number, address: string): QuorateError {

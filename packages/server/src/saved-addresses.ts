@@ -1,36 +1,53 @@
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { replaceFile } from "@quorate/io";
 import type { NodeAddress } from "@quorate/log";
 
 const ADDRESSES_FILE = "addresses.json";
 
 /**
- * Reads the node addresses that this node knew when it last ran. A missing or damaged file counts
- * as empty, because the peers send the addresses again.
+ * The node addresses that this node knew when it last ran. The node can work without the file as
+ * long as one of its peers knows the addresses.
  */
-export function readAddresses(data: string): readonly NodeAddress[] {
-  let value: unknown;
-  try {
-    value = JSON.parse(readFileSync(join(data, ADDRESSES_FILE), "utf8"));
-  } catch {
-    return [];
-  }
-  return Array.isArray(value) ? value.filter(isAddress) : [];
-}
+export class AddressesFile {
+  readonly #path: string;
+  #saved: Promise<void> = Promise.resolve();
+  #isClosed = false;
+  /** Why the last attempt to write the file failed; empty if it succeeded. */
+  error = "";
 
-/**
- * Saves the known addresses of nodes. Returns an empty string, or the reason why saving failed. The
- * node can work without the file as long as one of its peers knows the addresses.
- */
-export function saveAddresses(data: string, addresses: readonly NodeAddress[]): string {
-  const path = join(data, ADDRESSES_FILE);
-  try {
-    writeFileSync(`${path}.new`, `${JSON.stringify(addresses)}\n`);
-    renameSync(`${path}.new`, path);
-    return "";
-  } catch (error) {
-    return error instanceof Error ? error.message : String(error);
+  constructor(data: string) {
+    this.#path = join(data, ADDRESSES_FILE);
+  }
+
+  /** A missing or damaged file counts as empty, because the peers send the addresses again. */
+  read(): readonly NodeAddress[] {
+    let value: unknown;
+    try {
+      value = JSON.parse(readFileSync(this.#path, "utf8"));
+    } catch {
+      return [];
+    }
+    return Array.isArray(value) ? value.filter(isAddress) : [];
+  }
+
+  /** Writes the file in the background, after earlier writes. */
+  save(addresses: readonly NodeAddress[]): void {
+    if (this.#isClosed) return;
+    const text = `${JSON.stringify(addresses)}\n`;
+    this.#saved = this.#saved
+      .then(() => replaceFile(this.#path, text))
+      .then(
+        () => void (this.error = ""),
+        (error: Error) => void (this.error = error.message),
+      );
+  }
+
+  /** Resolves when nothing writes to the data folder any more. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#saved;
   }
 }
 

@@ -8,9 +8,10 @@ import { encodeClientHello } from "@quorate/net/codec";
 import { formatOwnerUri } from "@quorate/net/node";
 import { connect, type Quorate, type QuorateError } from "quorate";
 import { WebSocket } from "ws";
-import { NodeSecurity } from "../../../packages/server/src/security/node-security.ts";
+import { NodeSecurity, tokenSource } from "../../../packages/server/src/security/node-security.ts";
 import { readClientTls } from "../../../packages/server/src/security/tls-folder.ts";
-import { hashOf, newToken, writeTokens } from "../../../packages/server/src/security/tokens.ts";
+import { hashOf, newToken } from "../../../packages/server/src/security/tokens.ts";
+import { writeTokens } from "../write-tokens.ts";
 import { until } from "../../net/sockets.ts";
 import { CLUSTER, type SecuredCluster, startSecured } from "./cluster.ts";
 
@@ -113,7 +114,9 @@ test("a token that is removed while the node starts is refused soon after", asyn
   const file = join(cluster.folder, "early.json");
   const [token, grants] = [newToken(), { read: [], write: [], lock: [], machines: [], metrics: false, admin: true }];
   writeTokens(file, [{ name: "early", sha256: hashOf(token), ...grants }]);
-  const security = new NodeSecurity({ cluster: CLUSTER, id: 1, tokens: file }, (error) => assert.fail(error));
+  const security = new NodeSecurity({ cluster: CLUSTER, id: 1, tokens: file }, await tokenSource(file), (error) =>
+    assert.fail(error),
+  );
   const isKnown = (): boolean => typeof security.access!.admit(token, null) !== "string";
   assert.ok(isKnown());
   writeTokens(file, []);

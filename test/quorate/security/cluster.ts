@@ -13,7 +13,8 @@ import {
   makeCertificate,
 } from "../../../packages/cli/src/make-certificates.ts";
 import { describeEvent } from "../../../packages/server/src/observe/event-lines.ts";
-import { hashOf, newToken, type StoredToken, writeTokens } from "../../../packages/server/src/security/tokens.ts";
+import { hashOf, newToken, type StoredToken } from "../../../packages/server/src/security/tokens.ts";
+import { writeTokens } from "../write-tokens.ts";
 
 /** The name of the cluster in these tests. */
 export const CLUSTER = "vault";

@@ -5,6 +5,12 @@ import { normalName, Numeral } from "./values.ts";
 /** Checks a value from {@link readJson}, and converts it to a `T`. */
 export type Schema<T> = v.GenericSchema<unknown, T>;
 
+/** The schema of a field that may be missing or null. */
+export type Nullish<T> = v.NullishSchema<Schema<T>, undefined>;
+
+/** Refuses the value that is being converted. */
+export type Refuse = (why: string) => never;
+
 /** Fields that people add for other people, because JSON has no comments. */
 const NOTE = /^(?:[$_]?comments?|description|notes?|\$schema|\/\/.*|#.*)$/i;
 const SHOWN_CHARACTERS_MAX = 40;
@@ -20,13 +26,13 @@ export function shown(value: unknown): string {
 /** Converts what `schema` returns. `convert` calls `refuse` with the reason if it cannot. */
 export function converted<Input, Output>(
   schema: Schema<Input>,
-  convert: (input: Input, refuse: (why: string) => never) => Output,
+  convert: (input: Input, refuse: Refuse) => Output,
 ): Schema<Output> {
   return v.pipe(
     schema,
     v.rawTransform(({ dataset, addIssue, NEVER }) => {
       try {
-        return convert(dataset.value, refuse);
+        return convert(dataset.value, throwRefusal);
       } catch (error) {
         if (!(error instanceof Refusal)) throw error;
         addIssue({ message: error.message });
@@ -38,19 +44,26 @@ export function converted<Input, Output>(
 
 class Refusal extends Error {}
 
-function refuse(why: string): never {
+function throwRefusal(why: string): never {
   throw new Refusal(why);
 }
 
 /** Text. A number stands for its digits. */
-export const text: Schema<string> = converted(v.unknown(), (value) => {
+export const text: Schema<string> = converted(v.unknown(), (value, refuse) => {
   if (value instanceof Numeral) return value.text;
   if (typeof value !== "string") return refuse(`must be text in quotes, not ${shown(value)}`);
   return /\p{Cs}/u.test(value) ? refuse("has half of a surrogate pair, which UTF-8 cannot encode") : value;
 });
 
+/** Like {@link text}, but `true` and `false` stand for these words, too. */
+export const scalarText: Schema<string> = v.pipe(
+  v.unknown(),
+  v.transform((value): unknown => (typeof value === "boolean" ? String(value) : value)),
+  text,
+);
+
 /** True or false, also in quotes, or as 1 or 0. */
-export const flag: Schema<boolean> = converted(v.unknown(), (value) => {
+export const flag: Schema<boolean> = converted(v.unknown(), (value, refuse) => {
   const word = typeof value === "boolean" ? String(value) : wordOf(value).toLowerCase();
   if (word === "true" || word === "1") return true;
   return word === "false" || word === "0" ? false : refuse(`must be true or false, not ${shown(value)}`);
@@ -58,9 +71,9 @@ export const flag: Schema<boolean> = converted(v.unknown(), (value) => {
 
 /** A whole number, also in quotes. There it must be plain digits: `"1.000"` may mean a thousand. */
 export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER): Schema<number> {
-  return converted(v.unknown(), (value) => {
+  return converted(v.unknown(), (value, refuse) => {
     const number = value instanceof Numeral || /^[+-]?\d+$/.test(wordOf(value)) ? Number(wordOf(value)) : NaN;
-    if (Number.isInteger(number) && number >= min && number <= max) return number + 0;
+    if (Number.isInteger(number) && number >= min && number <= max) return number;
     return refuse(`must be a whole number from ${min} to ${max}, not ${shown(value)}`);
   });
 }
@@ -82,7 +95,7 @@ export function fields<Entries extends v.ObjectEntries>(
   { allowsNotes = true }: { readonly allowsNotes?: boolean } = {},
 ): Schema<v.InferOutput<v.StrictObjectSchema<Entries, undefined>>> {
   const names = new Map(Object.keys(entries).map((name) => [normalName(name), name]));
-  const renamed = converted(v.unknown(), (value) => {
+  const renamed = converted(v.unknown(), (value, refuse) => {
     const isObject = typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
     if (!isObject) return refuse(`must be a JSON object, not ${shown(value)}`);
     const object = Object.create(null) as Record<string, unknown>;

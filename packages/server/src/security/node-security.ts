@@ -2,12 +2,13 @@ import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 
+import { shellWord } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
 import { readCertificateOwner, type Listener, type NodeTls } from "@quorate/net/node";
 import { isLoopback } from "@quorate/sdk";
 import { ClientAccess } from "./client-access.ts";
 import type { Permission } from "./permission.ts";
-import { readTokens } from "./tokens.ts";
+import type { StoredToken } from "./tokens.ts";
 import { readNodeTls, TLS_FILES } from "./tls-folder.ts";
 import { watchFiles } from "./watch-files.ts";
 
@@ -34,10 +35,20 @@ export function checkAddresses({ cluster, tls, insecure }: SecurityOptions, addr
     "BAD_OPTION",
     "not-applied",
     `${exposed} can be reached from other machines, and without TLS everybody there could read and change everything. ` +
-      `Make certificates with "quorate certs --cluster ${cluster} --peers ID=HOST:PORT,…", and start each node with --tls FOLDER (tls: "FOLDER"). ` +
+      `Make certificates with "quorate certs --cluster ${shellWord(cluster)} --peers ID=HOST:PORT,…", and start each node with --tls FOLDER (tls: "FOLDER"). ` +
       `If you trust everybody in that network, set --insecure (insecure: true)`,
     { address: exposed },
   );
+}
+
+/** Returns the present content of the tokens file. */
+export type TokenSource = () => readonly StoredToken[];
+
+/** Loads the reader only for a node with tokens, so that its libraries slow no other start. */
+export async function tokenSource(file: string | undefined): Promise<TokenSource> {
+  if (file === undefined) return () => [];
+  const { readTokens } = await import("./tokens-file.ts");
+  return () => readTokens(file);
 }
 
 /** The certificates and tokens of one node, kept up to date with their files. */
@@ -47,6 +58,7 @@ export class NodeSecurity {
   /** Returns the present certificates; undefined if the node does not use TLS. */
   readonly tls: (() => NodeTls) | undefined;
   readonly #options: SecurityOptions;
+  readonly #readTokens: TokenSource;
   readonly #report: (error: QuorateError) => void;
   #certificates: NodeTls = {};
   readonly #stopWatching: (() => void)[] = [];
@@ -56,12 +68,13 @@ export class NodeSecurity {
    *   then keeps the previous certificates and tokens.
    * @throws QuorateError `BAD_OPTION` if the files cannot be used.
    */
-  constructor(options: SecurityOptions, report: (error: QuorateError) => void) {
+  constructor(options: SecurityOptions, readTokens: TokenSource, report: (error: QuorateError) => void) {
     this.#options = options;
+    this.#readTokens = readTokens;
     this.#report = report;
     const { tls, tokens, cluster } = options;
     if (tls !== undefined || tokens !== undefined) {
-      this.access = new ClientAccess(cluster, tokens === undefined ? [] : readTokens(tokens));
+      this.access = new ClientAccess(cluster, readTokens());
     }
     if (tls === undefined) return;
     this.#certificates = readNodeTls(tls, cluster, options.id);
@@ -95,7 +108,7 @@ export class NodeSecurity {
   reloadOnChange(listener: Listener): void {
     const { tls, tokens, cluster, id } = this.#options;
     if (tokens !== undefined) {
-      this.#watch(tokens, [tokens], () => this.access?.replaceTokens(readTokens(tokens)));
+      this.#watch(tokens, [tokens], () => this.access?.replaceTokens(this.#readTokens()));
     }
     if (tls !== undefined) {
       const paths = Object.values(TLS_FILES).map((name) => join(tls, name));

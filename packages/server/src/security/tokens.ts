@@ -1,7 +1,4 @@
 import { createHash, randomBytes } from "node:crypto";
-import { chmodSync, closeSync, fsyncSync, openSync, readFileSync, renameSync, writeSync } from "node:fs";
-
-import { QuorateError } from "@quorate/machine";
 
 /**
  * What a token allows. Each prefix stands for all names that begin with it. The empty prefix stands
@@ -54,82 +51,4 @@ export function newToken(): string {
 /** Returns the hash under which a token is stored. */
 export function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
-}
-
-/**
- * Reads a tokens file.
- *
- * @throws QuorateError `BAD_OPTION` if it cannot be read, or if its content is invalid.
- */
-export function readTokens(file: string): readonly StoredToken[] {
-  let value: unknown;
-  try {
-    value = JSON.parse(readFileSync(file, "utf8"));
-  } catch (cause) {
-    // Omit the message of a syntax error, because it quotes the content of the file.
-    const why = cause instanceof SyntaxError ? "it is not valid JSON" : (cause as Error).message;
-    throw tokensError(file, `${why}. Make it with: quorate token add NAME --tokens ${file}`);
-  }
-  const tokens = (value as { readonly tokens?: unknown } | null)?.tokens;
-  if (!Array.isArray(tokens)) throw tokensError(file, `it has no list "tokens"`);
-  const parsedTokens = tokens.map((token, index) =>
-    parseToken(token, () => tokensError(file, `entry ${index + 1} is invalid`)),
-  );
-  if (new Set(parsedTokens.map(({ name }) => name)).size !== parsedTokens.length)
-    throw tokensError(file, "two tokens have one name");
-  return parsedTokens;
-}
-
-/** Replaces a tokens file. A crash leaves either the old or the new content. */
-export function writeTokens(file: string, tokens: readonly StoredToken[]): void {
-  const next = `${file}.new`;
-  try {
-    const descriptor = openSync(next, "w", 0o600);
-    try {
-      chmodSync(next, 0o600);
-      writeSync(descriptor, `${JSON.stringify({ tokens }, null, 2)}\n`);
-      fsyncSync(descriptor);
-    } finally {
-      closeSync(descriptor);
-    }
-    renameSync(next, file);
-  } catch (cause) {
-    const message = `the tokens file ${file} was not changed: ${(cause as Error).message}`;
-    throw new QuorateError("NOT_WRITABLE", "not-applied", message, {}, null, cause);
-  }
-}
-
-function parseToken(value: unknown, invalid: () => QuorateError): StoredToken {
-  if (typeof value !== "object" || value === null) throw invalid();
-  const {
-    name,
-    sha256,
-    read = [],
-    write = [],
-    lock = [],
-    machines = [],
-    metrics = false,
-    admin = false,
-    ...unknown
-  } = value as {
-    readonly [key: string]: unknown;
-  };
-  const isNames = (names: unknown): names is readonly string[] =>
-    Array.isArray(names) && names.every((each) => typeof each === "string");
-  const isValid =
-    typeof name === "string" &&
-    name !== "" &&
-    typeof sha256 === "string" &&
-    /^[0-9a-f]{64}$/.test(sha256) &&
-    typeof metrics === "boolean" &&
-    typeof admin === "boolean" &&
-    // Refuse unknown fields. If a misspelt field were ignored, the token would not have the
-    // permissions that its author intended.
-    Object.keys(unknown).length === 0;
-  if (!isValid || !isNames(read) || !isNames(write) || !isNames(lock) || !isNames(machines)) throw invalid();
-  return { name, sha256, read, write, lock, machines, metrics, admin };
-}
-
-function tokensError(file: string, why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `the tokens file ${file} cannot be used: ${why}`);
 }

@@ -1,6 +1,7 @@
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 
+import { replaceFile } from "@quorate/io";
 import {
   type DiskFile,
   type Done,
@@ -37,37 +38,24 @@ export async function writeSavedFile(
   file: string,
   snapshots: readonly WriteSnapshot[],
 ): Promise<readonly SavedSnapshot[]> {
-  await refuseExisting(file);
-  const unfinishedFile = `${file}.new`;
-  const handle = await open(unfinishedFile, "w").catch((error: unknown) => {
-    throw new QuorateError("NOT_WRITABLE", "not-applied", `${file} cannot be written: ${reasonOf(error)}`, { file });
-  });
-  try {
-    try {
-      await writeSnapshots(handle, snapshots);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
-    const saved = await readSavedFile(unfinishedFile);
-    await rename(unfinishedFile, file);
-    await syncFolder(dirname(resolve(file)));
-    return saved;
-  } catch (error) {
-    await rm(unfinishedFile, { force: true });
-    if ((error as NodeJS.ErrnoException).code === "ENOSPC")
-      throw new QuorateError("DISK_FULL", "not-applied", `there is no disk space for ${file}, so nothing was saved`, {
-        file,
-      });
-    throw error;
-  }
+  let saved: readonly SavedSnapshot[] = [];
+  const writeAndCheck = async (handle: FileHandle, unfinishedFile: string): Promise<void> => {
+    await writeSnapshots(handle, snapshots);
+    await handle.sync();
+    saved = await readSavedFile(unfinishedFile);
+  };
+  await replaceFile(file, writeAndCheck, { mustBeNew: true });
+  return saved;
 }
 
 async function writeSnapshots(handle: FileHandle, snapshots: readonly WriteSnapshot[]): Promise<void> {
   let position = 0;
   const write = async (bytes: Uint8Array): Promise<void> => {
-    await handle.write(bytes, 0, bytes.length, position);
-    position += bytes.length;
+    for (let done = 0; done < bytes.length;) {
+      const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, position);
+      done += bytesWritten;
+      position += bytesWritten;
+    }
   };
   for (const [index, writeSnapshot] of snapshots.entries()) {
     const begin = position;
@@ -113,25 +101,6 @@ export async function readSavedFile(
 /** Converts an operation that ends with a callback into a promise. */
 export function promiseOf<T = void>(begin: (done: Done<T>) => void): Promise<T> {
   return new Promise((settle, reject) => begin((error, value) => (error === null ? settle(value) : reject(error))));
-}
-
-async function refuseExisting(file: string): Promise<void> {
-  const handle = await open(file, "r").catch((error: unknown) => {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-    throw error;
-  });
-  if (handle === null) return;
-  await handle.close();
-  throw new QuorateError("BAD_OPTION", "not-applied", `${file} already exists: choose another name`, { file });
-}
-
-async function syncFolder(folder: string): Promise<void> {
-  const handle = await open(folder, "r");
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }
 
 function reasonOf(error: unknown): string {

@@ -1,0 +1,63 @@
+import { existsSync } from "node:fs";
+
+import { readTextFile, replaceFile, shellWord } from "@quorate/io";
+import { converted, fields, flag, listOf, nullish, readJson, text, unknown } from "@quorate/io/json";
+import { QuorateError } from "@quorate/machine";
+
+import type { StoredToken } from "./tokens.ts";
+
+const names = nullish(listOf(text), []);
+
+// The message must not show the value: somebody may have pasted the token instead of its hash.
+const sha256 = converted(unknown(), (hash, refuse) =>
+  typeof hash === "string" && /^[0-9a-f]{64}$/i.test(hash.trim())
+    ? hash.trim().toLowerCase()
+    : refuse("must be the 64 hexadecimal digits of the token's SHA-256"),
+);
+
+const token = fields(
+  {
+    name: converted(text, (name, refuse) => (name === "" ? refuse("must not be empty") : name)),
+    sha256,
+    read: names,
+    write: names,
+    lock: names,
+    machines: names,
+    metrics: nullish(flag, false),
+    admin: nullish(flag, false),
+  },
+  { allowsNotes: false },
+);
+
+/**
+ * Reads a tokens file.
+ *
+ * @throws QuorateError `BAD_OPTION` if it cannot be read, or if its content is invalid.
+ */
+export function readTokens(file: string): readonly StoredToken[] {
+  if (!existsSync(file)) {
+    const message = `the tokens file ${file} cannot be found. Make it with: quorate token add NAME --tokens ${shellWord(file)}`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
+  }
+  const [knownNames, namesByHash] = [new Set<string>(), new Map<string, string>()];
+  const distinctToken = converted(token, (each, refuse) => {
+    if (knownNames.has(each.name)) refuse(`two tokens have the name "${each.name}"`);
+    const twin = namesByHash.get(each.sha256);
+    if (twin !== undefined) refuse(`"${twin}" and "${each.name}" are the same token: merge them`);
+    knownNames.add(each.name);
+    namesByHash.set(each.sha256, each.name);
+    return each;
+  });
+  const schema = fields({ tokens: listOf(distinctToken), version: nullish(unknown()) });
+  return readJson({ file, text: readTextFile(file), isRewritten: true }, schema).tokens;
+}
+
+/** Replaces a tokens file by what `change` makes of its tokens. A missing file has none. */
+export function changeTokens(
+  file: string,
+  change: (tokens: readonly StoredToken[]) => readonly StoredToken[],
+): Promise<void> {
+  const changedText = (): string =>
+    `${JSON.stringify({ tokens: change(existsSync(file) ? readTokens(file) : []) }, null, 2)}\n`;
+  return replaceFile(file, (handle) => handle.writeFile(changedText()), { mode: 0o600, isShared: true });
+}
