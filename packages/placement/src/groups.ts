@@ -1,5 +1,5 @@
 import type { Member, MembershipEpoch } from "@quorate/paxos";
-import { LAG_SLOTS_MAX } from "./limits.ts";
+import { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
 import { Nodes } from "./nodes.ts";
 import type { GroupReport, View } from "./view.ts";
 
@@ -40,10 +40,17 @@ export interface GroupState {
   readonly membership: MembershipEpoch;
   readonly voters: readonly MemberState[];
   readonly nonVoters: readonly MemberState[];
+  /**
+   * How many voters the group should have in a cluster of this size. Operators choose the voters of
+   * the main group, so it wants those that it has.
+   */
+  readonly wantedVoters: number;
   readonly versions: GroupReport["versions"];
   readonly bytes: number;
   readonly commandsPerSecond: number;
 }
+
+type ReportedGroup = Omit<GroupState, "wantedVoters">;
 
 interface Replica {
   readonly node: number;
@@ -66,13 +73,37 @@ export function readGroups(nodes: Nodes): readonly GroupState[] {
       else replicas.push({ node, report });
     }
   }
-  return [...byGroup.values()]
+  const groups = [...byGroup.values()]
     .flatMap((replicas) => readGroup(nodes, replicas) ?? [])
     .sort((one, other) => one.group - other.group);
+  const main = groups.find(({ group }) => group === MAIN_GROUP);
+  const wanted = countWantedVoters(countStayingNodes(nodes, main), nodes.replicas);
+  return groups.map((each) => ({ ...each, wantedVoters: each === main ? each.voters.length : wanted }));
+}
+
+/**
+ * Returns how many voters a keyed group should have on `nodeCount` nodes. The number is odd, except
+ * for two: a fourth voter without a fifth one would not help if two voters fail.
+ */
+export function countWantedVoters(nodeCount: number, replicas: number = REPLICAS): number {
+  const count = Math.min(replicas, nodeCount);
+  return count > 2 && count % 2 === 0 ? count - 1 : count;
+}
+
+/** Returns whether a group has fewer voters than it should have, however healthy they are. */
+export function lacksVoters({ voters, wantedVoters }: GroupState): boolean {
+  return voters.length < wantedVoters;
+}
+
+/** A new node is a member of the main group before it has registered in the catalog. */
+function countStayingNodes({ present }: Nodes, main: ReportedGroup | undefined): number {
+  const registered = present.filter(({ state }) => state !== "leaving");
+  const members = [...(main?.voters ?? []), ...(main?.nonVoters ?? [])].filter(({ isLeaving }) => !isLeaving);
+  return new Set([...registered, ...members.map(({ member }) => member)].map(({ node }) => node)).size;
 }
 
 /** Returns null if all replicas that report were removed. */
-function readGroup(nodes: Nodes, replicas: readonly Replica[]): GroupState | null {
+function readGroup(nodes: Nodes, replicas: readonly Replica[]): ReportedGroup | null {
   // A removed replica is reported until it has deleted itself. A new member also reports this role,
   // until its first copy of the data is complete. Before that, it does not know that it is a member.
   const members = replicas.filter(({ report }) => report.role !== "removed");

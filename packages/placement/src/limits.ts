@@ -1,3 +1,5 @@
+/** The number of voters that each keyed group should have, if the cluster has that many nodes. */
+export const REPLICAS = 3;
 /** Default of `View.repairAfterMs`. */
 export const REPAIR_AFTER_MS = 300_000;
 const STABLE_AFTER_MS_MAX = 60_000;

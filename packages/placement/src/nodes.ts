@@ -17,10 +17,13 @@ export class Nodes {
   readonly repairAfterMs: number;
   /** See `stableAfterMsOf`. */
   readonly stableAfterMs: number;
+  /** See `View.replicas`. */
+  readonly replicas: number;
   readonly #all: readonly ViewedNode[];
   readonly #byId: ReadonlyMap<number, ViewedNode>;
 
-  constructor({ nodes, repairAfterMs = REPAIR_AFTER_MS }: View) {
+  constructor({ nodes, replicas, repairAfterMs = REPAIR_AFTER_MS }: View) {
+    this.replicas = replicas;
     this.repairAfterMs = repairAfterMs;
     this.stableAfterMs = stableAfterMsOf(repairAfterMs);
     this.#all = nodes;
@@ -86,12 +89,16 @@ export class Nodes {
   }
 
   /** Returns whether a node can get more replicas, and can become the leader of more groups. */
-  isAvailable({ incarnation, state, report }: ViewedNode): boolean {
+  isAvailable(node: ViewedNode): boolean {
+    return this.isHealthy(node) && node.report!.upMs >= this.stableAfterMs;
+  }
+
+  /** Returns whether a node is available, or will be once it has run for `stableAfterMs`. */
+  isHealthy({ incarnation, state, report }: ViewedNode): boolean {
     return (
       state === "up" &&
       report !== null &&
       report.incarnation === incarnation &&
-      report.upMs >= this.stableAfterMs &&
       !report.diskFull &&
       !report.hasLostPromises
     );

@@ -1,6 +1,6 @@
 import type { Member, Members } from "@quorate/paxos";
 import { estimateSizes } from "./estimate-sizes.ts";
-import { type GroupState, type MemberState, readGroups } from "./groups.ts";
+import { type GroupState, MAIN_GROUP, type MemberState, readGroups } from "./groups.ts";
 import { ARRIVALS_MAX } from "./limits.ts";
 import { Loads } from "./loads.ts";
 import { Nodes } from "./nodes.ts";
@@ -26,6 +26,11 @@ export class PlanDraft {
   readonly groups: readonly GroupState[];
   /** The nodes for which `Nodes.isAvailable` is true, in the order of their ids. */
   readonly available: readonly ViewedNode[];
+  /**
+   * The nodes that can get a replica of a group that lacks voters. Voters of the main group need not
+   * have run for `stableAfterMs`, because the cluster relies on them already.
+   */
+  readonly availableAtOnce: readonly ViewedNode[];
   /** The result of `findOutage`. Unless it is null, no new replicas are made. */
   readonly outage: string | null;
   /**
@@ -47,6 +52,12 @@ export class PlanDraft {
     const groups = estimateSizes(readGroups(this.nodes));
     this.groups = groups.filter(({ leader }) => leader !== 0);
     this.available = this.nodes.present.filter((node) => this.nodes.isAvailable(node));
+    const mainVoters = groups.find(({ group }) => group === MAIN_GROUP)?.voters ?? [];
+    const votes = ({ node }: ViewedNode): boolean =>
+      mainVoters.some(({ member, hasCaughtUp }) => member.node === node && hasCaughtUp);
+    this.availableAtOnce = this.nodes.present.filter(
+      (node) => this.available.includes(node) || (this.nodes.isHealthy(node) && votes(node)),
+    );
     this.outage = findOutage(this.nodes);
     for (const { node, report } of this.nodes.present) {
       if (report?.hasLostPromises === true)

@@ -1,5 +1,5 @@
 import { othersInZone } from "./crowding.ts";
-import type { GroupState, MemberState } from "./groups.ts";
+import { type GroupState, lacksVoters, type MemberState } from "./groups.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import type { ViewedNode } from "./view.ts";
 
@@ -17,7 +17,8 @@ export function canRun({ report }: ViewedNode, { group, versions }: GroupState):
 }
 
 /** Returns the nodes that can get a new replica of the group, including busy ones. */
-export function possibleTargets({ available }: PlanDraft, group: GroupState): readonly ViewedNode[] {
+export function possibleTargets(draft: PlanDraft, group: GroupState): readonly ViewedNode[] {
+  const available = lacksVoters(group) ? draft.availableAtOnce : draft.available;
   const members = [...group.voters, ...group.nonVoters].map(({ member }) => member.node);
   return available.filter((node) => !members.includes(node.node) && canRun(node, group));
 }

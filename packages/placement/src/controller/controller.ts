@@ -1,6 +1,7 @@
 import type { CatalogState } from "@quorate/catalog";
 import type { HeldLock, LockClient } from "@quorate/lock";
 import type { Clock, ReadLevel } from "@quorate/machine";
+import { groupsOf, lacksVoters } from "../groups.ts";
 import { REPAIR_AFTER_MS } from "../limits.ts";
 import type { StepStatus, PlacementStatus } from "../messages/status.ts";
 import { stepCodec } from "../messages/step.ts";
@@ -17,6 +18,11 @@ export const CONTROLLER_LOCK = "quorate/placement";
 const ROUNDS_UNTIL_REPAIR = 60;
 const ROUND_MS_MIN = 500;
 const ROUND_MS_MAX = 5_000;
+/**
+ * Pause between rounds while groups that lack voters get them. A round starts only `ARRIVALS_MAX`
+ * copies on each node, so at the usual pace, 64 small groups would stay at risk for minutes.
+ */
+const URGENT_ROUND_MS = 200;
 const TIME_LIMIT = { timeoutMs: 5_000 };
 const STALE_READ = { ...TIME_LIMIT, level: "stale" } as const;
 /**
@@ -83,6 +89,8 @@ export class PlacementController {
   readonly #lastSteps = new Map<number, SentStep>();
   /** See `PlacementStatus.problem`. */
   #problem = "";
+  /** Until this time, rounds follow each other after `URGENT_ROUND_MS`. */
+  #urgentUntilMs = -Infinity;
   #cancelRound: () => void = () => undefined;
   #isClosed = false;
 
@@ -93,7 +101,9 @@ export class PlacementController {
   }
 
   start(): void {
-    this.#cancelRound = this.#options.clock.after(this.#roundMs, () => void this.#run());
+    const { clock } = this.#options;
+    const pauseMs = clock.nowMs() < this.#urgentUntilMs ? URGENT_ROUND_MS : this.#roundMs;
+    this.#cancelRound = clock.after(pauseMs, () => void this.#run());
   }
 
   /**
@@ -186,6 +196,9 @@ export class PlacementController {
     this.#lastPlan = { madeMs: nowMs, steps, notes };
     for (const sent of steps) this.#lastSteps.set(sent.step.group, sent);
     await Promise.all(steps.map((sent, index) => this.#sendAfter(index * STEP_INTERVAL_MS, sent, requests)));
+    const begun = new Set(steps.filter(({ refusal }) => refusal === "").map(({ step }) => step.group));
+    if (begun.size > 0 && groupsOf(view).some((group) => begun.has(group.group) && lacksVoters(group)))
+      this.#urgentUntilMs = clock.nowMs() + this.#roundMs;
     // The catalog lists only the keyed groups, so add the main group.
     for (const { node, incarnation, life } of findEmptiedNodes(view, catalog.groups.length + 1)) {
       const command = { kind: "change-state", node, incarnation, life, state: "removed" } as const;

@@ -1,10 +1,9 @@
 import type { CatalogCommand, CatalogNode, CatalogQuery, CatalogResult, CatalogState } from "@quorate/catalog";
 import type { CallOptions, ReadOptions } from "@quorate/machine";
+import { REPLICAS } from "../limits.ts";
 import { nodeReportCodec } from "../messages/node-report.ts";
 import type { NodeReport, View, ViewedNode } from "../view.ts";
 
-/** The number of voters that each keyed group should have. */
-const REPLICAS = 3;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /**

@@ -1,5 +1,5 @@
 import { othersInZone } from "../crowding.ts";
-import { type GroupState, MAIN_GROUP, type MemberState } from "../groups.ts";
+import { countWantedVoters, type GroupState, lacksVoters, MAIN_GROUP, type MemberState } from "../groups.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { removeVoter } from "../remove-voter.ts";
 import { compareRanks, findTarget, possibleTargets } from "../targets.ts";
@@ -12,25 +12,27 @@ export function removeSurplusVoters(draft: PlanDraft): void {
 
 /** Plans to add one voter to each group that has too few. */
 export function addMissingVoters(draft: PlanDraft): void {
-  for (const group of draft.groups)
-    if (draft.isChangeable(group) && hasTooFewVoters(draft, group)) addVoter(draft, group);
+  for (const group of draft.groups) {
+    if (!draft.isChangeable(group)) continue;
+    if (hasTooFewVoters(draft, group)) addVoter(draft, group);
+    else if (lacksVoters(group)) {
+      const copies = `only ${group.voters.length} of ${group.wantedVoters} copies exist`;
+      draft.notes.add(`${copies}, and no node can take another one yet`, group.group);
+    }
+  }
 }
 
 export function hasTooManyVoters({ replicas }: PlanDraft, { group, voters }: GroupState): boolean {
   return group !== MAIN_GROUP && voters.length > replicas;
 }
 
-/**
- * Returns whether the group needs more voters, and there are nodes for them. The number of voters
- * is odd, except for two: a fourth voter without a fifth one would not help if two voters fail.
- */
+/** Returns whether the group needs more voters, and there are nodes for them. */
 export function hasTooFewVoters(draft: PlanDraft, group: GroupState): boolean {
   const { length } = group.voters;
   if (group.group === MAIN_GROUP) return isReplacementInterrupted(draft, group);
   if (length >= draft.replicas) return false;
   const possible = length + group.nonVoters.length + possibleTargets(draft, group).length;
-  const reachable = Math.min(draft.replicas, possible);
-  return length < (reachable > 2 && reachable % 2 === 0 ? reachable - 1 : reachable);
+  return length < countWantedVoters(possible, draft.replicas);
 }
 
 /**
