@@ -1,6 +1,7 @@
 import { NET_LIMITS } from "../limits.ts";
 import { createPeerTransportOver, type PeerTransport, type PeerTransportOptions } from "../peers/peer-transport.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
+import { NameLookups } from "./name-lookups.ts";
 import { nodeSocket } from "./socket.ts";
 import type { NodeTls } from "./tls.ts";
 
@@ -31,7 +32,9 @@ export interface NodePeerTransport extends PeerTransport {
  */
 export function createPeerTransport({ tls, ...options }: NodePeerTransportOptions): NodePeerTransport {
   const { peerFrameBytesMax, helloMs } = { ...NET_LIMITS, ...options.limits };
+  const names = new NameLookups(options.clock);
   const openSocket = nodeSocket({
+    lookup: names.lookup,
     frameBytesMax: peerFrameBytesMax,
     connectMs: helloMs,
     skipsMasking: true,
@@ -57,7 +60,9 @@ export function createPeerTransport({ tls, ...options }: NodePeerTransportOption
     openSocket: (url, events) => openTracked(events, (trackedEvents) => openSocket(url, trackedEvents)),
   });
   const accept = transport.accept.bind(transport);
+  const status = transport.status.bind(transport);
   return Object.assign(transport, {
+    status: () => status().map((peer) => names.explain(peer)),
     accept: (make: (events: SocketEvents) => Socket) => accept((events) => openTracked(events, make)),
     cutOff(isCutOffNow: boolean) {
       isCutOff = isCutOffNow;

@@ -1,3 +1,4 @@
+import type { LookupFunction } from "node:net";
 import type { PeerCertificate } from "node:tls";
 import { WebSocket } from "ws";
 import { SUB_PROTOCOL } from "../codec/tags.ts";
@@ -5,6 +6,12 @@ import { requireNodeCertificate } from "./certified-peer.ts";
 import { isLoopback } from "./loopback.ts";
 import { type CertificateOwner, type NodeTls, readOwner } from "./tls.ts";
 import { fitReason, type OpenSocket, type Socket, type SocketEvents } from "../socket.ts";
+
+/**
+ * How long a closing socket waits for the close frame of the other side. It keeps the process alive
+ * meanwhile, and `ws` would wait 30 s for a silent node.
+ */
+const CLOSE_LIMIT = { closeTimeout: 500 };
 
 /** Options of {@link nodeSocket}. */
 export interface NodeSocketOptions {
@@ -33,11 +40,13 @@ export interface NodeSocketOptions {
    * at any address.
    */
   readonly certificateProves: "address" | "node";
+  /** Resolves host names. The default is `dns.lookup`. */
+  readonly lookup?: LookupFunction;
 }
 
 /** Returns a function that opens sockets with the `ws` package. */
 export function nodeSocket(options: NodeSocketOptions): OpenSocket {
-  const { tls, certificateProves } = options;
+  const { tls, certificateProves, lookup } = options;
   return (requestedUrl, events) => {
     const url = tls === null ? requestedUrl : requestedUrl.replace(/^ws:/, "wss:");
     let owner: CertificateOwner | null = null;
@@ -51,6 +60,8 @@ export function nodeSocket(options: NodeSocketOptions): OpenSocket {
         maxPayload: options.frameBytesMax,
         handshakeTimeout: options.connectMs,
         skipUTF8Validation: true,
+        ...CLOSE_LIMIT,
+        ...(lookup === undefined ? {} : { lookup }),
         ...(options.skipsMasking || isHiddenFromProxies(url)
           ? { generateMask: (mask: Buffer) => void mask.fill(0) }
           : {}),

@@ -5,6 +5,8 @@ export interface PeerStatus {
   readonly state: "open" | "dialling" | "waiting";
   /** Why the link is not open, as far as known; empty if it is open. */
   readonly why: string;
+  /** True if the link is not open because the host name in `endpoint` does not resolve. */
+  readonly isUnresolved?: boolean;
   readonly queuedBytes: number;
   /**
    * The incarnation of the peer, a number that identifies its disk. 0 if not known, or if there is

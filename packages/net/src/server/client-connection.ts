@@ -196,6 +196,9 @@ export class ClientConnection {
       case "node-request":
         return this.#answerNodeRequest(frame);
       case "ping":
+        // A client whose leader is silent pings other nodes to learn who leads now.
+        this.#port.leaders.refreshIfOld();
+        this.#sendLeaders();
         return this.#writer.write({ kind: "pong", id: frame.id });
     }
   }

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { test } from "node:test";
+import { NameLookups } from "../../../packages/net/src/node/name-lookups.ts";
+import { FakeClock } from "../../client/fake-clock.ts";
+
+const PEER = {
+  node: 2,
+  endpoint: "ws://two.invalid:7401",
+  state: "dialling",
+  why: "silent for too long",
+  queuedBytes: 0,
+  incarnation: 0,
+  hasRival: false,
+} as const;
+
+test("a name counts as unresolved while the name server is silent or denies it, and no longer", async (t) => {
+  const answers: ((error: object | null) => void)[] = [];
+  t.mock.method(dns, "lookup", (_host: string, _options: object, done: () => void) => answers.push(done));
+  const clock = new FakeClock();
+  const names = new NameLookups(clock);
+  const lookUp = () => names.lookup("two.invalid", {}, () => undefined);
+  lookUp();
+  assert.deepEqual(names.explain(PEER), PEER);
+  await clock.pass(2_000);
+  assert.equal(names.explain(PEER).why, "the name two.invalid does not resolve (no answer from the name server)");
+  answers[0]!({ code: "EAI_AGAIN" });
+  lookUp();
+  assert.deepEqual(names.explain(PEER), {
+    ...PEER,
+    why: "the name two.invalid does not resolve (EAI_AGAIN)",
+    isUnresolved: true,
+  });
+  answers[1]!(null);
+  assert.deepEqual(names.explain(PEER), PEER);
+});
