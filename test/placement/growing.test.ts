@@ -24,7 +24,9 @@ test("the plan says why a group that lacks voters gets none", () => {
   model.join();
   const { steps, notes } = plan(model.view());
   assert.deepEqual(steps, []);
-  assert.deepEqual(notes.map(showNote), ["Groups 2, 3: only 1 of 3 copies exist, and no node can take another one yet"]);
+  assert.deepEqual(notes.map(showNote), [
+    "Groups 2, 3: only 1 of 3 copies exist, and no node can take another one yet",
+  ]);
 });
 
 test("new voters of the main group get copies at once, without a pause between the rounds", async () => {
