@@ -208,7 +208,7 @@ test("a node serves although its output goes to a full disk", { skip }, async ()
 });
 
 test("a program whose error output goes to a full disk survives the errors of its node", { skip }, async () => {
-  const errors = import.meta.resolve("../../packages/cluster/src/machine-errors.ts");
+  const errors = import.meta.resolve("../../packages/server/src/print-error.ts");
   const code = `import { printNodeError } from "${errors}"; printNodeError(new Error("no space"));`;
   assert.deepEqual(await runProgram(code, openSync("/dev/full", "w")), [0, null]);
 });

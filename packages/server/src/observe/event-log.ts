@@ -1,4 +1,7 @@
+import { escapeControls, escapeControlsInLines } from "@quorate/io";
+
 import { describeEvent, LOG_LEVELS, type LogLevel } from "./event-lines.ts";
+import { LogOutput } from "./log-output.ts";
 import type { NodeEvent } from "./node-event.ts";
 
 /** Options of {@link createEventLog}. */
@@ -11,35 +14,29 @@ export interface EventLogOptions {
   readonly isReadable: boolean;
 }
 
-/**
- * Maximum size of the lines that wait because they could not be written, in bytes. Further lines
- * are dropped.
- */
-const WAITING_BYTES_MAX = 1024 * 1024;
+type Fields = Readonly<Record<string, unknown>>;
+type WriteLine = (level: LogLevel, text: string, fields: Fields) => void;
 
 /** Returns a function that writes each event as one line to standard error. */
 export async function createEventLog(options: EventLogOptions): Promise<(event: NodeEvent) => void> {
-  const { cluster, node, level, isReadable } = options;
-  if (isReadable) return createReadableLog(node, level);
-  const { default: pino } = await import("pino");
-  const base = { cluster, node };
-  const settings = { base, level, timestamp: pino.stdTimeFunctions.isoTime, formatters: { level: levelField } };
-  // Lines are written immediately, so that none is lost if the process ends.
-  const destination = pino.destination({ fd: 2, sync: true, maxLength: WAITING_BYTES_MAX });
-  // Standard error may be a file on a full disk, and the node must keep running then. Lines that
-  // could not be written stay in memory, and each further line tries to write them again. A dropped
-  // line does not, so write an empty text instead.
-  destination.on("error", () => undefined);
-  destination.on("drop", () => destination.write(""));
-  const logger = pino(settings, destination);
+  const output = new LogOutput((count) => {
+    const text = `${count} lines of this log were dropped, because standard error did not accept them`;
+    writeLine("error", text, { event: "log-lines-dropped", count });
+  });
+  const writeLine = options.isReadable ? writeReadable(options, output) : await writeJson(options, output);
   return (event) => {
-    const described = describeEvent(event);
+    const { level, text } = describeEvent(event);
+    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(options.level)) return;
     const { kind, ...fields } = event;
-    logger[described.level](
-      { event: kind, ...("error" in fields ? errorFields(fields.error) : fields) },
-      described.text,
-    );
+    writeLine(level, text, { event: kind, ...("error" in fields ? errorFields(fields.error) : fields) });
   };
+}
+
+async function writeJson({ cluster, node, level: lowest }: EventLogOptions, output: LogOutput): Promise<WriteLine> {
+  const { default: pino } = await import("pino");
+  const settings = { base: { cluster, node }, timestamp: pino.stdTimeFunctions.isoTime };
+  const logger = pino({ ...settings, level: lowest, formatters: { level: levelField } }, output);
+  return (level, text, fields) => logger[level](fields, text);
 }
 
 function levelField(level: string): { readonly level: string } {
@@ -53,13 +50,11 @@ function errorFields({
   return { code, ...(cause instanceof Error && cause.stack !== undefined ? { stack: cause.stack } : {}) };
 }
 
-function createReadableLog(node: number, lowest: LogLevel): (event: NodeEvent) => void {
-  return (event) => {
-    const { level, text } = describeEvent(event);
-    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(lowest)) return;
+function writeReadable({ node }: EventLogOptions, output: LogOutput): WriteLine {
+  return (level, text, { stack }) => {
     const time = new Date().toTimeString().slice(0, 8);
-    const stack = "error" in event ? errorFields(event.error)["stack"] : undefined;
     const levelPrefix = level === "warn" || level === "error" ? `${level}: ` : "";
-    process.stderr.write(`${time} node ${node} ${levelPrefix}${text}${stack === undefined ? "" : `\n${stack}`}\n`);
+    const stackLines = typeof stack === "string" ? `\n${escapeControlsInLines(stack)}` : "";
+    output.write(`${time} node ${node} ${levelPrefix}${escapeControls(text)}${stackLines}\n`);
   };
 }
