@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { STOPPED_BY_PARENT_VARIABLE, type ServeNotice } from "@quorate/cli/serve";
 import { packageFile } from "@quorate/server/package-file";
+import { inheritedFlags } from "./node-flags.ts";
 
 /** Options of {@link NodeProcess}. */
 export interface NodeProcessOptions {
@@ -35,7 +36,7 @@ export class NodeProcess {
     ];
     // Pass on the Node.js options of this process, such as loaders, only if the node imports files of
     // the caller.
-    const nodeOptions = machines.length === 0 ? [] : process.execArgv;
+    const nodeOptions = machines.length === 0 ? [] : inheritedFlags(process.execArgv);
     this.#node = node;
     this.#child = spawn(process.execPath, [...nodeOptions, packageFile("bin/quorate.js"), ...serveArguments], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
