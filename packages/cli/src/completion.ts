@@ -38,19 +38,27 @@ function completionScript(program: Command, shell: "bash" | "zsh" | "fish"): str
       .toSpliced(0, 0, FISH_FUNCTION)
       .join("\n");
   }
-  const cases = commands.map(({ path, words }) => `    "${path}") words="${words.join(" ")}" ;;`).join("\n");
-  const script = `_quorate() {
-  local word path=quorate words=
-  for word in "\${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
-    case "$word" in -*) break ;; *) path="$path $word" ;; esac
+  const cases = commands.map(({ path, words }) => `    "${path}") offers="${words.join(" ")}" ;;`).join("\n");
+  // In zsh, the variables `path` and `words` are taken.
+  const setOffers = (wordsBeforeCursor: string): string => `  local word typed=quorate offers=
+  for word in ${wordsBeforeCursor}; do
+    case "$word" in -*) break ;; *) typed="$typed $word" ;; esac
   done
-  case "$path" in
+  case "$typed" in
 ${cases}
-  esac
-  COMPREPLY=($(compgen -W "$words" -- "\${COMP_WORDS[COMP_CWORD]}"))
+  esac`;
+  if (shell === "zsh")
+    return `(( $+functions[compdef] )) || { autoload -Uz compinit && compinit -i }
+_quorate() {
+${setOffers('"${(@)words[2,CURRENT-1]}"')}
+  compadd -- \${=offers} || _files
+}
+compdef _quorate quorate`;
+  return `_quorate() {
+${setOffers('"${COMP_WORDS[@]:1:COMP_CWORD-1}"')}
+  COMPREPLY=($(compgen -W "$offers" -- "\${COMP_WORDS[COMP_CWORD]}"))
 }
 complete -o default -F _quorate quorate`;
-  return shell === "zsh" ? `autoload -U +X bashcompinit && bashcompinit\n${script}` : script;
 }
 
 /**
