@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Host } from "@quorate/log";
 import { createNode, freePorts, QuorateError, type QuorateNode } from "quorate";
-import { livenessPage } from "../../../packages/server/src/http/health.ts";
+import { livenessPage, readinessPage } from "../../../packages/server/src/http/health.ts";
 
 const data = await mkdtemp(join(tmpdir(), "quorate-health-"));
 after(() => rm(data, { recursive: true, force: true }));
@@ -27,6 +27,19 @@ test("a node that has failed tells strangers nothing about its data", async () =
   });
   const { status, body } = await reply(null as never);
   assert.deepEqual([status, body], [503, "failed: OUT_OF_RESOURCES. Its log says more\n"]);
+});
+
+test("a probe that arrives during an election gets the answer after it", async () => {
+  const errors = [{ code: "NO_LEADER" }, null];
+  const replica = { state: () => ({ role: "follower" }), read: (...args: any[]) => args.at(-1)(errors.shift()) };
+  const { reply } = readinessPage({
+    host: () => null,
+    replica: () => replica as never,
+    areGroupsServing: () => true,
+    hasCaughtUp: () => Promise.resolve(true),
+    waitsFor: () => "",
+  });
+  assert.equal((await reply(null as never)).status, 200);
 });
 
 test("a node lives from the start, is ready while a quorum follows a leader, and says why it is not", async (t) => {

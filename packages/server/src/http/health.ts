@@ -1,8 +1,14 @@
+import { setTimeout as delay } from "node:timers/promises";
+
 import type { Host, Replica } from "@quorate/log";
 import type { QuorateError } from "@quorate/machine";
 import { probeRead } from "@quorate/net";
 import { NO_PERMISSIONS } from "../security/permission.ts";
 import { type HttpPage, plainText } from "./pages.ts";
+
+/** An election does not make a node unready. Probes give up after 1 s by default, so this is less. */
+const ELECTION_WAIT_MS = 700;
+const PROBE_PAUSE_MS = 25;
 
 /** What the health pages need to know about their node. */
 export interface HealthContext {
@@ -48,7 +54,7 @@ export function readinessPage({ replica, waitsFor, areGroupsServing, hasCaughtUp
       const serving = replica();
       if (serving === null) return plainText(503, `not ready: ${waitsFor()}`);
       if (serving.state().role === "removed") return plainText(503, "not ready: not a member of the cluster");
-      const error = await new Promise<QuorateError | null>((resolve) => probeRead(serving, resolve));
+      const error = await probeAcrossElection(serving);
       if (error !== null) {
         const why = error.code === "NO_LEADER" ? "no quorum confirms a leader" : error.code;
         return plainText(503, `not ready: ${why}`);
@@ -58,4 +64,13 @@ export function readinessPage({ replica, waitsFor, areGroupsServing, hasCaughtUp
       return plainText(200, "ok");
     },
   };
+}
+
+async function probeAcrossElection(replica: Replica): Promise<QuorateError | null> {
+  const endMs = performance.now() + ELECTION_WAIT_MS;
+  for (;;) {
+    const error = await new Promise<QuorateError | null>((resolve) => probeRead(replica, resolve));
+    if ((error?.code !== "NO_LEADER" && error?.code !== "NOT_FORMED") || performance.now() >= endMs) return error;
+    await delay(PROBE_PAUSE_MS);
+  }
 }
