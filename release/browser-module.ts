@@ -2,21 +2,15 @@ import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { FOR_BROWSERS } from "./for-browsers.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** Builds `dist/browser.mjs`, the client library for browsers, as one ES module without imports. */
 export async function buildBrowserModule(): Promise<void> {
   const { outputFiles } = await build({
-    absWorkingDir: root,
+    ...FOR_BROWSERS,
     entryPoints: [join(root, "packages/sdk/src/browser.ts")],
-    bundle: true,
-    format: "esm",
-    conditions: ["quorate-source"],
-    tsconfig: join(root, "tsconfig.base.json"),
-    platform: "browser",
-    target: "es2022",
-    write: false,
   });
   mkdirSync(join(root, "dist"), { recursive: true });
   const file = join(root, "dist/browser.mjs");

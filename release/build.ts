@@ -21,7 +21,7 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { dirname, join, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
 import { buildBrowserModule } from "./browser-module.ts";
@@ -115,7 +115,10 @@ async function buildForNode(): Promise<void> {
 
 /** Returns the path of the declarations that `tsc -b` made for a source file. */
 function declarationsOf(source: string): string {
-  return source.replace("/src/", "/dist/").replace(/\.ts$/u, ".d.ts");
+  const parts = source.split(sep);
+  // The last `src`, because the repository itself may be in a folder of that name.
+  parts[parts.lastIndexOf("src")] = "dist";
+  return parts.join(sep).replace(/\.ts$/u, ".d.ts");
 }
 
 /**
@@ -138,7 +141,7 @@ function copyDeclarations(file: string): string {
   const copy = join(
     dist,
     "types",
-    relative(root, file)
+    relativeWithSlashes(root, file)
       .replace(/^packages\//u, "")
       .replace("dist/", ""),
   );
@@ -155,8 +158,12 @@ function copyDeclarations(file: string): string {
   return copy;
 }
 
+function relativeWithSlashes(from: string, to: string): string {
+  return relative(from, to).replaceAll(sep, "/");
+}
+
 function specifierOf(from: string, to: string): string {
-  const path = relative(dirname(from), to).replace(/\.d\.ts$/u, ".js");
+  const path = relativeWithSlashes(dirname(from), to).replace(/\.d\.ts$/u, ".js");
   return path.startsWith(".") ? path : `./${path}`;
 }
 

@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, transform } from "esbuild";
+import { FOR_BROWSERS } from "./for-browsers.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -13,17 +14,10 @@ export async function buildPage(): Promise<void> {
   const source = join(root, "packages/server/page");
   const read = (file: string): string => readFileSync(file, "utf8");
   const { outputFiles } = await build({
-    absWorkingDir: root,
+    ...FOR_BROWSERS,
     entryPoints: [join(source, "main.ts")],
-    bundle: true,
     minify: true,
-    format: "esm",
-    conditions: ["quorate-source"],
-    tsconfig: join(root, "tsconfig.base.json"),
-    platform: "browser",
-    target: "es2022",
     legalComments: "none",
-    write: false,
   });
   const style = read(join(root, "node_modules/uplot/dist/uPlot.min.css")) + read(join(source, "style.css"));
   const { code } = await transform(style, { loader: "css", minify: true });

@@ -31,7 +31,10 @@ test("a node that has failed tells strangers nothing about its data", async () =
 
 test("a probe that arrives during an election gets the answer after it", async () => {
   const errors = [{ code: "NO_LEADER" }, null];
-  const replica = { state: () => ({ role: "follower" }), read: (...args: any[]) => args.at(-1)(errors.shift()) };
+  const replica = {
+    state: () => ({ role: "follower" }),
+    read: (...args: ((error: unknown) => void)[]) => args.at(-1)!(errors.shift()),
+  };
   const { reply } = readinessPage({
     host: () => null,
     replica: () => replica as never,
