@@ -11,6 +11,7 @@
 // npm run bench -- log-size [--groups N] [--keys N] [--writes N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
 // npm run bench -- recover [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- memory [--nodes N] [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
@@ -35,6 +36,7 @@ import { memoryUse } from "./memory.ts";
 import { pageCost } from "./page-cost.ts";
 import { recoverTimes } from "./recover.ts";
 import { measureRepair } from "./repair.ts";
+import { measureSilentLeader } from "./silent-leader.ts";
 import { simRates } from "./sim.ts";
 import { snapshotStall } from "./snapshot.ts";
 import { startTimes } from "./start.ts";
@@ -54,6 +56,7 @@ const { values, positionals } = parseArgs({
     writes: { type: "string" },
     keys: { type: "string" },
     groups: { type: "string" },
+    rounds: { type: "string" },
     rest: { type: "string" },
     "load-percent": { type: "string" },
     "repair-after": { type: "string" },
@@ -108,6 +111,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     measureDrains(folder, groups, numberOr("keys", 100_000), largeValueBytes, loadShare, repairAfter(), seconds),
   join: () =>
     measureJoins(folder, groups, numberOr("keys", 500_000), largeValueBytes, repairAfter(), numberOr("seconds", 120)),
+  "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
   wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
   recover: async () => ({
     writes,

@@ -273,7 +273,7 @@ test("if a replica answers one of two requests and then falls silent, the client
     return true;
   };
   const reads = Promise.allSettled([w.client.read("kv", words("a")), w.client.read("kv", words("b"))]);
-  await w.clock.pass(2_500);
+  await w.clock.pass(300);
   assert.equal(requests, 2);
   assert.equal(w.cluster.dials, 2);
   await Promise.all([w.client.close(), reads]);

@@ -26,7 +26,13 @@ export interface ClientLimits {
   readonly queuedBytesMax: number;
   /**
    * If a reply is due on a connection, and nothing has arrived for this long, the client sends a
-   * ping.
+   * ping. If that gets no answer for as long again, plus the round trip time, the client asks other
+   * nodes who leads. If the silent node leads nothing any more, its requests go to other nodes.
+   */
+  readonly overdueMs: number;
+  /**
+   * If a reply is due on a connection, and nothing has arrived for this long, the client sends
+   * another ping. It closes the connection soon if other nodes report other leaders.
    */
   readonly pingMs: number;
   /**
@@ -90,6 +96,7 @@ export const CLIENT_LIMITS: ClientLimits = {
   waitingMax: 65_536,
   requestBytesMax: 4 * 1024 * 1024,
   queuedBytesMax: 4 * 1024 * 1024,
+  overdueMs: 100,
   pingMs: 1000,
   silenceMs: 4000,
   unusedMs: 30_000,

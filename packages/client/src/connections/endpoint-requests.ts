@@ -181,6 +181,7 @@ export class EndpointRequests {
         needsNewRelease,
         createFrame,
         state: "waiting",
+        movesOn: () => endpoint === null && !mayChange,
         received: (received: ServerFrame, link: Link) => {
           const answered = decodeAnswer(received);
           if (answered !== null) {

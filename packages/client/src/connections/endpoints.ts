@@ -3,6 +3,7 @@ import type { Dial, NodeEndpoint } from "./dial.ts";
 import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
 import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
 import { type EndpointStatus, Link } from "./link.ts";
+import { OverdueLinks } from "./overdue-links.ts";
 import { type NoAnswerReport, createReport } from "./report.ts";
 import type { Refusals } from "../requests/refusals.ts";
 
@@ -38,6 +39,7 @@ export class Endpoints {
   readonly #links: Link[] = [];
   /** Addresses of the nodes, as last reported by a replica. */
   #addresses: ReadonlyMap<number, string> = new Map();
+  readonly #overdue: OverdueLinks;
   #nextLinkIndex = 0;
   readonly #closedListeners: ((link: Link) => void)[] = [];
   /**
@@ -53,6 +55,8 @@ export class Endpoints {
   constructor(options: EndpointsOptions) {
     this.#options = options;
     this.#configured = new Set(options.endpoints);
+    const { overdueMs } = options.limits;
+    this.#overdue = new OverdueLinks({ links: this.#links, overdueMs, dialNext: () => this.dialNext() });
     for (const endpoint of this.#configured) this.#add(endpoint, 0);
     // Choose the first replica at random: clients that start together must not all begin with the
     // same one.
@@ -121,6 +125,7 @@ export class Endpoints {
       if (staysAtEndpoints && link.isOpen && nowMs - link.leaderlessSinceMs >= TRY_OTHERS_AFTER_MS)
         link.fail("knows no leader");
     }
+    this.#overdue.check(nowMs);
     const open = this.#links.filter((link) => link.isOpen);
     if (!open.some((link) => link.isSilent)) return;
     for (const link of open) this.#suspectFailed(link);
@@ -170,7 +175,7 @@ export class Endpoints {
    */
   nextWakeMs(nowMs: number, isRequestWaiting: boolean): number {
     const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
-    const times: number[] = [];
+    const times = [this.#overdue.nextCheckMs(nowMs)];
     for (const link of this.#links) {
       if (link.isOpen)
         times.push(nowMs + (link.isBusy ? pingMs : silenceMs), link.silentFromMs, link.suspectedAtMs + hedgeMs);
@@ -226,7 +231,7 @@ export class Endpoints {
   nextLinkAfter(link: Link, tried: ReadonlySet<Link>): Link {
     const index = this.#links.indexOf(link) + 1;
     const usableLinks = [...this.#links.slice(index), ...this.#links.slice(0, index)].filter(
-      ({ refusesClient }) => !refusesClient,
+      ({ refusesClient, isBypassed }) => !refusesClient && !isBypassed,
     );
     return usableLinks.find((each) => !tried.has(each)) ?? usableLinks[0] ?? link;
   }
@@ -290,9 +295,14 @@ export class Endpoints {
       endpointsReported: (endpoints) => this.#updateAddresses(endpoints),
       leadersReported: (reporting) => {
         this.#suspectFailed(reporting);
+        this.#overdue.handleAnswer(reporting);
         connectionsChanged();
       },
-      requestSent: () => wakeAt(clock.nowMs() + limits.pingMs),
+      ponged: (answering) => {
+        this.#overdue.handleAnswer(answering);
+        connectionsChanged();
+      },
+      requestSent: () => wakeAt(clock.nowMs() + limits.overdueMs),
       closed: (closed) => {
         for (const listener of this.#closedListeners) listener(closed);
         connectionsChanged();

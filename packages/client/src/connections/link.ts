@@ -13,6 +13,11 @@ const SENDING_FACTOR = 2;
 export interface ResponseHandler {
   /** Whether this is a watch. It may get no frame for a long time, because there are no events. */
   readonly isWatch?: boolean;
+  /**
+   * Returns whether the request leaves a silent replica for another one. If so, it is cancelled, and
+   * `lost` follows. By default, it stays.
+   */
+  movesOn?(): boolean;
   received(frame: ServerFrame, link: Link): void;
   /** Called when the connection ended. The request may or may not have arrived. */
   lost(why: string): void;
@@ -44,6 +49,8 @@ export interface LinkOptions {
   endpointsReported(endpoints: readonly NodeEndpoint[]): void;
   /** Called when the replica has reported which node leads each group. */
   leadersReported(link: Link): void;
+  /** Called when the replica has answered a ping. */
+  ponged?(link: Link): void;
   /**
    * Called when a request is sent while no earlier one waits for an answer. From then on, silence may
    * mean that the connection is dead.
@@ -122,6 +129,14 @@ export class Link {
    * must then wait for the next turn, in which the groups send in a fair order.
    */
   isAwaited = false;
+  /** When `checkOverdue` sent a ping; Infinity if it did not, or if something has arrived since. */
+  #probedMs: number = Infinity;
+  /** Half of the time that it took to open the connection, which needs two round trips or more. */
+  #roundTripMs = 0;
+  /** Whether the last `checkOverdue` found its ping unanswered, and nothing has arrived since. */
+  isOverdue = false;
+  /** Whether requests avoid this replica until something arrives from it (see `OverdueLinks`). */
+  isBypassed = false;
 
   constructor(options: LinkOptions) {
     this.endpoint = options.endpoint;
@@ -132,6 +147,11 @@ export class Link {
 
   get isOpen(): boolean {
     return this.state === "open";
+  }
+
+  /** Whether requests that do not need this particular replica may use the link. */
+  get isUsable(): boolean {
+    return this.state === "open" && !this.isBypassed;
   }
 
   /**
@@ -185,7 +205,7 @@ export class Link {
 
   dial(): void {
     if (this.state !== "idle") return;
-    const { dial, clock, opened, endpointsReported, leadersReported } = this.#options;
+    const { dial, clock, opened, endpointsReported, leadersReported, ponged } = this.#options;
     this.state = "dialling";
     this.dialledAtMs = clock.nowMs();
     const connection: Connection = dial(this.endpoint, {
@@ -196,6 +216,7 @@ export class Link {
         this.why = "";
         this.clientRefusal = "";
         this.openedMs = clock.nowMs();
+        this.#roundTripMs = (this.openedMs - this.dialledAtMs) / 2;
         this.#lastReceivedAtMs = this.openedMs;
         this.#lastCheckedAtMs = this.openedMs;
         this.#lastQueuedBytes = 0;
@@ -213,6 +234,8 @@ export class Link {
         this.#hasReceived = true;
         this.#unansweredSinceMs = this.#dueReplies > 0 ? clock.nowMs() : Infinity;
         this.suspectedAtMs = Infinity;
+        if (this.#probedMs !== Infinity) this.#endProbe();
+        if (frame.kind === "pong") ponged?.(this);
         if (frame.kind === "endpoints") return endpointsReported(frame.endpoints);
         if (frame.kind === "leaders") {
           this.leaders = new Map(frame.leaders.map(({ group, node }) => [group, node]));
@@ -278,7 +301,47 @@ export class Link {
     if (!this.isOpen || !this.isBusy || this.suspectedAtMs !== Infinity) return;
     this.suspectedAtMs = this.#options.clock.nowMs();
     this.#firstSuspectedAtMs = this.suspectedAtMs;
+    this.ping();
+  }
+
+  ping(): void {
     this.send({ kind: "ping", id: this.#nextId++ });
+  }
+
+  /** When `checkOverdue` has something to do; Infinity if no reply is due. */
+  get overdueCheckMs(): number {
+    const { overdueMs } = this.#options.limits;
+    const sinceMs = this.#probedMs === Infinity ? this.#unansweredSinceMs : this.#probedMs;
+    return this.isOpen ? sinceMs + overdueMs + this.#roundTripMs : Infinity;
+  }
+
+  /**
+   * Pings the replica if a reply is late, and sets `isOverdue` if the pong is late, too. A replica
+   * that only waits for its disk or for a quorum answers the ping.
+   */
+  checkOverdue(nowMs: number): void {
+    if (nowMs < this.overdueCheckMs) return;
+    if (this.#probedMs !== Infinity) this.isOverdue = true;
+    else {
+      this.#probedMs = nowMs;
+      this.ping();
+    }
+  }
+
+  /** Sends the requests that can move on to other replicas. The connection stays open for the rest. */
+  bypass(): void {
+    this.isBypassed = true;
+    for (const [id, handler] of this.#handlers.entries()) {
+      if (handler.movesOn?.() !== true) continue;
+      this.cancel(id);
+      handler.lost("it is silent, and other nodes answer");
+    }
+  }
+
+  #endProbe(): void {
+    this.#probedMs = Infinity;
+    this.isOverdue = false;
+    this.isBypassed = false;
   }
 
   /**
@@ -323,7 +386,7 @@ export class Link {
     const mayBeSending = queuedBytes > 0 && !this.#reportsProgress;
     const silentMsMax = (mayBeSending ? SENDING_FACTOR : 1) * (pingAfterMs + silenceMs - pingMs);
     if (silentMs >= silentMsMax) return this.fail(`silent for ${Math.round(silentMs)} ms`);
-    if (silentMs >= pingAfterMs) this.send({ kind: "ping", id: this.#nextId++ });
+    if (silentMs >= pingAfterMs) this.ping();
   }
 
   /** Closes the connection if it was not used for `unusedMs`. */
@@ -344,6 +407,7 @@ export class Link {
     this.#connection = null;
     this.leaders = null;
     this.state = "idle";
+    this.#endProbe();
     this.#handlers.clear();
   }
 
@@ -356,6 +420,7 @@ export class Link {
     this.#connection = null;
     this.leaders = null;
     this.state = "idle";
+    this.#endProbe();
     this.why = why;
     this.clientRefusal = code;
     // If the connection had worked for a while, dial again immediately. Otherwise wait first; the

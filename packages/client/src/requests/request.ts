@@ -109,6 +109,7 @@ export class Request implements ResponseHandler {
   /** Earliest time for the next attempt. The pause grows with the number of refusals. */
   notBeforeMs = 0;
   #refusals = 0;
+  #hasMovedOn = false;
   /** Removes the listener from the user's AbortSignal. */
   stopListening: (() => void) | null = null;
   readonly #owner: RequestOwner;
@@ -153,6 +154,15 @@ export class Request implements ResponseHandler {
     // A read for one particular node must be answered by that node, so it is not passed on.
     const passOn = this.#owner.passesOn(link) && typeof chooseResponder(this.content) !== "number";
     this.#frameId = link.ask((id) => this.#createFrame(id, passOn, minRevision), this);
+  }
+
+  /**
+   * A request moves only once. On a slow network, a large request or reply makes each connection
+   * seem silent, and would never arrive if it began again and again.
+   */
+  movesOn(): boolean {
+    if (this.#hasMovedOn || typeof chooseResponder(this.content) === "number") return false;
+    return (this.#hasMovedOn = true);
   }
 
   received(frame: ServerFrame, link: Link): void {

@@ -39,7 +39,7 @@ export class LeaderSearch implements CallLinks {
     const { endpoints, refusals, hedgeMs } = this.#options;
     if (endpoints.isClosed || refusals.isPaused) return null;
     const { current } = endpoints;
-    if (current.isOpen) return current;
+    if (current.isUsable) return current;
     current.dialIfDue();
     // Give this replica a moment to answer before trying others.
     if (current.isDialledWithin(hedgeMs)) return null;
@@ -57,7 +57,7 @@ export class LeaderSearch implements CallLinks {
 
   listOpen(): readonly Link[] {
     const { current, links } = this.#options.endpoints;
-    return [current, ...links].filter((link) => link.isOpen);
+    return [current, ...links].filter((link) => link.isUsable);
   }
 
   passesOn(link: Link): boolean {
@@ -75,7 +75,7 @@ export class LeaderSearch implements CallLinks {
     const namedLeader = leader > 0 && leader !== link.node ? endpoints.findLinkOfNode(leader) : null;
     // Go to a named leader only once per round: replicas that were removed from the cluster may
     // name each other as the leader forever.
-    const untriedLeader = namedLeader !== null && !this.#tried.has(namedLeader) ? namedLeader : null;
+    const untriedLeader = namedLeader?.isBypassed === false && !this.#tried.has(namedLeader) ? namedLeader : null;
     // During a pause, ignore refusals, unless they name a leader that was not tried yet. For
     // example, an overloaded follower may refuse one call with `OVERLOADED`, which starts a pause.
     // It may refuse the next call with the id of the leader. If the client ignored this id, it
@@ -119,6 +119,6 @@ export class LeaderSearch implements CallLinks {
    * Returns an open link whose replica has not refused a call in this round; null if there is none.
    */
   #findUntriedLink(): Link | null {
-    return this.#options.endpoints.links.find((link) => link.isOpen && !this.#tried.has(link)) ?? null;
+    return this.#options.endpoints.links.find((link) => link.isUsable && !this.#tried.has(link)) ?? null;
   }
 }

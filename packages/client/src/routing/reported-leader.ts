@@ -60,7 +60,7 @@ export class ReportedLeader implements CallLinks {
   listOpen(): readonly Link[] {
     const { current, links } = this.#options.endpoints;
     return [this.#findLeaderLink(), this.#passingLink, current, ...links].filter(
-      (link) => link !== null && link.leaders !== null,
+      (link) => link !== null && link.leaders !== null && !link.isBypassed,
     ) as readonly Link[];
   }
 
@@ -107,7 +107,7 @@ export class ReportedLeader implements CallLinks {
     const { group, endpoints, staysAtOneNode, clock } = this.#options;
     if (staysAtOneNode) return null;
     for (const link of endpoints.links) {
-      if (link.leaders?.get(group) !== link.node) continue;
+      if (link.leaders?.get(group) !== link.node || link.isBypassed) continue;
       const refusedMs = this.#refusedMs.get(link);
       if (refusedMs === undefined || clock.nowMs() - refusedMs >= REPORT_DELAY_MS) return link;
     }
@@ -116,7 +116,8 @@ export class ReportedLeader implements CallLinks {
 
   #choosePassingLink(): Link | null {
     const { current, links } = this.#options.endpoints;
-    const canPass = (link: Link | null): boolean => link !== null && link.leaders !== null && !this.#tried.has(link);
+    const canPass = (link: Link | null): boolean =>
+      link !== null && link.leaders !== null && !link.isBypassed && !this.#tried.has(link);
     if (canPass(this.#passingLink)) return this.#passingLink;
     const findLink = (): Link | null => [current, ...links].find(canPass) ?? null;
     this.#passingLink = findLink();

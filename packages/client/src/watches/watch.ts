@@ -132,6 +132,10 @@ export class Watch implements ResponseHandler {
     else link.fail(`answered a watch with a ${frame.kind}`);
   }
 
+  movesOn(): boolean {
+    return true;
+  }
+
   /** Called when the connection ended. The client calls `resume` when a link is open again. */
   lost(): void {
     this.#link = null;
