@@ -79,5 +79,5 @@ export class OneReducer {
 /** A plain and a keyed machine. */
 export const KINDS: readonly (readonly [string, Setup])[] = [
   ["plain", {}],
-  // ["keyed", { isKeyed: true }],
+  ["keyed", { isKeyed: true }],
 ];

@@ -26,8 +26,9 @@ export interface Activation {
   readonly machine: string;
   readonly version: number;
   /**
-   * The initial image of a machine that the log does not have yet; otherwise empty. All replicas
-   * start from this image, since different releases could create different initial states.
+   * The initial image of a machine that the log does not have yet. All replicas start from this
+   * image, since different releases could create different initial states. For any other machine,
+   * what `StateMachine.upgradeInput` returned, or nothing.
    */
   readonly image: Uint8Array;
 }

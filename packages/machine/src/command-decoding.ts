@@ -18,11 +18,14 @@ export interface DecodedCommand {
 export function decodeCommand(
   { definition, version }: ActiveMachine,
   command: Uint8Array,
+  logVersion: number,
 ): DecodedCommand | { readonly reason: string } {
   try {
     const decoded = definition.codecs.command.decode(command);
     if (version < definition.version && definition.versionFor!(decoded) > version)
       return { reason: `it needs a newer version than ${version}` };
+    if (definition.logVersionFor !== undefined && definition.logVersionFor(decoded) > logVersion)
+      return { reason: "not all nodes run a release of Quorate that knows it" };
     return { command: decoded, position: definition.positions?.ofCommand(decoded) ?? null };
   } catch (error) {
     if (isResourceFailure(error)) throw error;

@@ -27,6 +27,8 @@ import { machineNameOf, machineVersionOf } from "./versions.ts";
 const EMPTY: Uint8Array = new Uint8Array(0);
 const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
 const SKIPPED = "the command was skipped";
+/** The first log version in which `StateMachine.upgrade` gets its input. Older programs ignore it. */
+const UPGRADE_INPUT_SINCE = 3;
 const utf8Encoder = new TextEncoder();
 
 type OnReply = (request: RequestId, settlement: Settlement) => void;
@@ -130,6 +132,20 @@ class ComposedMachine implements Composite {
     return openWatch(this.#activeMachines, this.#activeMachines.get(machine), request, wake, this.#noteFault);
   }
 
+  needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
+    const active = this.#activeMachines.find(machineNameOf(machine));
+    if (active === undefined || active.definition.ignoresFullMemory === true) return false;
+    try {
+      const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
+      if ("reason" in decoded) return false;
+      const at = { ...this.#currentAt(request.session, active), revision: this.revision + 1 };
+      return active.machine.needsMemory?.(decoded.command, at) ?? true;
+    } catch (error) {
+      // A command that throws changes nothing, and its caller gets the error from the log.
+      return isResourceFailure(error);
+    }
+  }
+
   dueMs(): number {
     let dueMs = this.#table.dueMs();
     for (const { definition, machine } of this.#activeMachines.all) {
@@ -144,7 +160,9 @@ class ComposedMachine implements Composite {
   }
 
   activation(machine: string, version: number, logVersion?: number): Activation {
-    const image = this.versions.has(machine) ? EMPTY : this.#activeMachines.initialImage(machine, logVersion);
+    const image = this.versions.has(machine)
+      ? (this.#activeMachines.find(machine)?.machine.upgradeInput?.(version) ?? EMPTY)
+      : this.#activeMachines.initialImage(machine, logVersion);
     return { machine, version, image };
   }
 
@@ -232,18 +250,19 @@ class ComposedMachine implements Composite {
       restore?.push(image.slice());
       return restore?.end();
     }
+    const hasInput = image.length > 0 && this.#activeMachines.logVersion >= UPGRADE_INPUT_SINCE;
     for (let next = versionInForce + 1; next <= version; next++) {
       // If the upgrade is skipped, the older version stays in force.
       if (!this.#begin(machine, "upgrade")) return this.#noteFault(machine, "upgrade", skippedCall());
-      this.#upgrade(machine, next);
+      this.#upgrade(machine, next, hasInput && next === version ? image.slice() : undefined);
     }
   }
 
-  #upgrade(name: string, version: number): void {
+  #upgrade(name: string, version: number, input: Uint8Array | undefined): void {
     const active = this.#activeMachines.upgradeTo(name, version);
     this.revision++;
     try {
-      ignoreRejection(active?.machine.upgrade?.(this.#currentAt(0, active)));
+      ignoreRejection(active?.machine.upgrade?.(this.#currentAt(0, active), input));
     } catch (cause) {
       throw new CallFailure(this.#calls.current, cause, ` at version ${version}`);
     }
@@ -374,7 +393,7 @@ class ComposedMachine implements Composite {
       return this.#settleSkipped({ ...calls.current, key: keyOfEncoded(active, command) }, request);
     let decoded: ReturnType<typeof decodeCommand>;
     try {
-      decoded = decodeCommand(active, command);
+      decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
     } catch (cause) {
       throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, command) }, cause);
     }

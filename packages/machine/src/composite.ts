@@ -78,6 +78,8 @@ export interface Composite {
    * of more than `SessionLimits.resultBytesMax` bytes.
    */
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array>;
+  /** Returns whether a command would make the present state larger. Changes nothing, and never throws. */
+  needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean;
   /** Returns the earliest log time at which something expires; Infinity if nothing will expire. */
   dueMs(): number;
   image(): Image;

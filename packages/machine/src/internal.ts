@@ -11,3 +11,5 @@ export {
   type MachineCall,
   nameStep,
 } from "./machine-calls.ts";
+export type { KeyedConvertCommand, KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition.ts";
+export type { KeyMemory } from "./keyed/key-memory.ts";

@@ -83,6 +83,10 @@ export class ObservedComposite implements Composite {
     return this.#inner.watch(machine, request, wake);
   }
 
+  needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
+    return this.#inner.needsMemory(request, machine, command);
+  }
+
   dueMs(): number {
     return this.#inner.dueMs();
   }

@@ -11,12 +11,11 @@ export function findMemoryRefusal(
   context: ReplicaContext,
   members: Members,
   composite: Composite,
-  { request, machine }: BatchCommand,
+  { request, machine, command }: BatchCommand,
 ): QuorateError | null {
   const node = findMemberWithFullMemory(context, members);
-  return node !== 0 && machine !== "session" && composite.versions.size > 0
-    ? memoryFull(context.group, node, request)
-    : null;
+  if (node === 0 || !composite.needsMemory(request, machine, command)) return null;
+  return memoryFull(context.group, node, request);
 }
 
 /**

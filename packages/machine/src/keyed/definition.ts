@@ -1,5 +1,6 @@
 import type { ReducerDefinition } from "../reducer/definition.ts";
 import type { MachineDefinition } from "../state-machine.ts";
+import type { KeyMemory } from "./key-memory.ts";
 
 /** Maximum length of a key, in UTF-16 code units. The minimum is 1. */
 export const KEY_LENGTH_MAX = 512;
@@ -25,14 +26,42 @@ export interface KeyedListQuery {
   readonly limit: number;
 }
 
+/** Asks how many keys each version has, and for one page of the keys that are not in the version in force. */
+export interface KeyedOutdatedQuery {
+  readonly kind: "outdated";
+  /** As in {@link KeyedListQuery}, but `limit` may be 0. */
+  readonly after: string;
+  readonly limit: number;
+}
+
+export interface KeyedOutdatedAnswer {
+  readonly kind: "outdated";
+  /** The version in force. */
+  readonly version: number;
+  readonly counts: readonly (readonly [version: number, keys: number])[];
+  readonly keys: readonly string[];
+  /** The `after` of the next page; null if this is the last one. A page may be empty. */
+  readonly next: string | null;
+}
+
+/**
+ * Stores up to `KEY_LIST_MAX` keys in the version in force. Its result lists those for which `upgrade`
+ * threw. It has the empty key, which no other command can have.
+ */
+export type KeyedConvertCommand = readonly [key: "", command: { readonly convert: readonly string[] }];
+
+/** The first log version that knows {@link KeyedConvertCommand}. */
+export const CONVERTS_SINCE = 3;
+
 /** The message types of a machine made by `keyed`. */
 export interface KeyedShape<State, Command, Result, Query, Answer> {
   command: readonly [key: string, command: Command];
   result: Result;
-  query: KeyedAskQuery<Query> | KeyedListQuery;
+  query: KeyedAskQuery<Query> | KeyedListQuery | KeyedOutdatedQuery;
   answer:
     | { readonly kind: "ask"; readonly answer: Answer }
-    | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean };
+    | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean }
+    | KeyedOutdatedAnswer;
   /** The key to watch. */
   watch: string;
   event: State;
@@ -44,4 +73,6 @@ export interface KeyedMachineDefinition<State, Command, Result, Query = null, An
 > {
   /** The reducer that each key runs. */
   readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
+  /** For the nodes that run this machine. */
+  readonly keyMemory?: KeyMemory;
 }

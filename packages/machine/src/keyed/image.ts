@@ -1,69 +1,103 @@
 import { checkInt, checkList, checkText, checkTuple } from "../check.ts";
-import { corruptImage, recordViewRestore } from "../record-image.ts";
-import { decodeDueMs, type TimedReducer, encodeDueMs } from "../reducer/timed-reducer.ts";
-import type { Restore } from "../state-machine.ts";
-import { cbor, decodeCbor, encodePreparedAsView } from "../value/cbor.ts";
+import { concatenate } from "../concatenate.ts";
+import { corruptImage, recordImage, recordViewRestore } from "../record-image.ts";
+import { decodeDueMs, encodeDueMs } from "../reducer/timed-reducer.ts";
+import type { Image, Restore } from "../state-machine.ts";
+import { cbor, encodePreparedAsView } from "../value/cbor.ts";
 import { prepareValue } from "../value/prepare.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
-import { type FrozenKeyStates, KeyStates } from "./key-states.ts";
+import { type FrozenKeyStates, type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
+import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /**
- * The first record of each key: the key, the version of its state, the log time at which its timer
- * fires, and its sessions.
+ * An image is a list of records:
+ *
+ * - the number of keys; or, if there are proofs (from log version 3 on), this number and the proofs
+ * - the initial state
+ * - for each key, in key order: its head, then its state
  */
-const keyCodec = cbor(
+
+/** The key, the version of its state, the log time at which its timer fires, and its sessions. */
+const keyHeadCodec = cbor(
   checkTuple(
     checkText(KEY_LENGTH_MAX),
     checkInt(1, Number.MAX_SAFE_INTEGER),
-    (value) => encodeDueMs(decodeDueMs(value)),
+    decodeDueMs,
     checkList(checkInt(1, Number.MAX_SAFE_INTEGER), Infinity),
   ),
 );
-const countCodec = cbor(checkInt(0, Number.MAX_SAFE_INTEGER));
+const checkCount = checkInt(0, Number.MAX_SAFE_INTEGER);
+const checkHead = checkTuple(checkCount, checkUpgradeProofs);
+const headCodec = cbor((value) => checkHead(typeof value === "number" ? [value, []] : value));
 
-/**
- * Yields the records of an image. The first two are the number of keys and the initial state. Then
- * each key has two records, in key order: the key with its version, due time and sessions, and then
- * its state.
- */
-export function* keyStateRecords<State>(
-  reducer: Pick<TimedReducer<State, never, never, never, never>, "prepare">,
-  initial: State,
-  states: FrozenKeyStates<State>,
-): Generator<Uint8Array> {
-  yield countCodec.encode(states.size);
-  yield encodePreparedAsView(reducer.prepare(initial));
-  for (const { key, version, dueMs, sessions, state } of states.values()) {
-    // `prepareValue` is slow for arrays. Only the due time needs it, because cbor-x writes −0 as 0.
-    yield encodePreparedAsView([key, version, prepareValue(encodeDueMs(dueMs), Infinity), sessions]);
-    yield encodePreparedAsView(reducer.prepare(state));
+/** What an image has besides the keys. */
+export interface KeyedHead {
+  /** The encoded state of every key that is not stored. */
+  readonly initial: Uint8Array;
+  readonly proofs: readonly UpgradeProof[];
+}
+
+export function keyedImage<State>(head: KeyedHead, states: FrozenKeyStates<State>): Image {
+  return recordImage(imageRecords(head, states), () => states.release());
+}
+
+function* imageRecords<State>({ initial, proofs }: KeyedHead, states: FrozenKeyStates<State>): Generator<Uint8Array> {
+  yield encodePreparedAsView(proofs.length === 0 ? states.size : [states.size, proofs]);
+  yield initial;
+  for (const stored of states.keys()) {
+    yield encodeKeyHead(stored);
+    yield states.bytesOf(stored);
   }
 }
 
-/**
- * Returns a reader for an image. At the end of the image, the reader passes the content to `make`,
- * which builds the machine.
- */
-export function restoreKeyStates<State, M>(make: (states: KeyStates<State>, initial: State) => M): Restore<M> {
-  const states = new KeyStates<State>();
+/** Yields the two records of each key as one. Releases `states` at the end, or when `return` is called. */
+export function keyedParts<State>(states: FrozenKeyStates<State>): IterableIterator<readonly [string, Uint8Array]> {
+  const keys = states.keys();
+  // A generator would not notice a `return` before its first `next`.
+  const parts: Required<Omit<IterableIterator<readonly [string, Uint8Array]>, "throw">> = {
+    [Symbol.iterator]: () => parts,
+    next() {
+      const { done, value } = keys.next();
+      if (done === true) return parts.return();
+      return { value: [value.key, concatenate([encodeKeyHead(value), states.bytesOf(value)])] };
+    },
+    return() {
+      states.release();
+      return { done: true, value: undefined };
+    },
+  };
+  return parts;
+}
+
+function encodeKeyHead<State>({ key, version, dueMs, sessions }: StoredKey<State>): Uint8Array {
+  // `prepareValue` is slow for arrays. Only the due time needs it, because cbor-x writes −0 as 0.
+  return encodePreparedAsView([key, version, dueMs === 0 ? prepareValue(dueMs) : encodeDueMs(dueMs), sessions]);
+}
+
+/** Returns a reader that adds the keys of an image to `states`, and at the end calls `make`. */
+export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head: KeyedHead) => M): Restore<M> {
   let keysLeft = -1;
-  let initial: { readonly state: State } | null = null;
-  let pendingKey: ReturnType<typeof keyCodec.decode> | null = null;
+  let proofs: readonly UpgradeProof[] = [];
+  let initial: Uint8Array | null = null;
+  let keyHead: ReturnType<typeof keyHeadCodec.decode> | null = null;
+  let lastKey = "";
   return recordViewRestore(
     (bytes) => {
-      if (keysLeft < 0) keysLeft = countCodec.decode(bytes);
-      else if (initial === null) initial = { state: decodeCbor(bytes) as State };
-      else if (pendingKey === null) pendingKey = keyCodec.decode(bytes);
+      if (keysLeft < 0) [keysLeft, proofs] = headCodec.decode(bytes);
+      else if (initial === null) initial = bytes.slice();
+      else if (keyHead === null) keyHead = keyHeadCodec.decode(bytes);
       else {
-        const [key, version, dueMs, sessions] = pendingKey;
-        pendingKey = null;
-        states.set(key, { key, version, dueMs: decodeDueMs(dueMs), sessions, state: decodeCbor(bytes) as State });
+        const [key, version, dueMs, sessions] = keyHead;
+        if (key <= lastKey || keysLeft === 0) throw corruptImage("its keys are out of order, or more than it says");
+        states.restore(key, { version, dueMs, sessions: sessions.length === 0 ? NO_SESSIONS : sessions }, bytes);
+        keyHead = null;
+        lastKey = key;
         keysLeft -= 1;
       }
     },
     () => {
-      if (keysLeft !== 0 || initial === null) throw corruptImage("it has fewer keys than it says, or more");
-      return make(states, initial.state);
+      if (keysLeft !== 0 || initial === null) throw corruptImage("it has fewer keys than it says");
+      return make({ initial, proofs });
     },
   );
 }

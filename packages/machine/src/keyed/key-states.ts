@@ -1,46 +1,100 @@
 import { DueKeys } from "../sorted/due-keys.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "../sorted/sorted-map.ts";
+import type { StateCell, StateCells } from "./state-cells.ts";
 
-/** The state of one key, with its timer and sessions. Immutable. */
-export interface KeyState<State> {
-  readonly key: string;
-  readonly state: State;
+export const NO_SESSIONS: readonly number[] = [];
+
+/** What a key has besides its state. */
+export interface KeyFacts {
   /** Log time at which the timer fires; Infinity if the timer does not run. */
-  readonly dueMs: number;
-  /** The version of the machine in whose format `state` is stored. */
-  readonly version: number;
+  dueMs: number;
+  /** The version of the machine in whose format the state is stored. */
+  version: number;
   /**
    * The living sessions that have sent commands to this key, in ascending order. Sessions are only
    * recorded while a version that has `sessionEnded` is in force.
    */
-  readonly sessions: readonly number[];
+  sessions: readonly number[];
 }
 
-/** All states at one moment, in key order. */
-export type FrozenKeyStates<State> = Pick<SortedMap<string, KeyState<State>>, "size" | "values">;
+/** The content of a key. */
+export interface KeyState<State> extends Readonly<KeyFacts> {
+  readonly state: State;
+}
 
-/** The states of all keys, with two indexes derived from them: by due time and by session. */
+/** A key as it is stored. `KeyStates.set` changes or replaces this object. */
+export interface StoredKey<State> extends KeyFacts, StateCell<State> {}
+
+/** All keys at one moment. */
+export interface FrozenKeyStates<State> {
+  readonly size: number;
+  /** In key order. */
+  keys(): IterableIterator<StoredKey<State>>;
+  /** Returns the encoded state of one of `keys`, as a view that is valid until the next call or step. */
+  bytesOf(stored: StoredKey<State>): Uint8Array;
+  /** Until this is called, each change copies its key. */
+  release(): void;
+}
+
+/** The states of all keys, with indexes derived from them: by due time, by session and by version. */
 export class KeyStates<State> {
   readonly due: DueKeys = new DueKeys();
-  readonly #ordered: SortedMap<string, KeyState<State>> = createSortedMap(compareKeys);
+  /** The number of keys by the version in whose format they are stored. */
+  readonly versions: Map<number, number> = new Map<number, number>();
+  readonly cells: StateCells<State>;
+  readonly #ordered: SortedMap<string, StoredKey<State>> = createSortedMap(compareKeys);
   readonly #bySession = new Map<number, Set<string>>();
 
-  get(key: string): KeyState<State> | undefined {
+  constructor(cells: StateCells<State>) {
+    this.cells = cells;
+  }
+
+  get(key: string): StoredKey<State> | undefined {
     return this.#ordered.get(key);
   }
 
-  /** Replaces the state of `key`; undefined removes it. */
-  set(key: string, next: KeyState<State> | undefined): void {
-    const before = this.#ordered.get(key);
-    if (before !== undefined) this.#removeFromIndexes(before);
-    if (next === undefined) return void this.#ordered.delete(key);
-    this.#ordered.set(key, next);
-    if (next.dueMs !== Infinity) this.due.add(key, next.dueMs);
-    for (const session of next.sessions) {
-      const keys = this.#bySession.get(session);
-      if (keys === undefined) this.#bySession.set(session, new Set([key]));
-      else keys.add(key);
+  /** Returns the content of a key, which is decoded if need be. */
+  read(stored: StoredKey<State>): KeyState<State> {
+    const { dueMs, version, sessions } = stored;
+    return { state: this.cells.read(stored), dueMs, version, sessions };
+  }
+
+  /**
+   * Replaces the content of `key`; undefined removes the key. If this throws, nothing has changed.
+   *
+   * @param stored - what `get` returns for `key`.
+   * @param isSameState - whether `next.state` is the state that the key has.
+   */
+  set(
+    key: string,
+    stored: StoredKey<State> | undefined,
+    next: KeyState<State> | undefined,
+    isSameState: boolean,
+  ): void {
+    if (next === undefined) return stored === undefined ? undefined : this.#delete(stored);
+    if (stored === undefined) {
+      const created = createStoredKey<State>(detach(key), next);
+      this.cells.write(created, next.state);
+      return this.#add(created);
     }
+    const own = this.cells.isFrozen ? this.#copy(stored) : stored;
+    if (!isSameState) this.cells.write(own, next.state);
+    if (own.dueMs === next.dueMs && own.sessions === next.sessions && own.version === next.version) {
+      // 0 and −0 are equal, but not in an image.
+      own.dueMs = next.dueMs;
+      return;
+    }
+    this.#reindex(own.key, own, next);
+    own.dueMs = next.dueMs;
+    own.sessions = next.sessions;
+    own.version = next.version;
+  }
+
+  /** Adds a key of an image, without decoding its state. */
+  restore(key: string, facts: KeyFacts, bytes: Uint8Array): void {
+    const created = createStoredKey<State>(key, facts);
+    this.cells.restore(created, bytes);
+    this.#add(created);
   }
 
   /**
@@ -51,29 +105,74 @@ export class KeyStates<State> {
     return [...(this.#bySession.get(session) ?? [])].sort(compareKeys);
   }
 
-  /** Returns up to `max` keys after `after`, in order. */
-  keysAfter(after: string, max: number): readonly string[] {
-    const keys: string[] = [];
-    for (let next = this.#ordered.nextHigherKey(after); next !== undefined && keys.length < max;) {
-      keys.push(next);
-      next = this.#ordered.nextHigherKey(next);
-    }
-    return keys;
+  /** Yields the keys after `after`, in order. */
+  *after(after: string): Generator<StoredKey<State>> {
+    for (const [key, stored] of this.#ordered.entries(after)) if (key !== after) yield stored;
   }
 
-  /**
-   * Returns a copy of all present states, in constant time. Later changes do not affect the copy.
-   */
+  /** Returns the present keys in constant time. Later changes do not affect the result. */
   freeze(): FrozenKeyStates<State> {
-    return this.#ordered.clone();
+    const ordered = this.#ordered.clone();
+    return { size: ordered.size, keys: () => ordered.values(), ...this.cells.freeze() };
   }
 
-  #removeFromIndexes({ key, dueMs, sessions }: KeyState<State>): void {
-    if (dueMs !== Infinity) this.due.remove(key, dueMs);
-    for (const session of sessions) {
+  #add(stored: StoredKey<State>): void {
+    this.#ordered.set(stored.key, stored);
+    this.#reindex(stored.key, NO_FACTS, stored);
+  }
+
+  #delete(stored: StoredKey<State>): void {
+    this.cells.delete(stored);
+    this.#ordered.delete(stored.key);
+    this.#reindex(stored.key, stored, NO_FACTS);
+  }
+
+  /** Leaves `stored` to the frozen copies that have it. */
+  #copy(stored: StoredKey<State>): StoredKey<State> {
+    const copy = createStoredKey<State>(stored.key, stored);
+    this.cells.move(stored, copy);
+    this.#ordered.set(copy.key, copy);
+    return copy;
+  }
+
+  #reindex(key: string, before: KeyFacts, next: KeyFacts): void {
+    if (before.dueMs !== next.dueMs) {
+      if (before.dueMs !== Infinity) this.due.remove(key, before.dueMs);
+      if (next.dueMs !== Infinity) this.due.add(key, next.dueMs);
+    }
+    if (before.version !== next.version) {
+      this.#countVersion(before.version, -1);
+      this.#countVersion(next.version, 1);
+    }
+    if (before.sessions === next.sessions) return;
+    for (const session of before.sessions) {
       const keys = this.#bySession.get(session)!;
       keys.delete(key);
       if (keys.size === 0) this.#bySession.delete(session);
     }
+    for (const session of next.sessions) {
+      const keys = this.#bySession.get(session);
+      if (keys === undefined) this.#bySession.set(session, new Set([key]));
+      else keys.add(key);
+    }
   }
+
+  #countVersion(version: number, change: number): void {
+    if (version === NO_FACTS.version) return;
+    const count = (this.versions.get(version) ?? 0) + change;
+    if (count === 0) this.versions.delete(version);
+    else this.versions.set(version, count);
+  }
+}
+
+/** The facts of a key that is in no index. */
+const NO_FACTS: KeyFacts = { dueMs: Infinity, version: 0, sessions: NO_SESSIONS };
+
+function createStoredKey<State>(key: string, { dueMs, version, sessions }: KeyFacts): StoredKey<State> {
+  return { key, dueMs, version, sessions, bytes: null, decoded: null, usedSecond: -1_000_000 };
+}
+
+/** Copies a key. The decoder may have cut it out of a longer text, which it would keep in memory. */
+function detach(key: string): string {
+  return JSON.parse(JSON.stringify(key)) as string;
 }

@@ -1,11 +1,22 @@
-import { recordImage } from "../record-image.ts";
+import { checkBytes, checkList, checkTuple } from "../check.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import { isResourceFailure } from "../resource-failure.ts";
-import type { At, Image, StateMachine, Watcher } from "../state-machine.ts";
-import type { KeyedShape } from "./definition.ts";
-import { keyStateRecords } from "./image.ts";
-import type { KeyState, KeyStates } from "./key-states.ts";
+import type { At, EnterKey, Image, MachineContext, StateMachine, Watcher } from "../state-machine.ts";
+import { cbor } from "../value/cbor.ts";
+import type { KeyedConvertCommand, KeyedMachineDefinition, KeyedShape } from "./definition.ts";
+import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
+import { type KeyState, type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
+import { listKeys, listOutdatedKeys } from "./key-lists.ts";
+import {
+  checkUpgradeProofs,
+  findUnprovenKeys,
+  neededProofs,
+  proveUpgrades,
+  requireUpgrades,
+  type UpgradeProof,
+  type Upgrader,
+} from "./upgrade-proofs.ts";
 
 /**
  * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
@@ -13,109 +24,170 @@ import type { KeyState, KeyStates } from "./key-states.ts";
  */
 const FIRED_MAX = 1_000;
 
+/** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
+const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
+
+/**
+ * What `undo` needs: the key of the last command, and its content before. `undo` follows `apply` at
+ * once, so one for all machines is enough. One for each would keep a decoded state for every group.
+ */
+let lastKey = "";
+let lastContent: KeyState<unknown> | undefined;
+
+/** What a keyed machine consists of. */
+export interface KeyedMachineParts<State, Command, Result, Query, Answer> {
+  readonly definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+  readonly context: MachineContext;
+  readonly reducer: TimedReducer<State, Command, Result, Query, Answer>;
+  readonly states: KeyStates<State>;
+  readonly warn: (what: string) => void;
+}
+
+/** The result of a conversion, and what it depends on. */
+interface Conversion<State> {
+  readonly from: State;
+  readonly version: number;
+  readonly logVersion: number | undefined;
+  readonly result: TimedState<State>;
+}
+
 /** One small state machine for each key. */
 export class KeyedMachine<State, Command, Result, Query, Answer> implements StateMachine<
   KeyedShape<State, Command, Result, Query, Answer>
 > {
+  readonly #definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+  readonly #context: MachineContext;
   readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
   readonly #states: KeyStates<State>;
   /** The state of every key that is not in `#states`, in the format of `#version`. */
   #initial: State;
+  #initialBytes: Uint8Array;
+  #proofs: readonly UpgradeProof[];
   /** The version in force. */
   #version: number;
   readonly #watches = new Map<string, StateWatches<State>>();
-  /**
-   * Caches the results of `#convert` for states that are stored in the format of an older version.
-   */
-  #converted = new WeakMap<KeyState<State>, TimedState<State>>();
-  /** The key of the last command, and its state before that command, for `undo`. */
-  #previous: readonly [key: string, before: KeyState<State> | undefined] | null = null;
+  /** For busy keys of an older version, by `StateCell.decoded`. */
+  readonly #conversions = new WeakMap<object, Conversion<State>>();
 
-  constructor(
-    reducer: TimedReducer<State, Command, Result, Query, Answer>,
-    states: KeyStates<State>,
-    initial: State,
-    version: number,
-  ) {
-    this.#reducer = reducer;
-    this.#states = states;
-    this.#initial = initial;
+  /** @throws QuorateError `LOG_OLDER` if this release cannot convert some of the keys. */
+  constructor(parts: KeyedMachineParts<State, Command, Result, Query, Answer>, head: KeyedHead, version: number) {
+    this.#definition = parts.definition;
+    this.#context = parts.context;
+    this.#reducer = parts.reducer;
+    this.#states = parts.states;
+    this.#initialBytes = head.initial;
+    this.#initial = parts.reducer.decode(head.initial);
+    this.#proofs = head.proofs;
     this.#version = version;
+    parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
+    requireUpgrades(this.#upgrader(), head.proofs);
+    const warning = findUnprovenKeys(this.#upgrader(), head.proofs);
+    if (warning !== null) parts.warn(warning);
   }
 
   apply([key, command]: readonly [string, Command], at: At): Result {
-    const before = this.#states.get(key);
-    const state = this.#stateOf(before);
+    if (key === "") return this.#convertKeys(command as KeyedConvertCommand[1]) as Result;
+    const stored = this.#states.get(key);
+    const before = this.#read(stored);
+    const state = this.#stateOf(stored, before);
     const [next, result] = this.#reducer.apply(state, command, at);
-    this.#previous = [key, before];
+    lastKey = key;
+    lastContent = before;
     // A key whose state is still the initial one needs no memory.
     if (before === undefined && next.state === state) return result;
-    const sessions = before?.sessions ?? [];
+    const sessions = before?.sessions ?? NO_SESSIONS;
     const keepsSessions = !this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);
-    this.#replaceState(
-      key,
-      next,
-      keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other),
-    );
+    const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
+    this.#set(key, stored, before, this.#contentOf(next, nextSessions));
     return result;
   }
 
   undo(): void {
-    if (this.#previous !== null) this.#set(...this.#previous);
+    const stored = this.#states.get(lastKey);
+    this.#set(lastKey, stored, this.#read(stored), lastContent as KeyState<State> | undefined);
+  }
+
+  needsMemory([key, command]: readonly [string, Command], at: At): boolean {
+    if (key === "") return true;
+    const stored = this.#states.get(key);
+    const state = this.#stateOf(stored, this.#read(stored));
+    const [{ state: next }] = this.#reducer.apply(state, command, at);
+    if (next === undefined || next === state) return false;
+    return stored === undefined || this.#reducer.weigh(next) > this.#reducer.weigh(state);
   }
 
   dueMs(): number {
     return this.#states.due.dueMs();
   }
 
-  advance(at: At): void {
-    this.#updateEach(this.#states.due.readDue(at.logTimeMs, FIRED_MAX), (key, before) => this.#fire(key, before, at));
+  advance(at: At, enter?: EnterKey): void {
+    updateEach(this.#states.due.readDue(at.logTimeMs, FIRED_MAX), (key) => this.#fire(key, at, enter));
   }
 
   dueMsFor([key]: readonly [string, Command]): number {
     return this.#states.get(key)?.dueMs ?? Infinity;
   }
 
-  advanceFor([key]: readonly [string, Command], at: At): void {
-    this.#fire(key, this.#states.get(key)!, at);
+  advanceFor([key]: readonly [string, Command], at: At, enter?: EnterKey): void {
+    this.#fire(key, at, enter);
   }
 
-  sessionEnded(session: number, at: At): void {
-    this.#updateEach(this.#states.keysOf(session), (key, before) => {
-      const sessions = before.sessions.filter((each) => each !== session);
+  sessionEnded(session: number, at: At, enter?: EnterKey): void {
+    updateEach(this.#states.keysOf(session), (key) => {
+      const before = this.#states.read(this.#states.get(key)!);
+      const others = before.sessions.filter((each) => each !== session);
+      const sessions = others.length === 0 ? NO_SESSIONS : others;
       // Remove the session first, so that the key does not keep it if `upgrade` or `sessionEnded`
       // throws.
-      this.#set(key, { ...before, sessions });
-      this.#replaceState(key, this.#reducer.sessionEnded(this.#stateOf(before), session, at), sessions);
+      this.#set(key, this.#states.get(key), before, { ...before, sessions });
+      enter?.(key);
+      const stored = this.#states.get(key);
+      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, at);
+      this.#set(key, stored, before, this.#contentOf(next, sessions));
     });
   }
 
+  upgradeInput(version: number): Uint8Array {
+    // A release knows the initial state of its newest version only.
+    const initial =
+      version === this.#definition.version ? [encodeCopy(this.#reducer, this.#reducer.initialState())] : [];
+    return upgradeInputCodec.encode([initial, proveUpgrades(this.#upgrader(), this.#initial, this.#version, version)]);
+  }
+
   /**
-   * Converts only the initial state. Converting all keys in one step would take too long, so
-   * `#convert` converts the state of a key when it is next used.
+   * Replaces only the initial state. Converting all keys in one step would take too long, so `#convert`
+   * converts the state of a key when it is next used.
    */
-  upgrade({ version }: At): void {
-    const { state } = this.#reducer.upgrade(this.#initial, version);
-    // Copy the state, as a restore does. `apply` compares it by reference with the next state of a
-    // key, and `upgrade` and `apply` of the reducer may both return the same constant.
-    this.#initial = this.#reducer.copy(state);
+  upgrade({ version }: At, input?: Uint8Array): void {
+    const [[initial], proofs] = input === undefined ? [[], []] : upgradeInputCodec.decode(input);
+    // Decode the state anew, as a restore does. `apply` compares it by reference with the next state
+    // of a key, and `upgrade` and `apply` of the reducer may both return the same constant.
+    this.#initialBytes = initial ?? encodeCopy(this.#reducer, this.#reducer.upgrade(this.#initial, version).state);
+    this.#initial = this.#reducer.decode(this.#initialBytes);
+    // The leader may have made the input before an earlier version came into force.
+    const added = proofs.filter(([step]) => this.#proofs.every(([known]) => known !== step));
+    this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
     this.#version = version;
-    this.#converted = new WeakMap();
+    for (const watches of this.#watches.values()) watches.wake();
   }
 
   query(
     query: KeyedShape<State, Command, Result, Query, Answer>["query"],
   ): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
-    if (query.kind === "ask")
-      return { kind: "ask", answer: this.#reducer.query(this.#stateOf(this.#states.get(query.key)), query.query) };
-    const keys = this.#states.keysAfter(query.after, query.limit + 1);
-    return { kind: "list", keys: keys.slice(0, query.limit), more: keys.length > query.limit };
+    switch (query.kind) {
+      case "ask":
+        return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query) };
+      case "list":
+        return listKeys(this.#states, query);
+      case "outdated":
+        return listOutdatedKeys(this.#states, this.#version, query);
+    }
   }
 
   watch(key: string, wake: () => void): Watcher<State> {
     const watches = this.#watches.get(key) ?? new StateWatches<State>();
     this.#watches.set(key, watches);
-    const { pull, close } = watches.open(() => this.#stateOf(this.#states.get(key)), wake);
+    const { pull, close } = watches.open(() => this.#currentState(key), wake);
     return {
       pull,
       close: () => {
@@ -126,68 +198,132 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   image(): Image {
-    return recordImage(keyStateRecords(this.#reducer, this.#initial, this.#states.freeze()));
+    const head = { initial: this.#initialBytes, proofs: neededProofs(this.#proofs, this.#states) };
+    return keyedImage(head, this.#states.freeze());
   }
 
-  /**
-   * Returns the state of a key in the format of the version in force. `stored` is undefined for a
-   * key that still has the initial state.
-   */
-  #stateOf(stored: KeyState<State> | undefined): State {
-    return stored === undefined ? this.#initial : this.#convert(stored).state;
+  parts(): Iterable<readonly [key: string, bytes: Uint8Array]> {
+    return keyedParts(this.#states.freeze());
+  }
+
+  #read(stored: StoredKey<State> | undefined): KeyState<State> | undefined {
+    return stored === undefined ? undefined : this.#states.read(stored);
+  }
+
+  #currentState(key: string): State {
+    const stored = this.#states.get(key);
+    return this.#stateOf(stored, this.#read(stored));
+  }
+
+  /** Returns the state of a key in the format of the version in force. */
+  #stateOf(stored: StoredKey<State> | undefined, content: KeyState<State> | undefined): State {
+    return content === undefined ? this.#initial : this.#convert(stored!, content).state;
   }
 
   /** Returns a stored state and its due time, converted to the version in force. */
-  #convert(stored: KeyState<State>): TimedState<State> {
-    if (stored.version === this.#version) return stored;
-    let converted = this.#converted.get(stored);
-    if (converted !== undefined) return converted;
-    converted = stored;
-    for (let version = stored.version + 1; version <= this.#version; version++)
-      converted = this.#reducer.upgrade(converted.state, version);
-    this.#converted.set(stored, converted);
+  #convert({ decoded }: StoredKey<State>, content: KeyState<State>): TimedState<State> {
+    const version = this.#version;
+    if (content.version === version) return content;
+    const { logVersion } = this.#context;
+    const known = decoded === null ? undefined : this.#conversions.get(decoded);
+    if (known?.version === version && known.logVersion === logVersion && Object.is(known.from, content.state))
+      return known.result;
+    const result = this.#upgradeState(content, content.version, version);
+    if (decoded !== null) this.#conversions.set(decoded, { from: content.state, version, logVersion, result });
+    return result;
+  }
+
+  #upgradeState(timed: TimedState<State>, from: number, to: number): TimedState<State> {
+    let converted = timed;
+    for (let version = from + 1; version <= to; version++) converted = this.#reducer.upgrade(converted.state, version);
     return converted;
   }
 
-  /** Fires the timer of `key`, which is due. */
-  #fire(key: string, before: KeyState<State>, at: At): void {
-    // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
-    // next command or the end of a session.
-    this.#set(key, { ...before, dueMs: Infinity });
-    const current = this.#convert(before);
-    // The conversion to a newer version may have moved the due time.
-    const next = current.dueMs > at.logTimeMs ? current : this.#reducer.fire(current.state, at);
-    this.#replaceState(key, next, before.sessions);
+  #upgrader(): Upgrader<State> {
+    const { name, version, versionMin = version, reducer } = this.#definition;
+    return {
+      name,
+      versionMin,
+      hasUpgrade: reducer.upgrade !== undefined,
+      states: this.#states,
+      convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to).state,
+    };
   }
 
-  /** Replaces the state of `key`; a state of undefined removes the key. */
-  #replaceState(key: string, { state, dueMs }: TimedState<State>, sessions: readonly number[]): void {
-    this.#set(key, state === undefined ? undefined : { key, state, dueMs, sessions, version: this.#version });
-  }
-
-  #set(key: string, next: KeyState<State> | undefined): void {
-    const before = this.#states.get(key);
-    this.#states.set(key, next);
-    if (next?.state !== before?.state) this.#watches.get(key)?.wake();
-  }
-
-  /**
-   * Calls `step` for each key. If `step` throws for one key, the other keys are still updated. The
-   * first error is thrown at the end, so that it is reported.
-   *
-   * If the process ran out of memory or stack, the error is thrown immediately, because the replica
-   * must stop.
-   */
-  #updateEach(keys: readonly string[], step: (key: string, before: KeyState<State>) => void): void {
-    const errors: unknown[] = [];
-    for (const key of keys) {
+  /** Stores keys in the version in force. Returns those for which `upgrade` threw. */
+  #convertKeys({ convert: keys }: KeyedConvertCommand[1]): readonly string[] {
+    const failed: string[] = [];
+    const changes: (() => void)[] = [];
+    for (const key of new Set(keys)) {
+      const stored = this.#states.get(key);
+      if (stored === undefined || stored.version === this.#version) continue;
       try {
-        step(key, this.#states.get(key)!);
+        const before = this.#states.read(stored);
+        const next = this.#contentOf(this.#convert(stored, before), before.sessions);
+        changes.push(() => this.#set(key, stored, before, next));
       } catch (error) {
         if (isResourceFailure(error)) throw error;
-        errors.push(error);
+        failed.push(key);
       }
     }
-    if (errors.length > 0) throw errors[0];
+    // Only now, because a command that throws must not have changed anything.
+    for (const change of changes) change();
+    lastKey = "";
+    lastContent = undefined;
+    return failed;
   }
+
+  /** Fires the timer of `key`, which is due. */
+  #fire(key: string, at: At, enter: EnterKey | undefined): void {
+    const before = this.#states.read(this.#states.get(key)!);
+    // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
+    // next command or the end of a session.
+    this.#set(key, this.#states.get(key), before, { ...before, dueMs: Infinity });
+    enter?.(key);
+    const stored = this.#states.get(key)!;
+    const current = this.#convert(stored, before);
+    // The conversion to a newer version may have moved the due time.
+    const next = current.dueMs > at.logTimeMs ? current : this.#reducer.fire(current.state, at);
+    this.#set(key, stored, before, this.#contentOf(next, before.sessions));
+  }
+
+  /** A state of undefined removes the key. */
+  #contentOf({ state, dueMs }: TimedState<State>, sessions: readonly number[]): KeyState<State> | undefined {
+    return state === undefined ? undefined : { state, dueMs, version: this.#version, sessions };
+  }
+
+  #set(
+    key: string,
+    stored: StoredKey<State> | undefined,
+    before: KeyState<State> | undefined,
+    next: KeyState<State> | undefined,
+  ): void {
+    const isSameState = Object.is(next?.state, before?.state);
+    this.#states.set(key, stored, next, isSameState);
+    if (!isSameState && this.#watches.size > 0) this.#watches.get(key)?.wake();
+  }
+}
+
+export function encodeCopy<State>(reducer: { encode(state: State): Uint8Array }, state: State): Uint8Array {
+  return new Uint8Array(reducer.encode(state));
+}
+
+/**
+ * Calls `step` for each key. If `step` throws for one key, the other keys are still updated. The
+ * first error is thrown at the end, so that it is reported.
+ *
+ * If the process ran out of memory or stack, the error is thrown immediately, because other replicas
+ * may succeed.
+ */
+function updateEach(keys: readonly string[], step: (key: string) => void): void {
+  const errors: unknown[] = [];
+  for (const key of keys) {
+    try {
+      step(key);
+    } catch (error) {
+      if (isResourceFailure(error)) throw error;
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
 }

@@ -1,20 +1,32 @@
 import { positionOf } from "@quorate/ranges";
-import { type Check, checkText, expectInt, expectTuple } from "../check.ts";
+import { type Check, checkList, checkText, expectInt, expectTuple } from "../check.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
 import { TimedReducer } from "../reducer/timed-reducer.ts";
+import type { MachineContext } from "../state-machine.ts";
 import { cbor } from "../value/cbor.ts";
 import {
+  CONVERTS_SINCE,
   KEY_LENGTH_MAX,
   KEY_LIST_MAX,
   type KeyedAskQuery,
+  type KeyedConvertCommand,
   type KeyedListQuery,
   type KeyedMachineDefinition,
+  type KeyedOutdatedQuery,
   type KeyedShape,
 } from "./definition.ts";
 import { restoreKeyStates } from "./image.ts";
+import { BusyKeys } from "./key-memory.ts";
 import { KeyStates } from "./key-states.ts";
-import { KeyedMachine } from "./keyed-machine.ts";
+import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
+import { StateCells, type StateCodec } from "./state-cells.ts";
+
+/**
+ * Under earlier log versions, an encoding loses shared references. Their entries must replay to the
+ * results that were acknowledged, so the keys that they change stay decoded.
+ */
+const LOSSLESS_SINCE = 3;
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
 
@@ -35,8 +47,8 @@ function checkKey(value: unknown): string {
  *
  * When a new version comes into force, the stored states keep their old format. `upgrade` converts
  * the state of a key only when the key is next used. By then, several newer versions may have come
- * into force. `upgrade` is then called once for each of them, in order. So it must still support
- * every conversion that a stored state needs. If `upgrade` throws for a key, commands for this key
+ * into force. `upgrade` is then called once for each of them, in order. A release that has lost a
+ * conversion which a stored state needs does not start: run `quorate upgrade convert` before. If `upgrade` throws for a key, commands for this key
  * fail with `MACHINE_FAULT`, and its timer does not fire.
  *
  * @param machine - a machine made by `fromReducer`. A log can have either that machine or the keyed
@@ -46,18 +58,31 @@ export function keyed<State, Command, Result, Query, Answer>(
   machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
   const { name, version, versionMin, reducer: definition, codecs } = machine;
-  const reducer = new TimedReducer(definition);
   const checkCommand = createCommandCheck(definition);
-  return {
+  const busyKeys = new BusyKeys();
+  const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
+    const reducer = new TimedReducer(definition, context);
+    const codec: StateCodec<State> = {
+      encode: (state) => reducer.encode(state),
+      decode: (bytes) => reducer.decode(bytes),
+      weigh: (state) => reducer.weigh(state),
+      isLossless: () => (context.logVersion ?? LOSSLESS_SINCE) >= LOSSLESS_SINCE,
+    };
+    const states = new KeyStates(new StateCells(codec, busyKeys, context.resultBytesMax));
+    return { definition: keyedDefinition, context, reducer, states, warn: (what) => busyKeys.warn(what) };
+  };
+  const keyedDefinition: KeyedMachineDefinition<State, Command, Result, Query, Answer> = {
     name,
     version,
     ...(versionMin === undefined ? {} : { versionMin }),
-    versionFor: ([, command]) => machine.versionFor?.(command) ?? version,
+    versionFor: ([key, command]) => (key === "" ? 1 : (machine.versionFor?.(command) ?? version)),
+    logVersionFor: ([key]) => (key === "" ? CONVERTS_SINCE : 1),
     reducer: definition,
+    keyMemory: busyKeys,
     codecs: {
       command: cbor((value) => {
         const [key, command] = expectTuple(value, 2);
-        return [checkKey(key), checkCommand(command)];
+        return key === "" ? [key, checkConvert(command) as Command] : [checkKey(key), checkCommand(command)];
       }),
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
@@ -66,23 +91,37 @@ export function keyed<State, Command, Result, Query, Answer>(
       event: codecs.event,
     },
     positions: {
-      ofCommand: ([key]) => positionOf(key),
+      ofCommand: ([key]) => (key === "" ? null : positionOf(key)),
       ofQuery: (query) => (query.kind === "ask" ? positionOf(query.key) : null),
       ofWatch: positionOf,
     },
-    create: () => new KeyedMachine(reducer, new KeyStates(), definition.initial, version),
-    restore: (_context, versionInForce) =>
-      restoreKeyStates(
-        (states: KeyStates<State>, initial) => new KeyedMachine(reducer, states, initial, versionInForce),
-      ),
+    create(context) {
+      const parts = createParts(context);
+      const initial = encodeCopy(parts.reducer, parts.reducer.initialState());
+      return new KeyedMachine(parts, { initial, proofs: [] }, version);
+    },
+    restore(context, versionInForce) {
+      const parts = createParts(context);
+      return restoreKeyStates(parts.states, (head) => new KeyedMachine(parts, head, versionInForce));
+    },
   };
+  return keyedDefinition;
 }
 
-function createKeyedQueryCheck<Query>(check: Check<Query>): Check<KeyedAskQuery<Query> | KeyedListQuery> {
+function checkConvert(value: unknown): KeyedConvertCommand[1] {
+  const { convert } = (value ?? {}) as { readonly convert?: unknown };
+  if (convert === undefined) checkKey("");
+  return { convert: checkList(checkKey, KEY_LIST_MAX)(convert) };
+}
+
+function createKeyedQueryCheck<Query>(
+  check: Check<Query>,
+): Check<KeyedAskQuery<Query> | KeyedListQuery | KeyedOutdatedQuery> {
   return (value) => {
     const { kind, key, query, after, limit } = (value ?? {}) as Readonly<Record<string, unknown>>;
     if (kind === "ask") return { kind, key: checkKey(key), query: check(query) };
     if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
-    throw new TypeError(`expected a query of kind "ask" or "list", not ${String(kind)}`);
+    if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
+    throw new TypeError(`expected a query of kind "ask", "list" or "outdated", not ${String(kind)}`);
   };
 }

@@ -99,6 +99,12 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     this.#replaceState(this.#previous);
   }
 
+  needsMemory(command: Command, at: At): boolean {
+    const { state } = this.#current;
+    const [next] = this.#reducer.apply(state, command, at);
+    return this.#reducer.weigh(next.state) > this.#reducer.weigh(state);
+  }
+
   dueMs(): number {
     return this.#current.dueMs;
   }

@@ -13,7 +13,6 @@ import {
 } from "../state/state-rules.ts";
 import { ignoreRejectionsIn } from "../state/stray-promises.ts";
 import { ignoreRejection, requireSynchronous } from "../synchronous.ts";
-import { prepareValue } from "../value/prepare.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { ReducerDefinition } from "./definition.ts";
 
@@ -66,7 +65,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
 
   constructor(
     definition: ReducerDefinition<State, Command, Result, Query, Answer>,
-    log: Pick<MachineContext, "logVersion"> = { logVersion: 2 },
+    log: Pick<MachineContext, "logVersion">,
   ) {
     this.#definition = definition;
     this.#log = log;
@@ -186,16 +185,6 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   /** Returns the rough size of a state in bytes, in constant time from log version 3 on. */
   weigh(state: State): number {
     return weighState(state);
-  }
-
-  /** Returns `state` in the form that `encodePrepared` needs. */
-  prepare(state: State): unknown {
-    return prepareValue(state);
-  }
-
-  /** Returns an equal state that shares nothing with `state`, as a restore does. */
-  copy(state: State): State {
-    return this.decode(this.encode(state));
   }
 
   #fireOnce(state: State, at: At): TimedState<State> {

@@ -1,0 +1,40 @@
+import type { KeyedListQuery, KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./definition.ts";
+import type { KeyStates } from "./key-states.ts";
+import { countKeysBelow } from "./upgrade-proofs.ts";
+
+/** These keep one query short, and the command that converts its keys. */
+const SCANNED_KEYS_MAX = 20_000;
+const OUTDATED_BYTES_MAX = 256 << 10;
+
+export function listKeys<State>(
+  states: KeyStates<State>,
+  { after, limit }: KeyedListQuery,
+): { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean } {
+  const keys: string[] = [];
+  for (const { key } of states.after(after)) {
+    if (keys.length === limit) return { kind: "list", keys, more: true };
+    keys.push(key);
+  }
+  return { kind: "list", keys, more: false };
+}
+
+export function listOutdatedKeys<State>(
+  states: KeyStates<State>,
+  version: number,
+  { after, limit }: KeyedOutdatedQuery,
+): KeyedOutdatedAnswer {
+  const counts = [...states.versions].sort(([one], [other]) => one - other);
+  const keys: string[] = [];
+  let next = after;
+  let scanned = 0;
+  let bytes = 0;
+  for (const stored of countKeysBelow(states, version) === 0 ? [] : states.after(after)) {
+    if (keys.length === limit || bytes > OUTDATED_BYTES_MAX || scanned++ === SCANNED_KEYS_MAX)
+      return { kind: "outdated", version, counts, keys, next };
+    next = stored.key;
+    if (stored.version === version) continue;
+    keys.push(stored.key);
+    bytes += stored.bytes?.length ?? states.cells.codec.weigh(states.cells.peek(stored));
+  }
+  return { kind: "outdated", version, counts, keys, next: null };
+}

@@ -1,0 +1,129 @@
+/** A key stays decoded once it is used twice within this time, and until it is unused for this time. */
+const BUSY_SECONDS = 10;
+/** The limit for decoded states until the first `sweep`, which only a node calls. */
+const DECODED_BYTES_DEFAULT = 32 << 20;
+/** These limit the pause that one step and one sweep cause. */
+const STEP_VISITS_MAX = 16;
+const SWEEP_VISITS_MAX = 2_000;
+const SWEEP_BYTES_MAX = 4 << 20;
+const WARNINGS_MAX = 10;
+
+/** What a node sees of the memory of one keyed machine, summed over all its replicas in the process. */
+export interface KeyMemory {
+  /** The memory of encoded states, outside of the heap. */
+  readonly encodedBytes: number;
+  /** The number of keys whose state is too large for an answer. */
+  readonly oversizedKeys: number;
+  /** Encodes some keys that are no longer busy, and sets the limit for decoded states. */
+  sweep(nowMs: number, decodedBytesMax: number): void;
+  /** Returns sentences for the operator, each once. */
+  takeWarnings(): readonly string[];
+}
+
+/** What one replica has. */
+export interface KeyUsage {
+  bytes: number;
+  oversizedKeys: number;
+}
+
+/** A key that is kept decoded. */
+export interface BusyKey {
+  /** See `StateCodec.weigh`. */
+  weight: number;
+  usedSecond: number;
+  /** Cleared when the search for a key to encode passes by. */
+  isRecent: boolean;
+  /** Encodes the state and calls `remove`, unless the key must stay decoded. */
+  evict(): void;
+}
+
+/**
+ * Decides which keys of one definition stay decoded, by the CLOCK algorithm. All groups share it,
+ * because they share the heap. Nothing here is replicated, and nothing here may affect a result.
+ */
+export class BusyKeys implements KeyMemory {
+  /** The time of the last sweep. */
+  second = 0;
+  readonly #keys = new Set<BusyKey>();
+  #hand: Iterator<BusyKey, undefined> = this.#keys.values();
+  #weight = 0;
+  #weightMax = DECODED_BYTES_DEFAULT;
+  readonly #usages = new Set<KeyUsage>();
+  /** A replica that was closed or replaced takes memory until it is collected. */
+  readonly #collected = new FinalizationRegistry<KeyUsage>((usage) => this.#usages.delete(usage));
+  readonly #warnings = new Set<string>();
+
+  get encodedBytes(): number {
+    let sum = 0;
+    for (const { bytes } of this.#usages) sum += bytes;
+    return sum;
+  }
+
+  get oversizedKeys(): number {
+    let sum = 0;
+    for (const { oversizedKeys } of this.#usages) sum += oversizedKeys;
+    return sum;
+  }
+
+  /** Returns counters that are part of the sums while `owner` exists. */
+  createUsage(owner: object): KeyUsage {
+    const usage = { bytes: 0, oversizedKeys: 0 };
+    this.#usages.add(usage);
+    this.#collected.register(owner, usage);
+    return usage;
+  }
+
+  /** Whether a key that was last used in `second` counts as busy. */
+  isBusy(second: number): boolean {
+    return this.second - second < BUSY_SECONDS;
+  }
+
+  add(key: BusyKey): void {
+    this.#keys.add(key);
+    this.#weight += key.weight;
+  }
+
+  reweigh(key: BusyKey, weight: number): void {
+    this.#weight += weight - key.weight;
+    key.weight = weight;
+  }
+
+  remove(key: BusyKey): void {
+    if (this.#keys.delete(key)) this.#weight -= key.weight;
+  }
+
+  /** Encodes some keys other than `spared` if too many are decoded. */
+  makeRoom(spared: BusyKey | null): void {
+    for (let visits = 0; this.#weight > this.#weightMax && visits < STEP_VISITS_MAX; visits++) {
+      const key = this.#next();
+      if (key.isRecent) key.isRecent = false;
+      else if (key !== spared) key.evict();
+    }
+  }
+
+  sweep(nowMs: number, decodedBytesMax: number): void {
+    this.second = Math.floor(nowMs / 1_000);
+    this.#weightMax = decodedBytesMax;
+    const weightMin = this.#weight - SWEEP_BYTES_MAX;
+    for (let visits = Math.min(SWEEP_VISITS_MAX, this.#keys.size); visits > 0 && this.#weight > weightMin; visits--) {
+      const key = this.#next();
+      if (!this.isBusy(key.usedSecond) || (this.#weight > this.#weightMax && !key.isRecent)) key.evict();
+      key.isRecent = false;
+    }
+  }
+
+  warn(what: string): void {
+    if (this.#warnings.size < WARNINGS_MAX) this.#warnings.add(what);
+  }
+
+  takeWarnings(): readonly string[] {
+    const warnings = [...this.#warnings];
+    this.#warnings.clear();
+    return warnings;
+  }
+
+  /** There must be a key. */
+  #next(): BusyKey {
+    return this.#hand.next().value ?? (this.#hand = this.#keys.values()).next().value!;
+  }
+}
