@@ -68,6 +68,7 @@ test("a file is read as people and Windows save it", async () => {
     origins: [],
     data: `${homedir()}/data`,
   });
+  assert.equal((await settings(["--id", "2"], {}, { id: "SET BY FLAG" }))["id"], 2);
   assert.deepEqual(await settings([], {}, `{"id": 1e0, "data": null}`), { config: file, id: 1, insecure: false });
 });
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { check, CheckError, type CheckResult, MODEL_NAMES, readHistory, STEPS_MAX_DEFAULT } from "@quorate/check";
-import { readInput } from "@quorate/io";
+import { inputName, readInput } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
 import { wholeNumber } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
@@ -54,12 +54,13 @@ async function checkFile(file: string, { model, stepsMax, json }: CheckCommandOp
   let result: CheckResult;
   try {
     const read = readHistory(await readInput(file), { model: model.toLowerCase() });
+    if (read.history.operations.length === 0) printMessage(`${inputName(file)} has no operations: nothing was checked`);
     result = check(read.history, read.model, { stepsMax });
   } catch (error) {
     if (!(error instanceof CheckError || error instanceof QuorateError)) throw error;
     const { message } = error;
     if (json) printJson({ file, verdict: "unreadable", message });
-    else printMessage(error instanceof CheckError ? `${file}: ${message}` : message);
+    else printMessage(error instanceof CheckError ? `${inputName(file)}: ${message}` : message);
     return EXIT_UNREADABLE;
   }
   const { verdict, firstBadEventAt, witness, steps } = result;

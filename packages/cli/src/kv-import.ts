@@ -65,10 +65,10 @@ export async function importKeys(file: string, options: CommonOptions): Promise<
     if (first.done === true) return { keys: 0, skipped };
     await withCluster(options, async ({ kv }) => {
       try {
-        await writer.put(kv, first.value);
-        for await (const entry of entries) {
-          if (!(await writer.put(kv, entry))) break;
-          progress.show(stats?.isFile() === true ? entry.endOffset / stats.size : 0, writer.keys);
+        for (let next = first as IteratorResult<ImportedKey, void>; next.done !== true;) {
+          if (!(await writer.put(kv, next.value))) break;
+          progress.show(stats?.isFile() === true ? next.value.endOffset / stats.size : 0, writer.keys);
+          next = await writer.unlessFailed(entries.next());
         }
       } finally {
         await writer.settled();
@@ -87,7 +87,7 @@ export async function importKeys(file: string, options: CommonOptions): Promise<
 async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<ImportedKey, void, undefined> {
   const name = inputName(file);
   for await (const { text: content, number: line, endOffset } of readLines(file, LINE_BYTES_MAX)) {
-    if (content.trim() === "") continue;
+    if (/^\s*(?:\/\/[^\r]*)?$/.test(content)) continue;
     if (/^\s*(?:\[|\{\s*$)/.test(content)) {
       throw inputError(name, line, "each line must be one whole JSON object, as jq -c writes it");
     }
@@ -108,6 +108,7 @@ class KeyWriter {
   readonly #pending = new Map<string, Promise<void>>();
   readonly #failures: { readonly line: number; readonly keysBefore: number; readonly error: QuorateError }[] = [];
   #sent = 0;
+  #onFailed = (): void => undefined;
 
   constructor(file: string, timeoutMs: number) {
     this.#file = file;
@@ -127,13 +128,25 @@ class KeyWriter {
     const keysBefore = this.#sent++;
     const put = kv.put(name, value, { ttlMs, timeoutMs: this.#timeoutMs }).then(
       () => void (this.keys += 1),
-      (error: QuorateError) => void this.#failures.push({ line, keysBefore, error }),
+      (error: QuorateError) => {
+        this.#failures.push({ line, keysBefore, error });
+        this.#onFailed();
+      },
     );
     this.#pending.set(
       name,
       put.then(() => void this.#pending.delete(name)),
     );
     return true;
+  }
+
+  /** Ends the input as soon as a put fails, because the next line of a pipe may never come. */
+  unlessFailed<T>(next: Promise<IteratorResult<T, void>>): Promise<IteratorResult<T, void>> {
+    return new Promise((resolve, reject) => {
+      this.#onFailed = () => resolve({ done: true, value: undefined });
+      if (this.hasFailed) this.#onFailed();
+      next.then(resolve, reject);
+    });
   }
 
   async settled(): Promise<void> {

@@ -30,7 +30,11 @@ const conditionFields = fields({
   absent: optional(flag),
   modRevision: optional(wholeNumber(0)),
   ...VALUE_FIELDS,
-  lock: optional(text),
+  lock: optional(
+    converted(text, (name, refuse) =>
+      name.length >= 1 && name.length <= 256 ? name : refuse("must have 1 to 256 characters"),
+    ),
+  ),
   token: optional(wholeNumber(1)),
 });
 

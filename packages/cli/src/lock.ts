@@ -4,7 +4,14 @@ import type { LockListing } from "@quorate/lock";
 
 import { PERIOD_MS_MIN } from "@quorate/sdk";
 import { type LockRunOptions, runUnderLock, runWhileLeader } from "./lock-run.ts";
-import { type CommonOptions, parseDurationMs, timeoutOf, wholeNumber, withCluster } from "./options.ts";
+import {
+  type CommonOptions,
+  durationWithWarning,
+  parseDurationMs,
+  timeoutOf,
+  wholeNumber,
+  withCluster,
+} from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
 interface ReleaseOptions extends CommonOptions {
@@ -103,7 +110,7 @@ function withRunOptions(command: Command): Command {
     .argument("<command...>")
     .addOption(
       new Option("--ttl <duration>", "if this machine dies, release the lock after this time")
-        .argParser(parseDurationMs)
+        .argParser(durationWithWarning("--ttl", 1_000))
         .default(10_000, "10s"),
     )
     .option("--quiet", "if the command does not run, print nothing unless there is an error", false)

@@ -1,3 +1,5 @@
+import { escapeControls } from "@quorate/io";
+
 /** The part of `process.stderr` that {@link Progress} uses. */
 export interface ProgressStream {
   readonly isTTY?: boolean;
@@ -31,7 +33,7 @@ export class Progress {
   show(share: number, text: string): void {
     if (this.#stream.isTTY === true) {
       const done = Math.round(Math.min(1, Math.max(0, share)) * BAR_CHARACTERS);
-      const line = `${"█".repeat(done)}${"░".repeat(BAR_CHARACTERS - done)} ${text}`;
+      const line = `${"█".repeat(done)}${"░".repeat(BAR_CHARACTERS - done)} ${escapeControls(text)}`;
       // A line that wraps could not be overwritten.
       this.#stream.write(`\r\u001B[K${line.slice(0, (this.#stream.columns ?? 80) - 1)}`);
       return;

@@ -11,11 +11,18 @@ const TAKES_SEVERAL = /<list>|<name=number>|^--machine /;
 /**
  * Reads the file of `--config`. Returns the values by the names of their options; null means "not set".
  *
+ * @param isWanted - false for an option that is set elsewhere. The file may have a placeholder for it.
  * @throws QuorateError `BAD_OPTION`, with the file, the line and the field.
  */
-export function readSettings(file: string, options: readonly Option[]): Readonly<Record<string, unknown>> {
+export function readSettings(
+  file: string,
+  options: readonly Option[],
+  isWanted: (name: string) => boolean,
+): Readonly<Record<string, unknown>> {
   const schemas = options.map((option) => {
-    const setting = converted(unknown(), (value, refuse) => settingOf(option, value, refuse));
+    const setting = converted(unknown(), (value, refuse) =>
+      isWanted(option.attributeName()) ? settingOf(option, value, refuse) : null,
+    );
     return [option.attributeName(), nullish(setting)] as const;
   });
   return readJson({ file, text: readTextFile(file) }, fields(Object.fromEntries(schemas)));
@@ -28,7 +35,9 @@ function settingOf(option: Option, value: unknown, refuse: Refuse): unknown {
     return refuse(`must be ${option.isBoolean() ? "true or false" : "text or a number"}, not ${shown(each)}`);
   };
   let text: string;
-  if (typeof value !== "object" || value instanceof Numeral || !TAKES_SEVERAL.test(option.flags)) text = word(value);
+  if (Array.isArray(value) && value.length === 1) text = word(value[0]);
+  else if (typeof value !== "object" || value instanceof Numeral || !TAKES_SEVERAL.test(option.flags))
+    text = word(value);
   else if (Array.isArray(value)) text = value.map(word).join(",");
   else
     text = Object.entries(value!)

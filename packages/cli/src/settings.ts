@@ -32,12 +32,9 @@ export async function completeOptions(command: Command, required: readonly strin
   const file = command.getOptionValue(CONFIG_OPTION) as string | undefined;
   if (file !== undefined) {
     const { readSettings } = await import("./settings-file.ts");
-    const settings = readSettings(
-      file,
-      options.filter((option) => option.attributeName() !== CONFIG_OPTION),
-    );
-    for (const [name, value] of Object.entries(settings)) {
-      if (value !== null && isUnset(command, name)) command.setOptionValueWithSource(name, value, "config");
+    const inFile = options.filter((option) => option.attributeName() !== CONFIG_OPTION);
+    for (const [name, value] of Object.entries(readSettings(file, inFile, (each) => isUnset(command, each)))) {
+      if (value !== null) command.setOptionValueWithSource(name, value, "config");
     }
   }
   for (const option of options) {

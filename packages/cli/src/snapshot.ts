@@ -14,7 +14,7 @@ import {
   toSavedCluster,
 } from "@quorate/server";
 import { loadMachines, machineOption } from "./load-machines.ts";
-import { type CommonOptions, splitList, timeoutOf, withCluster } from "./options.ts";
+import { type CommonOptions, parsePath, splitList, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 
 interface SaveOptions extends CommonOptions {
@@ -42,7 +42,7 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
       .option(
         "--data <folder>",
         "save from the data folder of a stopped node instead, if a majority of the disks of a group is lost; repeat this option for each folder that is left",
-        (folder: string, earlierFolders?: readonly string[]) => [...(earlierFolders ?? []), folder],
+        (folder: string, earlierFolders?: readonly string[]) => [...(earlierFolders ?? []), parsePath(folder)],
       )
       .addOption(machineOption().env("QUORATE_MACHINE")),
   ).action(save);
@@ -62,7 +62,7 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
     .command("restore")
     .description("create the folders of a new cluster from a saved snapshot")
     .argument("<file>")
-    .requiredOption("--data <folder>", "create one folder per node in this folder")
+    .requiredOption("--data <folder>", "create one folder per node in this folder", parsePath)
     .option("--nodes <list>", "ids of the new nodes", parseNodes, [1, 2, 3])
     .option("--cluster <name>", "name of the new cluster")
     .option(

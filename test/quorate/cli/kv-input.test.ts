@@ -106,6 +106,7 @@ test("lines are imported as they were meant, and the last line of a key wins", a
     `{"Key":"as/2","VALUE":1.10,"ttl":"1h"}`,
     `{"key":"as/3","value":"old"}\r{"type":"put","key":"as/3","value":true,"revision":4,"modRevision":4}`,
     "",
+    "// a comment",
     `{"key":"as/4","base64":"-_8","ttl_ms":"60000"}`,
   ];
   await importFile(fileWith(lines.join("\r\n")));
@@ -151,6 +152,35 @@ test("a pipe is imported up to a line that is too long, and the command does not
   assert.equal(code, 2);
   assert.match(stderr, /line 101: the line is longer than 8 MiB\. The lines before it were imported \(100 keys\)/);
   assert.equal((await stored("pipe/")).length, 100);
+});
+
+test("an import whose cluster goes away says which lines it wrote", async () => {
+  const [port] = await freePorts(1);
+  const other = await createNode({ cluster: "d", id: 1, data: newFile(), peers: { 1: `127.0.0.1:${port}` } });
+  const watch = other.kv.watch({ key: "a" });
+  await watch.started();
+  const child = start("kv", "import", "-", "--endpoints", other.endpoint, "--timeout", "3s");
+  const ended = finished(child);
+  // The second put of a key is sent only after the first was acknowledged.
+  child.stdin.write(
+    `{"key":"b","value":"1"}\n{"key":"b","value":"2"}\n{"key":"a","value":"3"}\n{"key":"a","value":"4"}\n`,
+  );
+  for await (const _ of watch) if ((await other.kv.get("a"))?.text === "4") break;
+  await other.close();
+  child.stdin.write(`{"key":"c","value":"5"}\n`);
+  const { code, stderr } = await ended;
+  assert.equal(code, 1);
+  assert.match(stderr, /standard input, line 5: .*The lines before it were imported \(4 keys\)/);
+});
+
+test("an empty history gets a warning, and one in UTF-16 its verdict", async () => {
+  const events = "[{:process 0 :type :invoke :f :read}\r\n{:process 0 :type :ok :f :read :value 1}]";
+  const { code, stdout, stderr } = await finished(
+    start("check", fileWith(""), fileWith(Buffer.from(events, "utf16le"))),
+  );
+  assert.equal(code, 1);
+  assert.match(stdout, /not linearizable, first at event 2/);
+  assert.match(stderr, /has no operations/);
 });
 
 async function transact(text: string) {
@@ -247,4 +277,12 @@ test("the command that a restore prints quotes its folder", async () => {
   const restore = start("snapshot", "restore", "saved.snap", "--data", "My Data", "--cluster", "a;b", "--nodes", "1,");
   const { stdout, stderr } = await finished(restore);
   assert.match(stdout, /serve --cluster 'a;b' --id 1 --data '[^']*My Data\/1' /, stderr);
+});
+
+test("the example in docs/input.md prints what the page says", async () => {
+  const page = readFileSync(new URL("../../../docs/input.md", import.meta.url), "utf8");
+  const [, input, printed] = /^\$ echo '(.*)' \| npx quorate kv import -\n(.*\n)/m.exec(page)!;
+  const child = start("kv", "import", "-");
+  child.stdin.end(`${input}\n`);
+  assert.equal((await finished(child)).stderr, printed);
 });

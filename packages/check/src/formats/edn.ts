@@ -4,7 +4,7 @@ import { badLineError, type WrittenEvent } from "./line-reader.ts";
 /** Deeper nesting would exhaust the stack. */
 const DEPTH_MAX = 200;
 
-const SPACE = /(?:[\s,]+|;[^\n]*)*/y;
+const SPACE = /(?:[\s,]+|;[^\n\r]*)*/y;
 const ATOM = /(?:\\.)?[^\s,;"()[\]{}]*/y;
 const STRING_END = /\\[^]|"/g;
 const INTEGER = /^[+-]?\d+N?$/;
