@@ -72,6 +72,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/lock",
       "@quorate/catalog",
       "@quorate/placement",
+      "@quorate/cluster",
       "@quorate/check",
       "@quorate/net",
       "@quorate/net/codec",

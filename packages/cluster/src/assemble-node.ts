@@ -135,6 +135,22 @@ export class AssembledNode {
     return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups.replicas);
   }
 
+  /**
+   * Returns a client for calls of the node itself. It is connected to the client port in the same
+   * process, without a network, so it needs neither a token nor a certificate. The node passes the
+   * calls on to the leader.
+   */
+  connectInProcess(): Quorate {
+    const { cluster, id, peers, clock, ownSessionTtlMs = OWN_SESSION_TTL_MS, hooks } = this.#options;
+    const dial = dialInProcess({ clock, cluster, port: this.clients });
+    const createDial = (): typeof dial => hooks.wrapOwnDial?.(dial) ?? dial;
+    const seed = random48Bits(this.#options.seed, `own client ${++this.#ownClientCount}`);
+    return connectFrom(
+      { clock, createDial, seed, owner: `node ${id}`, staysAtOneNode: true },
+      { endpoints: [peers.endpoints.get(id)!], sessionTtlMs: ownSessionTtlMs },
+    );
+  }
+
   /** Describes why the node does not serve yet. */
   waitsFor(): string {
     return describeWaitReason(this.#host, this.#options.join);
@@ -195,7 +211,7 @@ export class AssembledNode {
       upgradesAutomatically,
       beforeOpen: hooks.beforeOpen,
       observe: hooks.serve,
-      connect: () => this.#connectInProcess(),
+      connect: () => this.connectInProcess(),
       warn: (what) => hooks.onWarning?.(what),
       report: hooks.onGroupFailed,
     });
@@ -209,26 +225,10 @@ export class AssembledNode {
       machines: this.machines.composeMainGroup().machines,
       repairAfterMs,
       replicas: () => this.#replicas,
-      connect: () => this.#connectInProcess(),
+      connect: () => this.connectInProcess(),
       port: () => this.clients,
       startStep: hooks.startStep ?? startStep,
     });
-  }
-
-  /**
-   * Returns a client for calls of the node itself. It is connected to the client port in the same
-   * process, without a network, so it needs neither a token nor a certificate. The node passes the
-   * calls on to the leader.
-   */
-  #connectInProcess(): Quorate {
-    const { cluster, id, peers, clock, ownSessionTtlMs = OWN_SESSION_TTL_MS, hooks } = this.#options;
-    const dial = dialInProcess({ clock, cluster, port: this.clients });
-    const createDial = (): typeof dial => hooks.wrapOwnDial?.(dial) ?? dial;
-    const seed = random48Bits(this.#options.seed, `own client ${++this.#ownClientCount}`);
-    return connectFrom(
-      { clock, createDial, seed, owner: `node ${id}`, staysAtOneNode: true },
-      { endpoints: [peers.endpoints.get(id)!], sessionTtlMs: ownSessionTtlMs },
-    );
   }
 
   /** Resolves with the replica of the main group once all replicas serve. */

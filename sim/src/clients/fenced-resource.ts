@@ -68,7 +68,6 @@ export class FencedResource {
     const { time } = this.#world;
     return new Promise((resolve) => {
       time.after(ms, () => {
-        this.#world.callbacksPending = true;
         resolve();
       });
     });

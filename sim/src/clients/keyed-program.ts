@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { type Caller, QuorateError } from "@quorate/machine";
 import { initialPositions, positionOf } from "@quorate/ranges";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
@@ -23,6 +23,21 @@ function groupOfKey({ config: { groups } }: World, key: string): number {
   for (let group = MAIN_GROUP + 1; group < groups; group++)
     if (position < initialPositions(group, groups - MAIN_GROUP).end) return group;
   return groups;
+}
+
+/**
+ * Returns the caller that the client's routing chooses for a key. The checks expect its requests in the
+ * group that owns the key. A group keeps two sessions of a client apart, so the keys use both kinds.
+ */
+function callerOfKey(world: World, client: SimulatedClient, key: string): Caller {
+  const options = { endsWithClient: KEYS.indexOf(key) % 4 !== 0 };
+  return client.observe(client.groups.callerOf(TALLY_MACHINE, key, options), groupOfKey(world, key));
+}
+
+/** Returns a caller that sends everything to one group, whatever the key. */
+async function callerOfGroup(client: SimulatedClient, group: number): Promise<Caller> {
+  const callers = await client.groups.callersOf(TALLY_MACHINE);
+  return client.observe(callers[group - MAIN_GROUP - 1]!, group);
 }
 
 /**
@@ -60,7 +75,9 @@ async function call(
   command: TallyCommand,
 ): Promise<void> {
   try {
-    await client.callerOf(group).call(TALLY_MACHINE, commandCodec.encode([key, command]));
+    const isOwner = group === groupOfKey(world, key);
+    const caller = isOwner ? callerOfKey(world, client, key) : await callerOfGroup(client, group);
+    await caller.call(TALLY_MACHINE, commandCodec.encode([key, command]));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     world.failed(client, error, `${command.kind} of ${key} by client ${client.id}`, group);
@@ -69,7 +86,7 @@ async function call(
 
 async function ask(world: World, client: SimulatedClient, group: number, key: string): Promise<void> {
   try {
-    await client.callerOf(group).read(TALLY_MACHINE, queryCodec.encode({ kind: "ask", key, query: null }));
+    await callerOfKey(world, client, key).read(TALLY_MACHINE, queryCodec.encode({ kind: "ask", key, query: null }));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     world.failed(client, error, `read of ${key} by client ${client.id}`, group);
@@ -79,9 +96,9 @@ async function ask(world: World, client: SimulatedClient, group: number, key: st
 /** Reads every key of every group. Rejects if a read fails. */
 export async function readAllKeys(world: World, client: SimulatedClient): Promise<void> {
   for (let group = MAIN_GROUP + 1; group <= world.config.groups; group++) {
-    const caller = client.callerOf(group);
+    const caller = await callerOfGroup(client, group);
     await caller.read(TALLY_MACHINE, queryCodec.encode({ kind: "list", after: "", limit: KEYS.length }));
     for (const key of KEYS.filter((each) => groupOfKey(world, each) === group))
-      await caller.read(TALLY_MACHINE, queryCodec.encode({ kind: "ask", key, query: null }));
+      await callerOfKey(world, client, key).read(TALLY_MACHINE, queryCodec.encode({ kind: "ask", key, query: null }));
   }
 }

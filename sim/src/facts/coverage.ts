@@ -33,6 +33,8 @@ export const COVERAGE_EVENTS = [
   "outdated membership change requested",
   "replica replaced by the controller",
   "controller replaced",
+  "members of group 1 changed by the controller",
+  "node removed from the catalog",
   "group spread over more zones",
   "removed replica deleted its data",
   "removed replica returned",

@@ -34,10 +34,8 @@ export const Purpose = {
   frameCorrupt: 30,
   clientCorrupt: 31,
   storm: 32,
-  relaySeed: 33,
   idleGroup: 34,
   outdatedRequest: 35,
-  controllerSeed: 36,
   nodeZone: 37,
 } as const;
 

@@ -77,9 +77,10 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "candidate-removed": members.candidateRemoved,
 };
 
-/** Returns the group whose members or leader a fault affects. */
+/** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */
 export function targetGroup({ groups }: World, { randomBits }: Fault): SimulatedGroup {
-  return groups[(randomBits >>> 16) % groups.length]!;
+  const group = groups[(randomBits >>> 16) % groups.length]!;
+  return group.members.currentMembers === null ? groups[0]! : group;
 }
 
 /**

@@ -14,8 +14,8 @@ import type { World } from "../world/world.ts";
 export function chooseCore(world: World): readonly SimulatedNode[] {
   const { nodes, seed, config, groups } = world;
   const bits = keyedBits(seed, Purpose.core, 0);
-  // A cluster that has not formed yet needs all of its initial nodes.
-  if (config.kinds.length === 0 || bits % 2 === 0 || !world.isFormed) return nodes;
+  // A cluster needs all of its initial nodes until it has formed, and has created its keyed groups.
+  if (config.kinds.length === 0 || bits % 2 === 0 || !world.isFormed || !world.haveAllLogsBegun) return nodes;
   const memberships = groups.flatMap(({ operator }) => operator.possibleMemberships());
   let core: readonly SimulatedNode[] = nodes;
   const order = [...nodes].sort((left, right) => rank(seed, left) - rank(seed, right));

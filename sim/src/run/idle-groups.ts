@@ -71,6 +71,7 @@ export class IdleGroupTest {
 
   async run(): Promise<void> {
     const { time, groups } = this.#world;
+    if (this.#world.placement !== null) this.#world.placement.areStepsLost = true;
     for (const { operator, checks } of groups) {
       operator.stopChanges();
       // From now on, too many nodes may be down for the other groups.

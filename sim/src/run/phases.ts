@@ -14,7 +14,7 @@ import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { World } from "../world/world.ts";
 import { describeNode, GRACE_MS, hasConverged, isMember, isCoreServing } from "./calm.ts";
 import { chooseCore, disableOutsideCore } from "./core.ts";
-import { drain } from "./drain.ts";
+import { drain, type PromiseWatch } from "./drain.ts";
 import { IdleGroupTest } from "./idle-groups.ts";
 import { testPlacement } from "./placement-test.ts";
 import { FILLED_MS_MAX, fillDiskOf, HANDOVER_MS_MAX, canFillDisk, leadsSparingGroup } from "./full-disk.ts";
@@ -48,14 +48,16 @@ export class Phases {
   searchVerdict: Verdict | null = null;
   readonly #world: World;
   readonly #systemUnderTest: SystemUnderTest;
+  readonly #promises: PromiseWatch;
   readonly #programs = new Map<SimulatedClient, Program>();
   readonly #undos = new Set<() => void>();
   /** All clients of the run, also those that have ended. */
   readonly #clients: SimulatedClient[] = [];
   #core: readonly SimulatedNode[] = [];
 
-  constructor(world: World, systemUnderTest: SystemUnderTest, schedule: readonly Fault[]) {
+  constructor(world: World, systemUnderTest: SystemUnderTest, schedule: readonly Fault[], promises: PromiseWatch) {
     this.#world = world;
+    this.#promises = promises;
     this.#systemUnderTest = systemUnderTest;
     world.replaceClient = (client) => this.#replaceClient(client);
     for (const program of systemUnderTest.programs) this.#addClient(program);
@@ -87,6 +89,7 @@ export class Phases {
     if (this.#world.violation === null && !(this.#programs.size === 0 && hasConverged(this.#world, this.#core)))
       this.#reportStuck("calls are open");
     if (this.#world.violation === null) await this.#readBack(endMs + RECOVERY_MS_MAX);
+    if (this.#world.violation === null) await this.#checkRegistrations();
     if (this.#world.violation === null) await this.#checkRetainedState();
     if (this.#world.violation === null && this.#world.groups.length > 1) await this.#testIdleGroup();
     this.#world.checks?.sessions.countUnknownOutcomes();
@@ -145,6 +148,21 @@ export class Phases {
     this.#world.observer.calmed(this.#world.calmCore.map(({ id }) => id));
     await this.#runUntil(this.#world.time.nowMs + this.#world.config.calmSeconds * 1000, () => false);
     this.#world.observer.calmOver();
+  }
+
+  /** Checks that the catalog soon knows the present process of each healed member of group 1 (N4). */
+  async #checkRegistrations(): Promise<void> {
+    const { catalog, members, time, report } = this.#world;
+    const findProblem = (): string | undefined =>
+      this.#core
+        .filter((node) => isMember(node, members))
+        .map(({ running }) => (running === null ? "" : catalog.explainOutdatedEntry(running.host!.status())))
+        .find((problem) => problem !== "");
+    const endMs = time.nowMs + RECOVERY_MS_MAX;
+    while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== undefined)
+      await this.#runUntil(time.nextMs + CLEANUP_MS_MAX, () => false);
+    const problem = findProblem();
+    if (problem !== undefined) report("N4", `${RECOVERY_MS_MAX} ms after the cluster has converged, ${problem}`);
   }
 
   /**
@@ -243,6 +261,7 @@ export class Phases {
    */
   #runSteps(endMs: number, isMet: () => boolean): boolean {
     const { time, hash } = this.#world;
+    this.#promises.reset();
     while (this.#world.violation === null && time.nextMs <= endMs && !isMet()) {
       try {
         time.step();
@@ -250,9 +269,7 @@ export class Phases {
         this.#world.report("X1", error instanceof Error ? (error.stack ?? error.message) : String(error));
       }
       hash.add(time.nowMs);
-      if (!this.#world.callbacksPending) continue;
-      this.#world.callbacksPending = false;
-      return true;
+      if (this.#promises.mayHaveCallbacks) return true;
     }
     return false;
   }

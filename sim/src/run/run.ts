@@ -5,6 +5,7 @@ import type { Fault } from "../facts/fault.ts";
 import type { Violation } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import type { Observer } from "../facts/observer.ts";
+import { PromiseWatch } from "./drain.ts";
 import { Phases } from "./phases.ts";
 import { nextTask } from "./task-end.ts";
 import { setTraps } from "./traps.ts";
@@ -54,11 +55,12 @@ export async function runOnce(
   observers: readonly Observer[] = [],
   checked: boolean = true,
 ): Promise<RunResult> {
+  const promises = new PromiseWatch();
   const restore = setTraps();
   try {
     systemUnderTest.begin();
     const world = new World(config, seed, systemUnderTest, systemUnderTest.programs.length, observers, checked);
-    const phases = new Phases(world, systemUnderTest, schedule);
+    const phases = new Phases(world, systemUnderTest, schedule, promises);
     await phases.run();
     return {
       hash: world.hash.toString(),
@@ -72,6 +74,7 @@ export async function runOnce(
     };
   } finally {
     restore();
+    promises.stop();
     await nextTask();
   }
 }

@@ -39,14 +39,14 @@ export const BUFFER_BYTES: number = 32 * 1024;
 
 /** Returns the address at which a node serves clients. */
 export function endpointOf(node: number): string {
-  return `ws://node-${node}`;
+  return `ws://node-${node}:7401`;
 }
 
 /** Opens sockets from a client process to simulated nodes. */
 export function createSocketOpener(world: DialledWorld, client: DiallingClient): OpenSocket {
   const { id, process, sockets } = client;
   return (url, events) => {
-    const node = world.nodes[Number(/^ws:\/\/node-(\d+)\//u.exec(url)![1]) - 1]!;
+    const node = world.nodes[Number(/^ws:\/\/node-(\d+):/u.exec(url)![1]) - 1]!;
     const toServer = createMessageDamager(world, id, node.id, [decodeClientFrames, decodeClientHello]);
     const toClient = createMessageDamager(world, node.id, id, [decodeServerFrames, decodeServerHello]);
     const sent = (message: Uint8Array): void => world.hash.add(crc32c(message));

@@ -1,4 +1,7 @@
-import type { MachineDefinition, Shape } from "@quorate/machine";
+import { KV_NAME, kvMachine } from "@quorate/kv";
+import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
+import { type MachineDefinition, RANGES_MACHINE, type Shape } from "@quorate/machine";
+import type { RunConfig } from "../facts/config.ts";
 
 /** The state machines that run in the log of one group. */
 export interface LogMachines {
@@ -28,3 +31,37 @@ export interface MachinesUnderTest {
 
 /** The group that has the store, the locks, and the machines of `simulate`. */
 export const MAIN_GROUP = 1;
+
+/** The state machines of one release, in the form in which a node gets them. */
+interface NodeMachines {
+  /** The store and the locks. */
+  readonly services: readonly MachineDefinition<Shape>[];
+  readonly machines: readonly MachineDefinition<Shape>[];
+}
+
+/**
+ * Returns the machines of all groups in one release. The node itself adds the catalog and the ranges, and
+ * decides which machine runs in which group. In a run with one group, keyed machines run there.
+ */
+export function machinesOfRelease(
+  { machinesOf }: MachinesUnderTest,
+  { groups }: Pick<RunConfig, "groups">,
+  isNext: boolean,
+): NodeMachines {
+  const byName = new Map<string, MachineDefinition<Shape>>([
+    [KV_NAME, kvMachine() as MachineDefinition<Shape>],
+    [LOCK_MACHINE, lockMachine as MachineDefinition<Shape>],
+  ]);
+  for (let group = MAIN_GROUP; group <= groups; group++) {
+    const { machines, next } = machinesOf(group);
+    for (const machine of isNext ? next : machines) byName.set(machine.name, groups === 1 ? unkeyed(machine) : machine);
+  }
+  byName.delete(RANGES_MACHINE);
+  const [store, locks, ...machines] = byName.values();
+  return { services: [store!, locks!], machines };
+}
+
+function unkeyed(machine: MachineDefinition<Shape>): MachineDefinition<Shape> {
+  if (machine.positions === undefined) return machine;
+  return Object.create(machine, { positions: { value: undefined } }) as MachineDefinition<Shape>;
+}

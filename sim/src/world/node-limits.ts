@@ -1,13 +1,6 @@
-import {
-  type HostOptions,
-  LOG_LIMITS,
-  type Replica,
-  SNAPSHOT_DEFAULTS,
-  WAL_DEFAULTS,
-  type WalLimits,
-} from "@quorate/log";
+import { type HostOptions, LOG_LIMITS, SNAPSHOT_DEFAULTS, WAL_DEFAULTS, type WalLimits } from "@quorate/log";
 import type { SessionLimits } from "@quorate/machine";
-import type { NetLimits, ServedReplica } from "@quorate/net";
+import type { NetLimits } from "@quorate/net";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import type { RunConfig } from "../facts/config.ts";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
@@ -118,19 +111,4 @@ export function portLimitsOf({ tightLimits }: RunConfig): Partial<NetLimits> {
 /** Returns the limits of the replicated sessions, which must be the same on all nodes. */
 export function sessionLimitsOf({ tightLimits }: RunConfig): Partial<SessionLimits> {
   return tightLimits ? { resultBytesMax: RESULT_BYTES_MAX } : {};
-}
-
-/**
- * Adds a known bug to a replica: it answers all reads from its local state, which may be outdated.
- */
-export function withStaleReads(replica: Replica): ServedReplica {
-  return {
-    submit: (...request) => replica.submit(...request),
-    read: (_level, ...query) => replica.read("stale", ...query),
-    watch: (...request) => replica.watch(...request),
-    snapshot: (...part) => replica.snapshot(...part),
-    activate: (force, done) => replica.activate(force, done),
-    status: () => replica.status(),
-    followLeader: (changed) => replica.followLeader(changed),
-  };
 }

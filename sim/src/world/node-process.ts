@@ -1,25 +1,19 @@
-import {
-  createHost,
-  type Host,
-  type MemoryDisk,
-  type MemoryNetwork,
-  type PeerMessage,
-  withoutSync,
-} from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
-import { type ClientPort, createClientPort, NET_LIMITS } from "@quorate/net";
+import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
+import { type MemoryDisk, type MemoryNetwork, type PeerMessage, withoutSync } from "@quorate/log";
+import { QuorateError } from "@quorate/machine";
+import { NET_LIMITS } from "@quorate/net";
 import type { Sender } from "@quorate/paxos";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
-import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import type { Coverage, CoverageEvent } from "../facts/coverage.ts";
-import type { Observer } from "../facts/observer.ts";
+import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { endpointOf } from "./client-sockets.ts";
-import { hostLimitsOf, portLimitsOf } from "./node-limits.ts";
-import { NodePlacement, type NodePlacementWorld } from "./node-placement.ts";
-import type { MachinesUnderTest } from "./machines-under-test.ts";
+import { MAIN_GROUP, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
+import { hostLimitsOf, portLimitsOf, sessionLimitsOf } from "./node-limits.ts";
+import { NodeReplicas, type NodeReplicasOptions, type NodeReplicasWorld } from "./node-replicas.ts";
+import { observedDial } from "./observed-dial.ts";
 import { observedTransport } from "./observed-transport.ts";
-import { NodeGroups, type NodeGroupsOptions, type NodeGroupsWorld } from "./node-groups.ts";
-import type { Placement } from "./placement.ts";
+import { type Placement, PLACEMENT_SETTINGS, zoneNameOf } from "./placement.ts";
+import type { Process } from "./process.ts";
 import type { RelayLedger } from "./relay-ledger.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 import type { VirtualTime } from "./virtual-time.ts";
@@ -37,12 +31,18 @@ const EVENTS_BY_COUNTER: Readonly<Record<string, CoverageEvent>> = {
 };
 
 /** The parts of the simulated world that a node process uses. */
-export interface NodeProcessWorld extends NodeGroupsWorld, NodePlacementWorld {
-  readonly config: RunConfig;
-  readonly observer: Observer;
+export interface NodeProcessWorld extends NodeReplicasWorld {
+  readonly seed: number;
   readonly systemUnderTest: MachinesUnderTest;
   /** Null if operators choose the members of all groups. */
   readonly placement: Placement | null;
+  readonly groups: readonly {
+    readonly id: number;
+    /** Null if operators choose the members of all groups. */
+    readonly controlledOperator: {
+      startStep(node: number, ...step: Parameters<NonNullable<NodeHooks["startStep"]>>): void;
+    } | null;
+  }[];
   readonly time: VirtualTime;
   readonly coverage: Coverage;
   readonly peers: MemoryNetwork;
@@ -52,52 +52,70 @@ export interface NodeProcessWorld extends NodeGroupsWorld, NodePlacementWorld {
 }
 
 /** Options of a node process. */
-export interface NodeProcessOptions extends NodeGroupsOptions {
+export interface NodeProcessOptions extends Omit<NodeReplicasOptions, "machines"> {
+  readonly process: Process;
   readonly disk: MemoryDisk;
   /** The number of this process among all processes that the machine has started, from 1. */
   readonly start: number;
-  /** Called when the process stops serving permanently. */
+  /** Whether the node joins an existing cluster instead of forming one. */
+  readonly joins: boolean;
+  /** Whether the next release is installed. */
+  readonly hasNextRelease: boolean;
+  /** Called when the process, or one of its replicas, stops serving permanently. */
   readonly onFailed: (error: QuorateError) => void;
 }
 
-/** One process of a node: the production host and client port on a simulated machine. */
+/** One process of a node: what `assembleNode` builds for production, on a simulated machine. */
 export class NodeProcess {
-  readonly groups: NodeGroups;
+  readonly node: AssembledNode;
+  readonly replicas: NodeReplicas;
   readonly #world: NodeProcessWorld;
   readonly #options: NodeProcessOptions;
-  readonly #host: Host;
-  readonly #port: ClientPort;
-  readonly #placement: NodePlacement | null;
 
   constructor(world: NodeProcessWorld, options: NodeProcessOptions) {
     this.#world = world;
     this.#options = options;
-    this.#host = this.#createHost();
-    this.groups = new NodeGroups(world, options, this.#host);
-    world.observer.processStarted(options.node, options.start);
-    this.#placement = this.#createPlacement();
-    this.#port = this.#createPort();
-    this.groups.start();
+    const { services, machines } = machinesOfRelease(world.systemUnderTest, world.config, options.hasNextRelease);
+    this.replicas = new NodeReplicas(world, { ...options, machines: [...services, ...machines] });
+    const { config, seed } = world;
+    const { node: id, process, disk, joins, start } = options;
+    const runLater = (run: () => void): void => world.time.after(0.5, () => process.enter(run));
+    this.node = assembleNode({
+      disk: config.plant === "sync-does-nothing" ? withoutSync(disk, runLater) : disk,
+      transport: observedTransport(world.peers.transport(id), config.wire, (sender, to, message, group) =>
+        world.sent(id, sender, to, message, group),
+      ),
+      peers: { endpoints: new Map(allNodes(config).map((node) => [node, endpointOf(node)])), status: () => [] },
+      clock: process.clock,
+      seed: keyedSeed(seed, Purpose.nodeSeed, id, start),
+      cluster: CLUSTER,
+      id,
+      pid: start,
+      initialNodes: allNodes(config).slice(0, config.nodes),
+      join: joins,
+      zone: zoneNameOf(config, seed, id),
+      services,
+      machines,
+      skippedRequests: [],
+      sessionLimits: sessionLimitsOf(config),
+      groups: config.groups === 1 ? undefined : config.groups - MAIN_GROUP,
+      leaseMs: config.leaseMs,
+      upgradesAutomatically: true,
+      ...(world.placement === null ? {} : PLACEMENT_SETTINGS),
+      hostLimits: hostLimitsOf(config, seed, id),
+      portLimits: portLimitsOf(config),
+      hooks: this.#createHooks(),
+    });
+    this.node.start().catch((error: unknown) => this.#fail(error));
+    world.observer.processStarted(id, start);
   }
 
-  /** Must be called when a replica begins to serve. */
-  startPlacement(): void {
-    this.#placement?.start();
-  }
-
-  /** The number of the last write unit of the log. */
-  get walUnit(): number {
-    return this.#host.status().walUnit;
-  }
-
-  /** Whether the process has noticed that its disk is full. */
-  get isDiskFull(): boolean {
-    return this.#host.status().diskFull;
-  }
-
-  /** See `HostStatus.hasLostPromises`. */
-  get hasLostPromises(): boolean {
-    return this.#host.status().hasLostPromises;
+  /** Whether all groups that have data on this node serve. */
+  get areAllServing(): boolean {
+    const isServing = (group: number): boolean => this.replicas.find(group) !== null;
+    return (
+      isServing(MAIN_GROUP) && this.node.host!.storedGroups().every(({ group, hasLeft }) => hasLeft || isServing(group))
+    );
   }
 
   /** Returns the end that accepts client connections for this process. */
@@ -106,7 +124,7 @@ export class NodeProcess {
     return {
       process,
       frameBytesMax: NET_LIMITS.clientFrameBytesMax,
-      accept: (make) => this.#port.accept(make),
+      accept: (make) => this.node.clients.accept(make),
     };
   }
 
@@ -114,84 +132,46 @@ export class NodeProcess {
   end(): void {
     this.recordRequestCoverage();
     this.#options.process.end();
-    this.groups.end();
   }
 
   /** Records in the run's coverage whether connections or requests were refused or passed on. */
   recordRequestCoverage(): void {
-    const counters = this.#port.counters();
+    const counters = this.node.clients.counters();
     for (const [counter, event] of Object.entries(EVENTS_BY_COUNTER)) {
       if ((counters[counter] ?? 0) > 0) this.#world.coverage.hit(event);
     }
   }
 
-  #createHost(): Host {
-    const world = this.#world;
-    const { config, seed } = world;
-    const { node: id, process, disk, joins, start, onFailed } = this.#options;
-    const runLater = (run: () => void): void => world.time.after(0.5, () => process.enter(run));
-    return createHost({
-      cluster: CLUSTER,
-      id,
-      initialNodes: initialNodes(config),
-      join: joins,
-      disk: config.plant === "sync-does-nothing" ? withoutSync(disk, runLater) : disk,
-      transport: observedTransport(world.peers.transport(id), config.wire, (sender, to, message, group) =>
-        world.sent(id, sender, to, message, group),
-      ),
-      clock: process.clock,
-      seed: keyedSeed(seed, Purpose.nodeSeed, id, start),
-      onRelay: (from, message) => this.#port.receiveRelay(from.node, message),
-      onUnknownGroup: (group) => this.groups.open(group),
-      ...hostLimitsOf(config, seed, id),
-      onFailed: (error) => {
-        if (process.isAlive) onFailed(error);
+  #createHooks(): NodeHooks {
+    const { observer, relays, placement, groups } = this.#world;
+    const { node, start } = this.#options;
+    return {
+      beforeOpen: (options) => this.replicas.beforeOpen(options),
+      serve: (replica) => this.replicas.serve(replica),
+      onFailed: (error) => this.#fail(error),
+      onGroupFailed: (error) => this.#fail(error),
+      // Disk faults make checkpoints fail, and `onMachineFault` reports the other errors.
+      onError: () => undefined,
+      onMachineFault: (_group, fault) => this.replicas.reportFault(fault),
+      wrapOwnDial: (dial) =>
+        observedDial(placement?.observeController(dial, `${node}/${start}`) ?? dial, observer, node),
+      startStep: (step, replica, done) => {
+        const operator = groups[step.group - MAIN_GROUP]!.controlledOperator;
+        if (operator !== null) return operator.startStep(node, step, replica, done);
+        done(new QuorateError("NO_LEADER", "not-applied", "operators choose the members in this run"), undefined);
       },
-    });
+      relayObserver: relays.observerOf(node),
+    };
   }
 
-  /** The incarnation of the disk. */
-  get incarnation(): number {
-    return this.#host.status().incarnation;
-  }
-
-  #createPlacement(): NodePlacement | null {
-    const { placement } = this.#world;
-    if (placement === null) return null;
-    const { node, start, process, hasNextRelease } = this.#options;
-    return new NodePlacement(this.#world, {
-      node,
-      start,
-      process,
-      hasNextRelease,
-      placement,
-      host: this.#host,
-      replicas: () => this.groups.serving,
-      port: () => this.#port,
-    });
-  }
-
-  #createPort(): ClientPort {
-    const { config, nodes, relays, seed } = this.#world;
-    const { node: id, start } = this.#options;
-    return createClientPort({
-      cluster: CLUSTER,
-      node: id,
-      endpoints: new Map(nodes.map((node) => [node.id, endpointOf(node.id)])),
-      replica: (group) => this.groups.servedReplicaOf(group),
-      leaders: () => this.#host.leaders(),
-      relays: {
-        carrier: () => this.#host,
-        seed: keyedSeed(seed, Purpose.relaySeed, id, start),
-        observer: relays.observerOf(id),
-      },
-      clock: this.#options.process.clock,
-      limits: portLimitsOf(config),
-      ...(this.#placement === null ? {} : { answerNodeRequest: this.#placement.answer }),
-    });
+  #fail(error: unknown): void {
+    const { process, onFailed } = this.#options;
+    if (!(error instanceof QuorateError))
+      this.#world.report("X1", error instanceof Error ? (error.stack ?? error.message) : String(error));
+    else if (process.isAlive) onFailed(error);
   }
 }
 
-function initialNodes({ nodes }: RunConfig): readonly number[] {
-  return Array.from({ length: nodes }, (_, index) => index + 1);
+function allNodes({ nodes, spares }: RunConfig): readonly number[] {
+  return Array.from({ length: nodes + spares }, (_, index) => index + 1);
 }

@@ -1,7 +1,8 @@
 import type { QuorateError } from "@quorate/machine";
 import { type Member, type Members, sameMembers } from "@quorate/paxos";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";
-import { firstMemberIds } from "./first-members.ts";
+import type { CatalogChecker } from "../invariants/catalog.ts";
 import type { ActiveMemberships } from "./active-memberships.ts";
 import { MAIN_GROUP } from "./machines-under-test.ts";
 import { OutdatedRequests, type OutdatedRequestsWorld } from "./outdated-requests.ts";
@@ -25,6 +26,9 @@ export interface OperatedCluster extends OutdatedRequestsWorld, RequestedChanges
   readonly placement: Placement | null;
   /** Whether the cluster has formed, that is, every initial machine has begun to serve. */
   readonly isFormed: boolean;
+  readonly haveAllLogsBegun: boolean;
+  readonly groups: readonly { readonly operator: Operator }[];
+  readonly catalog: Pick<CatalogChecker, "state">;
 }
 
 /**
@@ -57,7 +61,6 @@ export class Operator {
     this.members = members;
     this.requestedChanges = new RequestedChanges(world, group, members);
     this.outdatedRequests = new OutdatedRequests(world, group, () => this.leader());
-    for (const id of firstMemberIds(world.config, group)) this.#roles.set(id, "voter");
     if (group === MAIN_GROUP && world.placement !== null) this.#addSpares(world.config);
   }
 
@@ -80,7 +83,13 @@ export class Operator {
   }
 
   roleOf(id: number): Role {
-    return this.#roles.get(id) ?? "absent";
+    return this.#roles.get(id) ?? (this.#isFirstMember(id) ? "voter" : "absent");
+  }
+
+  #isFirstMember(id: number): boolean {
+    const { config, catalog } = this.#world;
+    if (this.group === MAIN_GROUP) return id <= config.nodes;
+    return catalog.state.groups[this.group - FIRST_KEYED_GROUP]?.firstMembers.some(({ node }) => node === id) ?? false;
   }
 
   setRole(id: number, role: Role): void {
@@ -137,13 +146,44 @@ export class Operator {
    * - {@link stopChanges} was called.
    * - The current members are those that the operator wants.
    * - The change to the wanted members would leave too few voters with intact disks.
+   * - A new member does not know the keyed groups, and cannot join group 1 to learn them.
    */
   isSettled(): boolean {
     const current = this.members.currentMembers;
     if (this.areChangesStopped) return true;
     if (current === null) return false;
     const target = this.target(current);
-    return sameMembers(current, target) || !this.requestedChanges.keepsQuorums(current, target);
+    if (sameMembers(current, target) || !this.requestedChanges.keepsQuorums(current, target)) return true;
+    const unready = this.#findUnready(target);
+    const main = this.#world.groups[0]!.operator;
+    return unready !== undefined && main.isSettled() && !main.#hasDisk(unready);
+  }
+
+  #hasDisk({ node, incarnation }: Member): boolean {
+    const { voters = [], nonVoters = [] } = this.members.currentMembers ?? {};
+    return [...voters, ...nonVoters].some((member) => member.node === node && member.incarnation === incarnation);
+  }
+
+  /** Returns a new member of a keyed group that could not open its replica, because it does not know the groups. */
+  #findUnready({ voters, nonVoters }: Members): Member | undefined {
+    if (this.group === MAIN_GROUP) return undefined;
+    return [...voters, ...nonVoters].find(
+      (member) => !this.#hasDisk(member) && !this.#world.nodes[member.node - 1]!.knowsGroups,
+    );
+  }
+
+  /** Returns the role that a machine must have now. In group 1, it may differ from the target role for a while. */
+  #presentRoleOf(node: SimulatedNode): Role {
+    const { config, groups, haveAllLogsBegun } = this.#world;
+    const role = this.roleOf(node.id);
+    if (this.group !== MAIN_GROUP || groups.length === 1) return role;
+    // Spare machines run the next release, and a new log cannot begin while its voters' releases differ.
+    if (role === "voter" && node.id > config.nodes && !haveAllLogsBegun) return "non-voter";
+    if (role !== "absent") return role;
+    const isNeeded =
+      (!haveAllLogsBegun && this.isMember(node.id)) ||
+      groups.some(({ operator }) => operator.roleOf(node.id) !== "absent");
+    return isNeeded && !node.knowsGroups ? "non-voter" : role;
   }
 
   /** Computes the target membership from the current one and the target roles. */
@@ -151,8 +191,9 @@ export class Operator {
     const members = [...current.voters, ...current.nonVoters];
     const voters: Member[] = [];
     const nonVoters: Member[] = [];
-    for (const { id, incarnation, zone } of this.#world.nodes) {
-      const role = this.roleOf(id);
+    for (const machine of this.#world.nodes) {
+      const { id, incarnation, zone } = machine;
+      const role = this.#presentRoleOf(machine);
       const currentMember = members.find(({ node }) => node === id);
       if (role === "absent" || (incarnation === 0 && currentMember === undefined)) continue;
       const member = { node: id, incarnation: incarnation === 0 ? currentMember!.incarnation : incarnation, zone };
@@ -176,7 +217,7 @@ export class Operator {
     if (leader === null || leader.process === null) return;
     const current = leader.replicaOf(this.group)!.state().membership.members;
     const target = this.target(current);
-    if (sameMembers(current, target)) return;
+    if (sameMembers(current, target) || this.#findUnready(target) !== undefined) return;
     this.#request(leader, current, target);
   }
 

@@ -1,19 +1,18 @@
-import {
-  type CatalogCommand,
-  catalogMachine,
-  type CatalogNode,
-  type CatalogState,
-  type NodeState,
-} from "@quorate/catalog";
+import { type CatalogCommand, catalogMachine, type NodeState } from "@quorate/catalog";
+import type { Dial } from "@quorate/client";
+import type { AssembledNode } from "@quorate/cluster";
+import { QuorateError } from "@quorate/machine";
 import type { Member } from "@quorate/paxos";
-import type { CatalogClient } from "@quorate/placement";
+import type { Report } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import type { Coverage } from "../facts/coverage.ts";
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import { MAIN_GROUP } from "./machines-under-test.ts";
+import type { CatalogChecker } from "../invariants/catalog.ts";
+import { withFrameObserver } from "./observed-dial.ts";
+import type { Process } from "./process.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** The placement needs at least this many groups, because one of them stands for group 1. */
+/** With fewer groups, the controllers would have nothing to balance. */
 const GROUPS_MIN = 3;
 
 /**
@@ -22,10 +21,39 @@ const GROUPS_MIN = 3;
  */
 export const REPAIR_AFTER_MS = 3000;
 
+/**
+ * The settings of the nodes in a run with placement. Their sessions are short, so that another node
+ * soon gets the lock of a dead controller.
+ */
+export const PLACEMENT_SETTINGS: { readonly repairAfterMs: number; readonly ownSessionTtlMs: number } = {
+  repairAfterMs: REPAIR_AFTER_MS,
+  ownSessionTtlMs: 2000,
+};
+
+/** Interval at which the operator sends its next command to the catalog, in milliseconds. */
+const COMMAND_EVERY_MS = 50;
+const COMMAND_TIMEOUT_MS = 2000;
+
+/** A machine of the cluster. */
+interface PlacedNode {
+  readonly id: number;
+  readonly incarnation: number;
+  readonly process: Process | null;
+  readonly running: AssembledNode | null;
+  rejoin(): void;
+}
+
 /** The parts of the simulated world that {@link Placement} uses. */
 interface PlacementWorld {
-  readonly time: Pick<VirtualTime, "nowMs">;
+  readonly time: Pick<VirtualTime, "nowMs" | "after">;
   readonly coverage: Pick<Coverage, "hit">;
+  readonly report: Report;
+  readonly catalog: Pick<CatalogChecker, "find">;
+  readonly areFaultsActive: boolean;
+  readonly nodes: readonly PlacedNode[];
+  readonly dataLossGuard: { tryLose(node: PlacedNode): boolean };
+  /** The operator of group 1. */
+  readonly operator: { leader(): PlacedNode | null; setRole(id: number, role: "non-voter"): void };
 }
 
 /** Whether placement controllers choose the members of the groups from 2 on. */
@@ -42,11 +70,8 @@ export function zoneNameOf({ placementZones }: Pick<RunConfig, "placementZones">
 }
 
 /**
- * Everything that the placement controllers of a run share: the catalog, and what the simulator
- * knows about their work. Every node runs a controller, as in production.
- *
- * The catalog has the production rules, but it is an object of the simulated world, and not a
- * machine of group 1.
+ * What the simulator knows about the work of the placement controllers, and the commands that the
+ * operator sends to the catalog.
  */
 export class Placement {
   /**
@@ -59,25 +84,29 @@ export class Placement {
   lastLossMs: number = -Infinity;
   /** Whether all replicas are where they should be, so that no more changes are needed (P4). */
   isSettled = false;
+  /** Whether the simulator loses all further steps of the controllers. */
+  areStepsLost = false;
   /** Returns the name of a node's zone; empty if it has none. */
   readonly zoneOf: (node: number) => string;
   readonly #world: PlacementWorld;
-  #catalog: CatalogState;
-  /** The process whose controller acquired the lock last; empty if none did. */
+  /** The states that the operator has yet to request, by node. */
+  readonly #wantedStates = new Map<number, NodeState>();
+  /** The process through which the operator's present command goes; null if there is none. */
+  #commandProcess: Process | null = null;
+  /** The process whose controller began a round last; empty if none did. */
   #controller = "";
 
-  constructor(world: PlacementWorld, { groups }: Pick<RunConfig, "groups">, zoneOf: (node: number) => string) {
+  constructor(world: PlacementWorld, zoneOf: (node: number) => string) {
     this.#world = world;
     this.zoneOf = zoneOf;
-    // The controllers expect that nodes also report group 1. But its members are chosen by an
-    // operator, so the nodes leave it out, and the catalog has one group fewer.
-    const count = groups - MAIN_GROUP - 1;
-    this.#catalog = { nodes: [], groups: Array.from({ length: count }, () => ({ firstMembers: [] })), inMainGroup: [] };
   }
 
-  /** Registers a node that begins to serve. */
-  register(node: Omit<CatalogNode, "state">): void {
-    this.#apply({ kind: "register", node });
+  /** Starts to send the commands of the operator. */
+  start(): void {
+    this.#world.time.after(COMMAND_EVERY_MS, () => {
+      this.#sendNextCommand();
+      this.start();
+    });
   }
 
   /** Returns the number of zones that have at least one of these members. */
@@ -87,42 +116,64 @@ export class Placement {
 
   /** Returns the state of a node; null if it never registered. */
   stateOf(id: number): NodeState | null {
-    return this.#find(id)?.state ?? null;
+    return this.#world.catalog.find(id)?.state ?? null;
   }
 
-  /** Changes the state of a node. Does nothing if the catalog does not allow the change. */
+  /** Lets the operator request another state of a node. The catalog may refuse it. */
   changeState(id: number, state: NodeState): void {
-    const found = this.#find(id);
-    if (found === undefined) return;
-    const { node, incarnation, life } = found;
-    this.#apply({ kind: "change-state", node, incarnation, life, state });
+    this.#wantedStates.set(id, state);
   }
 
-  /** The client that controllers use. */
-  readonly catalogClient: CatalogClient = {
-    call: (command) => Promise.resolve(this.#apply(command)),
-    read: (_query, options = {}) => {
+  /** Wraps the dialler of a node's own clients, to notice the rounds of its controller. */
+  observeController(dial: Dial, process: string): Dial {
+    return withFrameObserver(dial, (frame) => {
       // Only the controller that holds the lock needs the newest state.
-      if (options.level !== "stale") this.lastRoundMs = this.#world.time.nowMs;
-      return Promise.resolve(this.#catalog);
-    },
-  };
-
-  /** Must be called when a controller has acquired the lock. `process` identifies its process. */
-  controlAcquired(process: string): void {
-    if (this.#controller !== "" && this.#controller !== process) this.#world.coverage.hit("controller replaced");
-    this.#controller = process;
+      if (frame.kind !== "read" || frame.machine !== catalogMachine.name || frame.level === "stale") return;
+      this.lastRoundMs = this.#world.time.nowMs;
+      if (this.#controller !== "" && this.#controller !== process) this.#world.coverage.hit("controller replaced");
+      this.#controller = process;
+    });
   }
 
-  #find(id: number): CatalogNode | undefined {
-    // The newest disk of a node comes last.
-    return this.#catalog.nodes.findLast(({ node }) => node === id);
+  /** Sends one command through the leader of group 1, as `quorate node drain` and `remove` do. */
+  #sendNextCommand(): void {
+    const { catalog, operator, time } = this.#world;
+    const [wanted] = this.#wantedStates;
+    if (wanted === undefined) return;
+    // The controllers are not done before the operator is.
+    this.lastChangeMs = time.nowMs;
+    const leader = operator.leader();
+    if (this.#commandProcess?.isAlive === true || leader?.process?.isRunning !== true) return;
+    const [id, state] = wanted;
+    this.#wantedStates.delete(id);
+    const entry = catalog.find(id);
+    if (entry === undefined || entry.state === state) return;
+    if (entry.state === "removed") return state === "up" ? this.#addAgain(id) : undefined;
+    const { process, running } = leader;
+    const { incarnation, life } = entry;
+    this.#commandProcess = process;
+    process.enter(() => void this.#call(running!, { kind: "change-state", node: id, incarnation, life, state }));
   }
 
-  #apply(command: CatalogCommand): ReturnType<typeof catalogMachine.reducer.apply>[1] {
-    const at = { revision: 0, logTimeMs: 0, session: 0, version: 1 };
-    const [next, result] = catalogMachine.reducer.apply(this.#catalog, command, at);
-    this.#catalog = next;
-    return result;
+  async #call(node: AssembledNode, command: CatalogCommand): Promise<void> {
+    const quorate = node.connectInProcess();
+    try {
+      await quorate.machine(catalogMachine).call(command, { timeoutMs: COMMAND_TIMEOUT_MS });
+    } catch (error) {
+      // Under faults the command may fail. The operator then gives up.
+      if (!(error instanceof QuorateError)) this.#world.report("X1", String(error));
+    }
+    this.lastChangeMs = this.#world.time.nowMs;
+    this.#commandProcess = null;
+    await quorate.close();
+  }
+
+  /** A removed disk never takes part again. So the machine joins with an empty one, as for `quorate node add`. */
+  #addAgain(id: number): void {
+    const { nodes, catalog, dataLossGuard, operator, areFaultsActive } = this.#world;
+    const node = nodes[id - 1]!;
+    if (!areFaultsActive || node.incarnation !== catalog.find(id)!.incarnation || !dataLossGuard.tryLose(node)) return;
+    node.rejoin();
+    operator.setRole(id, "non-voter");
   }
 }

@@ -26,7 +26,6 @@ export class Process {
   readonly clocks: MachineClocks;
   readonly clock: Clock;
   readonly #time: VirtualTime;
-  readonly #onStep: () => void;
   /**
    * Callbacks that run at the end of a turn, in order. `#turnEndsAdded` is their number; the first
    * `#turnEndsRun` have run.
@@ -39,11 +38,9 @@ export class Process {
   #deferred: DeferredEvent[] = [];
   readonly #endCallbacks = new Set<() => void>();
 
-  /** @param onStep - called after each step of this process. */
-  constructor(time: VirtualTime, clocks: MachineClocks, onStep: () => void) {
+  constructor(time: VirtualTime, clocks: MachineClocks) {
     this.#time = time;
     this.clocks = clocks;
-    this.#onStep = onStep;
     this.clock = {
       nowMs: () => clocks.nowMs(),
       wallMs: () => clocks.wallMs(),
@@ -90,7 +87,6 @@ export class Process {
    */
   afterDirectStep(): void {
     if (this.clocks.aheadMs > 0) this.#catchUp();
-    this.#onStep();
   }
 
   /**

@@ -1,6 +1,14 @@
 import { MAJORITY, type QuorumRule } from "@quorate/paxos";
 import type { RunConfig } from "../facts/config.ts";
 
+/** Number of failure domains for the quorum rule `zones`. */
+const ZONE_COUNT = 3;
+
+/** Returns the failure domain of a node; always 0 unless the quorum rule is `zones`. */
+export function quorumZoneOf({ quorum }: Pick<RunConfig, "quorum">, node: number): number {
+  return quorum === "zones" ? node % ZONE_COUNT : 0;
+}
+
 /** Returns the quorum rule of the configuration for this number of voters. */
 export function ruleOf({ quorum }: Pick<RunConfig, "quorum">, voters: number): QuorumRule {
   if (quorum === "majority") return MAJORITY;

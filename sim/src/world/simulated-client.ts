@@ -3,7 +3,6 @@ import type { Caller } from "@quorate/machine";
 import { dialOver, type Socket } from "@quorate/net";
 import type { Observer } from "../facts/observer.ts";
 import type { Checks } from "../invariants/checks.ts";
-import { dialGroup } from "./dial-group.ts";
 import { type DialledWorld, endpointOf, createSocketOpener } from "./client-sockets.ts";
 import { keyedBits, keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { type CallLedger, OmittedCall } from "./call-ledger.ts";
@@ -45,11 +44,6 @@ interface ClientWorld extends DialledWorld {
   readonly calls: CallLedger;
   /** Whether the load phase still runs. */
   readonly isLoaded: boolean;
-  /**
-   * Whether callbacks of JavaScript promises may be waiting, for example after a client has run.
-   * They must run before the next simulated event.
-   */
-  callbacksPending: boolean;
   /** Returns the number of the next client call, counted over all clients of the run. */
   nextCall(): number;
 }
@@ -78,8 +72,7 @@ export class SimulatedClient {
   readonly #isLimited: boolean;
   readonly #isFinal: boolean;
   readonly #number: number;
-  /** The callers that were used so far, by group. */
-  readonly #callers = new Map<number, Caller>();
+  #keyedClient: Client | null = null;
 
   /** @param number - the number of this client among all clients of the run, from 1. */
   constructor(world: ClientWorld, number: number, sessionTtlMs: number) {
@@ -87,28 +80,46 @@ export class SimulatedClient {
     this.#number = number;
     this.id = CLIENT_ID_FROM + number;
     const clocks: MachineClocks = clocksOf(world, this.id);
-    this.process = new Process(world.time, clocks, () => {
-      world.callbacksPending = true;
-    });
+    this.process = new Process(world.time, clocks);
     const { nodes, oneNodeClients } = world.config;
     this.#isLimited = oneNodeClients && world.isLoaded && number % ONE_NODE_CLIENT_EVERY === 0;
     this.#onlyNode = this.#isLimited ? 1 + (keyedBits(world.seed, Purpose.clientSeed, number) % nodes) : 0;
     // The client of the final checks omits no calls.
     this.#isFinal = !world.isLoaded;
-    this.client = this.#createClient(MAIN_GROUP, sessionTtlMs);
-    this.caller = this.#observe(this.client, MAIN_GROUP);
-    this.#callers.set(MAIN_GROUP, this.caller);
+    this.client = this.#createClient(0, sessionTtlMs);
+    this.caller = this.observe(this.client, MAIN_GROUP);
     world.observer.processStarted(this.id, 1);
   }
 
-  /** Returns the caller for a group. Each group has its own sessions. */
-  callerOf(group: number): Caller {
-    let caller = this.#callers.get(group);
-    if (caller === undefined) {
-      caller = this.#observe(this.#createClient(group, this.#world.config.keyedSessionTtlMs), group);
-      this.#callers.set(group, caller);
-    }
-    return caller;
+  /** The callers of the keyed machines. They find the groups and their leaders as in production. */
+  get groups(): Client["groups"] {
+    this.#keyedClient ??= this.#createClient(1, this.#world.config.keyedSessionTtlMs);
+    return this.#keyedClient.groups;
+  }
+
+  /** Wraps a caller whose requests belong to `group`, so that observers see each call. */
+  observe(client: Caller, group: number): Caller {
+    const world = this.#world;
+    const checks = world.groups[group - MAIN_GROUP]!.checks;
+    const who = `client ${this.id}`;
+    return new ObservedCaller(client, {
+      rejectIfOmitted: () => {
+        if (this.#isFinal || world.calls.begin(this.#number)) return null;
+        return this.sleep(OMITTED_MS).then(() => {
+          throw new OmittedCall();
+        });
+      },
+      invoked: (kind, machine, level, message) => {
+        const call = world.nextCall();
+        world.observer.callInvoked(this.id, call, kind, machine, level, message, group);
+        return call;
+      },
+      commandApplied: (machine, reply) => checks?.replied(who, machine, reply),
+      queryAnswered: (machine, query, reply) => checks?.queryAnswered(who, machine, query, reply),
+      answered: (call, reply) => world.observer.callAnswered(this.id, call, reply, group),
+      watchDelivered: (revision) => world.observer.watchDelivered(this.id, revision, group),
+      failed: (call, error) => world.observer.callFailed(this.id, call, error, group),
+    });
   }
 
   /**
@@ -149,41 +160,17 @@ export class SimulatedClient {
     });
   }
 
-  #createClient(group: number, sessionTtlMs: number): Client {
+  /** @param index - distinguishes the clients of this process. */
+  #createClient(index: number, sessionTtlMs: number): Client {
     const { nodes, seed } = this.#world;
     return createClient({
-      endpoints: nodes.map((node) => endpointOf(node.id)).filter((_, index) => this.reaches(index + 1)),
+      endpoints: nodes.map((node) => endpointOf(node.id)).filter((_, position) => this.reaches(position + 1)),
       staysAtOneNode: this.#isLimited,
-      dial: dialGroup(this.#createDialler(), group),
+      dial: this.#createDialler(),
       clock: this.process.clock,
-      seed: keyedSeed(seed, Purpose.clientSeed, this.#number, group - MAIN_GROUP),
+      seed: keyedSeed(seed, Purpose.clientSeed, this.#number, index),
       sessionTtlMs,
       limits: { ...CLIENT_LIMITS, timeoutMs: 5000 },
-    });
-  }
-
-  /** Wraps a client so that observers see each call. */
-  #observe(client: Client, group: number): Caller {
-    const world = this.#world;
-    const checks = world.groups[group - MAIN_GROUP]!.checks;
-    const who = `client ${this.id}`;
-    return new ObservedCaller(client, {
-      rejectIfOmitted: () => {
-        if (this.#isFinal || world.calls.begin(this.#number)) return null;
-        return this.sleep(OMITTED_MS).then(() => {
-          throw new OmittedCall();
-        });
-      },
-      invoked: (kind, machine, level, message) => {
-        const call = world.nextCall();
-        world.observer.callInvoked(this.id, call, kind, machine, level, message, group);
-        return call;
-      },
-      commandApplied: (machine, reply) => checks?.replied(who, machine, reply),
-      queryAnswered: (machine, query, reply) => checks?.queryAnswered(who, machine, query, reply),
-      answered: (call, reply) => world.observer.callAnswered(this.id, call, reply, group),
-      watchDelivered: (revision) => world.observer.watchDelivered(this.id, revision, group),
-      failed: (call, error) => world.observer.callFailed(this.id, call, error, group),
     });
   }
 

@@ -7,6 +7,7 @@ import { FileReader, type SegmentReader } from "../ghost/disk-reader.ts";
 import { Ghost } from "../ghost/ghost.ts";
 import { type CheckedMachines, Checks } from "../invariants/checks.ts";
 import { ActiveMemberships } from "./active-memberships.ts";
+import { ControlledOperator } from "./controlled-operator.ts";
 import { MAIN_GROUP, type MachinesUnderTest } from "./machines-under-test.ts";
 import { type OperatedCluster, Operator } from "./operator.ts";
 import { PlacedOperator } from "./placed-operator.ts";
@@ -38,8 +39,8 @@ export class SimulatedGroup {
   /** Checks the invariants at every step. Null if the checks are off. */
   readonly checks: Checks | null;
   readonly operator: Operator;
-  /** The operator if placement controllers choose the members of this group; null otherwise. */
-  readonly placedOperator: PlacedOperator | null;
+  /** The operator if placement controllers may change the members of this group; null otherwise. */
+  readonly controlledOperator: ControlledOperator | null;
   /** Receives the events of this group. */
   readonly observer: Observer;
 
@@ -47,9 +48,9 @@ export class SimulatedGroup {
     this.id = id;
     this.members = new ActiveMemberships(world.coverage);
     const { placement } = world;
-    this.placedOperator =
-      placement === null || id === MAIN_GROUP ? null : new PlacedOperator(world, id, this.members, placement);
-    this.operator = this.placedOperator ?? new Operator(world, id, this.members);
+    const Controlled = id === MAIN_GROUP ? ControlledOperator : PlacedOperator;
+    this.controlledOperator = placement === null ? null : new Controlled(world, id, this.members, placement);
+    this.operator = this.controlledOperator ?? new Operator(world, id, this.members);
     const report: Report = (invariant, witness) =>
       world.report(invariant, id === MAIN_GROUP ? witness : `in group ${id}, ${witness}`);
     const ghost = segments === null ? null : new Ghost(run, id, new FileReader(CLUSTER, run, id, segments));

@@ -1,3 +1,4 @@
+import { type AssembledNode, GROUPS_FILE } from "@quorate/cluster";
 import type { DiskOperation, MemoryDisk, Replica, ReplicaState } from "@quorate/log";
 import type { Code, QuorateError } from "@quorate/machine";
 import { ClientAccess } from "./client-access.ts";
@@ -9,11 +10,10 @@ import { clocksOf, type MachineClocks } from "./machine-clocks.ts";
 import type { SimulatedNetwork } from "./network.ts";
 import { NodeProcess, type NodeProcessWorld } from "./node-process.ts";
 import { Process } from "./process.ts";
+import { quorumZoneOf } from "./quorum-rule.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 import { checkUpgrade } from "./upgrade-check.ts";
 
-/** Number of failure domains for the quorum rule `zones`. */
-const ZONE_COUNT = 3;
 /** Time until the operator notices that the peers ignore a node with an old copy of its disk. */
 const OLD_COPY_NOTICED_MS = 1500;
 /** Time within which a serving replica must report the unreadable slots of a damaged disk. */
@@ -27,6 +27,7 @@ interface NodeWorld extends DiskWorld, NodeProcessWorld {
   readonly nodes: readonly SimulatedNode[];
   readonly groups: readonly (NodeProcessWorld["groups"][number] & CopiedGroup)[];
   readonly dataLossGuard: DataLossGuard;
+  readonly haveAllLogsBegun: boolean;
   /** Called when the disk of a node begins an operation. */
   diskOperates(node: SimulatedNode, operation: DiskOperation): void;
 }
@@ -71,7 +72,7 @@ export class SimulatedNode {
     this.#world = world;
     this.id = id;
     this.clocks = clocksOf(world, id);
-    this.zone = world.config.quorum === "zones" ? id % ZONE_COUNT : 0;
+    this.zone = quorumZoneOf(world.config, id);
     this.#joins = id > world.config.nodes;
     this.hasNextRelease = this.#joins;
     this.#disk = new FaultyDisk(world, this, (operation) => world.diskOperates(this, operation));
@@ -79,12 +80,22 @@ export class SimulatedNode {
 
   /** Returns the replica of a group that serves now; null if there is none. */
   replicaOf(group: number): Replica | null {
-    return this.#nodeProcess?.groups.replicaOf(group) ?? null;
+    return this.#nodeProcess?.replicas.find(group) ?? null;
   }
 
   /** The replicas that serve now. */
   get replicas(): readonly Replica[] {
-    return this.#nodeProcess?.groups.serving ?? [];
+    return this.#nodeProcess?.replicas.all ?? [];
+  }
+
+  /** The production node in `process`; null if there is none. */
+  get running(): AssembledNode | null {
+    return this.#nodeProcess?.node ?? null;
+  }
+
+  /** Whether the node has saved which keyed groups exist. It learns this as a member of group 1. */
+  get knowsGroups(): boolean {
+    return this.disk.paths().includes(GROUPS_FILE);
   }
 
   /** The simulated disk. */
@@ -95,7 +106,7 @@ export class SimulatedNode {
   start(): void {
     if (this.process !== null) return;
     // The operator has noticed that the peers ignore this node, and replaces the disk.
-    if (this.#condition.hasUsedOldCopy(this.startCount)) return this.#rejoin();
+    if (this.#condition.hasUsedOldCopy(this.startCount)) return this.rejoin();
     const { network, time } = this.#world;
     this.clocks.endAllSleep();
     network.setPowerLost(this.id, false);
@@ -104,7 +115,7 @@ export class SimulatedNode {
     const { hasNextRelease, disk } = this;
     this.#condition.processStarts({ hasNextRelease, failsSync: this.#disk.failsSync });
     this.#servesFromMs = Infinity;
-    this.process = new Process(time, this.clocks, () => undefined);
+    this.process = new Process(time, this.clocks);
     this.#nodeProcess = new NodeProcess(this.#world, {
       process: this.process,
       node: this.id,
@@ -120,9 +131,8 @@ export class SimulatedNode {
 
   #startedServing(): void {
     const { config, coverage, time } = this.#world;
-    this.incarnation = this.#nodeProcess!.incarnation;
+    this.incarnation = this.#nodeProcess!.node.incarnation();
     this.#servesFromMs = time.nowMs;
-    this.#nodeProcess!.startPlacement();
     if (this.#joins && this.id <= config.nodes) coverage.hit("node with a wiped disk serves again");
     this.#condition.isWiped = false;
   }
@@ -146,9 +156,7 @@ export class SimulatedNode {
    * which versions of the state machines are in force, the release must stay the same.
    */
   upgrade(): void {
-    const { replicas } = this;
-    if (replicas.length > 0 && replicas.every((replica) => replica.state().versions.size > 0))
-      this.hasNextRelease = true;
+    if (this.replicas.length > 0 && this.#world.haveAllLogsBegun) this.hasNextRelease = true;
     this.kill();
   }
 
@@ -197,14 +205,15 @@ export class SimulatedNode {
 
   /** Whether the node runs, and all groups that have data on it serve. */
   get areAllServing(): boolean {
-    return this.#nodeProcess?.groups.areAllServing ?? false;
+    return this.#nodeProcess?.areAllServing ?? false;
   }
 
   /** Puts an old copy of the disk back if that is allowed, or else makes a copy for later. */
   swapCopy(): void {
-    if (this.putBackCopy() || this.#nodeProcess?.groups.areAllServing !== true) return;
+    if (this.putBackCopy() || !this.areAllServing) return;
     const memberships = this.replicas.map((replica) => replica.state().membership.members);
-    this.#copy = copyDisk(this, this.#nodeProcess.walUnit, memberships, this.#world.time.nowMs) ?? this.#copy;
+    this.#copy =
+      copyDisk(this, this.running!.host!.status().walUnit, memberships, this.#world.time.nowMs) ?? this.#copy;
   }
 
   /**
@@ -255,17 +264,17 @@ export class SimulatedNode {
 
   /** Returns the ballot in which this node leads a group and accepts requests; 0 if it does not. */
   openBallotIn(group: number): number {
-    return this.#nodeProcess?.groups.openBallotIn(group) ?? 0;
+    return this.#nodeProcess?.replicas.openBallotIn(group) ?? 0;
   }
 
   /** Whether the process has noticed that the disk is full. */
   get isDiskFull(): boolean {
-    return this.#nodeProcess?.isDiskFull ?? false;
+    return this.running?.host!.status().diskFull ?? false;
   }
 
   /** See `HostStatus.hasLostPromises`; false while no process runs. */
   get hasLostPromises(): boolean {
-    return this.#nodeProcess?.hasLostPromises ?? false;
+    return this.running?.host!.status().hasLostPromises ?? false;
   }
 
   /** Records in the run's coverage whether connections or requests were refused or passed on. */
@@ -308,7 +317,7 @@ export class SimulatedNode {
     this.start();
     const { process } = this;
     this.#world.time.after(OLD_COPY_NOTICED_MS, () => {
-      if (this.process === process) this.#rejoin();
+      if (this.process === process) this.rejoin();
     });
   }
 
@@ -327,14 +336,14 @@ export class SimulatedNode {
     const { coverage, dataLossGuard, time, placement } = this.#world;
     if (!condition.hasFoundDamage(this.startCount) || time.nowMs - this.#servesFromMs < DAMAGE_REPORTED_MS) return;
     const damages = this.replicas.map((replica) => replica.state().damage);
-    if (damages.some(({ abstains }) => abstains) || (placement === null && this.hasLostPromises)) return this.#rejoin();
+    if (damages.some(({ abstains }) => abstains) || (placement === null && this.hasLostPromises)) return this.rejoin();
     // A replica whose snapshot was damaged does not serve before it has another snapshot. An old
     // copy is never trusted again, even if it is readable.
     if (!this.areAllServing || damages.some(({ faulty }) => faulty > 0) || condition.isOldCopy) return;
     if (damages.some(({ repaired }) => repaired > 0)) coverage.hit("corruption in the middle of a log repaired");
     // The block stays unreadable. It may contain a vote, which the next process could not read. So
     // the operator replaces the disk.
-    if (condition.hasBadBlock) return this.#rejoin();
+    if (condition.hasBadBlock) return this.rejoin();
     condition.repaired();
     dataLossGuard.repaired(this);
   }
@@ -343,7 +352,7 @@ export class SimulatedNode {
    * Replaces the disk by an empty one and lets the node join the cluster. It gets a new
    * incarnation, which replaces the old one.
    */
-  #rejoin(): void {
+  rejoin(): void {
     this.wipe();
     this.#joins = true;
     this.#condition.isWiped = false;
@@ -382,7 +391,7 @@ export class SimulatedNode {
       if (this.process !== process) return;
       // The messages of these errors tell the operator to empty the folder and to start the node
       // with `join`.
-      if (code === "WIPED" || code === "LOG_CORRUPT") return this.#rejoin();
+      if (code === "WIPED" || code === "LOG_CORRUPT") return this.rejoin();
       if (code === "LOG_NEWER") this.hasNextRelease = true;
       this.kill();
       this.start();

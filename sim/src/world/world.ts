@@ -10,6 +10,7 @@ import { LockClaims } from "../ghost/lock-claims.ts";
 import { ForcedLocks } from "../ghost/forced-locks.ts";
 import { ClientHistory } from "../ghost/history.ts";
 import { SegmentReader } from "../ghost/disk-reader.ts";
+import { CatalogChecker } from "../invariants/catalog.ts";
 import type { Checks } from "../invariants/checks.ts";
 import { Trigger } from "./trigger.ts";
 import { refusalOfPeerFrame } from "./corrupt-frames.ts";
@@ -62,6 +63,8 @@ export class World {
   readonly nodes: readonly SimulatedNode[];
   /** The groups, in ascending order of their numbers. The first one is group 1. */
   readonly groups: readonly SimulatedGroup[];
+  /** The catalog in the log of group 1. */
+  readonly catalog: CatalogChecker;
   /** The placement of the keyed groups; null if operators choose the members of all groups. */
   readonly placement: Placement | null;
   /** Decides which disks the faults may destroy. */
@@ -69,11 +72,6 @@ export class World {
   readonly calls: CallLedger;
   /** The living clients. A dead client is replaced by a new one. */
   readonly clients: SimulatedClient[] = [];
-  /**
-   * Whether callbacks of JavaScript promises may be waiting, for example after a client has run.
-   * They must run before the next simulated event.
-   */
-  callbacksPending = false;
   /**
    * Whether all clocks have stayed within the drift bound so far. Leases rely on that bound, and so
    * do clients that hold locks.
@@ -104,6 +102,7 @@ export class World {
   readonly #operationsTrigger = new Trigger<{ readonly node: SimulatedNode; readonly operation: DiskOperation }>();
   readonly #loadEnds: (() => void)[] = [];
   #isFormed = false;
+  #haveAllLogsBegun = false;
   #callCount = 0;
   #frameCount = 0;
 
@@ -131,12 +130,13 @@ export class World {
     const run = createObservedRun(this, nodeCount, clients);
     const forced = new ForcedLocks();
     const zoneOf = (node: number): string => zoneNameOf(config, seed, node);
-    this.placement = hasPlacement(config) ? new Placement(this, config, zoneOf) : null;
+    this.catalog = new CatalogChecker(checked ? this.report : () => undefined, this.coverage);
+    this.placement = hasPlacement(config) ? new Placement(this, zoneOf) : null;
     const segments = checked ? new SegmentReader(CLUSTER) : null;
+    const mainObservers = config.lockOperations.includes("force-now") ? [this.catalog, forced] : [this.catalog];
     this.groups = Array.from({ length: config.groups }, (_, index) => {
       const group = MAIN_GROUP + index;
-      const tracksForcedLocks = group === MAIN_GROUP && config.lockOperations.includes("force-now");
-      return new SimulatedGroup(this, group, { run, segments, observers: tracksForcedLocks ? [forced] : [] });
+      return new SimulatedGroup(this, group, { run, segments, observers: group === MAIN_GROUP ? mainObservers : [] });
     });
     const groupObservers = new Map(this.groups.map(({ id, observer }) => [id, observer]));
     this.observer = combineObservers([combineGroupObservers(groupObservers), ...observers]);
@@ -166,6 +166,7 @@ export class World {
     this.nodes = Array.from({ length: nodeCount }, (_, index) => new SimulatedNode(this, index + 1));
     this.dataLossGuard = new DataLossGuard(this);
     for (const { operator } of this.groups) operator.start();
+    this.placement?.start();
     for (const node of this.nodes) {
       node.start();
       this.#scheduleNodeCheck(node);
@@ -196,6 +197,14 @@ export class World {
   get isFormed(): boolean {
     this.#isFormed ||= this.initialNodes.every(({ incarnation }) => incarnation > 0);
     return this.#isFormed;
+  }
+
+  /** Whether all groups exist, and their logs say which versions of the state machines are in force. */
+  get haveAllLogsBegun(): boolean {
+    this.#haveAllLogsBegun ||= this.groups.every(({ id }) =>
+      this.nodes.some((node) => (node.replicaOf(id)?.state().versions.size ?? 0) > 0),
+    );
+    return this.#haveAllLogsBegun;
   }
 
   /**

@@ -27,7 +27,7 @@ class Machines {
 
   readonly clock = (time: TestTime, node: number, isAlive: () => boolean): Clock => {
     const clocks = this.#clocks.get(node) ?? new MachineClocks(time, 1 + DRIFT * (2 - node), 1e6 * node);
-    const process = new Process(time, clocks, () => undefined);
+    const process = new Process(time, clocks);
     this.#clocks.set(node, clocks);
     this.#processes.set(node, process);
     const whileAlive = (run: () => void) => (): void => {

@@ -9,7 +9,27 @@ import { Scene } from "./scene.ts";
  * Invariants that are checked at the end of a run or by the run itself. Their tests are with those
  * of runs and histories.
  */
-const ELSEWHERE = ["G10", "G7", "J1", "J9", "K7", "L1", "P3", "P4", "P5", "U1", "W2", "W4", "X1", "X2", "X3"];
+const ELSEWHERE = [
+  "G10",
+  "G7",
+  "J1",
+  "J9",
+  "K7",
+  "L1",
+  "N1",
+  "N2",
+  "N3",
+  "N4",
+  "P3",
+  "P4",
+  "P5",
+  "U1",
+  "W2",
+  "W4",
+  "X1",
+  "X2",
+  "X3",
+];
 
 const ALL_CASES = [...CASES, ...GROUP_CASES];
 

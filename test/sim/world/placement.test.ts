@@ -19,25 +19,29 @@ const FOUR_NODES = ["", "", "", ""];
  * A world with one node for each of these zones, and the groups 1 to 3. Group 2 has replicas on the
  * nodes 1 to 3.
  */
-function createWorld(zones: readonly string[] = FOUR_NODES): {
+function createWorld(
+  zones: readonly string[] = FOUR_NODES,
+  leaving: readonly number[] = [],
+): {
   world: Record<string, unknown>;
   placement: Placement;
   violations: string[];
   operator: PlacedOperator;
   time: { nowMs: number };
+  replica: never;
 } {
   const violations: string[] = [];
   const time = { nowMs: 1000, after: () => undefined };
   const coverage = { hit: () => undefined };
   const zoneOf = (node: number): string => zones[node - 1]!;
-  const placement = new Placement({ time, coverage }, { groups: 3 }, zoneOf);
+  const catalog = { find: (node: number) => ({ state: leaving.includes(node) ? "leaving" : "up" }) };
+  const placement = new Placement({ time, coverage, catalog } as never, zoneOf);
   const replica = {
     state: () => ({ membership: { slot: 7, members: membersOf(1, 2, 3) }, ballot: 1, versions: new Map() }),
     changeMembers: (_target: Members, done: (error: null) => void) => done(null),
   };
-  const nodes = zones.map((zone, index) => {
+  const nodes = zones.map((_zone, index) => {
     const id = index + 1;
-    placement.register({ node: id, incarnation: id, life: 1, zone, keyed: [] });
     return { id, incarnation: id, startCount: 1, process: {}, hasNextRelease: true, replicaOf: () => replica };
   });
   const members = { currentMembers: membersOf(1, 2, 3), all: () => [membersOf(1, 2, 3)] };
@@ -56,7 +60,7 @@ function createWorld(zones: readonly string[] = FOUR_NODES): {
   };
   const operator = new PlacedOperator(world as never, 2, members as never, placement);
   world["groups"] = [{ id: 1 }, { id: 2, members, operator: { leader: () => nodes[0] } }];
-  return { world, placement, violations, operator, time };
+  return { world, placement, violations, operator, time, replica: replica as never };
 }
 
 /** The nodes of a healed world, and what is wrong with them. */
@@ -74,8 +78,7 @@ async function heal({ zones = FOUR_NODES, silent = [], leaving = [] }: Healing):
   readonly violations: readonly string[];
   readonly isSettled: boolean;
 }> {
-  const { world, placement, violations, time } = createWorld(zones);
-  for (const id of leaving) placement.changeState(id, "leaving");
+  const { world, placement, violations, time } = createWorld(zones, leaving);
   const nodes = world["nodes"] as { id: number; process: object | null }[];
   for (const node of nodes) if (silent.includes(node.id)) node.process = null;
   const runUntil = (endMs: number, isMet: () => boolean): Promise<void> => {
@@ -124,13 +127,13 @@ test("P5 holds although a third of the nodes or a whole zone is silent, if only 
 });
 
 test("P4 is violated if a controller moves a replica after all replicas were on the right nodes", () => {
-  const { placement, violations, operator } = createWorld();
+  const { placement, violations, operator, replica } = createWorld();
   const common = { group: 2, leader: 1, slot: 7, why: "node 3 has more data" };
   const step: Step = { kind: "change", target: membersOf(1, 2, 4), ...common };
-  operator.startStep(1, step, (error) => assert.equal(error, null));
+  operator.startStep(1, step, replica, (error) => assert.equal(error, null));
   assert.deepEqual(violations, []);
   placement.isSettled = true;
-  operator.startStep(1, step, (error) => assert.equal(error, null));
+  operator.startStep(1, step, replica, (error) => assert.equal(error, null));
   assert.deepEqual(violations, [
     "P4: group 2 had its replicas on the right nodes, but a controller moves one: node 3 has more data",
   ]);

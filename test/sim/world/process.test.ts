@@ -7,7 +7,7 @@ import { VirtualTime } from "../../../sim/src/world/virtual-time.ts";
 test("whoever waits for what is left of its time, be that a rounding error, has soon waited for all of it", () => {
   const time = new VirtualTime();
   const clocks = new MachineClocks(time, 1, 0);
-  const { clock } = new Process(time, clocks, () => undefined);
+  const { clock } = new Process(time, clocks);
   // A clock that was stopped shows less than the true time. Smaller floating-point numbers have a
   // finer resolution, so this clock tells times apart that are equal in virtual time.
   time.at(1000, () => clocks.sleep());

@@ -35,7 +35,7 @@ function connection(): {
     const closed = ({ code, reason, refused }: SocketEnd): void =>
       void told.push(`closed ${code} ${reason}${refused ? " refused" : ""}`);
     return {
-      process: new Process(time, new MachineClocks(time, 1, 0), () => undefined),
+      process: new Process(time, new MachineClocks(time, 1, 0)),
       frameBytesMax: 1000,
       bufferBytes: BUFFER_BYTES,
       told,

@@ -6,7 +6,7 @@ import { delay } from "../timers.ts";
 import type { KnownGroups } from "./known-groups.ts";
 
 /** The name of the file in the data folder. */
-const GROUPS_FILE = "groups.json";
+export const GROUPS_FILE = "groups.json";
 
 /** The format version that this code writes, and the only one that it reads. */
 const FORMAT_VERSION = 1;

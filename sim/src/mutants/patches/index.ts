@@ -63,6 +63,8 @@ import { restlessController } from "./61-restless-controller.ts";
 import { replicasNotReplaced } from "./62-replicas-not-replaced.ts";
 import { replicasShareZone } from "./63-replicas-share-zone.ts";
 import { expiredKeysLiveOn } from "./64-expired-keys-live-on.ts";
+import { groupsCreatedWrongly } from "./65-groups-created-wrongly.ts";
+import { catalogWrong } from "./66-catalog-wrong.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -130,4 +132,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...replicasNotReplaced,
   ...replicasShareZone,
   ...expiredKeysLiveOn,
+  ...groupsCreatedWrongly,
+  ...catalogWrong,
 ];

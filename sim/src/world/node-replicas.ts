@@ -1,0 +1,130 @@
+import { initialMembers, type Replica, type ReplicaOptions } from "@quorate/log";
+import type { MachineDefinition, MachineFault, Shape } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
+import { type Members, NO_BYTES } from "@quorate/paxos";
+import type { Report } from "../facts/catalogue.ts";
+import type { RunConfig } from "../facts/config.ts";
+import type { Observer } from "../facts/observer.ts";
+import { describeMachineFault } from "../ghost/describe-fault.ts";
+import { ObservedComposite } from "../ghost/observed-composite.ts";
+import type { CatalogChecker } from "../invariants/catalog.ts";
+import { ObservedReplica } from "./observed-replica.ts";
+import { quorumZoneOf, ruleOf } from "./quorum-rule.ts";
+
+/** The parts of the simulated world that the replicas of a node use. */
+export interface NodeReplicasWorld {
+  readonly config: RunConfig;
+  readonly observer: Observer;
+  readonly report: Report;
+  readonly catalog: CatalogChecker;
+}
+
+/** Options of {@link NodeReplicas}. */
+export interface NodeReplicasOptions {
+  readonly node: number;
+  /** The state machines of the installed release. */
+  readonly machines: readonly MachineDefinition<Shape>[];
+  /** Called when a replica begins to serve. */
+  readonly onServing: () => void;
+  /** Called when a new version of a state machine comes into force in a group. */
+  readonly onUpgraded: (replica: Replica) => void;
+}
+
+/** Connects the replicas that one node process opens with the observers of the run. */
+export class NodeReplicas {
+  readonly #world: NodeReplicasWorld;
+  readonly #options: NodeReplicasOptions;
+  readonly #observed = new Map<number, ObservedReplica>();
+  readonly #serving = new Map<number, Replica>();
+  /** The batch that a replica of this process applied last. */
+  #batch: Uint8Array = NO_BYTES;
+
+  constructor(world: NodeReplicasWorld, options: NodeReplicasOptions) {
+    this.#world = world;
+    this.#options = options;
+  }
+
+  /** Returns the replica of a group that serves now; null if there is none. */
+  find(group: number): Replica | null {
+    return this.#serving.get(group) ?? null;
+  }
+
+  /** The replicas that serve now. */
+  get all(): readonly Replica[] {
+    return [...this.#serving.values()];
+  }
+
+  /** Returns the ballot in which this node leads a group and accepts requests; 0 if it does not. */
+  openBallotIn(group: number): number {
+    return this.#serving.has(group) ? this.#observed.get(group)!.openBallot : 0;
+  }
+
+  /** See `NodeHooks.beforeOpen`. */
+  beforeOpen(options: ReplicaOptions): ReplicaOptions {
+    const { observer, catalog } = this.#world;
+    const { node, onUpgraded } = this.#options;
+    const { group, members, onLeft } = options;
+    catalog.replicaOpens(node, group, members.voters);
+    const observed = new ObservedReplica(node, group, observer);
+    this.#observed.set(group, observed);
+    const machine = new ObservedComposite(options.machine, {
+      began: (bytes) => {
+        this.#batch = bytes;
+      },
+      settled: (request, settlement, revisionBefore) =>
+        observer.settled(node, request, settlement, revisionBefore, group),
+      upgraded: () => {
+        const replica = this.find(group);
+        if (replica !== null) onUpgraded(replica);
+      },
+    });
+    const left = (): void => {
+      this.#serving.delete(group);
+      onLeft?.();
+    };
+    return { ...options, machine, members: this.#withQuorumRule(members), observer: observed, onLeft: left };
+  }
+
+  /** See `NodeHooks.serve`. */
+  serve(replica: Replica): ServedReplica {
+    this.#serving.set(replica.group, replica);
+    this.#options.onServing();
+    return servedOf(replica, this.#world.config.plant === "reads-are-stale");
+  }
+
+  reportFault(fault: MachineFault): void {
+    const { node, machines } = this.#options;
+    this.#world.report("X3", `node ${node}: ${describeMachineFault(fault, this.#batch, machines)}`);
+  }
+
+  /** A node begins all groups with majorities. The log supports other rules too, which some runs test. */
+  #withQuorumRule(members: Members): Members {
+    const { config } = this.#world;
+    if (config.quorum === "majority") return members;
+    // No voters stand for all initial nodes.
+    const initialNodes = Array.from({ length: config.nodes }, (_, index) => index + 1);
+    const { voters } = members.voters.length === 0 ? initialMembers(initialNodes) : members;
+    return {
+      ...members,
+      voters: voters.map((member) => ({ ...member, zone: quorumZoneOf(config, member.node) })),
+      quorum: ruleOf(config, voters.length),
+    };
+  }
+}
+
+/**
+ * Returns the interface to a replica for clients.
+ *
+ * @param readsAreStale - adds a known bug: the replica answers all reads from its local state.
+ */
+function servedOf(replica: Replica, readsAreStale: boolean): ServedReplica {
+  return {
+    submit: (...request) => replica.submit(...request),
+    read: (level, ...query) => replica.read(readsAreStale ? "stale" : level, ...query),
+    watch: (...request) => replica.watch(...request),
+    snapshot: (...part) => replica.snapshot(...part),
+    activate: (force, done) => replica.activate(force, done),
+    status: () => replica.state(),
+    followLeader: (changed) => replica.followLeader(changed),
+  };
+}
