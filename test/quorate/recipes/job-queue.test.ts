@@ -187,3 +187,71 @@ test("if a job gets no number, the error says that it was not added, even if the
   const queue = jobQueue<string>({ ...quorate, kv }, "numberless");
   await assert.rejects(queue.add("lost"), { code: "DEADLINE", outcome: "not-applied", request: null, cause: noAnswer });
 });
+
+/** Works on the queue `name` until it is empty. Returns the messages of the failures. */
+async function drain(
+  name: string,
+  handle: (job: Job<unknown>) => unknown,
+  options: WorkOptions = {},
+): Promise<string[]> {
+  const stop = new AbortController();
+  const failures: string[] = [];
+  const onFailed = ({ message }: Error): void => void failures.push(message);
+  const working = jobQueue(quorate, name).work(handle, { retryMs: 1, onFailed, ...options, signal: stop.signal });
+  await Promise.race([allDone(name), working]);
+  stop.abort();
+  await working;
+  return failures;
+}
+
+test("a job runs once whatever it returns, and the operations among it are applied", async () => {
+  const count = operation.increment("returned");
+  const lookalike = { command: { kind: "delete", key: "a" } };
+  const values = [null, 0, true, "sent", { id: 1 }, new Response(""), [{ id: 1 }], lookalike, count, [count, false]];
+  for (const index of values.keys()) await jobQueue(quorate, "values").add(index);
+  const ran: unknown[] = [];
+  assert.deepEqual(await drain("values", ({ data }) => (ran.push(data), values[data as number])), []);
+  assert.deepEqual(ran, [...values.keys()]);
+  assert.equal((await quorate.kv.get("returned"))?.text, "2");
+});
+
+test("a job that hangs frees its worker at the time limit, is reported, and ends on the failed list", async () => {
+  for (const data of ["hangs", "fine"]) await jobQueue(quorate, "hanging").add(data);
+  const ran: unknown[] = [];
+  const handle = ({ data }: Job<unknown>) => (ran.push(data), data === "hangs" ? new Promise(() => undefined) : 0);
+  const failures = await drain("hanging", handle, { visibilityTimeoutMs: 1_000, attemptsMax: 1 });
+  assert.deepEqual(ran, ["hangs", "fine"]);
+  assert.match(failures[0]!, /^job 1 took too long/);
+  assert.notEqual(await quorate.kv.get("quorate/queues/hanging/failed/0000000000000001"), null);
+});
+
+test("jobs that are not JSON, or fail in ways that are hard to store, are kept whole and stop no worker", async () => {
+  const prefix = "quorate/queues/odd/";
+  const stored = new Map<string, Uint8Array>([
+    ["0000000000000001", new TextEncoder().encode("{broken")],
+    ["0000000000000002", Uint8Array.of(0xff)],
+    ["0000000000000003", new TextEncoder().encode(JSON.stringify("é".repeat((1 << 19) - 1)))],
+    ["by hand", new TextEncoder().encode('{"a":1}')],
+  ]);
+  for (const [name, value] of stored) await quorate.kv.put(`${prefix}jobs/${name}`, value);
+  const handle = ({ data }: Job<unknown>): never => {
+    if (typeof data === "string") throw Object.create(null);
+    Object.assign(data as object, { data });
+    throw new Error("x".repeat(5 << 20));
+  };
+  const failures = await drain("odd", handle, { attemptsMax: 2 });
+  assert.equal(failures.filter((message) => message.includes("is not JSON")).length, 2);
+  assert.equal(failures.length, 6);
+  assert.equal(await jobQueue(quorate, "odd").retryFailed(), 4);
+  for (const [name, value] of stored)
+    assert.equal(Buffer.compare((await quorate.kv.get(`${prefix}jobs/${name}`))!.value, value), 0, name);
+  assert.deepEqual((await quorate.kv.range({ prefix: `${prefix}failed` })).entries, []);
+});
+
+test("an onFailed that rejects is reported as a warning", async () => {
+  await jobQueue(quorate, "careless").add("a");
+  const warned = new Promise<Error>((resolve) => process.once("warning", resolve));
+  const onFailed = (() => Promise.reject(new Error("no logger"))) as () => void;
+  await drain("careless", () => assert.fail("no paper"), { attemptsMax: 1, onFailed });
+  assert.equal((await warned).message, "no logger");
+});

@@ -49,6 +49,57 @@ test("a caller learns at once that the limit is reached, and can stop waiting", 
   await assert.rejects(waiting, { code: "ABORTED" });
 });
 
+test("a limiter for each request, in many processes, counts exactly with about one write each", async (t) => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  await using quorate = connect(cluster.endpoints);
+  const { kv } = quorate;
+  let transactions = 0;
+  /** Limiters on different objects `kv` share nothing, as in different processes. */
+  const newProcess = () =>
+    ({ kv: { transaction: () => (transactions++, kv.transaction()), watch: kv.watch.bind(kv) } }) as unknown as Quorate;
+  const limit = { limit: 100, periodMs: 3_600_000 };
+  const burst = async (name: string, count: number, processOf: () => Quorate): Promise<number> => {
+    transactions = 0;
+    const asking = Array.from({ length: count }, () => rateLimiter(processOf(), name, limit).tryAcquire());
+    return (await Promise.all(asking)).filter(Boolean).length;
+  };
+
+  await t.test("one process", async () => {
+    const one = newProcess();
+    assert.equal(await burst("ann", 120, () => one), 100);
+    assert.ok(transactions <= 4, `${transactions} reads and writes`);
+  });
+
+  await t.test("a process for each request", async () => {
+    assert.equal(await burst("ben", 60, newProcess), 60);
+    assert.equal(transactions, 2 * 60);
+    assert.equal(await burst("ben", 60, newProcess), 40);
+    assert.ok(transactions <= 2 * 60 + 20, `${transactions} reads and writes`);
+  });
+
+  await t.test("a client of an older release takes capacity between the read and the write", async () => {
+    assert.equal(await burst("cat", 1, newProcess), 1);
+    let count = 0;
+    const transaction = () => {
+      if (++count === 2) {
+        void kv.put("quorate/rates/cat/turn", "");
+        void kv.put("quorate/rates/cat/grants/7", "98");
+      }
+      return kv.transaction();
+    };
+    const racing = { kv: { transaction } } as unknown as Quorate;
+    assert.equal(await burst("cat", 5, () => racing), 1);
+  });
+
+  await t.test("callers that gave up have used nothing", async () => {
+    const stop = new AbortController();
+    const waiting = rateLimiter(quorate, "dan", limit).acquire({ signal: stop.signal });
+    stop.abort();
+    await assert.rejects(waiting, { code: "ABORTED" });
+    assert.equal(await burst("dan", 101, () => quorate), 100);
+  });
+});
+
 /** Returns a rate limiter of one action, whose transactions get these answers. */
 function limiterWithAnswers(answers: readonly unknown[]): RateLimiter {
   const rest = [...answers];

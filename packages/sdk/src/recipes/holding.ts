@@ -14,6 +14,7 @@ const TRANSIENT_ERRORS: ReadonlySet<Code> = new Set<Code>([
   "COMPACTED",
   "OVERLOADED",
   "DISK_FULL",
+  "MEMORY_FULL",
   "LOCK_LOST",
 ]);
 
@@ -41,11 +42,17 @@ function isClientDenied(error: unknown): boolean {
 export async function pauseAfter(error: unknown, signal: AbortSignal, wasServed = false): Promise<void> {
   if (signal.aborted) return;
   if (!isTransient(error) && !(wasServed && isClientDenied(error))) throw error;
+  await sleep(RETRY_MS, signal);
+}
+
+/** Resolves after `ms`, or as soon as `signal` has aborted. */
+export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return;
   await new Promise<void>((resolve) => {
     const timer = setTimeout(() => {
       stopListening();
       resolve();
-    }, RETRY_MS);
+    }, ms);
     const stopListening = onAbort(signal, () => {
       clearTimeout(timer);
       resolve();
@@ -54,7 +61,7 @@ export async function pauseAfter(error: unknown, signal: AbortSignal, wasServed 
 }
 
 /**
- * Sends a request that records finished work. If the disks of the cluster are full, sends it again
+ * Sends a request that records finished work. If the disks or the memory are full, sends it again
  * every `RETRY_MS` while `mayRetry` returns true. Otherwise the work would be done a second time.
  */
 export async function retryWhileDiskFull<T>(send: () => Promise<T>, mayRetry: () => boolean): Promise<T> {
@@ -62,8 +69,8 @@ export async function retryWhileDiskFull<T>(send: () => Promise<T>, mayRetry: ()
     try {
       return await send();
     } catch (error) {
-      const isDiskFull = error instanceof QuorateError && error.code === "DISK_FULL";
-      if (!isDiskFull || error.outcome !== "not-applied" || !mayRetry()) throw error;
+      const isFull = error instanceof QuorateError && (error.code === "DISK_FULL" || error.code === "MEMORY_FULL");
+      if (!isFull || error.outcome !== "not-applied" || !mayRetry()) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }

@@ -3,7 +3,7 @@
  */
 const NUMBER_DIGITS = 16;
 
-/** The keys that store a job queue. All keys of one job end with the number of that job. */
+/** The keys that store a job queue. All keys of one job end with its name: its padded number. */
 export class JobKeys {
   /** Key with the number of the last job. Each new job gets the next number. */
   readonly counter: string;
@@ -35,8 +35,8 @@ export class JobKeys {
     return `${this.#prefix}failed/`;
   }
 
-  jobKey(id: number): string {
-    return `${this.jobsPrefix}${padNumber(id)}`;
+  jobKey(name: string): string {
+    return `${this.jobsPrefix}${name}`;
   }
 
   /**
@@ -44,25 +44,30 @@ export class JobKeys {
    * while a worker has the job, during the delay of a new job, and during the pause after a failed
    * attempt.
    */
-  takenKey(id: number): string {
-    return `${this.#prefix}taken/${padNumber(id)}`;
+  takenKey(name: string): string {
+    return `${this.#prefix}taken/${name}`;
   }
 
   /** Returns the key that counts the attempts to process a job. */
-  attemptsKey(id: number): string {
-    return `${this.#prefix}tries/${padNumber(id)}`;
+  attemptsKey(name: string): string {
+    return `${this.#prefix}tries/${name}`;
   }
 
-  failedKey(id: number): string {
-    return `${this.failedJobsPrefix}${padNumber(id)}`;
+  failedKey(name: string): string {
+    return `${this.failedJobsPrefix}${name}`;
   }
 
-  /** Returns the number of the job to which a key belongs. */
-  idOf(key: string): number {
-    return Number(key.slice(-NUMBER_DIGITS));
+  /** Returns the key for the data of a failed job, if `failedKey` cannot hold it. */
+  failedDataKey(name: string): string {
+    return `${this.#prefix}failed-data/${name}`;
+  }
+
+  /** Returns the name of the job to which a key belongs. Another program may have chosen any name. */
+  nameOf(key: string): string {
+    return key.slice(key.indexOf("/", this.#prefix.length) + 1);
   }
 }
 
-function padNumber(id: number): string {
+export function jobName(id: number): string {
   return String(id).padStart(NUMBER_DIGITS, "0");
 }

@@ -2,10 +2,11 @@ import { compare, type Operation, operation } from "@quorate/kv";
 import { argument, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
-import type { FailedJob, JobHandler, WorkOptions } from "./job.ts";
-import { JobKeys } from "./job-keys.ts";
+import type { JobHandler, WorkOptions } from "./job.ts";
+import { JobKeys, jobName } from "./job-keys.ts";
 import { JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
+import { dataOfFailure } from "./stored-job.ts";
 import { warn } from "./warn.ts";
 
 /** Options of `JobQueue.add`. */
@@ -79,10 +80,10 @@ class KvJobQueue<T> implements JobQueue<T> {
     const { kv } = this.#quorate;
     const id = await this.#takeNumber();
     const delayOperations =
-      delayMs === 0 ? [] : [operation.put(this.#keys.takenKey(id), "delayed", { ttlMs: delayMs })];
+      delayMs === 0 ? [] : [operation.put(this.#keys.takenKey(jobName(id)), "delayed", { ttlMs: delayMs })];
     await kv
       .transaction()
-      .do(operation.put(this.#keys.jobKey(id), JSON.stringify(data)), ...delayOperations, ...operations)
+      .do(operation.put(this.#keys.jobKey(jobName(id)), JSON.stringify(data)), ...delayOperations, ...operations)
       .commit();
     return id;
   }
@@ -124,12 +125,21 @@ class KvJobQueue<T> implements JobQueue<T> {
   async retryFailed(): Promise<number> {
     const { kv } = this.#quorate;
     let count = 0;
-    for await (const { key, text, modRevision } of kv.scan({ prefix: this.#keys.failedJobsPrefix })) {
-      const { data } = JSON.parse(text) as FailedJob;
+    for await (const record of kv.scan({ prefix: this.#keys.failedJobsPrefix })) {
+      const { key, modRevision } = record;
+      const name = this.#keys.nameOf(key);
+      const dataKey = this.#keys.failedDataKey(name);
+      const data = dataOfFailure(record) ?? (await kv.get(dataKey))?.value;
+      if (data === undefined) {
+        // Another process may have put the job back meanwhile.
+        if ((await kv.get(key))?.modRevision === modRevision)
+          warn(new Error(`${key} holds no job, and was left as it is`));
+        continue;
+      }
       const { succeeded } = await kv
         .transaction()
         .when(compare.modRevision(key, "=", modRevision))
-        .do(operation.delete(key), operation.put(this.#keys.jobKey(this.#keys.idOf(key)), JSON.stringify(data)))
+        .do(operation.delete(key), operation.delete(dataKey), operation.put(this.#keys.jobKey(name), data))
         .commit();
       if (succeeded) count += 1;
     }

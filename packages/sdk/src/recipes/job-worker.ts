@@ -1,19 +1,32 @@
-import { compare, type FollowedMap, type Operation, operation, type TransactionResult } from "@quorate/kv";
+import {
+  compare,
+  type FollowedMap,
+  type KvEntry,
+  type Operation,
+  operation,
+  type TransactionResult,
+} from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
-import { forwardAbort, LocalLease, onAbort, QuorateError } from "@quorate/machine";
+import { describeThrown, forwardAbort, LocalLease, onAbort, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { pauseAfter, retryWhileDiskFull } from "./holding.ts";
-import type { FailedJob, Job, JobHandler, WorkOptions } from "./job.ts";
+import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
+import type { Job, JobHandler, WorkOptions } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
+import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
+import { warn } from "./warn.ts";
 
 /** A job that this worker has taken. */
-interface Claim<T> {
-  readonly job: Job<T>;
+interface Claim {
+  readonly entry: KvEntry;
+  readonly name: string;
+  readonly attempt: number;
   /** Revision in which the claim was created. Each claim on a job has a different one. */
   readonly revision: number;
   /** How long this worker may rely on the claim. */
   readonly localLease: LocalLease;
 }
+
+const EXPIRED = Symbol("expired");
 
 /** Longest pause between two attempts, in milliseconds. */
 const RETRY_MS_MAX = 3_600_000;
@@ -112,16 +125,16 @@ export class JobWorker<T> {
     for (const key of queue.keys()) {
       if (free.length === this.#candidateCount) break;
       if (!key.startsWith(this.#keys.jobsPrefix) || this.#tried.has(key)) continue;
-      if (!queue.has(this.#keys.takenKey(this.#keys.idOf(key)))) free.push(key);
+      if (!queue.has(this.#keys.takenKey(this.#keys.nameOf(key)))) free.push(key);
     }
     return free[Math.floor(Math.random() * free.length)] ?? null;
   }
 
   /** Takes a job and starts it, unless another worker has taken it. */
   async #claim(key: string, queue: FollowedMap): Promise<void> {
-    const id = this.#keys.idOf(key);
-    const data = JSON.parse(queue.get(key)!.text) as T;
-    const takenKey = this.#keys.takenKey(id);
+    const name = this.#keys.nameOf(key);
+    const entry = queue.get(key)!;
+    const takenKey = this.#keys.takenKey(name);
     const { visibilityTimeoutMs: ttlMs } = this.#options;
     this.#tried.add(key);
     const { clock } = await this.#quorate.client.session();
@@ -129,13 +142,13 @@ export class JobWorker<T> {
     const { succeeded, results, revision } = await this.#quorate.kv
       .transaction()
       .when(
-        compare.present(key),
+        compare.modRevision(key, "=", entry.modRevision),
         compare.absent(takenKey),
         // The claim must belong to the same session as the lock of this worker. Otherwise the claim
         // could end before `#lockLost` aborts.
         compare.lockHeld(this.#held.names[0]!, this.#held.token),
       )
-      .do(operation.put(takenKey, "", { ephemeral: true, ttlMs }), operation.increment(this.#keys.attemptsKey(id)))
+      .do(operation.put(takenKey, "", { ephemeral: true, ttlMs }), operation.increment(this.#keys.attemptsKey(name)))
       .commit();
     // If another worker was faster, choose among more jobs next time, so that the workers stop
     // competing for the same job.
@@ -146,7 +159,9 @@ export class JobWorker<T> {
     const attemptsResult = results[1]!;
     const attempt = attemptsResult.kind === "increment" ? attemptsResult.value : 1;
     const runningJob = this.#process({
-      job: { id, data, attempt },
+      entry,
+      name,
+      attempt,
       revision,
       localLease: new LocalLease(clock, sent, ttlMs),
     });
@@ -158,61 +173,65 @@ export class JobWorker<T> {
   }
 
   /** Processes a job, and records how it ended. Never rejects. */
-  async #process(claim: Claim<T>): Promise<void> {
-    const { job } = claim;
-    const limit = limitJob(claim.localLease, this.#lockLost, job.id);
+  async #process(claim: Claim): Promise<void> {
+    const { entry, name, attempt, localLease } = claim;
+    const parsed = parseJob(entry);
+    const job: Job<T> = { id: Number(name), data: (parsed instanceof Error ? undefined : parsed.data) as T, attempt };
+    const limit = limitJob(localLease, this.#lockLost, job.id);
     // Do not start the job if the signal has already aborted, for example because the reply to the
     // claim came late. Another worker may have the job by now.
     if (limit.signal.aborted) return limit.stop();
     try {
-      if (job.attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
-      const operations = await this.#handle(job, limit.signal);
-      if (!(await this.#finish(claim, operations ?? []))) throw tooLateError(job.id);
-    } catch (error) {
-      await this.#recordFailure(claim, error instanceof Error ? error : new Error(String(error)));
+      if (parsed instanceof Error) throw parsed;
+      if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
+      const returned = await Promise.race([this.#handle(job, limit.signal), limit.expired]);
+      if (returned === EXPIRED || !(await this.#finish(claim, operationsIn(returned)))) throw tooLateError(job.id);
+    } catch (thrown) {
+      const error = toError(thrown);
+      await this.#recordFailure(claim, error, parsed instanceof Error || attempt >= this.#options.attemptsMax);
+      void this.#reportFailure(error, job);
     } finally {
       limit.stop();
     }
   }
 
-  async #recordFailure(claim: Claim<T>, error: Error): Promise<void> {
-    const { id, data, attempt } = claim.job;
-    const { attemptsMax, retryMs, onFailed } = this.#options;
-    const failed: FailedJob = { data, error: error.message };
+  async #recordFailure(claim: Claim, error: Error, isFinal: boolean): Promise<void> {
+    const ttlMs = Math.min(this.#options.retryMs * 2 ** (claim.attempt - 1), RETRY_MS_MAX);
     try {
-      if (attempt >= attemptsMax) {
-        await this.#finish(claim, [operation.put(this.#keys.failedKey(id), JSON.stringify(failed))]);
-      } else {
-        const ttlMs = Math.min(retryMs * 2 ** (attempt - 1), RETRY_MS_MAX);
-        await this.#commit(claim, [operation.put(this.#keys.takenKey(id), "failed", { ttlMs })]);
-      }
-    } catch {
-      // Ignore the error: the claim expires, and the job is then tried again.
-    }
-    try {
-      onFailed(error, claim.job);
+      if (isFinal) await this.#finish(claim, storeFailure(this.#keys, claim.entry, error));
+      else await this.#commit(claim, [operation.put(this.#keys.takenKey(claim.name), "failed", { ttlMs })]);
     } catch (thrown) {
-      // An error in the callback must not stop the queue. Report it as an unhandled rejection.
-      void Promise.reject(thrown);
+      // The claim expires, and the job is then tried again.
+      if (!isTransient(thrown)) warn(toError(thrown));
+    }
+  }
+
+  /** An error in the callback must stop neither the worker nor its process. */
+  async #reportFailure(error: Error, job: Job<T>): Promise<void> {
+    const onFailed: (error: Error, job: Job<T>) => unknown = this.#options.onFailed;
+    try {
+      await onFailed(error, job);
+    } catch (thrown) {
+      warn(toError(thrown));
     }
   }
 
   /**
    * Removes a job, and applies `operations` in the same step. Returns false if the claim has ended.
    */
-  #finish(claim: Claim<T>, operations: readonly Operation[]): Promise<boolean> {
-    const { id } = claim.job;
-    const removed = [this.#keys.jobKey(id), this.#keys.takenKey(id), this.#keys.attemptsKey(id)];
+  #finish(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+    const { name } = claim;
+    const removed = [this.#keys.jobKey(name), this.#keys.takenKey(name), this.#keys.attemptsKey(name)];
     return this.#commit(claim, [...removed.map((key) => operation.delete(key)), ...operations]);
   }
 
   /** Applies `operations` if the claim still exists; otherwise returns false. */
-  async #commit({ job, revision, localLease }: Claim<T>, operations: readonly Operation[]): Promise<boolean> {
+  async #commit({ name, revision, localLease }: Claim, operations: readonly Operation[]): Promise<boolean> {
     if (!(localLease.remainingMs() > 0)) return false;
     const commit = (): Promise<TransactionResult> =>
       this.#quorate.kv
         .transaction()
-        .when(compare.createRevision(this.#keys.takenKey(job.id), "=", revision))
+        .when(compare.createRevision(this.#keys.takenKey(name), "=", revision))
         .do(...operations)
         .commit({ timeoutMs: Math.max(1, localLease.remainingMs()) });
     const mayRetry = (): boolean => localLease.remainingMs() > 0 && !this.#lockLost.aborted;
@@ -223,27 +242,36 @@ export class JobWorker<T> {
 
 /**
  * Returns a signal for one job. It aborts when `localLease` has ended, even if the machine slept
- * meanwhile, or when `lost` aborts.
+ * meanwhile, or when `lost` aborts. `expired` resolves only in the first case.
  */
 function limitJob(
   localLease: LocalLease,
   lost: AbortSignal,
   id: number,
-): { readonly signal: AbortSignal; stop(): void } {
+): { readonly signal: AbortSignal; readonly expired: Promise<typeof EXPIRED>; stop(): void } {
   const controller = new AbortController();
   let timer: NodeJS.Timeout;
-  const check = (): void => {
-    const leftMs = localLease.remainingMs();
-    if (leftMs > 0) timer = setTimeout(check, leftMs);
-    else controller.abort(tooLateError(id));
-  };
-  check();
+  const expired = new Promise<typeof EXPIRED>((resolve) => {
+    const check = (): void => {
+      const leftMs = localLease.remainingMs();
+      if (leftMs > 0) timer = setTimeout(check, leftMs);
+      else {
+        controller.abort(tooLateError(id));
+        resolve(EXPIRED);
+      }
+    };
+    check();
+  });
   const stopForwarding = forwardAbort([lost], controller);
   const stop = (): void => {
     clearTimeout(timer);
     stopForwarding();
   };
-  return { signal: controller.signal, stop };
+  return { signal: controller.signal, expired, stop };
+}
+
+function toError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(describeThrown(thrown), { cause: thrown });
 }
 
 function tooLateError(id: number): QuorateError {

@@ -1,5 +1,3 @@
-import type { Operation } from "@quorate/kv";
-
 /** A job as its handler gets it. */
 export interface Job<T> {
   /** Number of the job in its queue, from 1 on. */
@@ -10,17 +8,16 @@ export interface Job<T> {
 }
 
 /**
- * Processes one job. Operations that the handler returns are applied in the same transaction that
- * removes the job, so they take effect exactly once. Everything else may happen again, if the
- * process dies before the job is removed. If the handler throws, the job is tried again later.
+ * Processes one job. Operations that the handler returns, alone or in an array, are applied in the
+ * same transaction that removes the job, so they take effect exactly once. Any other value is ignored.
+ * Other effects may happen again, if the process dies before the job is removed. If the handler
+ * throws, the job is tried again later.
  *
  * `signal` aborts when another worker may take the job, because this attempt took too long or the
- * cluster cannot be reached. The result of this attempt is then ignored.
+ * cluster cannot be reached. The result of this attempt is then ignored. At the time limit, the
+ * worker goes on without waiting for the handler.
  */
-export type JobHandler<T> = (
-  job: Job<T>,
-  signal: AbortSignal,
-) => void | readonly Operation[] | Promise<void | readonly Operation[]>;
+export type JobHandler<T> = (job: Job<T>, signal: AbortSignal) => unknown;
 
 /** Options of `JobQueue.work`. */
 export interface WorkOptions {
@@ -44,7 +41,7 @@ export interface WorkOptions {
   readonly retryMs?: number;
   /**
    * Abort this signal to end the work. No more jobs are then started, and the running ones are
-   * finished.
+   * finished or reach their time limit.
    */
   readonly signal?: AbortSignal;
   /**
@@ -56,6 +53,9 @@ export interface WorkOptions {
 
 /** A job that failed too often, as it is stored. */
 export interface FailedJob {
+  /** Absent if `dataKey` is present. */
   readonly data: unknown;
   readonly error: string;
+  /** The key that has the job, if it is not JSON, or too large to be stored with its error. */
+  readonly dataKey?: string;
 }

@@ -1,8 +1,9 @@
-import { compare, type Kv, operation } from "@quorate/kv";
+import type { Kv } from "@quorate/kv";
 import { argument, onAbort, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
+import { RateGrants } from "./rate-grants.ts";
 
 /** Options of {@link rateLimiter}. Use the same ones in every process. */
 export interface RateLimit {
@@ -24,23 +25,28 @@ export interface RateLimiter {
   tryAcquire(): Promise<boolean>;
   /**
    * Waits until the action may happen, even if the cluster does not answer for a while. Throws
-   * `ABORTED` when `signal` aborts. Waiting callers are served in no particular order.
+   * `ABORTED` when `signal` aborts. The callers of one connection are served in order.
    */
   acquire(options?: { readonly signal?: AbortSignal }): Promise<void>;
 }
 
-/** A caller that waits to learn whether its action is granted. */
-interface WaitingCaller {
-  /**
-   * Called with null if the action is granted; otherwise with the revision at which it was refused.
-   */
-  resolve(refusedAt: number | null): void;
+/** A caller that has no answer yet. */
+interface Caller {
+  /** Whether it waits until its action is granted. */
+  readonly waits: boolean;
+  resolve(isGranted: boolean): void;
   reject(error: unknown): void;
 }
+
+/** The queues that have callers, by connection, and by name and limit. */
+const queuesByKv = new WeakMap<Kv, Map<string, CallerQueue>>();
+/** The connections on which the cluster has answered a limiter. */
+const servedKvs = new WeakSet<Kv>();
 
 /**
  * Creates a rate limiter that all processes with the same `name` share. There are never more than
  * `limit` grants in any sliding window of one period, also across elections and restarts.
+ * Creating one costs nothing, so each request may have its own, for instance by the name of its user.
  *
  * ```ts
  * const mails = rateLimiter(quorate, "mails", { limit: 100, periodMs: 60_000 });
@@ -50,123 +56,125 @@ interface WaitingCaller {
 export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): RateLimiter {
   const fields = { limit: argument.wholeNumber(1, 1_000), periodMs: argument.wholeNumber(1) };
   argument.checkArguments("rateLimiter", { name: NAME_RULE, limit: argument.fields(fields) }, [name, limit]);
-  return new KvRateLimiter(quorate.kv, `quorate/rates/${name}/`, limit);
+  return new KvRateLimiter(quorate.kv, name, limit);
 }
 
-/**
- * Each grant is a key whose value is the number of granted actions. The key expires after one
- * period. So the sum of all existing values is the number of actions that were granted in the last
- * period.
- *
- * The transaction that stores a grant also writes the key `turn`, and fails if `turn` was written
- * after the grants were counted. So two processes cannot use the same free capacity.
- */
 class KvRateLimiter implements RateLimiter {
   readonly #kv: Kv;
-  readonly #turnKey: string;
-  readonly #grantPrefix: string;
+  readonly #name: string;
   readonly #limit: RateLimit;
-  /** Callers in this process that wait for an answer. They are served together. */
-  #waiting: WaitingCaller[] = [];
-  #isServing = false;
-  /** Whether the cluster has answered a request of this limiter. */
-  #wasServed = false;
 
-  constructor(kv: Kv, prefix: string, limit: RateLimit) {
+  constructor(kv: Kv, name: string, { limit, periodMs }: RateLimit) {
     this.#kv = kv;
-    this.#turnKey = `${prefix}turn`;
-    this.#grantPrefix = `${prefix}grants/`;
-    this.#limit = limit;
+    this.#name = name;
+    this.#limit = { limit, periodMs };
   }
 
-  async tryAcquire(): Promise<boolean> {
-    return (await this.#request()) === null;
+  tryAcquire(): Promise<boolean> {
+    return new Promise((resolve, reject) => this.#queue().add({ waits: false, resolve, reject }));
   }
 
   async acquire(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
     const rules = { options: argument.options({ signal: argument.abortSignal }) };
     argument.checkArguments("rateLimiter.acquire", rules, [options]);
     const { signal = new AbortController().signal } = options;
+    const aborted = (): QuorateError =>
+      new QuorateError(
+        "ABORTED",
+        "not-applied",
+        "the signal aborted before the action was granted",
+        {},
+        null,
+        signal.reason,
+      );
+    if (signal.aborted) throw aborted();
     let stopListening = (): void => undefined;
-    const aborted = new Promise<never>((_, reject) => {
-      stopListening = onAbort(signal, () => {
-        const message = "the signal aborted before the action was granted";
-        reject(new QuorateError("ABORTED", "not-applied", message, {}, null, signal.reason));
-      });
-    });
     try {
-      await Promise.race([this.#wait(signal), aborted]);
+      await new Promise<boolean>((resolve, reject) => {
+        const [queue, caller] = [this.#queue(), { waits: true, resolve, reject }];
+        queue.add(caller);
+        stopListening = onAbort(signal, () => {
+          queue.remove(caller);
+          reject(aborted());
+        });
+      });
     } finally {
       stopListening();
     }
   }
 
-  /** Resolves once an action is granted, or `signal` has aborted. */
-  async #wait(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      try {
-        const refusedAt = await this.#request();
-        if (refusedAt === null) return;
-        // Wait until a grant expires, which deletes its key.
-        const options = { signal, only: "deletes", fromRevision: refusedAt + 1 } as const;
-        for await (const _ of this.#kv.watch({ prefix: this.#grantPrefix }, options)) break;
-      } catch (error) {
-        await pauseAfter(error, signal, this.#wasServed);
-      }
-    }
+  #queue(): CallerQueue {
+    const queues = queuesByKv.get(this.#kv) ?? new Map<string, CallerQueue>();
+    queuesByKv.set(this.#kv, queues);
+    const id = `${this.#limit.limit} ${this.#limit.periodMs} ${this.#name}`;
+    const queue = queues.get(id) ?? new CallerQueue(this.#kv, this.#name, this.#limit, () => queues.delete(id));
+    queues.set(id, queue);
+    return queue;
+  }
+}
+
+/** The callers of one connection for one limit. They share reads, writes and one watch. */
+class CallerQueue {
+  readonly #kv: Kv;
+  readonly #grants: RateGrants;
+  readonly #onEmpty: () => void;
+  /** In the order of their arrival. */
+  readonly #callers = new Set<Caller>();
+  /** Aborts when a caller needs an answer at once, or when no caller is left; null before the first. */
+  #round: AbortController | null = null;
+
+  constructor(kv: Kv, name: string, { limit, periodMs }: RateLimit, onEmpty: () => void) {
+    this.#kv = kv;
+    this.#grants = new RateGrants(kv, name, limit, periodMs);
+    this.#onEmpty = onEmpty;
   }
 
-  #request(): Promise<number | null> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ resolve, reject });
-      if (!this.#isServing) void this.#serve();
-    });
+  add(caller: Caller): void {
+    this.#callers.add(caller);
+    if (this.#round === null) void this.#serve();
+    else if (!caller.waits) this.#round.abort();
   }
 
-  /** Answers all waiting callers together, and repeats this until none waits. Never rejects. */
+  remove(caller: Caller): void {
+    this.#callers.delete(caller);
+    if (this.#callers.size === 0) this.#round?.abort();
+  }
+
+  /** Never rejects. */
   async #serve(): Promise<void> {
-    this.#isServing = true;
-    while (this.#waiting.length > 0) {
-      const callers = this.#waiting;
-      this.#waiting = [];
+    while (this.#callers.size > 0) {
+      const { signal } = (this.#round = new AbortController());
+      // A caller that arrives later must not be refused by a count that was made before.
+      const asking = [...this.#callers];
+      const unanswered = (): Caller[] => asking.filter((caller) => this.#callers.has(caller));
       try {
-        const { granted, revision } = await this.#grant(callers.length);
-        this.#wasServed = true;
-        callers.forEach(({ resolve }, index) => resolve(index < granted ? null : revision));
+        const refusedAt = await this.#answer(unanswered);
+        if (unanswered().length > 0 && !signal.aborted) await this.#grants.waitForExpiry(refusedAt, signal);
       } catch (error) {
-        for (const { reject } of callers) reject(error);
+        for (const caller of unanswered()) if (!caller.waits) this.#fail(caller, error);
+        if (unanswered().length === 0) continue;
+        await pauseAfter(error, signal, servedKvs.has(this.#kv)).catch(() => {
+          for (const caller of unanswered()) this.#fail(caller, error);
+        });
       }
     }
-    this.#isServing = false;
+    this.#onEmpty();
   }
 
-  /**
-   * Grants up to `count` actions. `revision` is the revision at which the earlier grants were
-   * counted.
-   */
-  async #grant(count: number): Promise<{ readonly granted: number; readonly revision: number }> {
-    const { limit, periodMs } = this.#limit;
-    for (;;) {
-      const read = [operation.get(this.#turnKey), operation.range({ prefix: this.#grantPrefix })];
-      const { results, revision } = await this.#kv
-        .transaction()
-        .do(...read)
-        .commit();
-      const [turns, grants] = results.map((result) => (result.kind === "range" ? result.entries : []));
-      const grantedBefore = grants!.reduce((sum, { text }) => sum + Number(text), 0);
-      const granted = Math.min(count, limit - grantedBefore);
-      if (granted <= 0) return { granted: 0, revision };
-      const turnRevision = turns![0]?.modRevision ?? 0;
-      const { succeeded } = await this.#kv
-        .transaction()
-        .when(compare.modRevision(this.#turnKey, "=", turnRevision))
-        .do(
-          // Expires together with the last grant, so a name that nobody uses any more leaves no key.
-          operation.put(this.#turnKey, "", { ttlMs: periodMs }),
-          operation.put(`${this.#grantPrefix}${turnRevision}`, String(granted), { ttlMs: periodMs }),
-        )
-        .commit();
-      if (succeeded) return { granted, revision };
+  /** Answers all callers but those that must wait. Returns the revision at which they were refused. */
+  async #answer(unanswered: () => readonly Caller[]): Promise<number> {
+    const { granted, revision } = await this.#grants.take(() => unanswered().length);
+    servedKvs.add(this.#kv);
+    for (const [index, caller] of unanswered().entries()) {
+      if (index >= granted && caller.waits) continue;
+      this.#callers.delete(caller);
+      caller.resolve(index < granted);
     }
+    return revision;
+  }
+
+  #fail(caller: Caller, error: unknown): void {
+    this.#callers.delete(caller);
+    caller.reject(error);
   }
 }
