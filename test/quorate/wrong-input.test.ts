@@ -138,7 +138,7 @@ describe("wrong input", () => {
   });
 
   it("of connect is refused at once", async () => {
-    for (const endpoint of ["http://a:1", "a", "a:", "a:65536", "a:0", "a b:1", "ws://a:1/x", "[::1]", ""]) {
+    for (const endpoint of ["http://a:1", "a", "a:", "a:65536", "a:0", "a b:1", "ws://a:1/x?y", "[::1]", ""]) {
       assert.throws(
         () => connect([endpoint]),
         (error) => isQuorateError(error) && error.code === "BAD_OPTION",
