@@ -278,3 +278,18 @@ test("if a replica answers one of two requests and then falls silent, the client
   assert.equal(w.cluster.dials, 2);
   await Promise.all([w.client.close(), reads]);
 });
+
+test("with newestOnly, a reader skips replaced events, and the replica may go on sending meanwhile", async () => {
+  const w = world(1, 8);
+  const events = w.client.watch("room", request, { newestOnly: true })[Symbol.asyncIterator]();
+  const first = events.next();
+  await w.clock.settle();
+  event(w, "one", 1);
+  await w.clock.settle();
+  assert.equal(said((await first).value!.bytes), "one");
+  for (const [index, text] of ["two", "six", "ten"].entries()) event(w, text, index + 2);
+  await w.clock.settle();
+  assert.equal(w.others.filter(({ kind }) => kind === "more").length, 4);
+  const { bytes, revision } = (await events.next()).value!;
+  assert.deepEqual([said(bytes), revision], ["ten", 4]);
+});

@@ -28,6 +28,25 @@ test("a cluster runs the machines of a file, and a watch yields their latest sta
   assert.deepEqual(seen, [2, 7]);
 });
 
+test("a slow watcher gets the newest state, and a command that cannot be encoded gets a QuorateError", async () => {
+  const machines = [new URL("./counter-machine.ts", import.meta.url)];
+  await using cluster = await startTestCluster({ nodes: 1, machines });
+  await using quorate = connect(cluster.endpoints);
+  const client = quorate.machine(counter);
+  const seen: number[] = [];
+  for await (const count of client.watch()) {
+    if (seen.push(count) === 2) break;
+    for (let calls = 0; calls < 20; calls++) await client.call(1);
+    // The last event is sent before the reply to a later request.
+    await client.read();
+  }
+  assert.deepEqual(seen, [0, 20]);
+  const halfEmoji = "😀".slice(0, 1) as never;
+  const refusal = { name: "QuorateError", code: "BAD_COMMAND", outcome: "not-applied", message: /half a surrogate/ };
+  await assert.rejects(client.call(halfEmoji), refusal);
+  await assert.rejects(client.read(halfEmoji), refusal);
+});
+
 test("a watch asks for the events after the last one that was delivered", async () => {
   await using cluster = await startTestCluster({
     nodes: 1,

@@ -20,7 +20,7 @@ export const CALLER_ARGUMENTS: { readonly [K in keyof Caller]: Signature } = {
       at: wholeNumber(1, 1023),
     }),
   },
-  watch: { machine, request: callback, options: options(callOptions) },
+  watch: { machine, request: callback, options: options({ ...callOptions, newestOnly: flag }) },
   settle: {
     request: fields({ session: wholeNumber(0), number: wholeNumber(1), group: optional(wholeNumber(1)) }),
     options: options(callOptions),

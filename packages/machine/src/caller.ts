@@ -16,6 +16,15 @@ export interface Reply {
   readonly logTimeMs: number;
 }
 
+/** Options of `Caller.watch`. */
+export interface WatchCallOptions extends CallOptions {
+  /**
+   * Whether each event replaces the earlier ones, so that a slow reader gets only the newest. The
+   * default is false.
+   */
+  readonly newestOnly?: boolean;
+}
+
 /**
  * How fresh a read must be.
  *
@@ -109,7 +118,11 @@ export interface Caller {
    * `afterRevision` is the last revision whose events were all delivered. Later events may be
    * delivered twice, so the receiver must recognize duplicates.
    */
-  watch(machine: string, request: (afterRevision: number) => Uint8Array, options?: CallOptions): AsyncIterable<Reply>;
+  watch(
+    machine: string,
+    request: (afterRevision: number) => Uint8Array,
+    options?: WatchCallOptions,
+  ): AsyncIterable<Reply>;
   /**
    * Returns the final outcome of `request`. If the request was not applied yet, the log marks its
    * number as used, so that the request can never be applied.

@@ -13,3 +13,5 @@ export {
 } from "./machine-calls.ts";
 export type { KeyedConvertCommand, KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition.ts";
 export type { KeyMemory } from "./keyed/key-memory.ts";
+export type { WatchCallOptions } from "./caller.ts";
+export { reasonOf } from "./describe-thrown.ts";

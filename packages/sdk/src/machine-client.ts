@@ -1,8 +1,10 @@
 import {
   type CallOptions,
   type Caller,
+  describeThrown,
   machineAddress,
   type MachineDefinition,
+  QuorateError,
   type ReadOptions,
   type Shape,
 } from "@quorate/machine";
@@ -50,18 +52,41 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
   const { name, codecs } = definition;
   return {
     async call(command, options) {
-      const address = machineAddress(definition, command);
-      const reply = await caller.call(address, codecs.command.encode(command), options);
+      const bytes = prepare(name, "command", () => codecs.command.encode(command));
+      const reply = await caller.call(
+        prepare(name, "command", () => machineAddress(definition, command)),
+        bytes,
+        options,
+      );
       return codecs.result.decode(reply.bytes);
     },
     async read(query = null, options = {}) {
-      const reply = await caller.read(name, codecs.query.encode(query), options);
+      const reply = await caller.read(
+        name,
+        prepare(name, "query", () => codecs.query.encode(query)),
+        options,
+      );
       return codecs.answer.decode(reply.bytes);
     },
     async *watch(request = null, options = {}) {
       const requestAfter = typeof request === "function" ? (request as WatchRequest<S>) : (): unknown => request;
-      const encodeRequest = (afterRevision: number): Uint8Array => codecs.watch.encode(requestAfter(afterRevision));
-      for await (const { bytes } of caller.watch(name, encodeRequest, options)) yield codecs.event.decode(bytes);
+      const encodeRequest = (afterRevision: number): Uint8Array =>
+        prepare(name, "watch", () => codecs.watch.encode(requestAfter(afterRevision)));
+      // Each event of a reducer is its whole state. The caller refuses options that are not an object.
+      const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
+      const watchOptions = isObject && "reducer" in definition ? { ...options, newestOnly: true } : options;
+      for await (const { bytes } of caller.watch(name, encodeRequest, watchOptions)) yield codecs.event.decode(bytes);
     },
   };
+}
+
+/** Runs code of `machine` on a request that is about to be sent. Its errors become `BAD_COMMAND`. */
+function prepare<T>(machine: string, what: string, run: () => T): T {
+  try {
+    return run();
+  } catch (cause) {
+    if (cause instanceof QuorateError) throw cause;
+    const message = `The ${what} for machine "${machine}" was not sent: ${cause instanceof Error ? cause.message : describeThrown(cause)}`;
+    throw new QuorateError("BAD_COMMAND", "not-applied", message, { machine }, null, cause);
+  }
 }

@@ -18,6 +18,7 @@ export interface WatchOwner {
   /** Called when a replica refused or ended the watch, and another replica may serve it. */
   refused(link: Link, why: string): void;
   nowMs(): number;
+  endOfTurn(run: () => void): void;
   /** Returns the highest revision that this client has received in a reply or a watch event. */
   minRevision(): number;
   /**
@@ -36,6 +37,8 @@ export interface WatchOptions {
   readonly windowBytes: number;
   /** The watch fails if all replicas refuse it as `OVERLOADED` for this long, in milliseconds. */
   readonly overloadedMs: number;
+  /** Whether an event replaces those that the reader has not consumed. */
+  readonly newestOnly: boolean;
 }
 
 /**
@@ -122,7 +125,8 @@ export class Watch implements ResponseHandler {
       // already read at level `session`. This read must not return a state that is older than the
       // first event.
       this.#owner.noteRevision(frame.revision);
-      if (this.#resolve === null) this.#events.push(frame);
+      if (this.#options.newestOnly) this.#replaceEvent(frame);
+      else if (this.#resolve === null) this.#events.push(frame);
       else this.#deliver(this.#resolve, frame);
       return;
     }
@@ -152,6 +156,7 @@ export class Watch implements ResponseHandler {
     this.#link?.cancel(this.#frameId);
     this.#link = null;
     if (error === null) this.#events = [];
+    this.#deliverNewest();
     const resolve = this.#resolve;
     const reject = this.#reject;
     this.#resolve = null;
@@ -199,14 +204,33 @@ export class Watch implements ResponseHandler {
     this.end(new QuorateError(knownCode, "not-applied", `${what}: ${message}`));
   }
 
-  #deliver(resolve: (result: IteratorResult<Reply, undefined>) => void, { bytes, revision }: EventFrame): void {
+  /**
+   * Keeps only `frame`. A waiting reader gets it at the end of the turn: if the reader has blocked the
+   * process, newer events are already in the socket.
+   */
+  #replaceEvent(frame: EventFrame): void {
+    if (this.#events.length === 0 && this.#resolve !== null) this.#owner.endOfTurn(() => this.#deliverNewest());
+    this.#events = [frame];
+    // The replica must go on sending, however long the reader takes.
+    this.#extendWindow(frame);
+  }
+
+  #deliverNewest(): void {
+    if (this.#resolve !== null && this.#events.length > 0) this.#deliver(this.#resolve, this.#events.pop()!);
+  }
+
+  #extendWindow({ bytes }: EventFrame): void {
+    this.#consumedBytes += bytes.length + EVENT_OVERHEAD_BYTES;
+    if (this.#consumedBytes < this.#options.windowBytes / 2 || this.#link === null) return;
+    this.#link.send({ kind: "more", id: this.#frameId, bytes: this.#consumedBytes });
+    this.#consumedBytes = 0;
+  }
+
+  #deliver(resolve: (result: IteratorResult<Reply, undefined>) => void, event: EventFrame): void {
+    const { bytes, revision } = event;
     this.#resolve = null;
     this.#reject = null;
-    this.#consumedBytes += bytes.length + EVENT_OVERHEAD_BYTES;
-    if (this.#consumedBytes >= this.#options.windowBytes / 2 && this.#link !== null) {
-      this.#link.send({ kind: "more", id: this.#frameId, bytes: this.#consumedBytes });
-      this.#consumedBytes = 0;
-    }
+    if (!this.#options.newestOnly) this.#extendWindow(event);
     if (revision > 0) this.#afterRevision = Math.max(this.#afterRevision, revision);
     resolve({ done: false, value: { bytes, revision: this.#afterRevision, logTimeMs: 0 } });
   }

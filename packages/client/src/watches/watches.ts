@@ -1,4 +1,4 @@
-import { type CallOptions, type Clock, QuorateError, type Reply } from "@quorate/machine";
+import { type Clock, QuorateError, type Reply, type WatchCallOptions } from "@quorate/machine";
 import type { GroupLinks } from "../routing/group-links.ts";
 import { limitCall } from "../requests/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
@@ -45,12 +45,12 @@ export class Watches implements WatchOwner {
   start(
     machine: string,
     request: (afterRevision: number) => Uint8Array,
-    options: CallOptions,
+    options: WatchCallOptions,
   ): AsyncIterator<Reply, undefined> {
     const { clock, limits } = this.#options;
-    const { timeoutMs = 0, signal } = options;
+    const { timeoutMs = 0, signal, newestOnly = false } = options;
     const { watchWindowBytes: windowBytes, timeoutMs: overloadedMs } = limits;
-    const watch = new Watch(this, { machine, request, windowBytes, overloadedMs });
+    const watch = new Watch(this, { machine, request, windowBytes, overloadedMs, newestOnly });
     this.#openWatches.add(watch);
     watch.onEnd = limitCall(clock, timeoutMs, signal, (code, why) =>
       watch.end(new QuorateError(code, "not-applied", `The watch of "${machine}" ended: ${why}.`)),
@@ -106,6 +106,10 @@ export class Watches implements WatchOwner {
 
   nowMs(): number {
     return this.#options.clock.nowMs();
+  }
+
+  endOfTurn(run: () => void): void {
+    this.#options.clock.endOfTurn(run);
   }
 
   minRevision(): number {

@@ -1,4 +1,4 @@
-import { type Composite, IdMap, QuorateError, type ReadLevel, type Reply } from "@quorate/machine";
+import { type Composite, IdMap, QuorateError, type ReadLevel, reasonOf, type Reply } from "@quorate/machine";
 import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../errors.ts";
@@ -266,6 +266,6 @@ export class Reads {
  */
 export function queryError(machine: string, thrown: unknown): QuorateError {
   if (thrown instanceof QuorateError) return thrown;
-  const words = `state machine "${machine}" threw an error for this query: check the query, then the state machine`;
+  const words = `state machine "${machine}" threw an error for this query: ${reasonOf(thrown)}`;
   return new QuorateError("BAD_COMMAND", "not-applied", words, { machine }, null, thrown);
 }
