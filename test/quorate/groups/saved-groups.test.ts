@@ -82,6 +82,37 @@ test("a backup waits for nodes that need more than a minute to write their state
   }
 });
 
+test("a backup asks again while replicas move, but not if it is denied, or for longer than its time limit", async () => {
+  const node = await start("moving", join(folder, "moving"));
+  await speak(node, "a");
+  const { client, endpoint } = node;
+  const save = (name: string, refuse: () => QuorateError["code"] | undefined, timeoutMs = 30_000) => {
+    const snapshotPart: Client["snapshotPart"] = (at, place, options) => {
+      const code = place.group === 3 ? refuse() : undefined;
+      if (code === undefined) return client.snapshotPart(at, place, options);
+      return Promise.reject(new QuorateError(code, "not-applied", `refused with ${code}`, { endpoint }));
+    };
+    const file = join(folder, name);
+    return saveSnapshot({ ...node, client: { ...client, snapshotPart } }, { endpoints: [endpoint], file, timeoutMs });
+  };
+  try {
+    const codes: QuorateError["code"][] = ["NO_LEADER", "CLOSED", "NOT_FORMED", "COMPACTED", "TOO_STALE"];
+    assert.equal((await save("moved", () => codes.shift())).keyedGroups.length, GROUPS.length);
+    assert.deepEqual(codes, []);
+    codes.push("DENIED");
+    await assert.rejects(
+      save("denied", () => codes.shift()),
+      /group 3\. refused with DENIED/u,
+    );
+    await assert.rejects(
+      save("endless", () => "NO_LEADER", 1_500),
+      /group 3\. refused with NO_LEADER/u,
+    );
+  } finally {
+    await node.close();
+  }
+});
+
 /** Returns the revision of each group in the data folder of a stopped node. */
 async function revisionsIn(data: string): Promise<readonly number[]> {
   const saved = await saveFolders({ data: [data], file: `${data}.saved`, machines: [rooms] });

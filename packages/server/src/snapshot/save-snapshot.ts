@@ -1,5 +1,7 @@
+import { setTimeout as delay } from "node:timers/promises";
+
 import { catalogMachine } from "@quorate/catalog";
-import { argument, nameNodes, QuorateError } from "@quorate/machine";
+import { argument, type Code, nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 
@@ -19,7 +21,7 @@ const FIRST_PART_MS_MAX = 600_000;
 
 /**
  * Saves the whole state of a running cluster to a file. The snapshot has everything that was
- * acknowledged before the call. The cluster keeps serving meanwhile.
+ * acknowledged before the call. The cluster keeps serving meanwhile, and its replicas may move.
  *
  * If the cluster has machines made by `keyed`, the file has one snapshot for each group that shares
  * their keys. Each is consistent in itself. But the snapshots are made one after the other, so a
@@ -70,35 +72,68 @@ async function countKeyedGroups(quorate: Quorate, timeoutMs: number): Promise<nu
 }
 
 /** Errors for which asking another replica would not help. */
-const FINAL_ERRORS: ReadonlySet<QuorateError["code"]> = new Set(["BAD_OPTION", "NOT_WRITABLE", "ABORTED", "CLOSED"]);
+const FINAL_ERRORS: ReadonlySet<Code> = new Set(["BAD_OPTION", "NOT_WRITABLE", "ABORTED"]);
+
+/**
+ * Refusals of a running node while replicas or leaders move: it has no replica yet or any more, the
+ * group elects a leader, or the snapshot was replaced during the download.
+ */
+const PASSING_ERRORS: ReadonlySet<Code> = new Set([
+  "NO_LEADER",
+  "NOT_FORMED",
+  "TOO_STALE",
+  "COMPACTED",
+  "CLOSED",
+  "OVERLOADED",
+]);
+
+/** Pause before all nodes are asked again. */
+const RETRY_MS = 100;
 
 type Download = (group: number, minRevision: number, writer: SnapshotWriter) => ReturnType<WriteSnapshot>;
 
-/** Returns a function that downloads the snapshot of a group from the first node that sends it. */
+/**
+ * Returns a function that downloads the snapshot of a group from the first node that sends it. If all
+ * nodes refuse for a reason that may pass, it asks them again for `timeoutMs`.
+ */
 function createDownload(quorate: Quorate, { endpoints, file }: SaveSnapshotOptions, timeoutMs: number): Download {
   const { client } = quorate;
   return async (group, minRevision, writer) => {
-    const refusals: string[] = [];
-    // The nodes in `endpoints` may have no replica of a keyed group. So ask all other nodes, too.
-    const others = group === MAIN_GROUP ? [] : client.endpoints().map(({ endpoint }) => endpoint);
-    for (const endpoint of new Set([...endpoints.map((address) => endpointOf(address)), ...others])) {
-      try {
-        await downloadFrom(quorate, endpoint, { group, minRevision, timeoutMs }, writer);
-        const { cluster, node } = await client.status(endpoint, { timeoutMs });
-        return { cluster: String(cluster), node: Number(node), savedAt: new Date().toISOString(), chosenTo: 0 };
-      } catch (error) {
-        if (!(error instanceof QuorateError) || FINAL_ERRORS.has(error.code)) throw error;
-        // A replica may have a full disk too. But this error is about the disk of `file`.
-        if (error.code === "DISK_FULL" && error.detail["file"] === file) throw error;
-        refusals.push(error.message);
-        writer.restart();
+    let endMs: number | null = null;
+    let lostBefore = "";
+    for (; ; await delay(RETRY_MS)) {
+      const refusals: QuorateError[] = [];
+      // The nodes in `endpoints` may have no replica of the group. So ask all other nodes, too.
+      const others = client.endpoints().map(({ endpoint }) => endpoint);
+      for (const endpoint of new Set([...endpoints.map((address) => endpointOf(address)), ...others])) {
+        try {
+          await downloadFrom(quorate, endpoint, { group, minRevision, timeoutMs }, writer);
+          const { cluster, node } = await client.status(endpoint, { timeoutMs });
+          return { cluster: String(cluster), node: Number(node), savedAt: new Date().toISOString(), chosenTo: 0 };
+        } catch (error) {
+          if (!(error instanceof QuorateError) || isFinal(error, file)) throw error;
+          refusals.push(error);
+          writer.restart();
+        }
       }
+      endMs ??= performance.now() + (timeoutMs || Infinity);
+      const lost = group === MAIN_GROUP ? "" : await explainLostMajorities(quorate, timeoutMs);
+      // Nodes report at different moments, so a moving group may once seem to lack its majority.
+      const isLost = lost !== "" && lost === lostBefore;
+      lostBefore = lost;
+      if (!isLost && performance.now() < endMs && refusals.some(({ code }) => PASSING_ERRORS.has(code))) continue;
+      const what = group === MAIN_GROUP ? "a snapshot" : `a snapshot of group ${group}`;
+      const reasons = refusals.map(({ message }) => message).join("; ");
+      throw new QuorateError("NO_REPLICA", "not-applied", lost || `no node sent ${what}. ${reasons}`);
     }
-    const lostMajorities = group === MAIN_GROUP ? "" : await explainLostMajorities(quorate, timeoutMs);
-    if (lostMajorities !== "") throw new QuorateError("NO_REPLICA", "not-applied", lostMajorities);
-    const what = group === MAIN_GROUP ? "a snapshot" : `a snapshot of group ${group}`;
-    throw new QuorateError("NO_REPLICA", "not-applied", `no node sent ${what}. ${refusals.join("; ")}`);
   };
+}
+
+function isFinal({ code, detail }: QuorateError, file: string): boolean {
+  // A replica may have a full disk too, or may be closed. Its errors name its endpoint.
+  if (code === "DISK_FULL") return detail["file"] === file;
+  if (code === "CLOSED") return detail["endpoint"] === undefined;
+  return FINAL_ERRORS.has(code);
 }
 
 /**
