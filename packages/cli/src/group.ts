@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { nameNodes, QuorateError } from "@quorate/machine";
-import type { GroupState, MemberState } from "@quorate/placement";
+import { type GroupState, lacksVoters, type MemberState } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, initialPositions } from "@quorate/ranges";
 import type { ClusterView } from "@quorate/cluster";
 import { readAvailableView } from "./available-view.ts";
@@ -48,6 +48,7 @@ export function addGroup(program: Command, withCommon: (command: Command) => Com
       if (options.json) return printJson(groupToJson(shown));
       const leader = shown.leader === 0 ? "no node leads it" : `node ${shown.leader} leads it`;
       print(`group ${number}: ${leader}${shown.leader === 0 ? "" : `, for ${showDuration(shown.leadingMs)}`}`);
+      if (lacksVoters(shown)) print(`only ${shown.voters.length} of ${shown.wantedVoters} copies exist`);
       print(`keys: ${describeKeys(number, catalog.groups.length)}`);
       printTable(
         ["node", "member", "state"],
@@ -80,7 +81,7 @@ function nodesOf(members: readonly MemberState[]): string {
   return members.map(({ member }) => member.node).join(" ");
 }
 
-function groupToJson({ group, leader, bytes, commandsPerSecond, voters, nonVoters }: GroupState): object {
+function groupToJson({ group, leader, bytes, commandsPerSecond, voters, nonVoters, wantedVoters }: GroupState): object {
   const memberToJson = ({ member, health, hasCaughtUp, arriving }: MemberState): object => {
     return { node: member.node, health, hasCaughtUp, receivedBytes: arriving[0], totalBytes: arriving[1] };
   };
@@ -89,13 +90,14 @@ function groupToJson({ group, leader, bytes, commandsPerSecond, voters, nonVoter
     leader,
     bytes,
     commandsPerSecond,
+    wantedVoters,
     voters: voters.map(memberToJson),
     nonVoters: nonVoters.map(memberToJson),
   };
 }
 
 /** Returns the problems of a group in a few words, or `ok` if it has none. */
-export function describeState({ leader, voters, nonVoters }: GroupState): string {
+export function describeState({ leader, voters, nonVoters, wantedVoters }: GroupState): string {
   const missing = voters.filter(({ health }) => health !== "running").map(({ member }) => member.node);
   const copies = [...voters, ...nonVoters]
     .filter(({ health, hasCaughtUp }) => health === "running" && !hasCaughtUp)
@@ -105,6 +107,7 @@ export function describeState({ leader, voters, nonVoters }: GroupState): string
     );
   const words = [
     ...(leader === 0 ? ["no leader"] : []),
+    ...(voters.length < wantedVoters ? [`only ${voters.length} of ${wantedVoters} copies`] : []),
     ...(missing.length > 0 ? [`no replica runs on ${nameNodes(missing)}`] : []),
     ...copies,
   ];

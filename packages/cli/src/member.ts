@@ -4,8 +4,9 @@ import type { Command } from "commander";
 
 import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
 import { QuorateError } from "@quorate/machine";
-import { type GroupState, showNote } from "@quorate/placement";
-import { CatchUp, readClusterView } from "@quorate/cluster";
+import { lacksVoters, type Note, showNote } from "@quorate/placement";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import { CatchUp, type ClusterView, readClusterView } from "@quorate/cluster";
 import { parseNodeIds } from "@quorate/sdk";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
@@ -82,7 +83,8 @@ async function list(options: CommonOptions): Promise<void> {
 
 /**
  * Waits until a node answers a linearizable read, which it can do only once its replica of the main
- * group has caught up. Then waits until this is also true for its replicas of the other groups.
+ * group has caught up. Then waits until this is also true for its replicas of the other groups, and
+ * until each group has all its copies.
  */
 export async function waitForNode(node: number, options: CommonOptions): Promise<void> {
   const endMs = performance.now() + timeoutOf(options).timeoutMs;
@@ -90,10 +92,10 @@ export async function waitForNode(node: number, options: CommonOptions): Promise
     await quorate.kv.get("quorate/ready", { at: node, ...timeoutOf(options) });
     const catchUp = new CatchUp(node);
     for (;;) {
-      const { view } = await readClusterView(quorate, timeoutOf(options));
-      const incomplete = catchUp.findIncomplete(view);
-      if (incomplete.length === 0) return;
-      if (performance.now() > endMs) throw incompleteError(node, incomplete);
+      const obstacle = findObstacle(node, catchUp, await readClusterView(quorate, timeoutOf(options)));
+      if (obstacle === null) return;
+      if (performance.now() > endMs)
+        throw new QuorateError("DEADLINE", "not-applied", `${showNote(obstacle)}. To see more: quorate group list`);
       await delay(POLL_MS);
     }
   });
@@ -101,10 +103,24 @@ export async function waitForNode(node: number, options: CommonOptions): Promise
   else print(`node ${node} serves`);
 }
 
-function incompleteError(node: number, groups: readonly GroupState[]): QuorateError {
-  const numbers = groups.map(({ group }) => group);
-  const why = `node ${node} does not have all data yet, or there is no leader. To see more: quorate group list`;
-  return new QuorateError("DEADLINE", "not-applied", showNote({ text: why, groups: numbers }));
+/** Returns why no other node may be stopped yet, although this one serves; null if one may. */
+export function findObstacle(node: number, catchUp: CatchUp, { catalog, view, groups }: ClusterView): Note | null {
+  const reported = new Set(groups.map(({ group }) => group));
+  const notes = [
+    {
+      text: "no node reports a replica",
+      groups: catalog.groups.map((_, index) => FIRST_KEYED_GROUP + index).filter((group) => !reported.has(group)),
+    },
+    {
+      text: "too few copies exist yet. To continue to wait, run the command again",
+      groups: groups.filter(lacksVoters).map(({ group }) => group),
+    },
+    {
+      text: `node ${node} does not have all data yet, or there is no leader`,
+      groups: catchUp.findIncomplete(view).map(({ group }) => group),
+    },
+  ];
+  return notes.find((note) => note.groups.length > 0) ?? null;
 }
 
 async function changeMember(change: MemberChange, doneText: string, options: CommonOptions): Promise<void> {

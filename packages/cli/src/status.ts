@@ -22,7 +22,13 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...COLUMNS.map((column) => answer[column] ?? (column === "role" ? answer.state! : "-")),
       ]);
       printTable(["endpoint", ...COLUMNS], rows);
-      for (const line of [...differencesIn(answers), ...groupProblemsIn(answers), ...lostVotesIn(answers)])
+      for (const line of [
+        ...differencesIn(answers),
+        ...groupProblemsIn(answers),
+        ...lostVotesIn(answers),
+        ...missingCopiesIn(answers),
+        ...unresolvedPeersIn(answers),
+      ])
         printMessage(line);
     }
     const why = explainMissingLeader(answers);
@@ -64,6 +70,22 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
 function groupProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap(({ node, groupProblem = "" }) =>
     groupProblem === "" ? [] : [`keyed state machines on node ${node}: ${groupProblem}`],
+  );
+}
+
+function missingCopiesIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const count = answers.reduce((sum, { groupsLackingCopies = 0 }) => sum + Number(groupsLackingCopies), 0);
+  if (count === 0) return [];
+  return [`too few copies exist of ${count} of the groups of keyed state machines. To see more: quorate group list`];
+}
+
+function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, unresolvedPeers = "" }) =>
+    unresolvedPeers === ""
+      ? []
+      : String(unresolvedPeers)
+          .split("\n")
+          .map((line) => `node ${node} ${line}`),
   );
 }
 

@@ -1,6 +1,7 @@
 import type { ReplicaReport, StatusFields } from "@quorate/client";
 import type { Host, PendingUpgrade, Replica } from "@quorate/log";
 import { nameNodes, type SupportedMachine } from "@quorate/machine";
+import { findGroupsLackingVoters } from "@quorate/placement";
 import { joinNodeIds } from "@quorate/sdk";
 import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";
 import type { MachineErrors } from "./machine-errors.ts";
@@ -45,8 +46,10 @@ export function statusFields(
   const status = replica.status();
   const upgrade = status.upgrade ?? findPendingUpgrade(keyedReplicas);
   const keyedVersions = [...lowestVersions(keyedReplicas)].filter(([name]) => !status.versions.has(name));
+  const keyedStates = keyedReplicas.map((keyed) => keyed.state());
   return {
     ...common,
+    groupsLackingCopies: findGroupsLackingVoters(status, keyedStates).length,
     role: status.role,
     leader: status.leader,
     voters: joinNodeIds(status.membership.members.voters),

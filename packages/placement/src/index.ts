@@ -5,12 +5,13 @@ export {
   PlacementController,
 } from "./controller/controller.ts";
 export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller/read-cluster.ts";
-export { type GroupState, groupsOf, type MemberState } from "./groups.ts";
+export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
 export { LAG_SLOTS_MAX } from "./limits.ts";
 export { forwardedRequestCodec } from "./messages/forwarded-request.ts";
 export { nodeReportCodec } from "./messages/node-report.ts";
 export { type StepStatus, explainedGroupCodec, type PlacementStatus, placementStatusCodec } from "./messages/status.ts";
 export { stepCodec } from "./messages/step.ts";
+export { findGroupsLackingVoters } from "./node/missing-copies.ts";
 export { startStep } from "./node/start-step.ts";
 export { NodeReporter, type NodeReporterOptions } from "./node/node-reporter.ts";
 export { showNote } from "./notes.ts";

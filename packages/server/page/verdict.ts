@@ -69,7 +69,7 @@ export function judge(cluster: Pick<ObservedCluster, "leader" | "nodes" | "proce
 function adviceFor(
   spare: number,
   isNodeMissing: boolean,
-  reports: readonly Pick<ReplicaReport, "groups" | "groupProblem">[],
+  reports: readonly Pick<ReplicaReport, "groups" | "groupProblem" | "groupsLackingCopies">[],
 ): string {
   if (spare === 0)
     return isNodeMissing
@@ -77,7 +77,8 @@ function adviceFor(
       : "None of them may fail: add a third node.";
   const hasKeyedGroups = reports.some(({ groups = 0 }) => groups > 0);
   const isKeyedGroupDown = reports.some(({ groupProblem = "" }) => groupProblem !== "");
-  if (isKeyedGroupDown || (hasKeyedGroups && isNodeMissing))
+  const lacksCopies = reports.some(({ groupsLackingCopies = 0 }) => groupsLackingCopies > 0);
+  if (isKeyedGroupDown || lacksCopies || (hasKeyedGroups && isNodeMissing))
     return "If a node fails now, some keyed state machines may stop until it is back.";
   if (isNodeMissing) return `${spare} more may fail.`;
   // Each keyed group has only three replicas, however many nodes there are.
@@ -97,6 +98,14 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["machineErrors"]) problems.push(`Node ${id}: a state machine failed: ${report["machineError"]}`);
   if (report["groupProblem"])
     problems.push(`Node ${id}: some keyed state machines do not work: ${report["groupProblem"]}`);
+  if (report["groupsLackingCopies"])
+    problems.push(`Node ${id}: too few copies exist of ${report["groupsLackingCopies"]} of the groups that it leads.`);
+  if (report["unresolvedPeers"])
+    problems.push(
+      ...String(report["unresolvedPeers"])
+        .split("\n")
+        .map((line) => `Node ${id} ${line}.`),
+    );
   if (report["differences"]) problems.push(...String(report["differences"]).split("\n"));
   return problems;
 }

@@ -183,6 +183,7 @@ export class NodeParts {
   #createHooks(): NodeHooks {
     const { id, onWaiting, onFailed = printNodeError } = this.#options;
     const observation = this.#observation;
+    let lastWhat = "";
     return {
       beforeOpen: (options) =>
         options.group === MAIN_GROUP ? { ...options, observer: bothObservers(observation, this.#trace) } : options,
@@ -195,13 +196,21 @@ export class NodeParts {
       onGroupFailed: (error) => this.#report(error),
       onError: (error) => this.#report(error),
       onWarning: (what) => observation.emit({ kind: "nodes-differ", what }),
-      onWaiting: (what, isNew) => {
+      onWaiting: (reason) => {
+        const what = [reason, ...this.#describeUnresolvedPeers()].join("; ");
+        const isNew = what !== lastWhat;
+        lastWhat = what;
         if (isNew) observation.emit({ kind: "waiting", what });
         if (onWaiting !== undefined) onWaiting(what);
         else if (isNew) printLine(`node ${id} does not serve yet: it ${what}`);
       },
-      moreStatus: () => this.#counters(),
+      moreStatus: () => ({ ...this.#counters(), unresolvedPeers: this.#describeUnresolvedPeers().join("\n") }),
     };
+  }
+
+  #describeUnresolvedPeers(): readonly string[] {
+    const unresolved = this.#transport.status().filter(({ isUnresolved }) => isUnresolved === true);
+    return unresolved.map(({ node, why }) => `cannot connect to node ${node}: ${why}`);
   }
 
   #pollNode(): void {

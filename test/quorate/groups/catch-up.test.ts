@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAJORITY, type Members } from "@quorate/paxos";
-import type { GroupReport, ViewedNode } from "@quorate/placement";
+import { type GroupReport, groupsOf, NO_MEMBERSHIP, type ViewedNode } from "@quorate/placement";
+import { findObstacle } from "../../../packages/cli/src/member.ts";
 import { CatchUp } from "../../../packages/cluster/src/groups/catch-up.ts";
 
 const GROUP = 7;
@@ -67,4 +68,19 @@ test("a group without a vote of the node delays it only if the group has too few
   assert.equal(catchUpWith(membersOf([1, 2], [3]))(copying), false);
   assert.equal(catchUpWith(membersOf([1, 2, 4], [3]))(copying), true);
   assert.equal(catchUpWith(membersOf([1, 2, 4]))(null), true);
+});
+
+test("a node has not caught up while a group has yet to give it a replica", () => {
+  assert.equal(catchUpWith(membersOf([1]))(null), false);
+  assert.equal(catchUpWith(membersOf([1], [2]))(null), true);
+});
+
+test("the wait for a node goes on if the reports of the other members are late", () => {
+  const catalog = { nodes: [], groups: [{ firstMembers: [] }], inMainGroup: [] };
+  const obstacleWith = (own: Partial<GroupReport> | null) => {
+    const view = { replicas: 3, nodes: [viewNode(3, own, membersOf([]))] };
+    return findObstacle(3, new CatchUp(3), { catalog, view, groups: groupsOf(view) })?.groups;
+  };
+  assert.deepEqual(obstacleWith(null), [2]);
+  assert.deepEqual(obstacleWith({ group: 2, role: "fetching", membership: NO_MEMBERSHIP }), [2]);
 });

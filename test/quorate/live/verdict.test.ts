@@ -28,6 +28,15 @@ function judgeNodes(voters: number, reports: readonly (Partial<ReplicaReport> | 
 
 const KEYED = { groups: 3 };
 
+test("while groups lack copies, the verdict does not promise that a node may fail", () => {
+  assert.deepEqual(judgeNodes(3, [{ ...KEYED, groupsLackingCopies: 3 }, {}, {}]), {
+    mood: "warn",
+    sentence: "All three nodes work, and node 1 leads.",
+    advice: "If a node fails now, some keyed state machines may stop until it is back.",
+    problems: ["Node 1: too few copies exist of 3 of the groups that it leads."],
+  });
+});
+
 test("without keyed state machines, the verdict promises what the main group survives", () => {
   assert.deepEqual(judgeNodes(5, [{}, {}, {}, {}, {}]), {
     mood: "good",

@@ -72,6 +72,10 @@ export interface ReplicaReport {
   readonly ledGroups?: number;
   /** Number of keyed groups whose replica on this node knows no leader, or has stopped. */
   readonly groupsWithoutLeader?: number;
+  /** Number of keyed groups that this node leads, and that have fewer voters than they should. */
+  readonly groupsLackingCopies?: number;
+  /** The peers whose host names do not resolve on this node, one line for each. */
+  readonly unresolvedPeers?: string;
   /** Why keyed state machines do not work on this node; empty if there is no problem. */
   readonly groupProblem?: string;
   /** How often a state machine threw an error here since the process started. */

@@ -1,6 +1,5 @@
 import { type GroupState, groupsOf, type MemberState, type View } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { groupsOn } from "./cluster-view.ts";
 
 /**
  * Finds out whether a node that was started again has caught up. Only then may another node be
@@ -17,23 +16,24 @@ export class CatchUp {
 
   /**
    * Returns the groups that have no leader, or that need the replica on this node, although it lacks
-   * data or cannot vote.
+   * data or cannot vote. This includes groups that have yet to give this node a replica.
    *
    * @param view - must have the reports of this node and of all leaders.
    */
   findIncomplete(view: View): readonly GroupState[] {
-    return groupsOn(groupsOf(view), this.#node).filter((group) => !this.#isComplete(view, group));
+    return groupsOf(view).filter((group) => !this.#isComplete(view, group));
   }
 
-  #isComplete(view: View, { group, leader, voters, nonVoters }: GroupState): boolean {
-    if (leader === 0) return false;
+  #isComplete(view: View, { group, leader, voters, nonVoters, wantedVoters }: GroupState): boolean {
     const isNode = ({ member }: MemberState): boolean => member.node === this.#node;
     const voter = voters.find(isNode);
+    const own = voter ?? nonVoters.find(isNode);
+    if (own === undefined) return voters.length + nonVoters.length >= wantedVoters;
+    if (leader === 0) return false;
     // A replica that is still being copied need not have caught up if the group has enough voters
     // without it.
     if (voter === undefined && group !== MAIN_GROUP) return voters.length >= view.replicas;
-    const { hasCaughtUp } = voter ?? nonVoters.find(isNode)!;
-    return hasCaughtUp && this.#hasReachedTarget(view, group, leader);
+    return own.hasCaughtUp && this.#hasReachedTarget(view, group, leader);
   }
 
   /**

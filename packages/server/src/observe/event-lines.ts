@@ -40,6 +40,10 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "leader-returned": { level: "info", text: ({ leader }) => `node ${leader} leads again` },
   "peer-connected": { level: "info", text: ({ peer, endpoint }) => `connected to node ${peer} at ${endpoint}` },
   "peer-lost": { level: "warn", text: ({ peer, endpoint, why }) => `lost node ${peer} at ${endpoint}: ${why}` },
+  "peer-unresolved": {
+    level: "warn",
+    text: ({ peer, why }) => `cannot connect to node ${peer}: ${why}. Check --peers and the DNS records`,
+  },
   "disk-slow": { level: "warn", text: ({ ms }) => `the disk took ${ms} ms for one write to the log` },
   "disk-full": { level: "error", text: () => "the disk is full: free some space, writes then resume by themselves" },
   "disk-has-space": { level: "info", text: () => "the disk has space again" },

@@ -1,6 +1,6 @@
 import type { Host, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
-import { LAG_SLOTS_MAX } from "@quorate/placement";
+import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts } from "@quorate/cluster";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
 import type { Observation } from "./observation.ts";
@@ -287,8 +287,11 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_groups_underreplicated",
     type: "gauge",
-    help: "Groups of keyed state machines that this node leads and that lack a copy of their data: the node of a voter is down, or the voter has not caught up.",
-    read: ({ keyedReplicas }) => singleSample(keyedReplicas.filter(({ voterLag }) => voterLag >= LAG_SLOTS_MAX).length),
+    help: "Groups of keyed state machines that this node leads and that lack a copy of their data: they have too few voters, the node of a voter is down, or the voter has not caught up.",
+    read: ({ replica, keyedReplicas }) => {
+      const lagging = keyedReplicas.filter(({ voterLag }) => voterLag >= LAG_SLOTS_MAX);
+      return singleSample(new Set([...lagging, ...findGroupsLackingVoters(replica?.state(), keyedReplicas)]).size);
+    },
   },
   {
     name: "quorate_certificate_expiry_timestamp_seconds",

@@ -31,6 +31,8 @@ export type NodeEvent =
   | { readonly kind: "leader-returned"; readonly leader: number }
   | { readonly kind: "peer-connected"; readonly peer: number; readonly endpoint: string }
   | { readonly kind: "peer-lost"; readonly peer: number; readonly endpoint: string; readonly why: string }
+  /** The host name of `peer` does not resolve. Emitted again only after it has resolved in between. */
+  | { readonly kind: "peer-unresolved"; readonly peer: number; readonly endpoint: string; readonly why: string }
   /** A write to the log has taken `ms` milliseconds, and may not have ended yet. */
   | { readonly kind: "disk-slow"; readonly ms: number }
   /** The disk has no space for the log, so the node refuses writes. */

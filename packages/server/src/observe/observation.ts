@@ -72,6 +72,7 @@ export class Observation implements ReplicaObserver, TransportObserver {
   /** The differences between the settings of this node and of others at the last poll, in words. */
   #differences: ReadonlySet<string> = new Set();
   readonly #openPeers = new Set<number>();
+  readonly #unresolvedPeers = new Set<number>();
   /**
    * For each kind of refusal: how many there had been at the last report, and when that report was.
    */
@@ -147,7 +148,10 @@ export class Observation implements ReplicaObserver, TransportObserver {
   }
 
   #checkPeers(transport: PeerTransport): void {
-    for (const { node: peer, endpoint, state, why } of transport.status()) {
+    for (const { node: peer, endpoint, state, why, isUnresolved = false } of transport.status()) {
+      if (isUnresolved && !this.#unresolvedPeers.has(peer)) this.emit({ kind: "peer-unresolved", peer, endpoint, why });
+      if (isUnresolved) this.#unresolvedPeers.add(peer);
+      else this.#unresolvedPeers.delete(peer);
       const isOpen = state === "open";
       if (isOpen === this.#openPeers.has(peer)) continue;
       if (isOpen) this.#openPeers.add(peer);

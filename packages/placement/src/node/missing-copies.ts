@@ -1,0 +1,16 @@
+import type { ReplicaState } from "@quorate/log";
+import { countWantedVoters } from "../groups.ts";
+
+/**
+ * Returns the keyed groups that this node leads, and that have fewer voters than a cluster of this
+ * size should give them. Each node of the cluster is a member of the main group.
+ */
+export function findGroupsLackingVoters(
+  main: ReplicaState | undefined,
+  keyed: readonly ReplicaState[],
+): readonly ReplicaState[] {
+  if (main === undefined) return [];
+  const { voters, nonVoters } = main.membership.members;
+  const wanted = countWantedVoters(voters.length + nonVoters.length);
+  return keyed.filter(({ role, membership }) => role === "leader" && membership.members.voters.length < wanted);
+}
