@@ -98,7 +98,7 @@ test("a backup asks again while replicas move, but not if it is denied, or for l
   try {
     const codes: QuorateError["code"][] = ["NO_LEADER", "CLOSED", "NOT_FORMED", "COMPACTED", "TOO_STALE"];
     assert.equal((await save("moved", () => codes.shift())).keyedGroups.length, GROUPS.length);
-    assert.deepEqual(codes, []);
+    assert.equal(codes.length, 0);
     codes.push("DENIED");
     await assert.rejects(
       save("denied", () => codes.shift()),
