@@ -1,20 +1,33 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
-import { startTestCluster } from "quorate";
+import { after, before, test } from "node:test";
+import { startTestCluster, type TestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
-test("the examples of the page on the client run as one program, and print what they say", async () => {
-  const examples = examplesOf("client.md");
-  assert.ok(examples.length >= 5);
-  await using folder = exampleFolder();
-  await using cluster = await startTestCluster({ nodes: 1 });
-  const { code, stdout, stderr } = await runExample(folder.path, examples.join("\n"), cluster.endpoints);
-  assert.equal(code, 0, stderr);
-  assert.equal(
-    stdout,
-    [
-      ...["seats booked: 1", "visits: 1", "ann is the owner", "config/color is now blue"],
-      ...["[ 'config/color: blue' ]", "blue", "the key is gone: put it again", ""],
-    ].join("\n"),
-  );
+/** The lines that the examples of each page print, as one program. */
+const PAGES = {
+  "client.md": ["the key is gone: put it again"],
+  "keys.md": [
+    ...["Ann", "deleted: true", "users/ann then users/ben", "Ben", "Ann", "2 users", "earlier: Ann"],
+    ...["seats booked: 1", "visits: 1", "ann is the owner", "config/color is now blue"],
+    ...["[ 'config/color: blue' ]", "blue"],
+  ],
+  "locks.md": [
+    ...["written: true", "held null", "a writer gets: null", "two more of three: null"],
+    ...["the write with token 8 runs", "FENCED"],
+  ],
+};
+
+let cluster: TestCluster;
+before(async () => {
+  cluster = await startTestCluster({ nodes: 1 });
 });
+after(() => cluster.stop());
+
+for (const [page, lines] of Object.entries(PAGES)) {
+  test(`the examples of docs/${page} run as one program, and print what they say`, async () => {
+    await using folder = exampleFolder();
+    const { code, stdout, stderr } = await runExample(folder.path, examplesOf(page).join("\n"), cluster.endpoints);
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(stdout.trimEnd().split("\n"), lines);
+  });
+}

@@ -9,11 +9,10 @@ import { freePorts } from "quorate";
 import { quorate, type Up } from "../quorate/command.ts";
 import { ROOT, runIn } from "./installed.ts";
 
-const readme = readFileSync(join(ROOT, "README.md"), "utf8");
-
-/** Returns the contents of all fenced code blocks in one language. */
-function blocks(language: string): string[] {
-  return [...readme.matchAll(new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``, "g"))].map((match) => match[1]!);
+/** Returns the contents of all fenced code blocks of a page in one language. */
+function blocks(page: string, language: string): string[] {
+  const text = readFileSync(join(ROOT, page), "utf8");
+  return [...text.matchAll(new RegExp(`\`\`\`${language}\\n([\\s\\S]*?)\`\`\``, "g"))].map((match) => match[1]!);
 }
 
 /** A folder in which the package is installed, and a cluster that its command started there. */
@@ -25,7 +24,7 @@ export interface Installed {
   readonly cluster: Up;
 }
 
-/** Tests every example of the README in the folder in which the package is installed. */
+/** Tests the commands and JavaScript programs of the README and the guides in the folder in which the package is installed. */
 export function testReadme(installed: () => Installed): void {
   /** Runs a block of commands as a reader would, and stops at the first one that fails. */
   const pasted = async (script: string): Promise<string> => {
@@ -35,16 +34,17 @@ export function testReadme(installed: () => Installed): void {
     return ended.stdout;
   };
 
-  describe("every example of the README does what the README says, where the release is installed", () => {
-    const commands = blocks("sh").filter((block) => block.includes("npx quorate"));
+  describe("every example does what its page says, where the release is installed", () => {
+    const pages = ["README.md", "docs/locks.md", "docs/keys.md", "docs/backups.md"];
+    const commands = pages.flatMap((page) => blocks(page, "sh")).filter((block) => block.includes("npx quorate"));
 
     test("the installation names the tarball that the release makes", () => {
-      assert.match(commands.shift()!, new RegExp(`^npm install \\S*/${installed().tarball}\nnpx quorate up\n$`));
+      assert.match(commands.shift()!, new RegExp(`^npm install \\S*/${installed().tarball} .*\nnpx quorate up\n$`));
     });
 
     test("the console session prints what it shows", async () => {
       const { cluster, bin } = installed();
-      const [session] = blocks("console");
+      const [session] = blocks("docs/keys.md", "console");
       assert.ok(session !== undefined);
       const steps = session.split(/^\$ /m).filter((step) => step !== "");
       assert.ok(steps.length >= 4);
@@ -59,9 +59,11 @@ export function testReadme(installed: () => Installed): void {
       }
     });
 
-    test("the programs run and print what the README says", async () => {
+    test("the programs run and print what their pages say", async () => {
       const { cluster, folder } = installed();
-      const [tour, counter, rooms, ...others] = blocks("js");
+      const [tour, counter, rooms, ...others] = ["README.md", "docs/your-own-machine.md", "docs/keyed.md"].flatMap(
+        (page) => blocks(page, "js"),
+      );
       assert.ok(tour !== undefined && counter !== undefined && rooms !== undefined && others.length === 0);
       const list = JSON.stringify(cluster.endpoints.split(","));
       writeFileSync(join(folder, "tour.mjs"), tour.replace(/connect\(\[[^\]]*\]\)/, `connect(${list})`));
@@ -94,8 +96,8 @@ export function testReadme(installed: () => Installed): void {
 
     test("the daily job runs on one of three machines, and once a day", async () => {
       const { bin, folder } = installed();
-      const [serve] = blocks("bash");
-      const [crontab] = blocks("crontab");
+      const [serve] = blocks("docs/locks.md", "bash");
+      const [crontab] = blocks("docs/locks.md", "crontab");
       const ports = await freePorts(3);
       const local = (text: string): string =>
         text.replaceAll(/10\.0\.0\.(\d):7401/gu, (_, machine) => `127.0.0.1:${ports[Number(machine) - 1]}`);
