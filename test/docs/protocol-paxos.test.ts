@@ -24,11 +24,11 @@ test("every scenario illustrates something on the page on the protocol", () => {
   );
 });
 
-test("the page states every rule of the engine, by its number", () => {
-  const stated = new Set([...page.matchAll(/^(\d+)\. \*\*/gm)].map((match) => Number(match[1])));
-  const rules = Array.from({ length: 22 }, (_, index) => index + 1);
+test("the page states every rule, by its number and in order", () => {
+  const stated = [...page.matchAll(/^(\d+)\. \*\*/gm)].map((match) => Number(match[1]));
+  assert.ok(stated.length >= 27, `${stated.length} rules`);
   assert.deepEqual(
-    rules.filter((rule) => !stated.has(rule)),
-    [],
+    stated,
+    stated.map((_, index) => index + 1),
   );
 });
