@@ -146,7 +146,10 @@ export interface RunConfig {
   readonly tightLimits: boolean;
   /** Whether nodes differ in the largest command that they accept. */
   readonly limitsDiffer: boolean;
-  /** Whether messages between nodes are encoded and decoded, as over real sockets. */
+  /**
+   * Whether the nodes use the production transport, over simulated sockets. Otherwise they pass messages as
+   * objects, which the network can also lose, repeat and reorder.
+   */
   readonly wire: boolean;
   /**
    * Calls that clients leave out. The list is empty at first. To shrink a failure, the simulator

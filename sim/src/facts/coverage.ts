@@ -43,6 +43,8 @@ export const COVERAGE_EVENTS = [
   "read lease expired while reading",
   "machines upgraded",
   "silent connection closed",
+  "silent link between nodes closed",
+  "node asked its peer to dial",
   "invalid client data refused",
   "client with too many calls refused",
   "client with too many watches refused",

@@ -277,7 +277,8 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
     historyRevisionsMax,
     tightLimits: pick(seed, 34, [false, false, true]),
     limitsDiffer: pick(seed, 35, [false, false, false, true]),
-    wire: pick(seed, 33, [false, false, false, true]),
+    // The fault `leader-outrun` needs messages that no socket would deliver.
+    wire: !theme.kinds.includes("leader-outrun") && pick(seed, 33, [false, false, true]),
     omittedCalls: [],
     plant: options.plant,
   };

@@ -8,11 +8,15 @@ import { INTACT, type SimulatedNetwork } from "./network.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import { dialSimulated, type ListeningSide, type SocketProcess, type SocketSide } from "./socket-pair.ts";
 
-/** The parts of the simulated world that the connections of clients use. */
-export interface DialledWorld {
+/** The parts of the simulated world that every connection uses. */
+export interface DamagingWorld {
   readonly network: SimulatedNetwork;
   readonly hash: RollingHash;
   readonly coverage: Coverage;
+}
+
+/** The parts of the simulated world that the connections of clients use. */
+export interface DialledWorld extends DamagingWorld {
   readonly nodes: readonly {
     readonly id: number;
     readonly clientAccess: ClientAccess;
@@ -37,16 +41,21 @@ const FRAME_BYTES_MAX = 64 * 1024 * 1024;
  */
 export const BUFFER_BYTES: number = 32 * 1024;
 
-/** Returns the address at which a node serves clients. */
+/** Returns the address at which a node listens. */
 export function endpointOf(node: number): string {
   return `ws://node-${node}:7401`;
+}
+
+/** Returns the id of the node that listens at a URL. */
+export function nodeAt(url: string): number {
+  return Number(/^ws:\/\/node-(\d+):/u.exec(url)![1]);
 }
 
 /** Opens sockets from a client process to simulated nodes. */
 export function createSocketOpener(world: DialledWorld, client: DiallingClient): OpenSocket {
   const { id, process, sockets } = client;
   return (url, events) => {
-    const node = world.nodes[Number(/^ws:\/\/node-(\d+):/u.exec(url)![1]) - 1]!;
+    const node = world.nodes[nodeAt(url) - 1]!;
     const toServer = createMessageDamager(world, id, node.id, [decodeClientFrames, decodeClientHello]);
     const toClient = createMessageDamager(world, node.id, id, [decodeServerFrames, decodeServerHello]);
     const sent = (message: Uint8Array): void => world.hash.add(crc32c(message));
@@ -80,8 +89,8 @@ export function createSocketOpener(world: DialledWorld, client: DiallingClient):
  * message only if the receiver then cannot decode it. The receiver could not notice any other
  * damage, so the simulator assumes that TCP's checksums catch it.
  */
-function createMessageDamager(
-  world: DialledWorld,
+export function createMessageDamager(
+  world: DamagingWorld,
   from: number,
   to: number,
   decoders: readonly ((bytes: Uint8Array) => unknown)[],

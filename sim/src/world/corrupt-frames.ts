@@ -30,7 +30,7 @@ export function decodingError(decode: () => unknown): string {
 }
 
 /** Encodes a frame between nodes as production code sends it. */
-export function encodePeerFrame(parts: readonly FramePart[]): Uint8Array {
+function encodePeerFrame(parts: readonly FramePart[]): Uint8Array {
   return joinItems(
     parts.flatMap(({ group, sender, message }) => [encodeSender(group, sender), encodePeerMessage(message)]),
   );

@@ -2,7 +2,7 @@ import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import type { Direction } from "./socket-pair.ts";
-import { Stream } from "./stream.ts";
+import { Stream, type StreamConditions } from "./stream.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /**
@@ -189,7 +189,7 @@ export class SimulatedNetwork {
   }
 
   /**
-   * Returns the random bits that damage the next message between a client and a node, or
+   * Returns the random bits that damage the next message of a connection, or
    * {@link INTACT}.
    */
   drawMessageDamage(from: number, to: number): number {
@@ -207,9 +207,37 @@ export class SimulatedNetwork {
    * because the link is cut or the receiving machine has no power, is sent again later.
    */
   createStream(from: number, to: number): Direction {
+    return new Stream(this.#time, this.#conditionsOf(from, to));
+  }
+
+  /**
+   * Creates one direction of a connection between two nodes. TCP hides duplicated and reordered packets, and
+   * sends lost ones again, so all noise appears as delay.
+   */
+  createPeerStream(from: number, to: number): Direction {
+    const conditions = this.#conditionsOf(from, to);
+    const link = this.#link(from, to);
+    return new Stream(this.#time, {
+      ...conditions,
+      isOpen: () => conditions.isOpen() && !this.#noises.some((noise) => this.#isShut(noise, link.id)),
+      latencyMs: (count) => conditions.latencyMs(count) + this.#noiseDelayMs(link),
+    });
+  }
+
+  #noiseDelayMs(link: Link): number {
+    if (this.#noises.length === 0) return 0;
+    const count = ++link.frames;
+    const delay = keyedFraction(this.#seed, Purpose.frameDelay, link.id, count);
+    const luck = keyedFraction(this.#seed, Purpose.frameLoss, link.id, count);
+    const delayOf = ({ delayMs, reorderMs, loss }: Noise): number =>
+      (delayMs + reorderMs) * delay + (luck < loss ? RESEND_MS : 0);
+    return Math.max(...this.#noises.map(delayOf));
+  }
+
+  #conditionsOf(from: number, to: number): StreamConditions {
     const link = this.#link(from, to);
     const openedMs = Math.floor(this.#time.nowMs);
-    return new Stream(this.#time, {
+    return {
       isOpen: () => link.cuts === 0 && !this.#withoutPower.has(to),
       isPowered: () => !this.#withoutPower.has(from),
       latencyMs: (count) => {
@@ -218,7 +246,7 @@ export class SimulatedNetwork {
         return wireMs + this.#addedLatencyMs(link.id);
       },
       bandwidth: () => this.#bandwidth(from, to),
-    });
+    };
   }
 
   /**

@@ -108,6 +108,11 @@ export function portLimitsOf({ tightLimits }: RunConfig): Partial<NetLimits> {
   return tightLimits ? TIGHT_LIMITS : {};
 }
 
+/** Returns the limits of the transport between nodes. The low ones make it split and shed frames. */
+export function peerLimitsOf({ tightLimits }: RunConfig): Partial<NetLimits> {
+  return tightLimits ? { peerFrameBytesMax: 4096, peerQueueBytesMax: 64 * 1024 } : {};
+}
+
 /** Returns the limits of the replicated sessions, which must be the same on all nodes. */
 export function sessionLimitsOf({ tightLimits }: RunConfig): Partial<SessionLimits> {
   return tightLimits ? { resultBytesMax: RESULT_BYTES_MAX } : {};

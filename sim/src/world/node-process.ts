@@ -1,7 +1,7 @@
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
 import { type MemoryDisk, type MemoryNetwork, type PeerMessage, withoutSync } from "@quorate/log";
 import { QuorateError } from "@quorate/machine";
-import { NET_LIMITS } from "@quorate/net";
+import { NET_LIMITS, type PeerTransport } from "@quorate/net";
 import type { Sender } from "@quorate/paxos";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
 import type { Coverage, CoverageEvent } from "../facts/coverage.ts";
@@ -12,6 +12,7 @@ import { hostLimitsOf, portLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { NodeReplicas, type NodeReplicasOptions, type NodeReplicasWorld } from "./node-replicas.ts";
 import { observedDial } from "./observed-dial.ts";
 import { observedTransport } from "./observed-transport.ts";
+import { createSocketTransport, type PeerSocketsWorld, type SocketTransportOptions } from "./peer-sockets.ts";
 import { type Placement, PLACEMENT_SETTINGS, zoneNameOf } from "./placement.ts";
 import type { Process } from "./process.ts";
 import type { RelayLedger } from "./relay-ledger.ts";
@@ -19,7 +20,7 @@ import type { ListeningSide } from "./socket-pair.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /**
- * Maps counters of the client port to coverage events. An event has happened if its counter is
+ * Maps counters of the client port and the transport to coverage events. An event has happened if its counter is
  * above 0.
  */
 const EVENTS_BY_COUNTER: Readonly<Record<string, CoverageEvent>> = {
@@ -27,11 +28,13 @@ const EVENTS_BY_COUNTER: Readonly<Record<string, CoverageEvent>> = {
   "bad-frames": "invalid client data refused",
   "refused-in-flight": "client with too many calls refused",
   "refused-watches": "client with too many watches refused",
+  "links-silent": "silent link between nodes closed",
+  "calls-of-peers": "node asked its peer to dial",
   "requests-passed-on": "call passed on to the leader",
 };
 
 /** The parts of the simulated world that a node process uses. */
-export interface NodeProcessWorld extends NodeReplicasWorld {
+export interface NodeProcessWorld extends NodeReplicasWorld, PeerSocketsWorld {
   readonly seed: number;
   readonly systemUnderTest: MachinesUnderTest;
   /** Null if operators choose the members of all groups. */
@@ -55,6 +58,7 @@ export interface NodeProcessWorld extends NodeReplicasWorld {
 export interface NodeProcessOptions extends Omit<NodeReplicasOptions, "machines"> {
   readonly process: Process;
   readonly disk: MemoryDisk;
+  readonly addresses: SocketTransportOptions["addresses"];
   /** The number of this process among all processes that the machine has started, from 1. */
   readonly start: number;
   /** Whether the node joins an existing cluster instead of forming one. */
@@ -69,6 +73,8 @@ export interface NodeProcessOptions extends Omit<NodeReplicasOptions, "machines"
 export class NodeProcess {
   readonly node: AssembledNode;
   readonly replicas: NodeReplicas;
+  /** The transport over sockets; null if the run passes messages between nodes as objects. */
+  readonly #sockets: PeerTransport | null;
   readonly #world: NodeProcessWorld;
   readonly #options: NodeProcessOptions;
 
@@ -77,23 +83,29 @@ export class NodeProcess {
     this.#options = options;
     const { services, machines } = machinesOfRelease(world.systemUnderTest, world.config, options.hasNextRelease);
     this.replicas = new NodeReplicas(world, { ...options, machines: [...services, ...machines] });
-    const { config, seed } = world;
-    const { node: id, process, disk, joins, start } = options;
+    const { config } = world;
+    const { node: id, process, disk, addresses, joins, start } = options;
+    const seed = keyedSeed(world.seed, Purpose.nodeSeed, id, start);
+    const node = (): AssembledNode => this.node;
+    this.#sockets = config.wire ? createSocketTransport(world, { id, process, seed, addresses, node }) : null;
     const runLater = (run: () => void): void => world.time.after(0.5, () => process.enter(run));
     this.node = assembleNode({
       disk: config.plant === "sync-does-nothing" ? withoutSync(disk, runLater) : disk,
-      transport: observedTransport(world.peers.transport(id), config.wire, (sender, to, message, group) =>
+      transport: observedTransport(this.#sockets ?? world.peers.transport(id), (sender, to, message, group) =>
         world.sent(id, sender, to, message, group),
       ),
-      peers: { endpoints: new Map(allNodes(config).map((node) => [node, endpointOf(node)])), status: () => [] },
+      peers: this.#sockets ?? {
+        endpoints: new Map(allNodes(config).map((peer) => [peer, endpointOf(peer)])),
+        status: () => [],
+      },
       clock: process.clock,
-      seed: keyedSeed(seed, Purpose.nodeSeed, id, start),
+      seed,
       cluster: CLUSTER,
       id,
       pid: start,
       initialNodes: allNodes(config).slice(0, config.nodes),
       join: joins,
-      zone: zoneNameOf(config, seed, id),
+      zone: zoneNameOf(config, world.seed, id),
       services,
       machines,
       skippedRequests: [],
@@ -102,7 +114,7 @@ export class NodeProcess {
       leaseMs: config.leaseMs,
       upgradesAutomatically: true,
       ...(world.placement === null ? {} : PLACEMENT_SETTINGS),
-      hostLimits: hostLimitsOf(config, seed, id),
+      hostLimits: hostLimitsOf(config, world.seed, id),
       portLimits: portLimitsOf(config),
       hooks: this.#createHooks(),
     });
@@ -128,6 +140,11 @@ export class NodeProcess {
     };
   }
 
+  /** Returns the end that accepts the connections of other nodes. */
+  peerListener(): Pick<ListeningSide, "process" | "accept"> {
+    return { process: this.#options.process, accept: (make) => this.#sockets!.accept(make) };
+  }
+
   /** Ends the process abruptly. */
   end(): void {
     this.recordRequestCoverage();
@@ -136,7 +153,7 @@ export class NodeProcess {
 
   /** Records in the run's coverage whether connections or requests were refused or passed on. */
   recordRequestCoverage(): void {
-    const counters = this.node.clients.counters();
+    const counters = { ...this.#sockets?.counters(), ...this.node.clients.counters() };
     for (const [counter, event] of Object.entries(EVENTS_BY_COUNTER)) {
       if ((counters[counter] ?? 0) > 0) this.#world.coverage.hit(event);
     }

@@ -8,7 +8,7 @@ import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownA
 import { type DiskWorld, FaultyDisk, type SpaceShortage } from "./faulty-disk.ts";
 import { clocksOf, type MachineClocks } from "./machine-clocks.ts";
 import type { SimulatedNetwork } from "./network.ts";
-import { NodeProcess, type NodeProcessWorld } from "./node-process.ts";
+import { NodeProcess, type NodeProcessOptions, type NodeProcessWorld } from "./node-process.ts";
 import { Process } from "./process.ts";
 import { quorumZoneOf } from "./quorum-rule.ts";
 import type { ListeningSide } from "./socket-pair.ts";
@@ -66,6 +66,7 @@ export class SimulatedNode {
   #servesFromMs = Infinity;
   /** The copy of the disk that a fault may put back later. */
   #copy: DiskCopy | null = null;
+  readonly #addresses: NodeProcessOptions["addresses"] = { saved: [] };
   readonly #world: NodeWorld;
 
   constructor(world: NodeWorld, id: number) {
@@ -120,6 +121,7 @@ export class SimulatedNode {
       process: this.process,
       node: this.id,
       disk,
+      addresses: this.#addresses,
       joins: this.#joins,
       start: this.startCount,
       hasNextRelease,
@@ -146,6 +148,7 @@ export class SimulatedNode {
     this.#end();
     this.#world.observer.powerLost(this.id);
     this.#disk.replaceByEmpty();
+    this.#addresses.saved = [];
     this.#world.observer.diskReplaced(this.id, true, 0);
     this.incarnation = 0;
     this.#condition.wiped();
@@ -260,6 +263,11 @@ export class SimulatedNode {
    */
   listener(): Pick<ListeningSide, "process" | "frameBytesMax" | "accept"> | null {
     return this.#disk.lacksDescriptors ? null : (this.#nodeProcess?.listener() ?? null);
+  }
+
+  /** The same for the connections of other nodes. */
+  peerListener(): Pick<ListeningSide, "process" | "accept"> | null {
+    return this.#disk.lacksDescriptors ? null : (this.#nodeProcess?.peerListener() ?? null);
   }
 
   /** Returns the ballot in which this node leads a group and accepts requests; 0 if it does not. */

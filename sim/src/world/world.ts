@@ -56,7 +56,7 @@ export class World {
   readonly lockClaims: LockClaims;
   readonly history: ClientHistory = new ClientHistory();
   readonly network: SimulatedNetwork;
-  /** The links between the nodes. */
+  /** The links between the nodes, unless the run uses sockets (`RunConfig.wire`). */
   readonly peers: MemoryNetwork;
   readonly strayFrames: StrayFrames = new StrayFrames();
   /** The initial nodes, followed by the spare ones. */
@@ -151,9 +151,7 @@ export class World {
     this.observer.runBegan(run);
     this.network = new SimulatedNetwork(this.time, seed, this.hash, this.observer);
     this.peers = memoryNetwork((from, to, bytes, deliver, parts) => {
-      const frame = ++this.#frameCount;
-      if (this.#framesTrigger.isArmed) this.#framesTrigger.fire({ sender: this.nodes[from - 1]!, parts });
-      this.observer.frameSent(frame, from, to, parts);
+      const frame = this.frameLeaves(from, to, parts);
       const arrive = (passed: boolean, damage: number): void => {
         if (passed && damage !== INTACT && parts.length > 0) this.#arriveDamaged(from, to, damage, parts, arrive);
         else this.#arrive(frame, from, to, passed, deliver, parts);
@@ -270,6 +268,14 @@ export class World {
   /** Returns the number of the next client call, counted over all clients of the run. */
   nextCall(): number {
     return ++this.#callCount;
+  }
+
+  /** Reports a frame between nodes right before it is sent, and returns its number. */
+  frameLeaves(from: number, to: number, parts: readonly FramePart[]): number {
+    const frame = ++this.#frameCount;
+    if (this.#framesTrigger.isArmed) this.#framesTrigger.fire({ sender: this.nodes[from - 1]!, parts });
+    this.observer.frameSent(frame, from, to, parts);
+    return frame;
   }
 
   /** Called when a node hands a message to its transport. */
