@@ -10,7 +10,7 @@ import { freePorts } from "quorate";
 
 import { BIN, finished } from "./command.ts";
 
-test("a node under a supervisor that keeps an IPC channel ends by SIGINT, and prints why it cannot start", async () => {
+test("a node under a supervisor that keeps an IPC channel outlives SIGHUP, ends by SIGINT, and prints why it cannot start", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-serve-"));
   const [port] = await freePorts(1);
   const serve = (data: string): ReturnType<typeof spawn> =>
@@ -23,6 +23,7 @@ test("a node under a supervisor that keeps an IPC channel ends by SIGINT, and pr
     const node = serve("one");
     const ended = finished(node);
     await once(node.stdout!, "data");
+    node.kill("SIGHUP");
     const second = await finished(serve("two"));
     assert.equal(second.code, 1);
     assert.match(second.stderr, new RegExp(`could not listen at 127.0.0.1:${port}.*PORT_IN_USE`));

@@ -190,6 +190,8 @@ async function serve(options: ServeOptions): Promise<void> {
     process.on("disconnect", () => void stop(0));
   } else process.on("SIGINT", () => void stop(0));
   process.on("SIGTERM", () => void stop(0));
+  // logrotate and operators send SIGHUP to mean "reload". The node watches its files anyway.
+  process.on("SIGHUP", () => {});
 
   try {
     node = await createNode({
