@@ -1,3 +1,4 @@
+import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -37,7 +38,7 @@ export async function loadMachines(files: readonly string[]): Promise<readonly M
 async function importMachines(file: string): Promise<readonly MachineDefinition<Shape>[]> {
   let exported: Readonly<Record<string, unknown>>;
   try {
-    exported = (await import(pathToFileURL(resolve(file)).href)) as Readonly<Record<string, unknown>>;
+    exported = (await importFile(resolve(file))) as Readonly<Record<string, unknown>>;
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new QuorateError("BAD_OPTION", "not-applied", `${file} cannot be imported: ${why}`, { file }, null, cause);
@@ -48,6 +49,38 @@ async function importMachines(file: string): Promise<readonly MachineDefinition<
   if (machines.length > 0) return machines;
   const message = `${file} exports no state machine. Export what fromReducer() returns: export const counter = fromReducer(…)`;
   throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
+}
+
+/** The errors with which Node.js refuses TypeScript, or a part of it such as `enum`. */
+const NEEDS_COMPILER: ReadonlySet<unknown> = new Set([
+  "ERR_UNKNOWN_FILE_EXTENSION",
+  "ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING",
+  "ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX",
+]);
+
+async function importFile(path: string): Promise<unknown> {
+  const { href } = pathToFileURL(path);
+  try {
+    return await import(href);
+  } catch (error) {
+    if (!/\.[cm]?tsx?$/.test(path) || !NEEDS_COMPILER.has((error as NodeJS.ErrnoException | null)?.code)) throw error;
+  }
+  await import(pathToFileURL(findTsx(path)).href);
+  // Node.js remembers that the import of `href` has failed.
+  return import(`${href}?tsx`);
+}
+
+function findTsx(path: string): string {
+  for (const from of [path, resolve("package.json"), import.meta.url]) {
+    try {
+      return createRequire(from).resolve("tsx");
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "MODULE_NOT_FOUND") throw error;
+    }
+  }
+  throw new Error(
+    `Node ${process.version} cannot run this TypeScript. Run "npm install tsx", or compile it to JavaScript`,
+  );
 }
 
 function isMachine(value: unknown): value is MachineDefinition<Shape> {
