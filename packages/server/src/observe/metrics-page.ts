@@ -1,8 +1,9 @@
-import type { Metric as PrometheusMetric } from "prom-client";
 import type { HttpPage } from "../http/pages.ts";
 import { MONITORING } from "../security/permission.ts";
-import { METRICS, type MetricSources } from "./metrics.ts";
+import { type Metric, METRICS, type MetricSources, type Sample } from "./metrics.ts";
 import { StateCounter } from "./state-counter.ts";
+
+const CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /** Returns the page with all metrics in the text format of Prometheus. */
 export function metricsPage(sources: () => Omit<MetricSources, "state"> | null): HttpPage {
@@ -10,21 +11,25 @@ export function metricsPage(sources: () => Omit<MetricSources, "state"> | null):
   return {
     permissions: MONITORING,
     async reply() {
-      // Load this library only when it is needed. It takes longer to load than the rest of the
-      // node, and many nodes never need it.
-      const { Registry } = await import("prom-client");
-      const registry = new Registry();
       const nodeSources = sources();
-      if (nodeSources !== null) {
-        const { replica } = nodeSources;
-        const counted = replica === null ? null : await counter.read(replica);
-        for (const { name, type, help, read } of METRICS) {
-          const get = () => Promise.resolve({ name, type, help, values: read({ ...nodeSources, state: counted }) });
-          // The cast is safe: the registry uses only the name and the `get` function of a metric.
-          registry.registerMetric({ name, get } as unknown as PrometheusMetric);
-        }
-      }
-      return { status: 200, type: registry.contentType, body: await registry.metrics() };
+      if (nodeSources === null) return { status: 200, type: CONTENT_TYPE, body: "\n" };
+      const { replica } = nodeSources;
+      const state = replica === null ? null : await counter.read(replica);
+      const body = METRICS.map((metric) => formatMetric(metric, metric.read({ ...nodeSources, state }))).join("\n");
+      return { status: 200, type: CONTENT_TYPE, body };
     },
   };
+}
+
+export function formatMetric({ name, type, help }: Omit<Metric, "read">, samples: readonly Sample[]): string {
+  const lines = samples.map(({ metricName = name, labels, value }) => {
+    const pairs = Object.entries(labels).map(([label, text]) => `${label}="${escape(String(text), /[\\\n"]/g)}"`);
+    const number = String(value).replace(/^Inf/, "+Inf").replace("Infinity", "Inf");
+    return `${metricName}${pairs.length === 0 ? "" : `{${pairs.join(",")}}`} ${number}\n`;
+  });
+  return `# HELP ${name} ${escape(help, /[\\\n]/g)}\n# TYPE ${name} ${type}\n${lines.join("")}`;
+}
+
+function escape(text: string, special: RegExp): string {
+  return text.replace(special, (character) => (character === "\n" ? "\\n" : `\\${character}`));
 }
