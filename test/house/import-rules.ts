@@ -130,7 +130,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
       "@quorate/sdk",
     ],
-    libraries: { pino: "observe/", "prom-client": "observe/" },
+    libraries: { pino: "observe/" },
     nodePlaces: [""],
   },
   cli: {
@@ -157,7 +157,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/server/package-file",
       "@quorate/server/tokens-file",
     ],
-    libraries: { commander: "", "node-forge": "make-certificates.ts" },
+    libraries: { commander: "", "@peculiar/x509": "make-certificates.ts", "reflect-metadata": "make-certificates.ts" },
     nodePlaces: [""],
     userFiles: "load-machines.ts",
   },

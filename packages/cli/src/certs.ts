@@ -1,14 +1,15 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { replaceFile, shellWord } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
 import { formatOwnerUri } from "@quorate/net/node";
 import type { Command } from "commander";
 import { parseHostAndPort } from "@quorate/sdk";
 import { TLS_FILES } from "@quorate/server";
-import { type CertificateWithKey, makeAuthority, makeCertificate } from "./make-certificates.ts";
+import type { CertificateWithKey } from "./make-certificates.ts";
 import { wholeNumber } from "./options.ts";
-import { print, printJson } from "./output.ts";
+import { print, printJson, printMessage } from "./output.ts";
 import { parsePeers } from "./serve.ts";
 
 interface CertsOptions {
@@ -33,7 +34,11 @@ folder "ca" with the authority that signed them. Copy to each machine only its o
 copy "ca" to the nodes, because everybody who has ca.key can make certificates that allow everything.
 
 Run it again with further nodes in --peers to add theirs. Folders that exist are kept, unless you say
---renew. A running node uses a renewed certificate within a second after its files have changed.`;
+--renew. A running node uses a renewed certificate within a second after its files have changed.
+No certificate is valid for longer than the authority, which lasts ten years.`;
+
+const REPLACE_AUTHORITY = 'Make a new one in another --folder, as "Replace the authority" in docs/security.md explains';
+const PRIVATE = { mode: 0o600 };
 
 /** Adds the command `quorate certs`, which makes the certificates of a cluster. */
 export function addCerts(program: Command): void {
@@ -50,8 +55,12 @@ export function addCerts(program: Command): void {
     .action((options: CertsOptions) => makeCerts(options));
 }
 
-function makeCerts({ cluster, peers, client, folder, days, renew, json }: CertsOptions): void {
-  const authority = readOrCreateAuthority(join(folder, "ca"), cluster);
+/** Loaded late, because the help and the completion script load this file too. */
+const loadX509 = () => import("./make-certificates.ts");
+
+async function makeCerts({ cluster, peers, client, folder, days, renew, json }: CertsOptions): Promise<void> {
+  const { makeCertificate } = await loadX509();
+  const authority = await readOrCreateAuthority(join(folder, "ca"), cluster, days);
   const subjects = [...peers].map(([node, peer]) => ({
     folder: join(folder, `node-${node}`),
     name: `node ${node} of ${cluster}`,
@@ -62,40 +71,55 @@ function makeCerts({ cluster, peers, client, folder, days, renew, json }: CertsO
   const newFolders: string[] = [];
   for (const subject of [...subjects, operator]) {
     if (!renew && existsSync(join(subject.folder, TLS_FILES.cert))) continue;
-    const { cert, key } = makeCertificate(authority, { ...subject, days });
+    const { cert, key } = await makeCertificate(authority, { ...subject, days });
     mkdirSync(subject.folder, { recursive: true, mode: 0o700 });
-    replaceFile(join(subject.folder, TLS_FILES.key), key);
-    replaceFile(join(subject.folder, TLS_FILES.cert), cert);
-    replaceFile(join(subject.folder, TLS_FILES.ca), authority.cert);
+    await replaceFile(join(subject.folder, TLS_FILES.key), key, PRIVATE);
+    await replaceFile(join(subject.folder, TLS_FILES.cert), cert, PRIVATE);
+    await replaceFile(join(subject.folder, TLS_FILES.ca), authority.cert, PRIVATE);
     newFolders.push(subject.folder);
   }
   if (json) return printJson({ made: newFolders });
   if (newFolders.length === 0) return print(`${folder} has all of these certificates already; --renew replaces them`);
   for (const each of newFolders) print(`made ${each}`);
-  print(`Copy each folder to its machine, then: quorate serve … --tls ${subjects[0]!.folder}`);
-  print(`Commands reach the cluster with: --tls ${operator.folder}`);
+  print(`Copy each folder to its machine, then: quorate serve … --tls ${shellWord(subjects[0]!.folder)}`);
+  print(`Commands reach the cluster with: --tls ${shellWord(operator.folder)}`);
 }
 
-/** Returns the certificate authority in `folder`. Creates one if the folder has none. */
-function readOrCreateAuthority(folder: string, cluster: string): CertificateWithKey {
+/** Returns the authority in `folder`, or else a new one. Warns if it will not serve for `days`. */
+async function readOrCreateAuthority(folder: string, cluster: string, days: number): Promise<CertificateWithKey> {
+  const { inspectAuthority, makeAuthority } = await loadX509();
   const [certFile, keyFile] = [join(folder, "ca.crt"), join(folder, "ca.key")];
-  if (existsSync(certFile)) {
-    try {
-      return { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
-    } catch (cause) {
-      const message = `no certificate was made: the authority's key cannot be read: ${(cause as Error).message}. Bring ca.key back, or choose another --folder for a new authority`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
-    }
+  if (!existsSync(certFile)) {
+    const created = await makeAuthority(cluster);
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    await replaceFile(keyFile, created.key, PRIVATE);
+    await replaceFile(certFile, created.cert, PRIVATE);
+    return created;
   }
-  const newAuthority = makeAuthority(cluster);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  replaceFile(keyFile, newAuthority.key);
-  replaceFile(certFile, newAuthority.cert);
-  return newAuthority;
-}
-
-/** Writes a file that only its owner can read. A reader finds either the old or the new content. */
-function replaceFile(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { mode: 0o600 });
-  renameSync(`${path}.new`, path);
+  const refuse = (why: string, cause?: unknown): QuorateError =>
+    new QuorateError(
+      "BAD_OPTION",
+      "not-applied",
+      `no certificate was made: the authority in ${folder} ${why}`,
+      {},
+      null,
+      cause,
+    );
+  let authority: CertificateWithKey & ReturnType<typeof inspectAuthority>;
+  try {
+    const files = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
+    authority = { ...files, ...inspectAuthority(files) };
+  } catch (cause) {
+    const advice = "Bring ca.crt and ca.key back, or choose another --folder for a new authority";
+    throw refuse(`cannot be used: ${(cause as Error).message}. ${advice}`, cause);
+  }
+  const end = new Date(authority.endsMs).toISOString();
+  if (authority.endsMs <= Date.now()) throw refuse(`expired at ${end}. ${REPLACE_AUTHORITY}`);
+  if (authority.endsMs < Date.now() + days * 86_400_000)
+    printMessage(`the authority expires at ${end}, and all its certificates with it. ${REPLACE_AUTHORITY}`);
+  if (authority.hasMalformedName)
+    printMessage(
+      `Go programs, such as kubelet and Prometheus, refuse the name of this authority. ${REPLACE_AUTHORITY}`,
+    );
+  return authority;
 }

@@ -85,15 +85,18 @@ test("silent connections from one address only close each other", async () => {
 });
 
 /** Certificates for a port with TLS. */
-function certificates(): NodeTls {
-  const authority = makeAuthority("c");
+async function certificates(): Promise<NodeTls> {
+  const authority = await makeAuthority("c");
   const uri = formatOwnerUri("c", { node: 1 });
-  return { ca: authority.cert, ...makeCertificate(authority, { name: "node-1", uri, hosts: ["127.0.0.1"], days: 1 }) };
+  return {
+    ca: authority.cert,
+    ...(await makeCertificate(authority, { name: "node-1", uri, hosts: ["127.0.0.1"], days: 1 })),
+  };
 }
 
 for (const [what, options] of [
   ["a connection", {}],
-  ["a connection with TLS", { tls: certificates() }],
+  ["a connection with TLS", { tls: await certificates() }],
 ] as const) {
   test(`${what} that does not finish its handshake in time is closed, and counted`, async () => {
     const listener = await listening({ clients: quietPort(), limits: { clientHelloMs: 50 }, ...options });

@@ -22,7 +22,7 @@ const open: Quorate[] = [];
 
 before(async () => {
   cluster = await startSecured(1);
-  trusting = cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
+  trusting = await cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
   admin = client({ tls: trusting });
   await admin.kv.put("app/a", "1");
   await admin.kv.put("secret/a", "gold");
@@ -200,17 +200,17 @@ test("a web site whose name resolves to a node reads none of its data", async ()
 
 test("a certificate that expired, or that another authority signed, opens nothing", async () => {
   const uri = formatOwnerUri(CLUSTER, { client: "operator" });
-  await isDenied(client({ tls: cluster.certify("expired", uri, { days: -0.01 }) }).kv.get("app/a"));
-  const foreign = cluster.certify("foreign", uri, { signer: makeAuthority(CLUSTER) });
+  await isDenied(client({ tls: await cluster.certify("expired", uri, { days: -0.01 }) }).kv.get("app/a"));
+  const foreign = await cluster.certify("foreign", uri, { signer: await makeAuthority(CLUSTER) });
   // TLS itself refuses this one, so the client cannot learn why.
   await assert.rejects(client({ tls: foreign }).kv.get("app/a", { timeoutMs: 1_000 }));
-  const other = cluster.certify("other", formatOwnerUri("another", { client: "operator" }));
+  const other = await cluster.certify("other", formatOwnerUri("another", { client: "operator" }));
   await isDenied(client({ tls: other }).kv.get("app/a"));
 });
 
 test("a client cannot replace its certificate after the handshake", async () => {
   const [host, port] = cluster.endpoints[0]!.split(":");
-  const other = cluster.certify("elsewhere", formatOwnerUri("another", { client: "operator" }));
+  const other = await cluster.certify("elsewhere", formatOwnerUri("another", { client: "operator" }));
   const maxVersion = "TLSv1.2"; // Later versions have no renegotiation.
   const socket = connectTls({ host, port: Number(port), maxVersion, ...readClientTls(other) });
   await once(socket, "secureConnect");
@@ -223,8 +223,8 @@ test("a client cannot replace its certificate after the handshake", async () => 
 });
 
 test("a client that does not trust the authority sends no token", async () => {
-  const stranger = cluster.certify("stranger", formatOwnerUri(CLUSTER, { client: "x" }), {
-    trusted: makeAuthority(CLUSTER),
+  const stranger = await cluster.certify("stranger", formatOwnerUri(CLUSTER, { client: "x" }), {
+    trusted: await makeAuthority(CLUSTER),
   });
   await assert.rejects(client({ tls: stranger, token }).kv.get("app/a", { timeoutMs: 1_000 }), (error) => {
     assert.match(String(error), /certificate/);

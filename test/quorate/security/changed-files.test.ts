@@ -23,7 +23,7 @@ let tls: string;
 let operator: Quorate;
 before(async () => {
   cluster = await startSecured(3);
-  tls = cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
+  tls = await cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
   // A busy machine may delay renewals of the session for long, and its locks must last.
   operator = connect({ endpoints: cluster.endpoints, tls, sessionTtlMs: 300_000 });
 });
@@ -51,7 +51,7 @@ test("nodes use renewed certificates without a restart, and present connections 
   for (const [index, endpoint] of cluster.endpoints.entries()) {
     const node = index + 1;
     const before = await serialOf(endpoint);
-    cluster.certify(`node-${node}`, formatOwnerUri(CLUSTER, { node }), { hosts: ["127.0.0.1"] });
+    await cluster.certify(`node-${node}`, formatOwnerUri(CLUSTER, { node }), { hosts: ["127.0.0.1"] });
     while ((await serialOf(endpoint)) === before);
   }
   present.ping();

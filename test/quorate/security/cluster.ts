@@ -41,7 +41,7 @@ export interface SecuredCluster {
   /** A TLS folder that trusts the cluster and has no certificate. */
   readonly trustOnly: string;
   /** Writes a TLS folder and returns its path. */
-  certify(name: string, uri: string, options?: CertifyOptions): string;
+  certify(name: string, uri: string, options?: CertifyOptions): Promise<string>;
   /** Adds a token to the file of the nodes, and returns it. */
   addToken(name: string, grants: Partial<StoredToken>): string;
   /** Removes a token from the file of the nodes. The returned function adds it again. */
@@ -70,14 +70,14 @@ export async function sendRaw(url: string, tls: string, token: string, frame: Cl
 /** Starts a cluster that requires certificates or tokens. */
 export async function startSecured(count: number, more: Partial<NodeOptions> = {}): Promise<SecuredCluster> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-security-"));
-  const authority = makeAuthority(CLUSTER);
+  const authority = await makeAuthority(CLUSTER);
   const tokensFile = join(folder, "tokens.json");
   let tokens: readonly StoredToken[] = [];
   const logged: string[] = [];
-  const certify: SecuredCluster["certify"] = (name, uri, options = {}) => {
+  const certify: SecuredCluster["certify"] = async (name, uri, options = {}) => {
     const { signer = authority, trusted = authority, days = 1, hosts = [] } = options;
     const path = join(folder, name);
-    const { cert, key } = makeCertificate(signer, { name, uri, hosts, days });
+    const { cert, key } = await makeCertificate(signer, { name, uri, hosts, days });
     mkdirSync(path, { recursive: true });
     for (const [file, text] of Object.entries({ "ca.crt": trusted.cert, "tls.crt": cert, "tls.key": key })) {
       writeFileSync(join(path, file), text);
@@ -95,13 +95,13 @@ export async function startSecured(count: number, more: Partial<NodeOptions> = {
   const ports = await freePorts(count);
   const peers = Object.fromEntries(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const nodes: (QuorateNode | null)[] = await Promise.all(
-    ports.map((_, index) =>
+    ports.map(async (_, index) =>
       createNode({
         cluster: CLUSTER,
         id: index + 1,
         data: join(folder, `data-${index + 1}`),
         peers,
-        tls: certify(`node-${index + 1}`, formatOwnerUri(CLUSTER, { node: index + 1 }), { hosts: ["127.0.0.1"] }),
+        tls: await certify(`node-${index + 1}`, formatOwnerUri(CLUSTER, { node: index + 1 }), { hosts: ["127.0.0.1"] }),
         tokens: tokensFile,
         onError: () => undefined, // The events have these errors too.
         onEvent(event) {

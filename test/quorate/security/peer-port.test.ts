@@ -35,31 +35,34 @@ async function call(tls: string, name: string, node: number): Promise<number> {
 const node2 = formatOwnerUri(CLUSTER, { node: 2 });
 
 test("the peer port takes no WebSocket without the valid certificate of a node", async () => {
-  const client = cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
-  const expired = cluster.certify("expired", node2, { days: -0.01 });
-  const foreign = cluster.certify("foreign", node2, { signer: makeAuthority(CLUSTER) });
+  const client = await cluster.certify("operator", formatOwnerUri(CLUSTER, { client: "operator" }));
+  const expired = await cluster.certify("expired", node2, { days: -0.01 });
+  const foreign = await cluster.certify("foreign", node2, { signer: await makeAuthority(CLUSTER) });
   for (const tls of [cluster.trustOnly, client, expired, foreign]) {
     assert.equal(await call(tls, CLUSTER, 2), 403, tls);
   }
 });
 
 test("a node can speak only for itself, and only in its own cluster", async () => {
-  const other = cluster.certify("other-cluster", formatOwnerUri("another", { node: 2 }));
+  const other = await cluster.certify("other-cluster", formatOwnerUri("another", { node: 2 }));
   assert.equal(await call(other, CLUSTER, 2), CloseCode.denied);
   assert.equal(await call(other, "another", 2), CloseCode.wrongCluster);
-  const thief = cluster.certify("thief", formatOwnerUri(CLUSTER, { node: 3 }));
+  const thief = await cluster.certify("thief", formatOwnerUri(CLUSTER, { node: 3 }));
   assert.equal(await call(thief, CLUSTER, 2), CloseCode.denied);
   // The right certificate passes. But node 2 is connected already, with another disk.
-  assert.equal(await call(cluster.certify("right", node2), CLUSTER, 2), CloseCode.otherDisk);
+  assert.equal(await call(await cluster.certify("right", node2), CLUSTER, 2), CloseCode.otherDisk);
 });
 
 test("a node sends nothing of the log to whoever took over the address of a peer", async () => {
+  const node1 = await cluster.certify("node-1-again", formatOwnerUri(CLUSTER, { node: 1 }));
   const impostors = {
-    "of another node": cluster.certify("impostor", formatOwnerUri(CLUSTER, { node: 3 }), { hosts: ["127.0.0.1"] }),
-    "of a client": cluster.certify("client", formatOwnerUri(CLUSTER, { client: "x" }), { hosts: ["127.0.0.1"] }),
-    "of another authority": cluster.certify("forged", node2, {
+    "of another node": await cluster.certify("impostor", formatOwnerUri(CLUSTER, { node: 3 }), {
       hosts: ["127.0.0.1"],
-      signer: makeAuthority(CLUSTER),
+    }),
+    "of a client": await cluster.certify("client", formatOwnerUri(CLUSTER, { client: "x" }), { hosts: ["127.0.0.1"] }),
+    "of another authority": await cluster.certify("forged", node2, {
+      hosts: ["127.0.0.1"],
+      signer: await makeAuthority(CLUSTER),
     }),
   };
   for (const [whose, folder] of Object.entries(impostors)) {
@@ -90,7 +93,7 @@ test("a node sends nothing of the log to whoever took over the address of a peer
       clock,
       seed: 1,
       limits: { redialMsMin: 1, redialMsMax: 1 },
-      tls: () => readClientTls(cluster.certify("node-1-again", formatOwnerUri(CLUSTER, { node: 1 }))),
+      tls: () => readClientTls(node1),
     });
     transport.open(
       () => assert.fail("a message was accepted"),

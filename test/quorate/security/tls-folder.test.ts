@@ -14,10 +14,10 @@ import { readNodeTls } from "../../../packages/server/src/security/tls-folder.ts
 const folder = mkdtempSync(join(tmpdir(), "quorate-tls-folder-"));
 after(() => rmSync(folder, { recursive: true }));
 
-const authority = makeAuthority("c");
-const node = (signer: CertificateWithKey, days = 1): CertificateWithKey =>
+const authority = await makeAuthority("c");
+const node = (signer: CertificateWithKey, days = 1) =>
   makeCertificate(signer, { name: "node 1", uri: formatOwnerUri("c", { node: 1 }), hosts: ["10.0.0.1"], days });
-const { cert, key } = node(authority);
+const { cert, key } = await node(authority);
 
 /**
  * Reads a folder with these files as node 1 does. Returns why it is refused; empty if it is not.
@@ -35,18 +35,18 @@ function refusal(files: { readonly ca?: string; readonly cert?: string; readonly
   }
 }
 
-test("the files of a node are accepted if they belong together", () => {
+test("the files of a node are accepted if they belong together", async () => {
   assert.equal(refusal({}), "");
   // While an authority is replaced, both are trusted.
-  assert.equal(refusal({ ca: makeAuthority("c").cert + authority.cert }), "");
+  assert.equal(refusal({ ca: (await makeAuthority("c")).cert + authority.cert }), "");
 });
 
-test("files that do not belong together are refused, with the name of the wrong one", () => {
-  const other = makeAuthority("c");
-  assert.match(refusal({ key: node(authority).key }), /tls\.key is not the key of .*tls\.crt/u);
+test("files that do not belong together are refused, with the name of the wrong one", async () => {
+  const other = await makeAuthority("c");
+  assert.match(refusal({ key: (await node(authority)).key }), /tls\.key is not the key of .*tls\.crt/u);
   assert.match(refusal({ key: "half a k" }), /tls\.key is not a private key in PEM format/u);
   assert.match(refusal({ ca: other.cert }), /the authority in .*ca\.crt did not sign .*tls\.crt/u);
   assert.match(refusal({ ca: "" }), /ca\.crt is not a certificate in PEM format/u);
   assert.match(refusal({ cert: cert.slice(0, 100) }), /tls\.crt is not a certificate in PEM format/u);
-  assert.match(refusal(node(authority, -0.01)), /tls\.crt expired on/u);
+  assert.match(refusal(await node(authority, -0.01)), /tls\.crt expired on/u);
 });

@@ -30,10 +30,10 @@ async function handshake(server: NodeTls, client: NodeTls): Promise<string> {
 }
 
 test("while an authority is replaced, nodes accept the certificates of the old and the new one", async () => {
-  const authorities = [makeAuthority(CLUSTER), makeAuthority(CLUSTER)];
-  const certify = (signer: CertificateWithKey, node: number): CertificateWithKey =>
+  const authorities = [await makeAuthority(CLUSTER), await makeAuthority(CLUSTER)];
+  const certify = (signer: CertificateWithKey, node: number) =>
     makeCertificate(signer, { name: "node", uri: formatOwnerUri("c", { node }), hosts: ["127.0.0.1"], days: 1 });
-  const nodes = authorities.map((signer, index) => certify(signer, index + 1));
+  const nodes = await Promise.all(authorities.map((signer, index) => certify(signer, index + 1)));
   for (const trusted of [authorities, authorities.toReversed()]) {
     const ca = trusted.map(({ cert }) => cert).join("");
     for (const server of nodes)

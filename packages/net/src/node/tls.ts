@@ -21,15 +21,22 @@ export interface CertificateOwner {
   readonly node: number;
 }
 
-const OWNER_URI = /^URI:quorate:\/\/(?<cluster>[^/?#\s]+)\/(?:node\/(?<node>[1-9]\d{0,3})|client\/[^/?#\s]+)$/;
+const OWNER_URI = /^URI:quorate:\/\/\/?(?<cluster>[^/?#\s]+)\/(?:node\/(?<node>[1-9]\d{0,3})|client\/[^/?#\s]+)$/;
 
 /** Returns the URI by which a certificate names its owner. */
 export function formatOwnerUri(
   cluster: string,
   owner: { readonly node: number } | { readonly client: string },
 ): string {
-  const path = "node" in owner ? `node/${owner.node}` : `client/${encodeURIComponent(owner.client)}`;
-  return `quorate://${encodeURIComponent(cluster)}/${path}`;
+  const path = "node" in owner ? `node/${owner.node}` : `client/${encodeName(owner.client)}`;
+  // Go refuses a certificate with a URI whose host is no domain name. Such a name goes in the path.
+  const isDomain = /^[\w~!*()-]+(?:\.[\w~!*()-]+)*$/.test(cluster);
+  return `quorate://${isDomain ? "" : "/"}${encodeName(cluster)}/${path}`;
+}
+
+function encodeName(name: string): string {
+  // Node.js would quote a name with an apostrophe, and `readOwner` refuses quoted names.
+  return encodeURIComponent(name).replaceAll("'", "%27");
 }
 
 /**

@@ -1,4 +1,3 @@
-import { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 
@@ -9,7 +8,7 @@ import { isLoopback } from "@quorate/sdk";
 import { ClientAccess } from "./client-access.ts";
 import type { Permission } from "./permission.ts";
 import type { StoredToken } from "./tokens.ts";
-import { readNodeTls, TLS_FILES } from "./tls-folder.ts";
+import { type NodeCertificates, readNodeTls, TLS_FILES } from "./tls-folder.ts";
 import { watchFiles } from "./watch-files.ts";
 
 /** The options of a node that decide who may use it. */
@@ -60,7 +59,7 @@ export class NodeSecurity {
   readonly #options: SecurityOptions;
   readonly #readTokens: TokenSource;
   readonly #report: (error: QuorateError) => void;
-  #certificates: NodeTls = {};
+  #certificates: NodeCertificates | undefined;
   readonly #stopWatching: (() => void)[] = [];
 
   /**
@@ -78,16 +77,15 @@ export class NodeSecurity {
     }
     if (tls === undefined) return;
     this.#certificates = readNodeTls(tls, cluster, options.id);
-    this.tls = () => this.#certificates;
+    this.tls = () => this.#certificates!;
   }
 
   /**
-   * Returns the time at which the certificate of this node expires, in milliseconds since 1970.
-   * Returns null if the node does not use TLS.
+   * Returns the time at which the certificate of this node or its authority expires, in
+   * milliseconds since 1970. Returns null if the node does not use TLS.
    */
   certificateEndsMs(): number | null {
-    const { cert } = this.#certificates;
-    return cert === undefined ? null : Date.parse(new X509Certificate(cert).validTo);
+    return this.#certificates?.endsMs ?? null;
   }
 
   /**

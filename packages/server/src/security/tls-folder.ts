@@ -25,13 +25,18 @@ export function readClientTls(folder: string): NodeTls {
   return { ca, cert: cert ?? read(folder, TLS_FILES.cert), key: key ?? read(folder, TLS_FILES.key) };
 }
 
+export interface NodeCertificates extends NodeTls {
+  /** When the certificate or one that vouches for it expires, in milliseconds since 1970. */
+  readonly endsMs: number;
+}
+
 /**
  * Reads the certificates of node `node`, and checks that they belong to it.
  *
  * @throws QuorateError `BAD_OPTION` if a file cannot be read, if the files do not belong together,
  *   or if the certificate has expired or belongs to another node or cluster.
  */
-export function readNodeTls(folder: string, cluster: string, node: number): NodeTls {
+export function readNodeTls(folder: string, cluster: string, node: number): NodeCertificates {
   const [ca, cert, key] = [TLS_FILES.ca, TLS_FILES.cert, TLS_FILES.key].map((name) => read(folder, name));
   const path = join(folder, TLS_FILES.cert);
   const [certificate, ...intermediates] = certificatesIn(path, cert!);
@@ -51,10 +56,16 @@ export function readNodeTls(folder: string, cluster: string, node: number): Node
     throw tlsError(`${keyPath} is not the key of ${path}. Copy the whole folder again`);
   const caPath = join(folder, TLS_FILES.ca);
   // The other nodes trust the same authority. They would refuse a certificate that it did not sign.
-  if (!isSigned(certificate, intermediates, certificatesIn(caPath, ca!))) {
+  const endsMs = chainEndsMs(certificate, intermediates, certificatesIn(caPath, ca!));
+  if (endsMs === -Infinity) {
     throw tlsError(`the authority in ${caPath} did not sign ${path}. Copy the whole folder again`);
   }
-  return { ca: ca!, cert: cert!, key: key! };
+  if (endsMs < Date.now()) {
+    throw tlsError(
+      `the authority that signed ${path} expired at ${new Date(endsMs).toISOString()}. Make a new one: quorate certs with another --folder`,
+    );
+  }
+  return { ca: ca!, cert: cert!, key: key!, endsMs };
 }
 
 /** Returns the certificates in a PEM file, at least one. */
@@ -78,26 +89,24 @@ function matchesKey(certificate: X509Certificate, path: string, key: Buffer): bo
 }
 
 /**
- * Returns whether an authority signed the certificate, directly or through intermediate
- * certificates.
+ * Returns until when a chain from the certificate to an authority is valid, directly or through
+ * intermediate certificates; `-Infinity` if there is none.
  */
-function isSigned(
+function chainEndsMs(
   certificate: X509Certificate,
   intermediates: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
-): boolean {
+): number {
   const isIssuer = (issuer: X509Certificate): boolean =>
     certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
-  if (authorities.some(isIssuer)) return true;
-  const issuer = intermediates.find(isIssuer);
-  return (
-    issuer !== undefined &&
-    isSigned(
-      issuer,
-      intermediates.filter((other) => other !== issuer),
-      authorities,
-    )
+  const issuersEndMs = Math.max(
+    ...authorities.filter(isIssuer).map(({ validTo }) => Date.parse(validTo)),
+    ...intermediates.filter(isIssuer).map((issuer) => {
+      const others = intermediates.filter((other) => other !== issuer);
+      return chainEndsMs(issuer, others, authorities);
+    }),
   );
+  return Math.min(Date.parse(certificate.validTo), issuersEndMs);
 }
 
 function read(folder: string, name: string): Buffer {
