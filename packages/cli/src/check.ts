@@ -65,8 +65,9 @@ async function checkFile(file: string, { model, stepsMax, json }: CheckCommandOp
   }
   const { verdict, firstBadEventAt, witness, steps } = result;
   if (json) printJson({ file, verdict, firstBadEvent: firstBadEventAt, witness, steps });
-  else if (verdict === "not-linearizable")
-    print(`${file}: not linearizable, first at event ${firstBadEventAt}: ${witness?.text ?? ""}`);
-  else print(`${file}: ${verdict}`);
+  else if (verdict === "not-linearizable") {
+    const [first, ...rest] = (witness?.text ?? "").split("\n");
+    for (const line of [`${file}: not linearizable, first at event ${firstBadEventAt}: ${first}`, ...rest]) print(line);
+  } else print(`${file}: ${verdict}`);
   return verdict === "linearizable" ? 0 : verdict === "unknown" ? EXIT_UNKNOWN : EXIT_NOT_LINEARIZABLE;
 }

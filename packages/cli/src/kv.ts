@@ -137,7 +137,7 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
     .argument("[prefix]", "only keys that start with this text (default: all keys)", "")
     .action(async (file: string, prefix: string, options: CommonOptions) => {
       const { timeoutMs } = timeoutOf(options);
-      const keys = await withCluster(options, ({ kv }) => exportKeys(kv, keysUnder(prefix), file, timeoutMs));
+      const keys = await withCluster(options, (quorate) => exportKeys(quorate, keysUnder(prefix), file, timeoutMs));
       if (file === "-") return;
       if (options.json) printJson({ file, keys });
       else print(`exported ${keys} keys to ${file}`);

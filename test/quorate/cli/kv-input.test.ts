@@ -36,7 +36,7 @@ function fileWith(content: string | Buffer) {
 const environment = () => ({ ...process.env, QUORATE_ENDPOINTS: node.endpoint });
 const start = (...args: string[]) => spawn(process.execPath, [BIN, ...args], { env: environment(), cwd: folder });
 const importFile = (file: string) => importKeys(file, { json: false, endpoints: [node.endpoint] });
-const exportTo = (file: string, prefix: string) => exportKeys(node.kv as never, { prefix }, file, 10_000);
+const exportTo = (file: string, prefix: string) => exportKeys(node as never, { prefix }, file, 10_000);
 async function stored(prefix: string) {
   const { entries } = await node.kv.range({ prefix });
   return entries.map(({ key, value, expiresAtMs }) => [key, Buffer.from(value).toString("hex"), expiresAtMs > 0]);
@@ -81,12 +81,13 @@ test("the longest key and value round-trip, even if each byte needs an escape", 
 });
 
 test("an export has the time that is left, and its ephemeral keys are not imported", async () => {
-  await node.kv.put("life/session", "ann", { ttlMs: 3_600_000 });
   await node.kv.put("life/worker", "here", { ephemeral: true });
+  await node.kv.put("life/session", "ann", { ttlMs: 3_600_000 });
   const file = newFile();
   assert.match((await finished(start("kv", "export", file, "life/"))).stderr, /1 keys are ephemeral/);
   const { ttlMs } = JSON.parse(readFileSync(file, "utf8").split("\n")[0]!);
-  assert.ok(ttlMs > 3_000_000 && ttlMs <= 3_600_000, `${ttlMs}`);
+  // The cluster was idle while the command started, and that time counts, too.
+  assert.ok(ttlMs > 3_000_000 && ttlMs < 3_599_990, `${ttlMs}`);
   await assert.rejects(exportTo(file, "life/"), /already exists/);
   await node.kv.deleteRange({ prefix: "life/" });
   assert.deepEqual(await importFile(file), { keys: 1, skipped: 1 });
@@ -95,7 +96,7 @@ test("an export has the time that is left, and its ephemeral keys are not import
 
 test("an export that fails leaves no file that looks complete", async () => {
   const file = newFile();
-  const failing = { count: () => Promise.reject(new Error("gone")) };
+  const failing = { kv: { count: () => Promise.reject(new Error("gone")) } };
   await assert.rejects(exportKeys(failing as never, { prefix: "" }, file, 1), /gone/);
   assert.ok(!existsSync(file) && !readdirSync(folder).some((name) => name.endsWith(".new")));
 });
