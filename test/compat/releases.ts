@@ -1,0 +1,116 @@
+/** Builds earlier releases from the git history. Each is built once per machine. */
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { homedir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import type * as Library from "quorate";
+
+export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
+
+/** Both call themselves 0.1.0, so their commits name them. */
+export const FIRST_RELEASE = "2783112";
+export const LAST_RELEASE = "6162fca6";
+
+/** How each release is built after `npm ci`, and where its package is then. */
+const BUILDS = {
+  [FIRST_RELEASE]: { script: "build", package: "packages/quorate" },
+  [LAST_RELEASE]: { script: "dist", package: "." },
+};
+
+export type Commit = keyof typeof BUILDS;
+
+/** A release, or the code of this checkout. */
+export interface Release {
+  readonly name: string;
+  /** Its `quorate` command. */
+  readonly bin: string;
+  /** A copy of `machines.mjs` that imports this release. */
+  readonly machines: string;
+  library(): Promise<typeof Library>;
+}
+
+const MACHINES = join(ROOT, "test/compat/machines.mjs");
+
+export const PRESENT: Release = {
+  name: "this checkout",
+  bin: join(ROOT, "bin/quorate.js"),
+  machines: MACHINES,
+  library: () => import("quorate"),
+};
+
+/** Builds the package of this checkout. A node that is started with `PRESENT.machines` imports it. */
+export function buildPresent(): void {
+  npm(ROOT, "run", "dist");
+}
+
+/** The value for the option `skip` of a test that needs a release. A shallow clone lacks the commit. */
+export function withoutHistory(commit: Commit): string | false {
+  const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT });
+  return status !== 0 && `the git history lacks ${commit}; run: git fetch --unshallow`;
+}
+
+/** Returns the folder of a built release. */
+export function buildRelease(commit: Commit): string {
+  const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "quorate-releases");
+  const folder = join(cache, commit);
+  if (existsSync(folder)) return folder;
+  mkdirSync(cache, { recursive: true });
+  const unfinished = mkdtempSync(`${folder}-`);
+  try {
+    execFileSync("git", ["archive", "--output", join(unfinished, "source.tar"), commit], { cwd: ROOT });
+    execFileSync("tar", ["-xf", "source.tar"], { cwd: unfinished });
+    npm(unfinished, "ci", "--ignore-scripts", "--prefer-offline", "--no-audit", "--no-fund");
+    npm(unfinished, "run", BUILDS[commit].script);
+    // Another process may have built the same release meanwhile.
+    if (!existsSync(folder)) renameSync(unfinished, folder);
+  } finally {
+    rmSync(unfinished, { recursive: true, force: true });
+  }
+  return folder;
+}
+
+function npm(cwd: string, ...args: readonly string[]): void {
+  const env = { NODE_EXTRA_CA_CERTS: process.env["REGISTRY_CA_CERTS"], ...process.env, NODE_OPTIONS: "" };
+  const { status, stdout, stderr } = spawnSync("npm", args, { cwd, env, encoding: "utf8" });
+  assert.equal(status, 0, `npm ${args.join(" ")}\n${stdout}${stderr}`);
+}
+
+/** Makes the empty folder `project` a project that depends on a release. */
+export function useRelease(commit: Commit, project: string): Release {
+  const folder = join(buildRelease(commit), BUILDS[commit].package);
+  mkdirSync(join(project, "node_modules"), { recursive: true });
+  symlinkSync(folder, join(project, "node_modules/quorate"));
+  const machines = join(project, "machines.mjs");
+  copyFileSync(MACHINES, machines);
+  return {
+    name: commit,
+    bin: join(folder, "bin/quorate.js"),
+    machines,
+    library: () => import(pathToFileURL(join(folder, "dist/index.js")).href),
+  };
+}
+
+export interface Room {
+  readonly count: number;
+  readonly note: unknown;
+  readonly dueMs: number;
+  readonly fired: number;
+}
+
+export type RoomCommand = { readonly note?: unknown; readonly fireInMs?: number };
+
+/** The exports of `machines.mjs`. */
+export interface Machines {
+  readonly account: Library.ReducerMachineDefinition<
+    { readonly balance: number; readonly note: unknown },
+    { readonly add?: number; readonly note?: unknown },
+    number
+  >;
+  readonly rooms: Library.KeyedMachineDefinition<Room, RoomCommand, number>;
+}
+
+export function loadMachines(release: Release): Promise<Machines> {
+  return import(pathToFileURL(release.machines).href);
+}

@@ -1,0 +1,114 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { freePorts } from "quorate";
+import { Load, Shared } from "./load.ts";
+import { Processes, until } from "./processes.ts";
+import { buildPresent, LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
+
+/** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
+const FLAGS = [
+  ...["--cluster", "rolling", "--groups", "3", "--election-timeout", "1s"],
+  ...["--limit", "checkpointEntries=100", "--limit", "heldEntriesMax=10"],
+];
+
+class Upgrade {
+  readonly nodes: Processes;
+  readonly loads: Load[] = [];
+
+  constructor(nodes: Processes) {
+    this.nodes = nodes;
+  }
+
+  async progress(rounds = 10): Promise<void> {
+    await Promise.all(this.loads.map((load) => load.progress(rounds)));
+  }
+
+  async isUpgraded(): Promise<boolean> {
+    const { client } = this.loads[0]!.client;
+    const reports = await Promise.all(this.nodes.endpoints.map((endpoint) => client.status(`ws://${endpoint}`)));
+    return reports.every(({ upgrade, leader }) => upgrade === "" && leader !== 0);
+  }
+
+  async lead(id: number): Promise<void> {
+    await this.nodes.run(PRESENT, "member", "transfer", String(id), "--timeout", "60s");
+    await this.progress();
+  }
+
+  /** Keeps a node down for `rounds` of the load, and starts it with `release`. */
+  async replace(id: number, signal: NodeJS.Signals, release: Release, rounds: number): Promise<void> {
+    await this.nodes.stop(id, signal);
+    await this.progress(rounds);
+    await this.nodes.start(id, release);
+    await this.nodes.run(release, "member", "wait", String(id), "--timeout", "60s");
+  }
+
+  async roll(old: Release): Promise<void> {
+    await this.progress();
+    const held = await this.loads[0]!.client.lock.acquire("held throughout");
+    // A new node replays the log of an old one that crashed, and catches up from an old leader.
+    await this.replace(1, "SIGKILL", PRESENT, 30);
+    await this.lead(1);
+    // An old node gets a snapshot from a new leader.
+    await this.replace(3, "SIGKILL", old, 30);
+    await this.replace(2, "SIGTERM", PRESENT, 1);
+    await this.lead(3);
+    // Until all nodes run the new release, the old one reads what the new one has stored.
+    await this.replace(2, "SIGTERM", old, 1);
+    await this.replace(2, "SIGKILL", PRESENT, 1);
+    await this.replace(3, "SIGTERM", PRESENT, 1);
+    await until("the new versions are in force", () => this.isUpgraded());
+    await this.progress(20);
+    held.assertHeld();
+    await held.release();
+  }
+}
+
+test(
+  "a cluster of the last release is upgraded node by node while old and new clients use it, and no call fails",
+  { skip: withoutHistory(LAST_RELEASE) },
+  async (t) => {
+    buildPresent();
+    const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
+    const old = useRelease(LAST_RELEASE, join(folder, "project"));
+    const nodes = new Processes(folder, await freePorts(3), FLAGS);
+    const upgrade = new Upgrade(nodes);
+    const { loads } = upgrade;
+    t.after(async () => {
+      await Promise.allSettled(loads.map(({ client }) => client.close()));
+      await nodes.killAll();
+      rmSync(folder, { recursive: true });
+    });
+    await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
+    const shared = new Shared();
+    loads.push(await Load.start("old", old, nodes.endpoints, shared));
+    loads.push(await Load.start("new", PRESENT, nodes.endpoints, shared));
+    await Promise.race([upgrade.roll(old), nodes.crashed, ...loads.map(({ ended }) => ended)]);
+    await Promise.all(loads.map((load) => load.stop()));
+
+    const balances = shared.balances.sort((one, other) => one - other);
+    assert.deepEqual(
+      balances,
+      balances.map((_, index) => index + 1),
+    );
+    assert.match(nodes.log, /snapshot-received/u);
+    assert.doesNotMatch(nodes.log, /DIVERGED|MACHINE_FAULT|LOG_CORRUPT/u);
+
+    await t.test("the commands of the last release work with the new nodes", async () => {
+      await nodes.run(old, "kv", "put", "greeting", "Grüße");
+      assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
+      assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
+      assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
+      for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
+      await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
+    });
+
+    await t.test("all acknowledged writes are there after all nodes have crashed", async () => {
+      await nodes.killAll();
+      await Promise.all([1, 2, 3].map((id) => nodes.start(id, PRESENT)));
+      await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
+    });
+  },
+);
