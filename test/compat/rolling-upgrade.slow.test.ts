@@ -11,7 +11,7 @@ import { buildPresent, LAST_RELEASE, PRESENT, type Release, useRelease, withoutH
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
   ...["--cluster", "rolling", "--groups", "3", "--election-timeout", "1s"],
-  ...["--limit", "checkpointEntries=100", "--limit", "heldEntriesMax=10"],
+  ...["--limit", "checkpointEntries=20", "--limit", "heldEntriesMax=1"],
 ];
 
 class Upgrade {
@@ -49,10 +49,10 @@ class Upgrade {
     await this.progress();
     const held = await this.loads[0]!.client.lock.acquire("held throughout");
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
-    await this.replace(1, "SIGKILL", PRESENT, 30);
+    await this.replace(1, "SIGKILL", PRESENT, 60);
     await this.lead(1);
     // An old node gets a snapshot from a new leader.
-    await this.replace(3, "SIGKILL", old, 30);
+    await this.replace(3, "SIGKILL", old, 60);
     await this.replace(2, "SIGTERM", PRESENT, 1);
     await this.lead(3);
     // Until all nodes run the new release, the old one reads what the new one has stored.
@@ -93,8 +93,9 @@ test(
       balances,
       balances.map((_, index) => index + 1),
     );
-    assert.match(nodes.log, /snapshot-received/u);
-    assert.doesNotMatch(nodes.log, /DIVERGED|MACHINE_FAULT|LOG_CORRUPT/u);
+    for (const id of [1, 3])
+      assert.ok(nodes.log.includes(`"node":${id},"event":"snapshot-received"`), `node ${id} got no snapshot`);
+    assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
 
     await t.test("the commands of the last release work with the new nodes", async () => {
       await nodes.run(old, "kv", "put", "greeting", "Grüße");
