@@ -40,11 +40,6 @@ export const PRESENT: Release = {
   library: () => import("quorate"),
 };
 
-/** Builds the package of this checkout. A node that is started with `PRESENT.machines` imports it. */
-export function buildPresent(): void {
-  npm(ROOT, "run", "dist");
-}
-
 /** The value for the option `skip` of a test that needs a release. A shallow clone lacks the commit. */
 export function withoutHistory(commit: Commit): string | false {
   const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT });

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { freePorts } from "quorate";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { buildPresent, LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
+import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
@@ -70,7 +70,6 @@ test(
   "a cluster of the last release is upgraded node by node while old and new clients use it, and no call fails",
   { skip: withoutHistory(LAST_RELEASE) },
   async (t) => {
-    buildPresent();
     const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
     const old = useRelease(LAST_RELEASE, join(folder, "project"));
     const nodes = new Processes(folder, await freePorts(3), FLAGS);

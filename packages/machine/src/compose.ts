@@ -10,6 +10,7 @@ import { checkDefinitions } from "./definitions.ts";
 import { reasonOf } from "./describe-thrown.ts";
 import { digestReply, digestStep } from "./digest.ts";
 import type { Code, RequestId } from "./errors.ts";
+import { OldLog } from "./first-release/log.ts";
 import { nextLogTimeMs } from "./log-time.ts";
 import { type BatchPlace, CallFailure, type MachineCall, MachineCalls, skippedCall } from "./machine-calls.ts";
 import { namedLimits } from "./named-limits.ts";
@@ -73,6 +74,8 @@ class ComposedMachine implements Composite {
   readonly #table: SessionTable;
   readonly #activeMachines: ActiveMachines;
   readonly #calls: MachineCalls;
+  /** Has the state until the first activations, if the first release began the log. */
+  #oldLog: OldLog | null = null;
   /** The `At` that is passed to the machines. One object is reused, to save allocations. */
   readonly #at = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
@@ -108,9 +111,15 @@ class ComposedMachine implements Composite {
   step(batch: Uint8Array, reply: OnReply, place: BatchPlace = NOWHERE): void {
     const { logTimeMs, commands, activations } = decodeBatch(batch);
     this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);
+    if (activations.length === 0 && this.versions.size === 0) {
+      this.#oldLog ??= this.#createOldLog(this.#table);
+      return this.#oldLog.step(this, commands, reply);
+    }
+    const remaining = this.#oldLog?.handOver(this, this.#activeMachines, activations) ?? activations;
+    this.#oldLog = null;
     this.#calls.beginBatch(place);
     try {
-      for (const activation of activations) this.#activate(activation);
+      for (const activation of remaining) this.#activate(activation);
       this.#clockStep();
       this.#applyCommands(commands, reply);
     } finally {
@@ -167,10 +176,11 @@ class ComposedMachine implements Composite {
   }
 
   image(): Image {
-    return compositeImage(this, this.#activeMachines, this.#noteImageFault);
+    return compositeImage(this, this.#oldLog ?? this.#activeMachines, this.#noteImageFault);
   }
 
   freezeMachines(all: boolean): readonly FrozenMachine[] {
+    if (this.#oldLog !== null) return [];
     const machines = this.#activeMachines.all
       .filter(({ definition }) => all || this.#settings.auditedOften.has(definition.name))
       .map((active) => ({
@@ -196,7 +206,20 @@ class ComposedMachine implements Composite {
     const definitions = this.#definitions;
     const settings = this.#settings;
     const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits));
-    return compositeRestore(machines, (position) => new ComposedMachine(definitions, settings, machines, position));
+    const oldLog = this.#createOldLog(machines.table);
+    return compositeRestore(machines, oldLog, (position) => {
+      const restored = new ComposedMachine(definitions, settings, machines, position);
+      if (oldLog.all.length > 0) restored.#oldLog = oldLog;
+      return restored;
+    });
+  }
+
+  #createOldLog(table: SessionTable): OldLog {
+    const { onlyIfPresent, onFault } = this.#settings;
+    const definitions = this.#definitions.filter(
+      ({ name }) => !name.startsWith("quorate.") && !onlyIfPresent.includes(name),
+    );
+    return new OldLog(table, { definitions, onFault });
   }
 
   #applyCommands(commands: readonly BatchCommand[], reply: OnReply): void {

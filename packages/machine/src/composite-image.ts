@@ -13,7 +13,9 @@ import type { ActiveMachines } from "./active-machines.ts";
 import type { Codec } from "./codec.ts";
 import { describeThrown } from "./describe-thrown.ts";
 import { type Code, codes, QuorateError } from "./errors.ts";
+import type { OldLog } from "./first-release/log.ts";
 import { corruptImage, recordImage, recordRestore } from "./record-image.ts";
+import { SESSION_MACHINE } from "./session/command.ts";
 import { SESSION_LIMITS, type SessionLimits } from "./session/limits.ts";
 import { unencodableState } from "./refusals.ts";
 import { isResourceFailure, outOfResources } from "./resource-failure.ts";
@@ -184,15 +186,20 @@ function* encodeRecords(
 }
 
 /**
- * Reads an image made by `compositeImage` into `machines`, which must be empty. The image may be
+ * Reads an image made by `compositeImage` into `machines`, which must be empty, or into
+ * `oldLog` if the first release began the log. The image may be
  * split into chunks at any position.
  *
  * @returns a restore that throws QuorateError `UNKNOWN_MACHINE`, `LOG_NEWER` or `LOG_OLDER` if this
  * program does not support a version in force, `BAD_OPTION` if the session limits in the image
  * differ from those of this program, and `LOG_CORRUPT` if the image is incomplete or damaged.
  */
-export function compositeRestore<M>(machines: ActiveMachines, finish: (position: LogPosition) => M): Restore<M> {
-  const reader = new ImageReader(machines);
+export function compositeRestore<M>(
+  machines: ActiveMachines,
+  oldLog: OldLog,
+  finish: (position: LogPosition) => M,
+): Restore<M> {
+  const reader = new ImageReader(machines, oldLog);
   return recordRestore(
     (record) => reader.readRecord(record),
     () => finish(reader.end()),
@@ -202,6 +209,7 @@ export function compositeRestore<M>(machines: ActiveMachines, finish: (position:
 /** Reads the records in order, and keeps track of which kind of record must come next. */
 class ImageReader {
   readonly #machines: ActiveMachines;
+  readonly #oldLog: OldLog;
   readonly #table: SessionTable;
   #position: LogPosition | null = null;
   #sessionsLeft = 0;
@@ -212,7 +220,8 @@ class ImageReader {
   /** The machines whose images are not complete yet. The first one is being read. */
   #sections: { readonly name: string; readonly restore: Restore<void> }[] = [];
 
-  constructor(machines: ActiveMachines) {
+  constructor(machines: ActiveMachines, oldLog: OldLog) {
+    this.#oldLog = oldLog;
     this.#machines = machines;
     this.#table = machines.table;
   }
@@ -234,14 +243,23 @@ class ImageReader {
   #readHead(bytes: Uint8Array): void {
     refuseNewerFormat(bytes);
     const [, revision, logTimeMs, digest, limits, sessionCount, machines] = decodeRecord(headCodec, bytes);
-    requireSameLimits(limits, this.#table.limits);
+    // The first release had no machine "session", and no limit for the size of one result.
+    const isOldLog = machines.length > 0 && machines.every(([name]) => name !== SESSION_MACHINE);
+    const isOldFormat = isOldLog && limits.length === LIMIT_NAMES.length - 1;
+    const own = this.#table.limits;
+    requireSameLimits(
+      isOldFormat ? limits.toSpliced(LIMIT_NAMES.indexOf("resultBytesMax"), 0, own.resultBytesMax) : limits,
+      own,
+    );
     for (const [name, version] of machines) {
       if (this.#sections.some((section) => section.name === name))
         throw corruptImage(`it holds machine "${name}" twice`);
-      const restore = this.#machines.restore(name, version);
+      const restore = isOldLog
+        ? this.#oldLog.restore(name, version, isOldFormat)
+        : this.#machines.restore(name, version);
       if (restore !== null) this.#sections.push({ name, restore });
     }
-    this.#position = { revision, logTimeMs, digest };
+    this.#position = { revision, logTimeMs, digest: isOldLog ? 0 : digest };
     this.#sessionsLeft = sessionCount;
   }
 

@@ -94,7 +94,10 @@ export class OldLog implements MachineContext {
     for (const command of commands) {
       const { request } = command;
       reply(request, request.session === 0 ? this.#open(position, command) : this.#applyOnce(position, command));
-      const refusal = request.session === 0 ? { error: "UNKNOWN_MACHINE", bytes: NOT_BEGUN } as const : { error: "SESSION_ENDED", bytes: EMPTY } as const;
+      const refusal =
+        request.session === 0
+          ? ({ error: "UNKNOWN_MACHINE", bytes: NOT_BEGUN } as const)
+          : ({ error: "SESSION_ENDED", bytes: EMPTY } as const);
       this.#refusalsDigest = digestReply(this.#refusalsDigest, request, { ...refusal, revision: 0, logTimeMs: 0 });
     }
   }
@@ -113,7 +116,8 @@ export class OldLog implements MachineContext {
     }
     // The sessions live until they expire, because their clients may rely on locks until then. But
     // they accept no more requests, whose values would be in the old encoding.
-    for (const { id } of [...this.table.living()]) this.table.release(this.table.getForUpdate(id)!, Number.MAX_SAFE_INTEGER);
+    for (const { id } of [...this.table.living()])
+      this.table.release(this.table.getForUpdate(id)!, Number.MAX_SAFE_INTEGER);
     machines.restore(SESSION_MACHINE, 1);
     for (const { definition, machine, version, isProven } of this.all.splice(0)) {
       // A later program may have more machines than the one that proposed these activations.
@@ -127,7 +131,12 @@ export class OldLog implements MachineContext {
     return activations.map((each) => (machines.versions.has(each.machine) ? { ...each, image: EMPTY } : each));
   }
 
-  #add(definition: MachineDefinition<Shape>, old: OldMachine, machine: StateMachine<Shape>, imageVersion: number): void {
+  #add(
+    definition: MachineDefinition<Shape>,
+    old: OldMachine,
+    machine: StateMachine<Shape>,
+    imageVersion: number,
+  ): void {
     const version = Math.max(imageVersion, definition.versionMin ?? definition.version);
     this.all.push({ definition, old, machine, version, isProven: imageVersion > 0 });
   }
@@ -214,7 +223,8 @@ export class OldLog implements MachineContext {
 
   #notify(position: Position, endedSessions: readonly number[]): void {
     for (const id of endedSessions) {
-      for (const part of this.all) this.#guard(position, part, "sessionEnded", (at) => part.machine.sessionEnded?.(id, at));
+      for (const part of this.all)
+        this.#guard(position, part, "sessionEnded", (at) => part.machine.sessionEnded?.(id, at));
     }
   }
 

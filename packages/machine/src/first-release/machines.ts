@@ -47,7 +47,8 @@ function oldReducer(definition: MachineDefinition<Shape>, reducer: Reducer, cont
         end() {
           const state = decodeOldValue(concatenate(chunks));
           if (version >= (reducer.versionMin ?? reducer.version)) return make(state);
-          if (reducer.upgrade === undefined) throw new TypeError(`it has no "upgrade" for a state of version ${version}`);
+          if (reducer.upgrade === undefined)
+            throw new TypeError(`it has no "upgrade" for a state of version ${version}`);
           // The first release passed the version to convert from.
           return make(reducer.upgrade(state, version));
         },
