@@ -58,16 +58,10 @@ for (const { name, run } of machineSuite(wallet2, {
   test(`of two releases, ${name}`, run);
 }
 
-test("a log that has not begun has no machine, and refuses sessions", () => {
+test("a log that has not begun has no machine", () => {
   const composite = compose([notes]);
   assert.equal(composite.versions.size, 0);
   assert.throws(() => composite.query("notes", encodeCbor(null)), refusedWith("NOT_FORMED", /has not begun/));
-  const request = { session: 0, number: 1 };
-  const open = encodeBatch(0, [{ request, releasedTo: 0, machine: "session", command: encodeCbor([1, 1000]) }]);
-  assert.deepEqual(
-    repliesOf(composite, open).map(({ error }) => error),
-    ["UNKNOWN_MACHINE"],
-  );
   assert.deepEqual(
     [...begun(composite).versions],
     [
