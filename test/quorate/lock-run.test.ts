@@ -8,6 +8,7 @@ import { after, before, describe, test } from "node:test";
 import { connect, freePorts, startTestCluster, type TestCluster } from "quorate";
 
 import { listProcesses } from "../../packages/cli/src/guard/process-table.ts";
+import { lacks } from "../deploy/files.ts";
 import { allGone, BIN, finished, quorate, runs } from "./command.ts";
 import { startSecured } from "./security/cluster.ts";
 import { until } from "../net/sockets.ts";
@@ -118,6 +119,27 @@ describe("quorate lock run", () => {
     run.process.kill("SIGCONT");
     assert.deepEqual([stillRuns, (await run.ended).code], [false, 76]);
   });
+
+  for (const [what, hidden, skip] of [
+    ["/proc", "", lacks("ps", "-A")],
+    ["/proc and ps", 'require("node:child_process").execFileSync = () => { throw new Error("no ps") };', false],
+  ] as const) {
+    test(`without ${what}, what a command leaves behind is killed`, { skip }, async () => {
+      const patch = `import { createRequire } from "node:module"; const require = createRequire("/");
+        const fs = require("node:fs"), { existsSync, readFileSync } = fs; ${hidden}
+        fs.existsSync = (path) => path !== "/proc/self/stat" && existsSync(path);
+        fs.readFileSync = (path, ...more) => /^.proc.[0-9]/.test(path) ? "" : readFileSync(path, ...more);`;
+      const script = `(trap "" TERM; exec sh -c 'echo $$; exec sleep 600') & exec sleep 600`;
+      const run = new Running(["lock", "run", what, "sh", "-c", script], {
+        ...env,
+        NODE_OPTIONS: `--import data:text/javascript,${encodeURIComponent(patch).replaceAll("'", "%27")}`,
+      });
+      const pid = await run.pid();
+      run.process.kill("SIGTERM");
+      const { code, stderr } = await run.ended;
+      assert.deepEqual([code, runs(pid), stderr.includes("neither /proc nor ps")], [143, false, hidden !== ""]);
+    });
+  }
 
   test("a guard that was killed is replaced", async () => {
     const run = new Running(["lock", "run", "guard", "env", "-i", "sh", "-c", "echo $$; exec sleep 600"], env);

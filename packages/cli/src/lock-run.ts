@@ -4,7 +4,7 @@ import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
 import { type CallOptions, QuorateError } from "@quorate/machine";
 
 import { checkPeriod, pauseAfter, type Quorate } from "@quorate/sdk";
-import { checkCanGuard, GuardedCommand, hasTerminal } from "./guard/guarded-command.ts";
+import { checkCanGuard, GuardedCommand, sharesTerminal } from "./guard/guarded-command.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { printMessage } from "./output.ts";
 
@@ -230,7 +230,7 @@ async function runHolding(
   command: readonly string[],
   onSuccess: () => Promise<void> = () => Promise.resolve(),
 ): Promise<number> {
-  const atTerminal = hasTerminal();
+  const atTerminal = sharesTerminal();
   const forward = (signal: NodeJS.Signals): void => {
     if (!atTerminal || !TERMINAL_SIGNALS.includes(signal)) guardedCommand.signal(signal);
   };

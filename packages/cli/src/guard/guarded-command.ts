@@ -19,17 +19,11 @@ const ORDER_INTERVAL_MS = 250;
 /** Looking for new processes of the command takes at most this share of a core. */
 const FOLLOW_SHARE = 0.01;
 
-/** @throws QuorateError `BAD_OPTION` if this system offers no way to stop a command for certain. */
+/** @throws QuorateError `BAD_OPTION` on Windows, which has neither signals nor process groups. */
 export function checkCanGuard(): void {
-  const refuse = (why: string): QuorateError =>
-    new QuorateError("BAD_OPTION", "not-applied", `cannot run a command under a lock: ${why}`);
-  if (process.platform === "win32") throw refuse("Windows is not supported. Use WSL 2, or lock.withLock in a program");
-  try {
-    if (!listProcesses().some(({ pid, parent }) => pid === process.pid && parent === process.ppid))
-      throw new Error("they show the processes of another PID namespace");
-  } catch (error) {
-    throw refuse(`stopping it needs /proc or the program ps (${(error as Error).message})`);
-  }
+  if (process.platform !== "win32") return;
+  const message = "cannot run a command under a lock on Windows. Use WSL 2, or lock.withLock in a program";
+  throw new QuorateError("BAD_OPTION", "not-applied", message);
 }
 
 /**
@@ -72,7 +66,7 @@ export class GuardedCommand {
     this.#sendOrder();
     const command = spawn(file!, args, {
       stdio: "inherit",
-      detached: !hasTerminal(),
+      detached: !sharesTerminal(),
       env: { ...process.env, ...env, ...marks },
     });
     this.exitCode = waitForExitCode(command, file!);
@@ -163,10 +157,14 @@ function waitForExitCode(command: ChildProcess, file: string): Promise<number> {
   });
 }
 
-/** Returns whether this process has a controlling terminal. */
-export function hasTerminal(): boolean {
+/**
+ * Returns whether the command stays in this process's group, to use its terminal. Without a list of
+ * processes it cannot, because only a group of its own would then reach its descendants.
+ */
+export function sharesTerminal(): boolean {
   try {
     closeSync(openSync("/dev/tty", "r+"));
+    listProcesses();
     return true;
   } catch {
     return false;

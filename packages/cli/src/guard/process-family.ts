@@ -110,10 +110,13 @@ export class ProcessFamily {
       return Object.keys(this.#known.members).map(Number);
     } catch (error) {
       // A shortage of processes or descriptors must not keep the command alive.
-      if (!this.#isBlind) this.#report(`cannot list processes, so only known ones get signals: ${String(error)}`);
+      if (!this.#isBlind)
+        this.#report(
+          `neither /proc nor ps lists processes, so a process that leaves the command's group may outlive the lock: ${String(error).trim()}`,
+        );
       this.#isBlind = true;
-      const pids = Object.keys(members).map(Number);
-      return [...pids, ...[...new Set([...groups, ...pids])].map((group) => -group)].filter((pid) => send(pid, 0));
+      const pids = new Set([...groups, ...Object.keys(members).map(Number)]);
+      return [...pids].flatMap((pid) => (send(-pid, 0) ? [-pid] : pid in members && send(pid, 0) ? [pid] : []));
     }
   }
 }

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 
 /** A process that has not ended. */
 export interface ProcessRow {
@@ -12,8 +12,12 @@ export interface ProcessRow {
   readonly started: string;
 }
 
-/** Lists the processes of this machine, without zombies. */
-export const listProcesses: () => readonly ProcessRow[] = existsSync("/proc/self/stat") ? listFromProc : listFromPs;
+/** Lists the processes of this machine, without zombies. Throws if the system does not show them. */
+export function listProcesses(): readonly ProcessRow[] {
+  if (!existsSync("/proc/self/stat")) return listFromPs();
+  if (readlinkSync("/proc/self") !== String(process.pid)) throw new Error("/proc belongs to another PID namespace");
+  return listFromProc();
+}
 
 export function listFromProc(): readonly ProcessRow[] {
   return readdirSync("/proc").flatMap((name) => {
@@ -33,7 +37,12 @@ export function listFromPs(): readonly ProcessRow[] {
   // One `-o` for each column: BSD reads everything after the first `=` as the header.
   const columns = ["pid", "ppid", "pgid", "stat", "lstart"].flatMap((column) => ["-o", `${column}=`]);
   const env = { PATH: `/bin:/usr/bin:${process.env["PATH"]}`, LC_ALL: "C", TZ: "UTC" };
-  const lines = execFileSync("ps", ["-A", ...columns], { encoding: "latin1", env, maxBuffer: Infinity }).split("\n");
+  const lines = execFileSync("ps", ["-A", ...columns], {
+    encoding: "latin1",
+    env,
+    stdio: "pipe",
+    maxBuffer: Infinity,
+  }).split("\n");
   return lines.flatMap((line) => {
     const [pid, parent, group, state = "Z", ...started] = line.trim().split(/\s+/);
     if (state.startsWith("Z")) return [];
