@@ -21,11 +21,12 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, relative, resolve, sep } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
 import { buildBrowserModule } from "./browser-module.ts";
 import { buildPage } from "./page.ts";
+import { copyOf, declarationsOf, specifierOf } from "./paths.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const dist = join(root, "dist");
@@ -113,14 +114,6 @@ async function buildForNode(): Promise<void> {
   write(join(dist, "package.json"), `{ "type": "commonjs" }\n`);
 }
 
-/** Returns the path of the declarations that `tsc -b` made for a source file. */
-function declarationsOf(source: string): string {
-  const parts = source.split(sep);
-  // The last `src`, because the repository itself may be in a folder of that name.
-  parts[parts.lastIndexOf("src")] = "dist";
-  return parts.join(sep).replace(/\.ts$/u, ".d.ts");
-}
-
 /**
  * Returns the path of the declarations of a module that the declarations at `from` import as
  * `specifier`. Returns null if the module belongs to a library.
@@ -138,13 +131,7 @@ const copied = new Set<string>();
 
 /** Copies a declaration file and all that it imports. Returns the path of the copy. */
 function copyDeclarations(file: string): string {
-  const copy = join(
-    dist,
-    "types",
-    relativeWithSlashes(root, file)
-      .replace(/^packages\//u, "")
-      .replace("dist/", ""),
-  );
+  const copy = copyOf(root, file);
   if (copied.has(copy)) return copy;
   copied.add(copy);
   const text = readFileSync(file, "utf8").replace(
@@ -156,15 +143,6 @@ function copyDeclarations(file: string): string {
   );
   write(copy, text);
   return copy;
-}
-
-function relativeWithSlashes(from: string, to: string): string {
-  return relative(from, to).replaceAll(sep, "/");
-}
-
-function specifierOf(from: string, to: string): string {
-  const path = relativeWithSlashes(dirname(from), to).replace(/\.d\.ts$/u, ".js");
-  return path.startsWith(".") ? path : `./${path}`;
 }
 
 const startedMs = Date.now();
