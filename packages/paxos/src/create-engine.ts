@@ -1,22 +1,19 @@
 import type { Ballot } from "./ballot.ts";
 import { CatchUp } from "./learner/catch-up.ts";
-import { copyOf } from "./copy.ts";
+import { copyOf, fingerprintOf } from "./copy.ts";
 import type { EngineConfig } from "./config.ts";
 import { Core } from "./core.ts";
 import { Election } from "./election/election.ts";
 import type { Engine, MemberChangeOptions, OrderOptions, ProposeResult, Refusal, RemainingInputs } from "./engine.ts";
-import { fingerprintOfEngine } from "./fingerprint.ts";
 import { Follower } from "./acceptor/follower.ts";
-import { hearNodes } from "./hear-nodes.ts";
 import { must } from "./invariants.ts";
 import { Leadership } from "./leader/leadership.ts";
 import { forgetLongLeases, longestGrantMs } from "./reads/lease-length.ts";
 import { RemovalNotifier } from "./membership/leaving.ts";
-import type { MembershipEpoch, Members } from "./membership/members.ts";
+import type { Members, MembershipEpoch } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
 import type { NodeReport } from "./node-report.ts";
 import type { Output } from "./output/output.ts";
-import { createOutput, isSameState, createOutputState, type OutputState } from "./output/output-state.ts";
 import type { EngineActions } from "./engine-actions.ts";
 import type { DurableState } from "./acceptor/record.ts";
 import { measureVoterLag } from "./membership/settled-members.ts";
@@ -88,13 +85,29 @@ class PaxosEngine implements Engine, EngineActions {
       core.electionTimeout.recordSilence(stalledMs, nowMs);
       this.election.start(nowMs);
     }
-    hearNodes(core, this.election, this, reports);
+    this.hearNodes(reports);
     forgetLongLeases(core);
     this.leadership?.tick(wasStalled);
     this.election.tick(this.leadership !== null);
     core.reads.refuseForwarded(nowMs - 2 * core.currentElectionTimeoutMs);
     this.removalNotifier.tick();
     this.deliverLoopback();
+  }
+
+  /** Handles the reports of the host about other nodes (rule 27). */
+  private hearNodes(reports: readonly NodeReport[]): void {
+    const { core } = this;
+    for (const report of reports) {
+      const { node, incarnation, isAlive, claimedBallot } = report;
+      const { leadership } = this;
+      if (leadership !== null && core.isMember(node, incarnation)) {
+        core.peers.recordReport(report);
+        // A quorum has promised the higher ballot. So nothing more can be chosen in the ballot of
+        // this node.
+        if (isAlive && claimedBallot > leadership.ballot) this.resign("another node leads in a higher ballot", 0);
+      }
+      this.election.hear(report);
+    }
   }
 
   get dueMs(): number {
@@ -267,7 +280,28 @@ class PaxosEngine implements Engine, EngineActions {
   }
 
   fingerprint(future: RemainingInputs = { ticks: true, syncs: true }): string {
-    return fingerprintOfEngine(this.core, this.election, this.leadership, future);
+    const { core, election, leadership } = this;
+    const { acceptor, learner } = core;
+    return fingerprintOf([
+      acceptor.promised,
+      acceptor.voteBallot,
+      acceptor.startSlot,
+      acceptor.acceptedTo,
+      core.votes,
+      acceptor.entriesAboveGap(),
+      [...acceptor.faulty],
+      learner.chosenTo,
+      learner.appliedTo,
+      learner.knownMemberships,
+      core.durability.durable.promised,
+      core.durability.durable.voteBallot,
+      core.durability.durable.acceptedTo,
+      core.durability.durable.chosenTo,
+      future.syncs ? core.durability.pending() : core.durability.isAllDurable,
+      future.ticks ? election.state() : election.nextBallot(),
+      leadership?.state() ?? null,
+      leadership?.accepts?.watermarks() ?? null,
+    ]);
   }
 
   // ── roles ──
@@ -391,4 +425,74 @@ class PaxosEngine implements Engine, EngineActions {
     const { core } = this;
     while (core.loopback.length > 0) this.dispatch(core.sender, core.loopback.shift()!);
   }
+}
+
+/**
+ * The fields of an output that describe the engine's state. Every output has them, even if they
+ * have not changed.
+ */
+type OutputState = Pick<
+  Output,
+  "chosenTo" | "membership" | "leader" | "openBallot" | "leaseUntilMs" | "promised" | "damage"
+>;
+
+/** Returns the present state of an engine, for its next output. */
+function createOutputState(core: Core, leader: number, openBallot: Ballot, leaseUntilMs: number): OutputState {
+  const { acceptor, learner } = core;
+  const { promised, damage } = acceptor;
+  return {
+    chosenTo: learner.chosenTo,
+    membership: learner.membership,
+    leader,
+    openBallot,
+    leaseUntilMs,
+    promised,
+    damage,
+  };
+}
+
+/**
+ * Whether `state` still describes the engine. This function compares single fields, because
+ * creating a new state object in every turn would cost time.
+ */
+function isSameState(
+  state: OutputState,
+  { acceptor, learner }: Core,
+  leader: number,
+  openBallot: Ballot,
+  leaseUntilMs: number,
+): boolean {
+  return (
+    state.chosenTo === learner.chosenTo &&
+    state.membership === learner.membership &&
+    state.leader === leader &&
+    state.openBallot === openBallot &&
+    state.leaseUntilMs === leaseUntilMs &&
+    state.promised === acceptor.promised &&
+    state.damage === acceptor.damage
+  );
+}
+
+/**
+ * Creates an output from `state` and from everything that was queued since the last output. This
+ * function runs often, so it copies each field by name, which is much faster than `...state`.
+ */
+function createOutput(state: OutputState, core: Core, seq: number): Output {
+  return {
+    chosenTo: state.chosenTo,
+    membership: state.membership,
+    leader: state.leader,
+    openBallot: state.openBallot,
+    leaseUntilMs: state.leaseUntilMs,
+    promised: state.promised,
+    damage: state.damage,
+    sender: core.sender,
+    sends: core.sends.takeAll(),
+    supply: core.supplyRequests.takeAll(),
+    records: core.durability.records.takeAll(),
+    seq,
+    chosen: core.learner.chosen.takeAll(),
+    reads: core.reads.answers.takeAll(),
+    events: core.events.takeAll(),
+  };
 }

@@ -12,7 +12,8 @@ import { NodeProcess, type NodeProcessOptions, type NodeProcessWorld } from "./n
 import { Process } from "./process.ts";
 import { quorumZoneOf } from "./quorum-rule.ts";
 import type { ListeningSide } from "./socket-pair.ts";
-import { checkUpgrade } from "./upgrade-check.ts";
+import type { Report } from "../facts/catalogue.ts";
+import type { Coverage } from "../facts/coverage.ts";
 
 /** Time until the operator notices that the peers ignore a node with an old copy of its disk. */
 const OLD_COPY_NOTICED_MS = 1500;
@@ -404,5 +405,27 @@ export class SimulatedNode {
       this.kill();
       this.start();
     });
+  }
+}
+
+interface UpgradedCluster {
+  readonly coverage: Coverage;
+  readonly report: Report;
+  readonly nodes: readonly { readonly incarnation: number; readonly hasNextRelease: boolean }[];
+}
+
+/**
+ * Checks G7: when a new version of a state machine comes into force on a node, every voter runs a
+ * release that supports it. `state` is the state of the node's replica.
+ */
+function checkUpgrade({ coverage, report, nodes }: UpgradedCluster, state: ReplicaState): void {
+  // The node may already know a later membership. Its voters may differ from those at the slot
+  // where the version came into force, so nothing can be checked.
+  if (state.membership.slot > state.appliedTo) return;
+  coverage.hit("machines upgraded");
+  for (const { node, incarnation } of state.membership.members.voters) {
+    const voter = nodes[node - 1]!;
+    if (voter.incarnation !== incarnation || voter.hasNextRelease) continue;
+    report("G7", `a new version of a machine is in force, and node ${node} votes without supporting it`);
   }
 }

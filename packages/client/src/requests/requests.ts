@@ -14,15 +14,14 @@ import { FINAL_CODES, parseCode } from "./final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { Link } from "../connections/link.ts";
-import { RecentBytes, reduceBytes } from "../connections/recent-bytes.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
 import {
+  chooseResponder,
+  type OnEnd,
   Request,
   type RequestContent,
   requestError,
   type RequestOwner,
-  chooseResponder,
-  type OnEnd,
   timeoutError,
 } from "./request.ts";
 import { RequestQueue } from "./request-queue.ts";
@@ -396,5 +395,30 @@ export class Requests implements RequestOwner {
     request.end(error, reply);
     if (wasUnnumbered) this.#unnumbered.removeEnded();
     if (this.#unnumbered.size > 0) this.#sendUnnumbered();
+  }
+}
+
+/** After this many milliseconds, bytes count half. */
+const HALF_LIFE_MS = 1000;
+
+/** Returns how much `bytes` still count after `ageMs` milliseconds. */
+function reduceBytes(bytes: number, ageMs: number): number {
+  return bytes * 0.5 ** (ageMs / HALF_LIFE_MS);
+}
+
+/** Measures how many bytes a group has recently sent. */
+class RecentBytes {
+  #bytes = 0;
+  #reducedMs = 0;
+
+  add(bytes: number): void {
+    this.#bytes += bytes;
+  }
+
+  /** Reduces the number of bytes by the time since the last call, and returns it. */
+  reduce(nowMs: number): number {
+    this.#bytes = reduceBytes(this.#bytes, nowMs - this.#reducedMs);
+    this.#reducedMs = nowMs;
+    return this.#bytes;
   }
 }

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/machine";
+import { type Clock, type Composite, QuorateError } from "@quorate/machine";
 import { InvariantError, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { RetryingDisk } from "../disk/retrying-disk.ts";
@@ -7,20 +7,26 @@ import { CallbackQueue } from "../replica/callback-queue.ts";
 import { Counters } from "../replica/counters.ts";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { OldCopy, Relay } from "../transport/transport.ts";
-import { createAnnouncement } from "./announcement.ts";
+import type { Announcement, OldCopy, Relay } from "../transport/transport.ts";
 import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
 import { checkOptions, type HostOptions, type ReplicaOptions } from "./host-options.ts";
 import type { Host, HostStatus, StoredGroup } from "./host-interface.ts";
-import { createHostParts, type HostParts } from "./host-parts.ts";
 import { writeIdentity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
-import { explainOldCopy } from "./old-copy.ts";
 import { PendingGroups } from "./pending-groups.ts";
 import { SleepGuard } from "./sleep-guard.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 import { PeerDirectory } from "../replica/peer-directory.ts";
+import { ClusterFormation } from "./cluster-formation.ts";
+import { Groups } from "./groups.ts";
+import { LogBudget } from "./log-budget.ts";
+import { MessageRouter } from "./message-router.ts";
+import { NodeWatch } from "./node-watch.ts";
+import { createSnapshotTransfers, type SnapshotTransfers } from "./snapshot-transfers.ts";
+import { ReplayBudget } from "./replay-budget.ts";
+import type { LogLimits } from "../limits.ts";
+import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
 
 /**
  * Starts a host and returns it immediately. In later turns, the host claims its data folder, reads
@@ -363,4 +369,123 @@ class RunningHost implements Host {
     for (const { done } of this.#pendingGroups.takeAll()) this.#callbacks.refuse(done, this.#endError());
     this.#options.transport.close();
   }
+}
+
+/** The parts of a host that exist once its data folder is open. */
+interface HostParts extends SnapshotTransfers {
+  readonly folder: OpenedFolder;
+  readonly formation: ClusterFormation;
+  readonly groups: Groups;
+  readonly logBudget: LogBudget;
+  readonly nodeWatch: NodeWatch;
+  readonly replayBudget: ReplayBudget;
+  readonly router: MessageRouter;
+}
+
+/** What the parts need from their host. */
+interface HostPartsContext {
+  readonly options: HostOptions;
+  readonly life: number;
+  readonly schedule: TurnSchedule;
+  readonly pendingGroups: PendingGroups;
+  readonly callbacks: CallbackQueue;
+  readonly counters: Counters;
+  readonly directory: PeerDirectory;
+  sender(): Sender;
+  isLeaseValid(validUntilMs: number): boolean;
+  receiveOldCopy(message: OldCopy): void;
+  /** Why the host has stopped; `null` while it runs. */
+  stopError(): QuorateError | null;
+  /** Stops the node. */
+  fail(error: QuorateError): void;
+}
+
+/** Creates the parts of a host and connects them. */
+function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostParts {
+  const { options, schedule, pendingGroups, stopError } = context;
+  const shared = {
+    ...context,
+    folder,
+    wake: () => schedule.wake(),
+    wakeGroup: (group: number) => schedule.wakeGroup(group),
+    wakeAll: () => schedule.wakeAll(),
+    replica: (group: number): GroupReplica | undefined => groups.replicas.get(group),
+  };
+  const nodeWatch = new NodeWatch(shared);
+  const transfers = createSnapshotTransfers({
+    ...shared,
+    snapshots: folder.snapshots,
+    leaderOf: (group) => nodeWatch.leaderOf(group),
+  });
+  const groups = new Groups({
+    ...shared,
+    ...transfers,
+    heardNodes: nodeWatch,
+    onLeft: (group, claim) => {
+      pendingGroups.remove(group);
+      if (claim !== null) nodeWatch.setOwnClaim(claim);
+    },
+  });
+  const formation = new ClusterFormation(folder.identity, { ...shared, isEnded: () => stopError() !== null });
+  const router = new MessageRouter({
+    ...shared,
+    ...transfers,
+    formation,
+    groups,
+    nodeWatch,
+    isWanted: (group) => pendingGroups.has(group),
+  });
+  const logBudget = new LogBudget(options.clock, options.limits, folder, groups.replicas);
+  const replayBudget = new ReplayBudget(options.clock, options.limits, folder.snapshots, groups.replicas);
+  return { folder, formation, groups, logBudget, nodeWatch, replayBudget, router, ...transfers };
+}
+
+/**
+ * Returns what a node announces to its peers: its state machines, limits and settings, and whether
+ * its disk or its memory is full.
+ */
+function createAnnouncement(
+  composites: Iterable<Composite>,
+  limits: LogLimits,
+  walLimits: WalLimits,
+  diskFull: boolean,
+  memoryFull: boolean,
+): Announcement {
+  const compositeList = [...composites];
+  const machines = compositeList.flatMap((composite) => composite.machines);
+  const machinesByName = new Map(machines.map((machine) => [machine.name, machine]));
+  return {
+    kind: "announcement",
+    machines: [...machinesByName.values()].sort((one, other) => (one.name < other.name ? -1 : 1)),
+    limits: { commandBytesMax: limits.commandBytesMax, entryBytesMax: entryBytesMax(walLimits) },
+    settings: Object.fromEntries(compositeList.flatMap((composite) => Object.entries(composite.limits))),
+    addresses: [],
+    diskFull,
+    ...(memoryFull ? { memoryFull } : {}),
+  };
+}
+
+/** The disk and the process of this node. */
+interface OwnProcess {
+  readonly incarnation: number;
+  readonly life: number;
+  /** The last write unit on the disk when this process started. */
+  readonly unitAtStart: number;
+}
+
+/**
+ * Returns why a peer's report proves that the disk of this node is an old copy (rule 14); `null` if
+ * it does not prove that. Votes may be missing on an old copy.
+ *
+ * The write units of each disk are numbered. `unit` is the last write unit of this disk that the
+ * peer has heard of. If the last write unit on the disk had a lower number when this process
+ * started, the disk is an old copy. A report about another disk (`incarnation`) or another process
+ * (`life`) proves nothing.
+ */
+function explainOldCopy(
+  { incarnation, life, unit }: OldCopy,
+  { incarnation: ownIncarnation, life: ownLife, unitAtStart }: OwnProcess,
+): string | null {
+  if (incarnation !== ownIncarnation || life !== ownLife || unit <= unitAtStart) return null;
+  return `a peer heard of write unit ${unit}, but this process started with write unit ${unitAtStart}`;
 }

@@ -3,13 +3,13 @@ import type { Disk, Done } from "../disk/disk.ts";
 import { diskFailed } from "../disk/disk-errors.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logNewer, wrongCluster } from "../errors.ts";
-import { getSegmentHeader, parseSegmentName, segmentPath, WAL_FOLDER, WAL_VERSION, CONTENT_BYTES } from "./format.ts";
+import { CONTENT_BYTES, getSegmentHeader, parseSegmentName, segmentPath, WAL_FOLDER, WAL_VERSION } from "./format.ts";
 import {
   fileOffset,
+  findWrittenEnd,
   type SectorStates,
   type SegmentContent,
   type UnexpectedStamp,
-  findWrittenEnd,
 } from "./sector-stamp.ts";
 import { FIRST_UNIT_OFFSET, type Segment, segmentOf, UNFINISHED_SUFFIX } from "./segment.ts";
 import { SegmentReader, unconfirmedReadErrors } from "./segment-reader.ts";
@@ -18,9 +18,8 @@ import { StraySectors } from "./stray-sectors.ts";
 import { repairSegment } from "./repair-segment.ts";
 import type { Recovery, RecoveryOptions } from "./recovered.ts";
 import { RecoveredGroups } from "./recovered-groups.ts";
-import type { Gap, RecoveryStep } from "./recovery-steps.ts";
 import { classifyEnd, isTorn, type LogEnd, type LogTail } from "./torn-or-corrupt.ts";
-import { findUnits, type FoundUnit, readWithoutHeader, readUnit, findIntactRecords } from "./unit-reader.ts";
+import { findIntactRecords, findUnits, type FoundUnit, readUnit, readWithoutHeader } from "./unit-reader.ts";
 
 /**
  * Reads all segments and repairs the end of the log. Classifies damage as torn (the write was never
@@ -386,4 +385,40 @@ class Recoverer {
   #closeFiles(closed: () => void): void {
     runInOrder(this.#segments, ({ file }, next) => file.close(() => next(null, undefined)), closed);
   }
+}
+
+/**
+ * Recovery reads the log twice: first to find the write units, then to read their records. A step
+ * tells the second pass how to handle one part of the log. The steps are in log order.
+ */
+type RecoveryStep =
+  | {
+      readonly kind: "unit";
+      readonly unit: FoundUnit;
+      /** Whether this is the last unit of the log. */
+      readonly isLast: boolean;
+    }
+  /** The part of a gap (a place where write units are missing) that lies in one segment. */
+  | {
+      readonly kind: "gap-part";
+      readonly from: number;
+      readonly end: number;
+      readonly gap: Gap;
+      /** Whether this is the first part of the gap. */
+      readonly isFirst: boolean;
+      /** Whether this is the last part of the gap. */
+      readonly isLast: boolean;
+    }
+  | { readonly kind: "tail"; readonly tail: LogTail };
+
+/**
+ * A place where synced write units are missing: the numbers of the units before and after it do not
+ * follow each other, or the first units of the log are missing. A gap may span several segments.
+ */
+interface Gap {
+  readonly unitsMissing: number;
+  /** Size of the gap in bytes, in all its segments together. */
+  bytes: number;
+  /** Whether only one unit is missing, and its records could be read despite its damaged header. */
+  isReadable: boolean;
 }

@@ -22,7 +22,6 @@ import {
 import { NET_LIMITS, type NetLimits } from "../limits.ts";
 import type { OpenSocket, Socket, SocketEvents } from "../socket.ts";
 import { AddressBook } from "./address-book.ts";
-import { areSameItems, type OutgoingFrames, takeItems } from "./outgoing-frames.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerStatus } from "./peer-status.ts";
 
@@ -392,4 +391,32 @@ class WebSocketTransport implements PeerTransport {
     }
     return this.#lastSenderItem;
   }
+}
+
+/** The encoded messages for one peer in this turn of the event loop. */
+interface OutgoingFrames {
+  readonly link: PeerLink;
+  /** The items of frames that are full already. */
+  fullFrames: Uint8Array[][];
+  /** The items of the frame that is being filled, and the total size of its messages in bytes. */
+  items: Uint8Array[];
+  bytes: number;
+  /**
+   * The last item in `items` that names a sender. The messages after it come from that sender. Null
+   * if there is none yet.
+   */
+  sender: Uint8Array | null;
+}
+
+/** Returns the items of the frame that is being filled, and begins an empty frame. */
+function takeItems(peer: OutgoingFrames): Uint8Array[] {
+  const { items } = peer;
+  peer.items = [];
+  peer.bytes = 0;
+  peer.sender = null;
+  return items;
+}
+
+function areSameItems(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean {
+  return a.length === b.length && a.every((part, index) => part === b[index]);
 }
