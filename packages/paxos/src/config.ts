@@ -85,6 +85,12 @@ export interface EngineConfig {
    * starts an election. The default is 0.
    */
   readonly priority: number;
+  /**
+   * Whether this engine was started only because a member addressed this node. If no leader does so
+   * again, the engine finds out whether it is a member, and reports `removed` if it is not. By
+   * default, a node that has never been a member waits to be added.
+   */
+  readonly isPresumedMember?: boolean;
   readonly limits: EngineLimits;
 }
 

@@ -267,9 +267,13 @@ export class RemovalNotifier {
   /**
    * Whether this node was a member, or has promised a ballot. Leaders send their ballots only to
    * members. So a new member has promised one before it learns its first chosen entry.
+   *
+   * The message that made the host start this engine is dropped, and may have been the last one. For
+   * example, it was meant for the lost disk of this node, which has been replaced since.
    */
   private get mayHaveBeenMember(): boolean {
-    return this.wasMember || this.core.acceptor.promised > 0;
+    const { acceptor, config } = this.core;
+    return this.wasMember || acceptor.promised > 0 || config.isPresumedMember === true;
   }
 
   private get isMember(): boolean {
