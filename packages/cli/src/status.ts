@@ -26,6 +26,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...differencesIn(answers),
         ...groupProblemsIn(answers),
         ...lostVotesIn(answers),
+        ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
         ...unresolvedPeersIn(answers),
       ])
@@ -87,6 +88,20 @@ function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {
           .split("\n")
           .map((line) => `node ${node} ${line}`),
   );
+}
+
+function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const inMebibytes = (bytes: unknown): number => Math.round(Number(bytes) / 2 ** 20);
+  return answers.flatMap(({ node, memory = "ok", memoryBytes, memoryBytesMax, oversizedKeys = 0 }) => {
+    const use = `node ${node} uses ${inMebibytes(memoryBytes)} of ${inMebibytes(memoryBytesMax)} MiB of memory`;
+    const effect = `${memory === "full" ? ", so" : ". At 75 %,"} writes that need more are refused`;
+    return [
+      ...(memory === "ok" ? [] : [`${use}${effect}: delete data, or give it more memory`]),
+      ...(oversizedKeys === 0
+        ? []
+        : [`node ${node} has ${oversizedKeys} keys that are too large to read; see its log`]),
+    ];
+  });
 }
 
 /** Returns which nodes can never vote again in the main group, and what to do. */

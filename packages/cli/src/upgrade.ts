@@ -7,6 +7,7 @@ import { QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
+import { type Conversion, convertKeys, countKeys, findKeyedMachines, type KeyVersions } from "./key-versions.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
@@ -16,21 +17,17 @@ interface ActivateOptions extends CommonOptions {
   readonly force: boolean;
 }
 
-/** Adds the commands `quorate upgrade status` and `activate`. */
+/** Adds the commands `quorate upgrade status`, `convert` and `activate`. */
 export function addUpgrade(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("upgrade");
   withCommon(group.command("status"))
     .description("show which versions of state machines are in use, and for which nodes an upgrade waits")
-    .action(async (options: CommonOptions) => {
-      const answers = await withCluster(options, ({ client }) => askAll(client, options));
-      const versions = answers.filter(({ why }) => why === undefined).map(versionsOf);
-      if (options.json) return printJson(versions);
-      printTable(
-        ["node", "in force", "supports"],
-        versions.map((each) => Object.values(each).slice(0, 3)),
-      );
-      for (const line of describePendingUpgrades(answers)) print(line);
-    });
+    .action((options: CommonOptions) => withCluster(options, (quorate) => showStatus(quorate, options)));
+  withCommon(group.command("convert"))
+    .description(
+      "store all keys of keyed state machines in the version in force, so that a release may drop its upgrade",
+    )
+    .action((options: CommonOptions) => withCluster(options, (quorate) => convertAll(quorate, options)));
   withCommon(group.command("activate"))
     .description("use the newest versions of state machines now; normally this happens once all nodes support them")
     .option(
@@ -46,6 +43,67 @@ export function addUpgrade(program: Command, withCommon: (command: Command) => C
       if (options.json) printJson({ activated: true });
       else print("the newest versions are in force");
     });
+}
+
+async function showStatus(quorate: Quorate, options: CommonOptions): Promise<void> {
+  const answers = await askAll(quorate.client, options);
+  const versions = answers.filter(({ why }) => why === undefined).map(versionsOf);
+  const { keyed, keyedProblem } = await countAllKeys(quorate, answers, options);
+  if (options.json) return printJson(versions.map((each) => ({ ...each, keyed, keyedProblem })));
+  printTable(
+    ["node", "in force", "supports"],
+    versions.map((each) => Object.values(each).slice(0, 3)),
+  );
+  for (const line of describePendingUpgrades(answers)) print(line);
+  for (const { machine, keys, outdated } of keyed) {
+    const counts = Object.entries(keys).map(([version, count]) => `${count} of version ${version}`);
+    const advice = outdated === 0 ? "" : `. To convert the older ones, run: quorate upgrade convert`;
+    print(`keys of ${machine}: ${counts.join(", ") || "none"}${advice}`);
+  }
+  if (keyedProblem !== "") print(`the keys could not be counted: ${keyedProblem}`);
+}
+
+/** The status of the nodes matters most when something is down, so an error here does not fail the command. */
+async function countAllKeys(
+  quorate: Quorate,
+  answers: readonly NodeAnswer[],
+  options: CommonOptions,
+): Promise<{ readonly keyed: readonly KeyVersions[]; readonly keyedProblem: string }> {
+  const keyed: KeyVersions[] = [];
+  const why = explainMissingLeader(answers);
+  if (why !== "") return { keyed, keyedProblem: answers.some(({ groups = 0 }) => groups !== 0) ? why : "" };
+  const problems: string[] = [];
+  const note = (error: unknown): [] => {
+    if (!(error instanceof QuorateError)) throw error;
+    problems.push(error.message);
+    return [];
+  };
+  for (const machine of await findKeyedMachines(quorate, timeoutOf(options)).catch(note))
+    await countKeys(quorate, machine, timeoutOf(options)).then((counted) => keyed.push(counted), note);
+  return { keyed, keyedProblem: problems.join("; ") };
+}
+
+/** The number of failed keys that the error of `convert` names. */
+const NAMED_KEYS_MAX = 10;
+
+async function convertAll(quorate: Quorate, options: CommonOptions): Promise<void> {
+  const conversions: Conversion[] = [];
+  for (const machine of await findKeyedMachines(quorate, timeoutOf(options))) {
+    const conversion = await convertKeys(quorate, machine, timeoutOf(options));
+    conversions.push(conversion);
+    if (!options.json) print(`keys of ${machine}: ${conversion.converted} converted`);
+  }
+  if (options.json) printJson(conversions);
+  else if (conversions.length === 0) print("the cluster has no keyed state machines");
+  const failures = conversions
+    .filter(({ failed }) => failed.length > 0)
+    .map(({ machine, failed }) => {
+      const names = failed.slice(0, NAMED_KEYS_MAX).map((key) => JSON.stringify(key));
+      return `"upgrade" of ${machine} threw for ${failed.length} keys, such as ${names.join(", ")}`;
+    });
+  if (failures.length === 0) return;
+  const advice = "They are unchanged. Read one to see the error, correct the function, and run this command again";
+  throw new QuorateError("UPGRADE_FAILED", "not-applied", `${failures.join("; ")}. ${advice}`);
 }
 
 function versionsOf(answer: NodeAnswer): Readonly<Record<string, string | number>> {

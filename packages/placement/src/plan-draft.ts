@@ -63,7 +63,9 @@ export class PlanDraft {
       if (report?.hasLostPromises === true)
         this.notes.add(`Node ${node} gets no replicas, because its disk has lost data. Give the node an empty folder.`);
       if (report?.diskFull === true)
-        this.notes.add(`Node ${node} gets no replicas, because its disk has too little free space.`);
+        this.notes.add(
+          `Node ${node} gets no replicas, because its disk has too little free space, or its memory is full.`,
+        );
     }
     for (const group of groups) {
       if (group.leader === 0) this.notes.add("no node reports that it leads, so nothing is done", group.group);

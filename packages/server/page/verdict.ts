@@ -90,6 +90,8 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   const problems: string[] = [];
   if (report["diskFull"] === 1)
     problems.push(`Node ${id}: the disk is full. Free some space; writes resume by themselves.`);
+  if (report["memory"] === "low") problems.push(`Node ${id}: memory is running low.`);
+  if (report["memory"] === "full") problems.push(`Node ${id}: the memory is full. Delete data, or give it more.`);
   if (report["shortage"]) problems.push(`Node ${id} lacks ${report["shortage"]}.`);
   if (report["vote"] === "lost") problems.push(`Node ${id} lost its record of votes. Replace it: quorate member.`);
   if (report["damagedPlaces"])

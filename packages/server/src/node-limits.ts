@@ -9,11 +9,22 @@ import {
 import { QuorateError } from "@quorate/machine";
 import { NET_LIMITS, type PerClientLimits } from "@quorate/net";
 
+/** The limit for the memory of a node. */
+export interface MemoryLimits {
+  /**
+   * The memory that the process may use for its heap and its buffers, in bytes. The node warns at 60 %
+   * of it, and refuses writes that need memory at 75 %. The same holds for the heap alone, and for the
+   * memory of the machine or container. The default is 0: idle keys of keyed machines then count
+   * against the size of the heap.
+   */
+  readonly memoryBytesMax: number;
+}
+
 /**
  * All numeric limits of a node: those of its replicas, its write-ahead log, its snapshots and its
  * clients.
  */
-export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimits;
+export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimits & MemoryLimits;
 
 const { connectionsPerAddressMax, inFlightBytesMax } = NET_LIMITS;
 
@@ -24,6 +35,7 @@ export const NODE_LIMITS: NodeLimits = {
   ...SNAPSHOT_DEFAULTS,
   connectionsPerAddressMax,
   inFlightBytesMax,
+  memoryBytesMax: 0,
 };
 
 /**

@@ -19,6 +19,8 @@ import { createNodePages } from "./http/node-pages.ts";
 import type { HttpHandler } from "./http/pages.ts";
 import { entryDescriber } from "./live/describe-entry.ts";
 import { LogTrace } from "./live/log-trace.ts";
+import { MemoryGuard } from "./memory-guard.ts";
+import { createMemoryMeter } from "./memory-meter.ts";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
@@ -49,6 +51,9 @@ export class NodeParts {
   readonly #trace: LogTrace;
   readonly #transport: NodePeerTransport;
   readonly #node: AssembledNode;
+  /** `null` until the port is open. */
+  #memory: MemoryGuard | null = null;
+  #stopMemoryChecks: () => void = () => undefined;
   #listener: Listener | null = null;
   readonly #addressesFile: AddressesFile;
 
@@ -77,6 +82,7 @@ export class NodeParts {
     const listener = await this.#listen();
     this.#listener = listener;
     this.#security.reloadOnChange(listener);
+    this.#guardMemory();
     const started = this.#node.start();
     this.#pollNode();
     let replica: Replica;
@@ -112,7 +118,15 @@ export class NodeParts {
     this.#observation.emit({ kind: "stopped" });
   }
 
+  #guardMemory(): void {
+    const { memoryBytesMax } = this.#settings.limits;
+    const emit = this.#observation.emit.bind(this.#observation);
+    this.#memory = new MemoryGuard(createMemoryMeter(), memoryBytesMax, this.#options.machines ?? [], emit);
+    this.#stopMemoryChecks = this.#memory.start();
+  }
+
   async #release(): Promise<void> {
+    this.#stopMemoryChecks();
     this.#security.close();
     await this.#addressesFile.close();
     await new Promise<void>((resolve) => this.#listener!.close(resolve));
@@ -156,6 +170,8 @@ export class NodeParts {
     const { groups, leaseMs, repairAfterMs } = this.#options;
     const { initialNodes, zone, limits, electionTimeoutMs } = this.#settings;
     const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT };
+    const isMemoryFull = (): boolean => this.#memory?.level === "full";
+    const hostLimits = { limits, walLimits: limits, snapshotLimits: limits, protocol, isMemoryFull };
     return assembleNode({
       disk: this.#observation.disk,
       transport: this.#observation.observeTransport(this.#transport),
@@ -174,7 +190,7 @@ export class NodeParts {
       leaseMs,
       repairAfterMs,
       upgradesAutomatically: upgrades !== "manual",
-      hostLimits: { limits, walLimits: limits, snapshotLimits: limits, protocol },
+      hostLimits,
       portLimits: connectionLimits(this.#options, this.#settings),
       hooks: this.#createHooks(),
     });
@@ -204,7 +220,11 @@ export class NodeParts {
         if (onWaiting !== undefined) onWaiting(what);
         else if (isNew) printLine(`node ${id} does not serve yet: it ${what}`);
       },
-      moreStatus: () => ({ ...this.#counters(), unresolvedPeers: this.#describeUnresolvedPeers().join("\n") }),
+      moreStatus: () => ({
+        ...this.#counters(),
+        ...this.#memory?.status(),
+        unresolvedPeers: this.#describeUnresolvedPeers().join("\n"),
+      }),
     };
   }
 
@@ -276,6 +296,7 @@ export class NodeParts {
       replica: this.#node.replica,
       transport: this.#transport,
       clients: this.#node.clients,
+      memory: this.#memory!,
       counters: this.#counters(),
       certificateEndsMs: this.#security.certificateEndsMs(),
       groups: this.#node.keyedGroups.counts,

@@ -15,6 +15,13 @@ export interface ReplicaReport {
   readonly logDiskBytes: number;
   /** 1 while writes wait for disk space; else 0. */
   readonly diskFull: number;
+  /** `low`: the node uses 60 % of `memoryBytesMax`. `full`: 75 %, so writes that need memory are refused. */
+  readonly memory?: "ok" | "low" | "full";
+  /** The use of the memory limit that the node is closest to, and that limit. */
+  readonly memoryBytes?: number;
+  readonly memoryBytesMax?: number;
+  /** Number of keys of keyed machines whose state is too large to read as a whole. */
+  readonly oversizedKeys?: number;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
   /** Number of places in the log that could not be read when the process started. */

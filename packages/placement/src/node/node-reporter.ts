@@ -55,7 +55,7 @@ export class NodeReporter {
       life,
       upMs: Math.round(nowMs - this.#startedMs),
       silences: silences.map((silence) => ({ node: silence.node, silentMs: Math.round(silence.silentMs) })),
-      diskFull: this.#spaceShortage.lasts(nowMs, nowMs - status.noSpaceAgeMs) || status.diskFull,
+      diskFull: this.#spaceShortage.lasts(nowMs, nowMs - status.noSpaceAgeMs) || status.diskFull || status.memoryFull,
       hasLostPromises,
       machines,
       groups: [

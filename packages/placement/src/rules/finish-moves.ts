@@ -54,7 +54,9 @@ function sortNonVoters({ nodes }: PlanDraft, { voters, nonVoters }: GroupState):
 /** Returns why a non-voter will not get all data; null if it has them, or if it probably will. */
 function findObstacle({ nodes }: PlanDraft, { member, health, hasCaughtUp }: MemberState): string | null {
   if (health === "lost") return "its replica is lost";
-  return !hasCaughtUp && nodes.isDiskFull(member.node) ? "the disk of its node has too little free space" : null;
+  return !hasCaughtUp && nodes.isDiskFull(member.node)
+    ? "the disk of its node has too little free space, or its memory is full"
+    : null;
 }
 
 function remove(draft: PlanDraft, group: GroupState, { member }: MemberState, why: string): void {

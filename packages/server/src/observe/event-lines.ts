@@ -1,3 +1,4 @@
+import type { MemoryUse } from "../memory-meter.ts";
 import type { NodeEvent } from "./node-event.ts";
 
 /** Levels of log lines, from the least to the most important one. */
@@ -12,6 +13,16 @@ interface EventLine<E> {
 
 function joinIds(nodes: readonly number[]): string {
   return nodes.length === 0 ? "none" : nodes.join(", ");
+}
+
+const MORE_MEMORY: Readonly<Record<MemoryUse["limit"], string>> = {
+  heap: "a larger heap (NODE_OPTIONS=--max-old-space-size=MIB)",
+  memoryBytesMax: "a higher --limit memoryBytesMax",
+  machine: "more memory in its machine or container",
+};
+
+function describeMemory({ usedBytes, limitBytes }: MemoryUse): string {
+  return `uses ${Math.round(usedBytes / 2 ** 20)} of ${Math.round(limitBytes / 2 ** 20)} MiB of memory`;
 }
 
 /** The log line of each kind of event. */
@@ -47,6 +58,18 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "disk-slow": { level: "warn", text: ({ ms }) => `the disk took ${ms} ms for one write to the log` },
   "disk-full": { level: "error", text: () => "the disk is full: free some space, writes then resume by themselves" },
   "disk-has-space": { level: "info", text: () => "the disk has space again" },
+  "memory-low": {
+    level: "warn",
+    text: (use) =>
+      `${describeMemory(use)}. At 75 %, writes that need more are refused: delete data, add nodes, or restart it with ${MORE_MEMORY[use.limit]}`,
+  },
+  "memory-full": {
+    level: "error",
+    text: (use) =>
+      `${describeMemory(use)}, so writes that need more are refused: delete data, or restart it with ${MORE_MEMORY[use.limit]}`,
+  },
+  "memory-ok": { level: "info", text: describeMemory },
+  "keys-need-attention": { level: "warn", text: ({ machine, what }) => `state machine ${machine}: ${what}` },
   checkpoint: { level: "debug", text: ({ slot, ms }) => `wrote a checkpoint up to slot ${slot} in ${ms} ms` },
   "snapshot-sent": {
     level: "info",

@@ -2,6 +2,7 @@ import type { Host, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts } from "@quorate/cluster";
+import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
 import type { Observation } from "./observation.ts";
 import type { StateCounts } from "./state-counter.ts";
@@ -14,6 +15,7 @@ export interface MetricSources {
   readonly replica: Replica | null;
   readonly transport: PeerTransport;
   readonly clients: ClientPort;
+  readonly memory: Pick<MemoryGuard, "level" | "use" | "oversizedKeys">;
   readonly counters: Readonly<Record<string, number>>;
   /** When the certificate of the node expires, in milliseconds since 1970; `null` without TLS. */
   readonly certificateEndsMs: number | null;
@@ -228,6 +230,30 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "1 if the disk has no space for the log, so that the node refuses writes, otherwise 0.",
     read: ({ host }) => flagSample(host.status().diskFull),
+  },
+  {
+    name: "quorate_memory_used_bytes",
+    type: "gauge",
+    help: "Memory that counts against the limit that the node is closest to, without garbage.",
+    read: ({ memory }) => singleSample(memory.use.usedBytes),
+  },
+  {
+    name: "quorate_memory_limit_bytes",
+    type: "gauge",
+    help: "That limit. The node warns at 60 % of it, and refuses writes that need memory at 75 %.",
+    read: ({ memory }) => singleSample(memory.use.limitBytes),
+  },
+  {
+    name: "quorate_memory_full",
+    type: "gauge",
+    help: "1 if writes that need memory are refused because of this node, otherwise 0.",
+    read: ({ memory }) => flagSample(memory.level === "full"),
+  },
+  {
+    name: "quorate_oversized_keys",
+    type: "gauge",
+    help: "Keys of keyed state machines whose state is too large to read or watch as a whole.",
+    read: ({ memory }) => singleSample(memory.oversizedKeys),
   },
   {
     name: "quorate_checkpoint_slot",

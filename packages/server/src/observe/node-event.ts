@@ -1,4 +1,5 @@
 import type { QuorateError } from "@quorate/machine";
+import type { MemoryUse } from "../memory-meter.ts";
 
 /** Something that happened on a node and that an operator may want to know about. */
 export type NodeEvent =
@@ -38,6 +39,13 @@ export type NodeEvent =
   /** The disk has no space for the log, so the node refuses writes. */
   | { readonly kind: "disk-full" }
   | { readonly kind: "disk-has-space" }
+  /** The node uses 60 % of a limit of its memory. */
+  | ({ readonly kind: "memory-low" } & MemoryUse)
+  /** It uses 75 %, so its groups refuse writes that need memory. */
+  | ({ readonly kind: "memory-full" } & MemoryUse)
+  | ({ readonly kind: "memory-ok" } & MemoryUse)
+  /** A key of a keyed machine is too large to read, or keys are older than this release supports. */
+  | { readonly kind: "keys-need-attention"; readonly machine: string; readonly what: string }
   /** The state up to `slot` was written to disk. */
   | { readonly kind: "checkpoint"; readonly slot: number; readonly ms: number }
   /** This node sent the whole state to `peer`, which was too far behind to get single entries. */

@@ -1,0 +1,104 @@
+import type { KeyMemory } from "@quorate/machine";
+import type { MemoryMeter, MemorySample, MemoryUse } from "./memory-meter.ts";
+import type { NodeEvent } from "./observe/node-event.ts";
+
+/** `low`: the node warns. `full`: its groups refuse writes that need memory. */
+export type MemoryLevel = "ok" | "low" | "full";
+
+/**
+ * The shares of a limit at which the levels begin. The rest is for garbage, for requests in flight
+ * and for snapshots. V8 gives up on a heap that stays above 80 %.
+ */
+const LOW_SHARE = 0.6;
+const FULL_SHARE = 0.75;
+/** A level ends this far below its beginning, so that it does not flap. */
+const HYSTERESIS = 0.03;
+/** The share of the heap for the decoded states of busy keys, while memory is fine and while it is not. */
+const DECODED_SHARE = 1 / 8;
+const DECODED_SHARE_IF_SHORT = 1 / 32;
+
+/** Milliseconds between two calls of {@link MemoryGuard.check}. */
+const CHECK_MS = 100;
+
+/** Compares the memory of the process with its limits, and lets keyed machines encode their idle keys. */
+export class MemoryGuard {
+  level: MemoryLevel = "ok";
+  use: MemoryUse;
+  readonly #meter: MemoryMeter;
+  readonly #memoryBytesMax: number;
+  readonly #keyed: readonly (readonly [machine: string, memory: KeyMemory])[];
+  readonly #emit: (event: NodeEvent) => void;
+
+  /** @param memoryBytesMax - see `MemoryLimits`. */
+  constructor(
+    meter: MemoryMeter,
+    memoryBytesMax: number,
+    machines: readonly { readonly name: string; readonly keyMemory?: KeyMemory }[],
+    emit: (event: NodeEvent) => void,
+  ) {
+    this.#meter = meter;
+    this.#memoryBytesMax = memoryBytesMax;
+    this.#keyed = machines.flatMap(({ name, keyMemory }) =>
+      keyMemory === undefined ? [] : [[name, keyMemory] as const],
+    );
+    this.#emit = emit;
+    this.use = this.#findTightestUse(meter.read().live);
+  }
+
+  /** The number of keys whose state is too large to be read whole. */
+  get oversizedKeys(): number {
+    return this.#keyed.reduce((sum, [, memory]) => sum + memory.oversizedKeys, 0);
+  }
+
+  status(): Readonly<Record<string, string | number>> {
+    const { level, use, oversizedKeys } = this;
+    return { memory: level, memoryBytes: use.usedBytes, memoryBytesMax: use.limitBytes, oversizedKeys };
+  }
+
+  /** Checks regularly, until the returned function is called. */
+  start(): () => void {
+    const timer = setInterval(() => this.check(performance.now()), CHECK_MS);
+    return () => {
+      clearInterval(timer);
+      this.#meter.close();
+    };
+  }
+
+  check(nowMs: number): void {
+    const decodedBytes = this.#meter.heapBytesMax * (this.level === "ok" ? DECODED_SHARE : DECODED_SHARE_IF_SHORT);
+    for (const [machine, memory] of this.#keyed) {
+      memory.sweep(nowMs, decodedBytes / this.#keyed.length);
+      for (const what of memory.takeWarnings()) this.#emit({ kind: "keys-need-attention", machine, what });
+    }
+    const { live, present } = this.#meter.read();
+    this.use = this.#findTightestUse(live);
+    const level = this.#levelOf(this.use);
+    // Only a collection tells garbage from state. V8 may start the next one too late to refuse
+    // writes in time, or, on a node that refuses them, never.
+    if (level !== "ok" && this.#levelOf(this.#findTightestUse(present)) === "full") this.#meter.requestCollection();
+    if (level === this.level) return;
+    this.level = level;
+    this.#emit({ kind: `memory-${level}`, ...this.use });
+  }
+
+  #levelOf({ usedBytes, limitBytes }: MemoryUse): MemoryLevel {
+    const share = usedBytes / limitBytes;
+    if (share >= FULL_SHARE - (this.level === "full" ? HYSTERESIS : 0)) return "full";
+    return share >= LOW_SHARE - (this.level === "ok" ? 0 : HYSTERESIS) ? "low" : "ok";
+  }
+
+  #findTightestUse({ heapBytes, externalBytes }: MemorySample): MemoryUse {
+    const { heapBytesMax, machineBytes } = this.#meter;
+    const isChosen = this.#memoryBytesMax > 0;
+    // Idle keys are outside of the heap. But the machine may be shared, so without `memoryBytesMax`,
+    // the size of the heap is all that says how much this process may take.
+    const keyBytes = isChosen ? 0 : this.#keyed.reduce((sum, [, memory]) => sum + memory.encodedBytes, 0);
+    const heap: MemoryUse = { usedBytes: heapBytes + keyBytes, limitBytes: heapBytesMax, limit: "heap" };
+    const usedBytes = heapBytes + externalBytes;
+    const whole: MemoryUse =
+      isChosen && this.#memoryBytesMax < machineBytes
+        ? { usedBytes, limitBytes: this.#memoryBytesMax, limit: "memoryBytesMax" }
+        : { usedBytes, limitBytes: machineBytes, limit: "machine" };
+    return heap.usedBytes / heap.limitBytes >= whole.usedBytes / whole.limitBytes ? heap : whole;
+  }
+}

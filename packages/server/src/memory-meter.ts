@@ -1,0 +1,97 @@
+import { totalmem } from "node:os";
+import { constants, PerformanceObserver } from "node:perf_hooks";
+import { getHeapSpaceStatistics, getHeapStatistics } from "node:v8";
+import { measureMemory } from "node:vm";
+import { resourceLimits } from "node:worker_threads";
+
+const MEBI = 1024 * 1024;
+/** After a requested garbage collection, the next one waits this many times as long as it took. */
+const COLLECTION_PAUSE_FACTOR = 20;
+const COLLECTION_PAUSE_MS_MIN = 1_000;
+
+/** Memory of the process, in bytes. */
+export interface MemorySample {
+  /** The old generation of the JavaScript heap. */
+  readonly heapBytes: number;
+  /** Buffers and everything else that the heap keeps alive. */
+  readonly externalBytes: number;
+}
+
+/** The use of the limit that the node is closest to. */
+export interface MemoryUse {
+  readonly usedBytes: number;
+  readonly limitBytes: number;
+  /** What sets the limit. */
+  readonly limit: "heap" | "machine" | "memoryBytesMax";
+}
+
+/** Measures the memory of this process. */
+export interface MemoryMeter {
+  /** The process aborts if the old generation outgrows this size. */
+  readonly heapBytesMax: number;
+  /** The memory of the container, or else of the machine. */
+  readonly machineBytes: number;
+  /** `live` is what survived the last full garbage collection; `present` includes garbage. */
+  read(): { readonly live: MemorySample; readonly present: MemorySample };
+  /** Starts an incremental garbage collection, unless the last one was too recent. */
+  requestCollection(): void;
+  close(): void;
+}
+
+export function createMemoryMeter(): MemoryMeter {
+  let live = takeSample();
+  let nextCollectionMs = 0;
+  const observer = new PerformanceObserver((list) => {
+    if (list.getEntries().some(isFullCollection)) live = takeSample();
+  });
+  observer.observe({ entryTypes: ["gc"] });
+  const collect = async (): Promise<void> => {
+    const startMs = performance.now();
+    nextCollectionMs = Infinity;
+    // Node has no other way to start a collection that does not stop the process for seconds.
+    await measureMemory({ execution: "eager" });
+    const endMs = performance.now();
+    nextCollectionMs = endMs + Math.max(COLLECTION_PAUSE_MS_MIN, (endMs - startMs) * COLLECTION_PAUSE_FACTOR);
+  };
+  return {
+    heapBytesMax: findHeapBytesMax(),
+    machineBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+    read() {
+      const present = takeSample();
+      // V8 frees memory for a while after the collection has ended.
+      live = {
+        heapBytes: Math.min(live.heapBytes, present.heapBytes),
+        externalBytes: Math.min(live.externalBytes, present.externalBytes),
+      };
+      return { live, present };
+    },
+    requestCollection() {
+      // A runtime without `measureMemory` is not asked again. Its own collections still count.
+      if (performance.now() >= nextCollectionMs) collect().catch(() => (nextCollectionMs = Infinity));
+    },
+    close: () => observer.disconnect(),
+  };
+}
+
+function isFullCollection(entry: object): boolean {
+  return (
+    (entry as { readonly detail?: { readonly kind?: number } }).detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR
+  );
+}
+
+function takeSample(): MemorySample {
+  const { used_heap_size: usedBytes, external_memory: externalBytes } = getHeapStatistics();
+  const youngBytes = getHeapSpaceStatistics().find((space) => space.space_name === "new_space")?.space_used_size ?? 0;
+  return { heapBytes: usedBytes - youngBytes, externalBytes };
+}
+
+/**
+ * V8 reports only the sum of both generations. The young one is small by comparison, unless an
+ * option has lowered the old one.
+ */
+function findHeapBytesMax(): number {
+  const options = [process.env["NODE_OPTIONS"] ?? "", ...process.execArgv].join(" ");
+  const mebibytes = [...options.matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g)].at(-1)?.[1];
+  const chosenBytes = Number(mebibytes ?? resourceLimits.maxOldGenerationSizeMb ?? 0) * MEBI;
+  return Math.min(getHeapStatistics().heap_size_limit, chosenBytes || Infinity);
+}
