@@ -3,7 +3,7 @@
  * command's process tree, group and session before anybody saw it there.
  *
  * One mark is a variable in the environment, which `env -i` and process titles erase. The other is
- * the soft limit `RLIMIT_LOCKS`, which Linux no longer enforces (getrlimit(2)) and still passes on.
+ * the soft limit on file locks, which Linux no longer enforces (getrlimit(2)) and still passes on.
  */
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";

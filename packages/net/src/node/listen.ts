@@ -154,7 +154,7 @@ function createServer(
 /**
  * A request whose offer to upgrade counts only for WebSockets. Java and `curl --http2` offer `h2c`,
  * and expect a plain response from a server that declines. Node.js sets and then reads `upgrade` to
- * choose between its events `upgrade` and `request`; `shouldUpgradeCallback` needs Node.js 22.21.
+ * choose between its events `upgrade` and `request`; Node.js 20 has no option for this.
  */
 class Request extends IncomingMessage {
   declare private offersUpgrade: boolean;
