@@ -1,5 +1,6 @@
 import { cannotEncode, flawOfObject, flawOfPrimitive, flawOfProperty, VALUE_DEPTH_MAX } from "../value/flaws.ts";
 import { unifyNans } from "../value/unify-nans.ts";
+import { ObjectMap } from "./object-map.ts";
 import { isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
 import { levelsOf, seal } from "./sealed.ts";
 
@@ -10,8 +11,8 @@ import { levelsOf, seal } from "./sealed.ts";
  * @param replacements - the sealed objects to use in place of others. The copies are added to it.
  * @throws TypeError with the path to the part that cannot be encoded.
  */
-export function adopt<T>(value: T, replacements?: Map<object, object | null>): T {
-  if (isObject(value)) return new Adoption(replacements ?? new Map()).visit(value) as T;
+export function adopt<T>(value: T, replacements?: ObjectMap<object | null>): T {
+  if (isObject(value)) return new Adoption(replacements ?? new ObjectMap()).visit(value) as T;
   const flaw = flawOfPrimitive(value);
   if (flaw !== null) throw cannotEncode([], flaw);
   return value;
@@ -19,12 +20,12 @@ export function adopt<T>(value: T, replacements?: Map<object, object | null>): T
 
 class Adoption {
   /** Null while the parts of the object are being visited. */
-  readonly #replacements: Map<object, object | null>;
+  readonly #replacements: ObjectMap<object | null>;
   /** The objects that are being visited, and the index of the current part of each. */
   readonly #parents: object[] = [];
   readonly #indexes: number[] = [];
 
-  constructor(replacements: Map<object, object | null>) {
+  constructor(replacements: ObjectMap<object | null>) {
     this.#replacements = replacements;
   }
 
@@ -42,7 +43,7 @@ class Adoption {
 
   #copy(object: object): object {
     this.#refuse(flawOfObject(object));
-    this.#replacements.set(object, null);
+    const place = this.#replacements.add(object, null);
     const level = this.#parents.push(object) - 1;
     if (Object.getPrototypeOf(object) === Object.prototype) {
       Object.keys(object).forEach((key, index) => {
@@ -60,7 +61,7 @@ class Adoption {
     this.#parents.pop();
     const isFloats = object instanceof Float32Array || object instanceof Float64Array;
     const copy = seal(withParts(isFloats ? unifyNans(object) : object, parts), parts);
-    this.#replacements.set(object, copy);
+    this.#replacements.values[place] = copy;
     return copy;
   }
 

@@ -1,7 +1,10 @@
-import { describePath, flawOfObject } from "../value/flaws.ts";
+import { describePath } from "../value/flaws.ts";
 import { isDatePrototype } from "../value/special-value.ts";
+import { ObjectMap } from "./object-map.ts";
 import { isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
 import { hasBytes } from "./sealed.ts";
+
+type Fields = Record<string, unknown>;
 
 /** `bytes` copies only the typed arrays and the objects that contain them. */
 export type Copied = "all" | "bytes";
@@ -14,8 +17,8 @@ export type Copied = "all" | "bytes";
 export class Decoy<State> {
   readonly state: State;
   /** The sealed original of each copied object. */
-  readonly originals: Map<object, object> = new Map();
-  readonly #copies = new Map<object, object>();
+  readonly originals: ObjectMap<object | null> = new ObjectMap();
+  readonly #copies = new ObjectMap<object>();
   readonly #copied: Copied;
 
   constructor(state: State, copied: Copied) {
@@ -25,8 +28,10 @@ export class Decoy<State> {
 
   /** @throws TypeError if the function `name` has changed the copy. */
   requireUnchanged(name: string): void {
-    for (const [copy, original] of this.originals) {
-      if (this.#isUnchanged(copy, original)) continue;
+    const { keys: originals, values: copies } = this.#copies;
+    for (let index = 0; index < copies.length; index++) {
+      const original = originals[index]!;
+      if (this.#isUnchanged(copies[index]!, original)) continue;
       const place = `state${describePath(this.#pathTo(original))}`;
       throw new TypeError(`"${name}" changed ${place} in place. A state is read-only: copy it, and change the copy.`);
     }
@@ -36,35 +41,48 @@ export class Decoy<State> {
     if (!isObject(value) || (this.#copied === "bytes" && !hasBytes(value))) return value;
     let copy = this.#copies.get(value);
     if (copy !== undefined) return copy;
-    const parts = partsOf(value);
-    for (let index = 0; index < parts.length; index++) parts[index] = this.#copy(parts[index]);
-    copy = withParts(value, parts);
-    this.#copies.set(value, copy);
-    this.originals.set(copy, value);
+    if (Object.getPrototypeOf(value) === Object.prototype) {
+      const fields: Fields = (copy = { ...value });
+      for (const key of Object.keys(fields)) if (isObject(fields[key])) fields[key] = this.#copy(fields[key]);
+    } else {
+      const parts = partsOf(value);
+      for (let index = 0; index < parts.length; index++) parts[index] = this.#copy(parts[index]);
+      copy = withParts(value, parts);
+    }
+    this.#copies.add(value, copy);
+    this.originals.add(copy, value);
     return copy;
   }
 
   #isUnchanged(copy: object, original: object): boolean {
     const prototype: unknown = Object.getPrototypeOf(original);
-    if (Object.getPrototypeOf(copy) !== prototype || flawOfObject(copy) !== null) return false;
+    if (Object.getPrototypeOf(copy) !== prototype) return false;
+    if (prototype === Object.prototype) return this.#hasSameFields(copy as Fields, original as Fields);
     if (ArrayBuffer.isView(original)) return hasSameBytes(copy as ArrayBufferView, original);
+    // An assignment such as `map[key] = value` adds a property.
+    if (Object.keys(copy).length !== (Array.isArray(original) ? original.length : 0)) return false;
     if (isDatePrototype(prototype)) return (copy as Date).getTime() === (original as Date).getTime();
-    if (prototype === Object.prototype) {
-      const keys = Object.keys(original);
-      if (!Object.keys(copy).every((key, index) => key === keys[index])) return false;
-    }
     const [parts, before] = [partsOf(copy), partsOf(original)];
-    return (
-      parts.length === before.length &&
-      before.every((part, index) => Object.is(parts[index], isObject(part) ? (this.#copies.get(part) ?? part) : part))
-    );
+    return parts.length === before.length && before.every((part, index) => this.#standsFor(parts[index], part));
+  }
+
+  #hasSameFields(copy: Fields, original: Fields): boolean {
+    const keys = Object.keys(original);
+    let count = 0;
+    for (const key of Object.keys(copy))
+      if (key !== keys[count++] || !this.#standsFor(copy[key], original[key])) return false;
+    return count === keys.length;
+  }
+
+  #standsFor(part: unknown, original: unknown): boolean {
+    return Object.is(part, isObject(original) ? (this.#copies.get(original) ?? original) : original);
   }
 
   #pathTo(original: object): unknown[] {
     const path: unknown[] = [];
     let child = original;
     // Parts were copied before the objects that contain them.
-    for (const parent of this.#copies.keys()) {
+    for (const parent of this.#copies.keys) {
       const index = partsOf(parent).indexOf(child);
       if (index < 0) continue;
       path.unshift(keyOfPart(parent, index));

@@ -8,10 +8,11 @@ import { hasBytes, isSealed, weightOf } from "./sealed.ts";
 import { decodeSealed, encodeSealed } from "./state-codec.ts";
 
 /**
- * A state up to this weight is always handed out as a decoy. That costs microseconds, and also catches
- * changes by libraries that are not in strict mode.
+ * A state up to this weight, a few objects, is always handed out as a decoy. That costs a microsecond.
+ * Most states begin this small, so it also reveals changes by libraries that are not in strict mode.
+ * Changing the number changes results, and needs a new version of the log.
  */
-const DECOY_WEIGHT_MAX = 2_048;
+const DECOY_WEIGHT_MAX = 256;
 
 /** How much of a state is copied to notice changes: `small` means all of a small state, else `bytes`. */
 export type Guard = Copied | "small";
