@@ -39,8 +39,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/log/src/replica/applier.ts",
-        anchor: "      if (tookEffect) this.#composite.step(entry.bytes, this.#reply);\n",
-        replacement: "      if (entry.slot > 0) this.#composite.step(entry.bytes, this.#reply);\n",
+        anchor: "else if (tookEffect) this.#composite.step(",
+        replacement: "else if (entry.slot > 0) this.#composite.step(",
       },
     ],
     test: "test/log/replica/applier.test.ts",

@@ -1,5 +1,5 @@
 import type { ReplicaReport } from "@quorate/client";
-import { createHost, type Host, initialMembers, random48Bits, type Replica } from "@quorate/log";
+import { createHost, type Host, initialMembers, random48Bits, type Replica, type ReplicaOptions } from "@quorate/log";
 import type { QuorateError } from "@quorate/machine";
 import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } from "@quorate/net";
 import { startStep } from "@quorate/placement";
@@ -209,11 +209,23 @@ export class AssembledNode {
       groupCount: groups,
       machines: this.machines,
       upgradesAutomatically,
-      beforeOpen: hooks.beforeOpen,
+      beforeOpen: (options) => this.#completeOptions(options),
       observe: hooks.serve,
       connect: () => this.connectInProcess(),
       warn: (what) => hooks.onWarning?.(what),
       report: hooks.onGroupFailed,
+    });
+  }
+
+  #completeOptions(options: ReplicaOptions): ReplicaOptions {
+    const { skippedSteps = [], trustedGroups = [], hooks } = this.#options;
+    return hooks.beforeOpen({
+      ...options,
+      skippedSteps: skippedSteps
+        .filter(({ group }) => group === options.group)
+        .map(({ slot, index }) => ({ slot, index })),
+      isTrusted: trustedGroups.includes(options.group),
+      onProblem: hooks.onError,
     });
   }
 
@@ -245,7 +257,7 @@ export class AssembledNode {
         members: initialMembers([], leaseMs),
         upgradesAutomatically,
       };
-      host.open(hooks.beforeOpen(options), (error, replica) => {
+      host.open(this.#completeOptions(options), (error, replica) => {
         if (error !== null) return reject(error);
         this.#replica = replica;
         this.#served = hooks.serve(replica);

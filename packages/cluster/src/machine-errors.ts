@@ -23,10 +23,11 @@ export class MachineErrors {
   }
 
   /** @param group - the group whose machine threw. */
-  add(group: number, { machine, during, revision, request, error }: MachineFault): void {
+  add(group: number, { machine, during, revision, request, error, key: room }: MachineFault): void {
     this.count += 1;
     const where = group === MAIN_GROUP ? "" : ` of group ${group}`;
-    const what = `machine "${machine}"${where} threw in ${during} at revision ${revision}`;
+    const forKey = room === undefined ? "" : ` for key ${JSON.stringify(room)}`;
+    const what = `machine "${machine}"${where} threw in ${during} at revision ${revision}${forKey}`;
     this.lastError = `${what}: ${describeThrown(error)}`;
     const nowMs = this.#clock.nowMs();
     const key = `${machine} ${during}`;
@@ -37,7 +38,7 @@ export class MachineErrors {
         "MACHINE_FAULT",
         "applied",
         this.lastError,
-        { group, machine, during, revision },
+        { group, machine, during, revision, ...(room === undefined ? {} : { key: room }) },
         request,
         error,
       ),

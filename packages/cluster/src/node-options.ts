@@ -1,6 +1,6 @@
 import type { Dial, StatusFields } from "@quorate/client";
 import type { Disk, HostOptions, Replica, ReplicaOptions, Transport } from "@quorate/log";
-import type { Clock, MachineFault, QuorateError } from "@quorate/machine";
+import type { Clock, MachineCall, MachineFault, QuorateError } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { startStep } from "@quorate/placement";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
@@ -29,6 +29,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   /** Lifetime of the sessions that the node opens for its own calls, in milliseconds. */
   readonly ownSessionTtlMs?: number;
   readonly upgradesAutomatically: boolean;
+  readonly skippedSteps?: readonly Pick<MachineCall, "group" | "slot" | "index">[] | undefined;
+  readonly trustedGroups?: readonly number[] | undefined;
   readonly hostLimits: Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol">;
   readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
   readonly hooks: NodeHooks;
@@ -44,7 +46,7 @@ export interface NodeHooks {
   readonly onFailed: (error: QuorateError) => void;
   /** Called with an error that stopped the replica of a keyed group. */
   readonly onGroupFailed: (error: QuorateError) => void;
-  /** Called with an error that the node survives: a machine threw, or a checkpoint failed. */
+  /** Called with an error that the node survives: a machine threw, a replica is halted, or a checkpoint failed. */
   readonly onError: (error: QuorateError) => void;
   /** Called each time a machine throws. `onError` gets these faults at a limited rate. */
   readonly onMachineFault?: (group: number, fault: MachineFault) => void;

@@ -265,15 +265,3 @@ export function assertionFailed(node: number, thrown: Error): QuorateError {
     thrown,
   );
 }
-
-/** Creates the error for a replica whose results differ from those of its peers. */
-export function diverged(group: number, node: number, slotFrom: number, slotTo: number): QuorateError {
-  return new QuorateError(
-    "DIVERGED",
-    "not-applied",
-    `node ${node} stopped: its results of group ${group} differ from its peers' somewhere in slots ${slotFrom} to ${slotTo}. ` +
-      `If its release differs from theirs, a state machine was changed without a new "version": start the old release again, and raise the version. ` +
-      `Otherwise look for a state machine that is not deterministic, or for faulty memory. Then let the node join again with an empty folder`,
-    { group, node, slotFrom, slotTo },
-  );
-}

@@ -15,3 +15,4 @@ export type { KeyedConvertCommand, KeyedOutdatedAnswer, KeyedOutdatedQuery } fro
 export type { KeyMemory } from "./keyed/key-memory.ts";
 export type { WatchCallOptions } from "./caller.ts";
 export { reasonOf } from "./describe-thrown.ts";
+export { readWholeImage } from "./record-image.ts";

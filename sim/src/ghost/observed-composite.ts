@@ -1,6 +1,8 @@
 import type {
   Activation,
+  BatchPlace,
   Composite,
+  FrozenMachine,
   Image,
   RequestId,
   Restore,
@@ -63,13 +65,17 @@ export class ObservedComposite implements Composite {
     return this.#inner.activation(machine, version, logVersion);
   }
 
-  step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void): void {
+  step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void {
     this.#observer.began(batch);
     const before = this.#inner.revision;
-    this.#inner.step(batch, (request, settlement) => {
-      this.#observer.settled(request, settlement, before);
-      reply(request, settlement);
-    });
+    this.#inner.step(
+      batch,
+      (request, settlement) => {
+        this.#observer.settled(request, settlement, before);
+        reply(request, settlement);
+      },
+      place,
+    );
     const totalBefore = this.#versionsTotal;
     this.#versionsTotal = sumOfVersions(this.#inner);
     if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded();
@@ -89,6 +95,14 @@ export class ObservedComposite implements Composite {
 
   dueMs(): number {
     return this.#inner.dueMs();
+  }
+
+  get auditedChanges(): number {
+    return this.#inner.auditedChanges ?? 0;
+  }
+
+  freezeMachines(all: boolean): readonly FrozenMachine[] {
+    return this.#inner.freezeMachines?.(all) ?? [];
   }
 
   image(): Image {

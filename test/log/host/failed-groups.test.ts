@@ -81,14 +81,4 @@ describe("a group that a node cannot run", () => {
     group.until("the group is refused", () => group.errors.length > 0);
     assertOnlyGroupFailed(group, "LOG_CORRUPT");
   });
-
-  it("If it runs out of stack, the whole node stops.", () => {
-    const group = new SecondGroup(3, [1, 2, 3], SMALL);
-    const fallDeep = (state: number, command: string): number => 1 + fallDeep(state + command.length, command);
-    group.restart(3);
-    group.open(3, { machine: release(1, fallDeep) });
-    group.write(1);
-    group.until("node 3 stops", () => group.cluster.node(3).failures.length > 0);
-    assert.equal(group.cluster.node(3).failures[0]!.code, "OUT_OF_RESOURCES");
-  });
 });

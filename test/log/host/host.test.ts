@@ -89,6 +89,7 @@ describe("a host", () => {
     cluster.time.until("the change is taken", () => told.length > 0);
     assert.deepEqual(told, [null]);
     cluster.time.until("it knows itself", () => cluster.node(4).replica!.status().role === "non-voter");
+    cluster.settle();
     assert.deepEqual(cluster.words(4), ["a"]);
     client.appended("b");
     cluster.settle();

@@ -122,29 +122,6 @@ describe("upgrading a machine", () => {
     group.until("version 2 is in force", () => group.leader()?.state().versions.get("count") === 2);
   });
 
-  it("A release that does something else under the same version is found, and the error names that mistake.", () => {
-    const changed = fromReducer<readonly Word[], WordCommand, number>({
-      name: "words",
-      version: 1,
-      initial: [],
-      apply: (state, [, word], at) => [[...state, { word, revision: at.revision, owner: 0 }], 100],
-    });
-    const hasChanged = new Set<number>();
-    const cluster = new MemoryCluster({ machine: (node) => (hasChanged.has(node) ? compose([changed]) : release(1)) });
-    cluster.startAll();
-    cluster.awaitLeader();
-    const client = cluster.client().open();
-    client.appended("w0");
-    hasChanged.add(3);
-    restart(cluster, 3);
-    client.appended("w1");
-    cluster.time.until("node 3 stops", () => cluster.node(3).replica!.state().error !== null);
-    const { error } = cluster.node(3).replica!.state();
-    assert.equal(error!.code, "DIVERGED");
-    assert.match(error!.message, /a state machine was changed without a new "version"/);
-    assert.equal(client.appended("w2"), 3);
-  });
-
   it("A leader of an older release says that it cannot activate the new version, even by force.", () => {
     const { cluster, newer } = started();
     const leader = cluster.leader();

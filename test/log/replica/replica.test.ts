@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, encodeCbor, fromReducer, QuorateError, type Reply } from "@quorate/machine";
-import { MemoryCluster, type Word, type WordCommand, words, wordsDefinition } from "../memory-cluster.ts";
+import { encodeCbor, QuorateError, type Reply } from "@quorate/machine";
+import { MemoryCluster } from "../memory-cluster.ts";
 
 const NODES = [1, 2, 3];
 
@@ -359,63 +359,6 @@ describe("a replicated log of three nodes", () => {
     cluster.time.run(200);
     cluster.settle();
     assert.equal(cluster.words(away).length, 201);
-    assertAlike(cluster);
-  });
-
-  it("A replica whose results differ from its peers' stops serving, and says from which slots on.", () => {
-    const wrong = (node: number): ReturnType<typeof compose> =>
-      node !== 3
-        ? compose([words])
-        : compose([
-            fromReducer<readonly Word[], WordCommand, number>({ ...wordsDefinition, apply: (state) => [state, 99] }),
-          ]);
-    const cluster = started({ machine: wrong });
-    const healthy = cluster.leader() === 3 ? 1 : cluster.leader();
-    if (cluster.leader() === 3) {
-      cluster.node(3).replica!.transferTo(healthy, () => undefined);
-      cluster.time.until("a healthy node leads", () => cluster.leader() === healthy);
-    }
-    const client = cluster.client().open();
-    client.appended("a");
-    cluster.time.until("the difference is found", () => cluster.node(3).replica!.status().error !== null);
-    const { error } = cluster.node(3).replica!.status();
-    assert.equal(error!.code, "DIVERGED");
-    assert.ok((error!.detail["slotTo"] as number) >= (error!.detail["slotFrom"] as number));
-    const told = cluster.ask(3, "stale");
-    cluster.time.run(1);
-    assert.equal(codeOf(told[0]), "DIVERGED");
-    assert.equal(client.appended("b"), 2);
-    for (const id of [1, 2]) assert.equal(cluster.node(id).replica!.status().error, null);
-  });
-
-  it("A replica that runs out of memory in a machine stops before it can answer, and a restart brings it back.", () => {
-    let fails = false;
-    const machine = (node: number): ReturnType<typeof compose> =>
-      compose([
-        fromReducer<readonly Word[], WordCommand, number>({
-          ...wordsDefinition,
-          apply(state, command, at) {
-            if (node === 3 && fails) throw new RangeError("Array buffer allocation failed");
-            return wordsDefinition.apply(state, command, at);
-          },
-        }),
-      ]);
-    const cluster = started({ machine });
-    const client = cluster.client().open();
-    client.appended("a");
-    cluster.settle();
-    fails = true;
-    client.appended("b");
-    cluster.time.until("node 3 has stopped", () => cluster.node(3).failures.length > 0);
-    assert.equal(cluster.node(3).failures[0]!.code, "OUT_OF_RESOURCES");
-    client.appended("c");
-    fails = false;
-    cluster.kill(3);
-    cluster.start(3);
-    cluster.time.until("it is back", () => cluster.node(3).replica !== null);
-    client.appended("d");
-    cluster.settle();
-    assert.equal(cluster.words(3).length, 4);
     assertAlike(cluster);
   });
 

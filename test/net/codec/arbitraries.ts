@@ -1,5 +1,5 @@
 import type { ClientFrame, ServerFrame } from "@quorate/client";
-import type { PeerMessage } from "@quorate/log";
+import { type PeerMessage, RULING_STATES } from "@quorate/log";
 import type { Entry, Sender } from "@quorate/paxos";
 import fc from "fast-check";
 
@@ -123,6 +123,40 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
     })
     .map((chunk) => ({ ...chunk, bytesTotal: chunk.position + chunk.bytes.length + chunk.bytesTotal })),
   "snapshot-wanted": record({ kind: of("snapshot-wanted"), slot: natural, position: natural }),
+  progress: record({
+    kind: of("progress"),
+    wantsAnswer: fc.boolean(),
+    appliedTo: natural,
+    ranFrom: natural,
+    failedIndex: natural,
+    divergedAt: natural,
+    agreedTo: natural,
+    rulings: fc.array(
+      record({
+        slot: natural,
+        index: natural,
+        origin: natural,
+        state: fc.constantFrom(...RULING_STATES),
+        what: fc.string(),
+      }),
+      { maxLength: 3 },
+    ),
+  }),
+  audit: record({
+    kind: of("audit"),
+    slot: natural,
+    digests: fc.array(fc.tuple(fc.nat(), fc.nat())),
+    wantsAnswer: fc.boolean(),
+    isInDoubt: fc.boolean(),
+  }),
+  "details-wanted": record({ kind: of("details-wanted"), slot: natural, machine: fc.string(), from: natural }),
+  details: record({
+    kind: of("details"),
+    slot: natural,
+    machine: fc.string(),
+    from: natural,
+    digests: fc.array(fc.tuple(fc.string(), fc.nat())),
+  }),
   digest: record({ kind: of("digest"), slot: natural, digest: fc.nat(), revision: natural }),
   forming: record({
     kind: of("forming"),

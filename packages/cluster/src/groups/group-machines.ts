@@ -2,6 +2,7 @@ import { catalogMachine } from "@quorate/catalog";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import {
+  type CallTracer,
   compose,
   type ComposeOptions,
   type Composite,
@@ -24,6 +25,7 @@ export interface GroupMachinesOptions {
   /** Limits of sessions and results that differ from the defaults. They must be the same on all nodes. */
   readonly sessionLimits?: ComposeOptions["limits"];
   readonly skippedRequests: readonly RequestId[];
+  readonly tracer?: CallTracer | undefined;
   /** Called when a machine threw an error. */
   readonly onFault: (group: number, fault: MachineFault) => void;
 }
@@ -70,13 +72,15 @@ export class GroupMachines {
     definitions: readonly MachineDefinition<Shape>[],
     onlyIfPresent: NonNullable<ComposeOptions["onlyIfPresent"]>,
   ): Composite {
-    const { skippedRequests, sessionLimits = {}, onFault } = this.#options;
+    const { skippedRequests, sessionLimits = {}, onFault, machines, tracer } = this.#options;
     return compose(definitions, {
       group,
       limits: sessionLimits,
       skippedRequests,
       onFault: (fault) => onFault(group, fault),
       onlyIfPresent,
+      auditedOften: machines.map(({ name }) => name),
+      ...(tracer === undefined ? {} : { tracer }),
     });
   }
 }

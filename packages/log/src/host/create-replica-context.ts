@@ -10,9 +10,16 @@ export function createReplicaContext(
   context: GroupsContext,
   replicaOptions: ReplicaOptions,
   { incarnation }: Identity,
-  groupFields: Pick<ReplicaContext, "onRemoved" | "nextReadToken" | "checkpointQueue" | "mainMembers">,
+  groupFields: Pick<ReplicaContext, "onRemoved" | "nextReadToken" | "checkpointQueue" | "auditBudget" | "mainMembers">,
 ): ReplicaContext {
-  const { group, observer, upgradesAutomatically = true } = replicaOptions;
+  const {
+    group,
+    observer,
+    upgradesAutomatically = true,
+    skippedSteps = [],
+    isTrusted = false,
+    onProblem,
+  } = replicaOptions;
   const { options, callbacks, folder, snapshotSender, snapshotReceiver, sender, isLeaseValid, wakeGroup } = context;
   const { directory, heardNodes } = context;
   const { id, clock, limits, transport, protocol } = options;
@@ -54,7 +61,12 @@ export function createReplicaContext(
       bytes: (groupId) => snapshots.fileBytes(groupId),
       readPart: (groupId, slot, position, done) => snapshotSender.readPart(groupId, slot, position, done),
       offer: (groupId, to) => snapshotSender.offer(groupId, to),
+      isReceiving: (groupId) => snapshotReceiver.isReceiving(groupId),
     },
+    rulings: folder.rulings,
+    skippedSteps,
+    isTrusted,
+    report: (error) => callbacks.add(() => onProblem?.(error), null, undefined),
     messageEntriesMax: protocol.limits.messageEntriesMax,
     send: (from, to, message) => transport.send(group, from, to, message),
     sender,

@@ -11,12 +11,14 @@ import { MAIN_GROUP } from "./failure-scope.ts";
 import type { HostOptions } from "./host-options.ts";
 import { type Identity, readIdentity, writeIdentity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
+import { readRulings, RulingFile } from "./ruling-file.ts";
 
 /** The contents of an open data folder. */
 export interface OpenedFolder {
   readonly identity: Identity;
   readonly snapshots: Snapshots;
   readonly log: OpenedWal;
+  readonly rulings: RulingFile;
   /**
    * The number of the last write unit that recovery found in the log. A write unit is the data that
    * a node writes and syncs together.
@@ -38,6 +40,7 @@ export class DataFolder {
   #identityFaults: readonly WalFault[] = [];
   #snapshots: Snapshots | null = null;
   #log: OpenedWal | null = null;
+  #rulings: RulingFile | null = null;
   #isOpening = false;
   /** Whether another process took over the folder. */
   #isClaimLost = false;
@@ -90,12 +93,14 @@ export class DataFolder {
       this.release();
       done(error, undefined);
     };
-    if (this.#log === null) onLogClosed(null);
-    else this.#log.wal.close(onLogClosed);
+    const closeLog = (): void => (this.#log === null ? onLogClosed(null) : this.#log.wal.close(onLogClosed));
+    if (this.#rulings === null) closeLog();
+    else this.#rulings.close(closeLog);
   }
 
   /** Releases the folder without closing the log. For a log that has failed or was never opened. */
   release(): void {
+    this.#rulings?.close(() => undefined);
     this.#release();
     this.#release = () => undefined;
   }
@@ -145,10 +150,18 @@ export class DataFolder {
       if (error === null) this.#log = log;
       this.#continueOpening(error, onOpened, () => {
         deleteLeftSnapshots(snapshots, log, (deleteError) => {
-          this.#continueOpening(deleteError, onOpened, () =>
-            onOpened(null, { identity, snapshots, log, unitAtStart: log.wal.unit }),
-          );
+          this.#continueOpening(deleteError, onOpened, () => this.#openRulings({ identity, snapshots, log }, onOpened));
         });
+      });
+    });
+  }
+
+  #openRulings(folder: Omit<OpenedFolder, "rulings" | "unitAtStart">, onOpened: Done<OpenedFolder>): void {
+    const { disk, clock } = this.#options;
+    readRulings(disk, (error, stored) => {
+      this.#continueOpening(error, onOpened, () => {
+        this.#rulings = new RulingFile(disk, clock, stored);
+        onOpened(null, { ...folder, rulings: this.#rulings, unitAtStart: folder.log.wal.unit });
       });
     });
   }

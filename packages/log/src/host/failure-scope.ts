@@ -8,19 +8,18 @@ export const MAIN_GROUP = 1;
 
 /**
  * Codes of errors that concern only the log, the snapshot or the state machines of one group. After
- * any other error, such as a lack of memory or a broken invariant, the state of all groups in this
+ * any other error, such as a broken invariant, the state of all groups in this
  * process may be wrong.
  */
 const GROUP_ERRORS: ReadonlySet<Code> = new Set<Code>([
   "BAD_OPTION",
-  "DIVERGED",
   "LOG_CORRUPT",
   "LOG_NEWER",
   "LOG_OLDER",
   "NOT_ACTIVE",
+  "OUT_OF_RESOURCES",
   "TOO_LARGE",
   "UNKNOWN_MACHINE",
-  "UPGRADE_FAILED",
 ]);
 
 /**

@@ -12,6 +12,7 @@ import {
 import type { Done } from "../disk/disk.ts";
 import { assertionFailed, leftGroup, limitsTooLow, logCorrupt, unreadableImage } from "../errors.ts";
 import { CheckpointQueue } from "../replica/checkpoint-queue.ts";
+import { AuditBudget } from "../replica/faults/audit-budget.ts";
 import { ImageReader } from "../replica/image-reader.ts";
 import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
@@ -50,6 +51,7 @@ export class Groups {
   readonly #removed = new Map<number, ReplicaOptions>();
   readonly #leaving: LeavingGroups;
   readonly #checkpointQueue: CheckpointQueue;
+  readonly #auditBudget = new AuditBudget();
   #lastReadToken = 0;
   readonly #nextReadToken = (): number => (this.#lastReadToken += 1);
   readonly #mainMembers = (): Members | null => this.#replicas.get(MAIN_GROUP)?.members ?? null;
@@ -57,6 +59,7 @@ export class Groups {
   constructor(context: GroupsContext) {
     this.#context = context;
     this.#checkpointQueue = new CheckpointQueue(context.wakeGroup);
+    context.folder.rulings.onDurable = context.wakeGroup;
     this.#leaving = new LeavingGroups({ ...context, isEnded: () => context.stopError() !== null });
   }
 
@@ -107,8 +110,9 @@ export class Groups {
    */
   leaveRemoved(): void {
     for (const [group, options] of this.#removed) {
-      this.#removed.delete(group);
       const replica = this.#replicas.get(group);
+      if (replica?.failure === null && !replica.mayLeave) continue;
+      this.#removed.delete(group);
       // The node may have become a member again in the same turn.
       if (replica === undefined || replica.failure !== null || replica.state().role !== "removed") continue;
       this.#replicas.delete(group);
@@ -273,6 +277,7 @@ export class Groups {
       },
       nextReadToken: this.#nextReadToken,
       checkpointQueue: this.#checkpointQueue,
+      auditBudget: this.#auditBudget,
       mainMembers: this.#mainMembers,
     });
     // If the snapshot is newer than the last trim, an earlier process ended before it could trim

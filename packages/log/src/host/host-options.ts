@@ -111,6 +111,21 @@ export interface ReplicaOptions {
    * priority in `HostOptions.protocol`.
    */
   readonly priority?: number;
+  /**
+   * Steps that the group shall skip although some members cannot confirm that they never applied
+   * them (rule 28). The message of a halted replica names the step. It is skipped once a majority of
+   * the voters has failed at it or has this option, unless a peer says that it has applied it. The
+   * default is none.
+   */
+  readonly skippedSteps?: readonly { readonly slot: number; readonly index: number }[];
+  /**
+   * Whether the state of this replica counts as the right one if no majority agrees, or if it
+   * differs from what the log has sealed (rule 29). Halted peers then take its snapshot. The default
+   * is false.
+   */
+  readonly isTrusted?: boolean;
+  /** Called if a step fails on this replica, or if the replica halts. By default, nothing is called. */
+  readonly onProblem?: (error: QuorateError) => void;
   /** Observes everything that the replica does. The default is none. */
   readonly observer?: ReplicaObserver;
 }

@@ -77,12 +77,19 @@ export class MessageRouter {
         if (!replica.isInstalling) snapshotReceiver.receiveChunk(group, from.node, message, replica.appliedTo);
         break;
       case "snapshot-wanted":
+        if (replica.isDiverged) break;
         if (message.slot > (folder.snapshots.latest(group)?.slot ?? 0)) replica.requestCheckpoint(message.slot);
         replica.keepLogAbove(from.node, message.slot);
         snapshotSender.sendRequestedChunk(group, from.node, message);
         break;
       case "digest":
         replica.receiveDigest(from, message);
+        break;
+      case "progress":
+      case "audit":
+      case "details-wanted":
+      case "details":
+        replica.receiveFaultMessage(from, message);
         break;
       default:
         replica.receive(from, message);

@@ -1,11 +1,13 @@
-import { type Composite, QuorateError } from "@quorate/machine";
+import { CallFailure, type Composite, nameStep, QuorateError, readWholeImage } from "@quorate/machine";
 import { ENGINE_DEFAULTS, type Entry, MAJORITY, type MembershipEpoch, slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { asReadOnly } from "../disk/read-only.ts";
 import { unreadableImage } from "../errors.ts";
 import { type Identity, loadIdentity } from "../host/identity.ts";
+import { readRulings } from "../host/ruling-file.ts";
 import { Applier } from "../replica/applier.ts";
+import type { Step } from "../replica/faults/skip-agreement.ts";
 import { ImageReader } from "../replica/image-reader.ts";
 import { SNAPSHOT_DEFAULTS } from "../snapshot/limits.ts";
 import { openSnapshots } from "../snapshot/snapshots.ts";
@@ -19,6 +21,8 @@ export interface SalvagedFolder {
   readonly identity: Identity;
   /** Returns what the folder has of a group. */
   find(group: number): GroupCopy;
+  /** Returns the steps of a group that its replicas have agreed to skip, as far as the folder says. */
+  findSkipped?(group: number): readonly Step[];
   /**
    * Reads the group's newest snapshot; the result is null if there is none. `push` gets the state of
    * the machines in chunks. Discard the chunks unless `done` reports success.
@@ -43,6 +47,8 @@ export interface Salvaged {
    * changes may be missing, and the last entries may differ from the chosen ones.
    */
   readonly isComplete: boolean;
+  /** Describes each step that was left out because it failed in this process. */
+  readonly failedSteps?: readonly string[];
 }
 
 /**
@@ -81,23 +87,33 @@ export function openSalvage(disk: Disk, done: Done<SalvagedFolder>): void {
         runInOrder(
           files,
           ({ file }, next) => file.close(next),
-          (closeError) => done(closeError, folder),
+          (closeError) => (closeError === null ? addSkippedSteps(readOnlyDisk, folder, done) : fail(closeError)),
         );
       });
     });
   });
 }
 
+function addSkippedSteps(disk: Disk, folder: SalvagedFolder, done: Done<SalvagedFolder>): void {
+  readRulings(disk, (error, rulings) => {
+    // If the file is damaged, its steps fail again, and are reported.
+    if (error !== null) return done(error.code === "LOG_CORRUPT" ? null : error, folder);
+    const findSkipped = (group: number): readonly Step[] =>
+      rulings.latest.get(group)?.filter(({ state }) => state === "skipped") ?? [];
+    done(null, { ...folder, findSkipped });
+  });
+}
+
 /**
  * Reads the state of one group from the data folders of several nodes: restores the newest intact
  * snapshot, and applies all later entries, as a new leader would. `done` gets null if no folder has
- * intact data of the group.
+ * intact data of the group. A step that fails for lack of stack or memory is skipped.
  *
  * Errors: `UNKNOWN_MACHINE`, `LOG_CORRUPT`, `LOG_NEWER`, `LOG_FAILED`.
  *
- * @param machine - a composite of the same state machines as in the log. Do not use it afterwards:
- * if there is no snapshot, the entries are applied to it.
+ * @param machine - a composite of the same state machines as in the log, before its first batch.
  * @param firstMembers - the members with which the group began.
+ * @param skippedSteps - steps that an operator wants skipped, for example because they never end.
  */
 export function salvageGroup(
   folders: readonly SalvagedFolder[],
@@ -105,20 +121,27 @@ export function salvageGroup(
   machine: Composite,
   firstMembers: Identity["members"],
   done: Done<Salvaged | null>,
+  skippedSteps: readonly Step[] = [],
 ): void {
   const copies = folders.map((folder) => folder.find(group));
   const slotOf = (folder: SalvagedFolder): number => folder.find(group).snapshot?.slot ?? 0;
   const newestFirst = [...folders].sort((one, other) => slotOf(other) - slotOf(one));
-  readSnapshot(newestFirst, group, machine, (error, { head, image }) => {
-    if (error !== null) return done(error, null);
-    let salvaged: Salvaged | null;
-    try {
-      salvaged = replay(copies, group, head === null ? machine : image.end(), head, firstMembers);
-    } catch (thrown) {
-      return done(thrown instanceof QuorateError ? thrown : unreadableImage(group, head?.slot ?? 0, thrown), null);
-    }
-    done(null, salvaged);
-  });
+  const agreedSteps = folders.flatMap((folder) => folder.findSkipped?.(group) ?? []);
+  const skips: Skips = { steps: [...skippedSteps, ...agreedSteps], failed: [] };
+  const attempt = (): void =>
+    readSnapshot(newestFirst, group, machine, (error, { head, image }) => {
+      if (error !== null) return done(error, null);
+      let salvaged: ReturnType<typeof replay>;
+      try {
+        if (head === null) image.push(readWholeImage(machine.image()));
+        salvaged = replay(copies, group, image.end(), head, firstMembers, skips);
+      } catch (thrown) {
+        return done(thrown instanceof QuorateError ? thrown : unreadableImage(group, head?.slot ?? 0, thrown), null);
+      }
+      if (salvaged === "torn") attempt();
+      else done(null, salvaged);
+    });
+  attempt();
 }
 
 /** A snapshot that was read. `head` is null if there was no intact one. */
@@ -146,14 +169,42 @@ function readSnapshot(
   );
 }
 
-/** Applies the entries after the snapshot. Returns null if there is neither a snapshot nor an entry. */
+/** The steps to skip, and descriptions of those among them that have failed in this process. */
+interface Skips {
+  readonly steps: Step[];
+  readonly failed: string[];
+}
+
+/** Applies `entry`, and skips the steps that fail. Returns false if one of them has torn the state. */
+function applySkipping(applier: Applier, entry: Entry, skips: Skips): boolean {
+  let resume: CallFailure["resume"] = null;
+  for (;;) {
+    const skipped = skips.steps.filter(({ slot }) => slot === entry.slot).map(({ index }) => index);
+    try {
+      applier.apply(entry, skipped, resume);
+      return true;
+    } catch (thrown) {
+      if (!(thrown instanceof CallFailure) || skipped.includes(thrown.call.index)) throw thrown;
+      skips.steps.push({ slot: entry.slot, index: thrown.call.index });
+      skips.failed.push(`step ${nameStep(thrown.call)}: ${thrown.message}`);
+      ({ resume } = thrown);
+      if (resume === null) return false;
+    }
+  }
+}
+
+/**
+ * Applies the entries after the snapshot. Returns null if there is neither a snapshot nor an entry,
+ * and `torn` if it must start again with the steps that it has added to `skips`.
+ */
 function replay(
   copies: readonly GroupCopy[],
   group: number,
   composite: Composite,
   head: SnapshotHead | null,
   firstMembers: Identity["members"],
-): Salvaged | null {
+  skips: Skips,
+): Salvaged | "torn" | null {
   const base = head?.slot ?? 0;
   const entries = mergeVotes(copies, base);
   const chosenTo = findMergedChosenTo(copies, base);
@@ -163,7 +214,7 @@ function replay(
     () => undefined,
   );
   if (head !== null) applier.replace(composite, head.slot, head.orderState);
-  for (const entry of entries) applier.apply(entry);
+  if (!entries.every((entry) => applySkipping(applier, entry, skips))) return "torn";
   const { appliedTo: slot, orderState } = applier;
   if (slot === 0) return null;
   const memberships = findMemberships(copies, firstMembers);
@@ -176,6 +227,7 @@ function replay(
     composite,
     chosenTo,
     isComplete: hasAllChosen(copies, memberships, entries, chosenTo),
+    failedSteps: skips.failed,
   };
 }
 

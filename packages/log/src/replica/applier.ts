@@ -1,4 +1,4 @@
-import type { Composite, RequestId, Settlement } from "@quorate/machine";
+import type { CallFailure, Composite, RequestId, Settlement } from "@quorate/machine";
 import {
   type Ballot,
   takesEffect,
@@ -10,6 +10,8 @@ import {
 
 /** Approximate memory of an entry without its payload, in bytes. */
 const ENTRY_BYTES = 500;
+
+const NO_CALLS: readonly number[] = [];
 
 /** Applies chosen entries to the state machines, each once, in slot order. */
 export class Applier {
@@ -26,6 +28,8 @@ export class Applier {
    * state, `slot` is the last slot of the snapshot, and `origin` may be 0 (unknown).
    */
   lastBatch: { readonly slot: number; readonly origin: Ballot } = { slot: 0, origin: 0 };
+  /** The digest after `appliedTo`. That of `composite` may include a part of an entry that has failed. */
+  digest: number;
   /** Number of entries applied since the last checkpoint started. */
   entriesSinceCheckpoint = 0;
   /** Size of the entries applied since the last checkpoint started, in bytes. */
@@ -42,6 +46,7 @@ export class Applier {
   ) {
     this.#composite = composite;
     this.#appliedTo = 0;
+    this.digest = composite.digest;
     this.#orderState = FIRST_ORDER_STATE;
     this.#reply = (request, settlement) => {
       this.commandsApplied += 1;
@@ -75,31 +80,41 @@ export class Applier {
     if (slot <= this.#appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.#appliedTo}`);
     this.#composite = composite;
     this.#appliedTo = slot;
+    this.digest = composite.digest;
     this.#orderState = orderState;
     this.lastBatch = { slot, origin: orderState.tookEffect ? orderState.origin : 0 };
     this.entriesSinceCheckpoint = 0;
     this.bytesSinceCheckpoint = 0;
   }
 
+  /** Replaces the state with an equal one, which lacks the changes of an entry that has failed. */
+  rewind(composite: Composite): void {
+    this.#composite = composite;
+  }
+
   /**
    * Applies the next entry; ignores one that was applied before.
    *
+   * @param skipped - the calls of the entry that the replicas have agreed to skip (rule 28).
+   * @param resume - continues an earlier attempt to apply this entry.
    * @throws what `Composite.step` throws. The state may then be wrong, so no later entry may be
    * applied to it.
    */
-  apply(entry: Entry): void {
+  apply(entry: Entry, skipped: readonly number[] = NO_CALLS, resume: CallFailure["resume"] = null): void {
     if (entry.slot <= this.#appliedTo) return;
     if (entry.slot !== this.#appliedTo + 1) {
       throw new Error(`slot ${entry.slot} cannot be applied after slot ${this.#appliedTo}`);
     }
     const tookEffect = takesEffect(this.#orderState, entry);
     if (entry.kind === "batch") {
-      if (tookEffect) this.#composite.step(entry.bytes, this.#reply);
+      if (resume !== null) resume(skipped);
+      else if (tookEffect) this.#composite.step(entry.bytes, this.#reply, { slot: entry.slot, skipped });
       else this.voidBatches += 1;
       if (tookEffect) this.lastBatch = { slot: entry.slot, origin: entry.origin };
     }
     this.#orderState = orderStateAfter(this.#orderState, entry);
     this.#appliedTo = entry.slot;
+    this.digest = this.#composite.digest;
     this.entriesSinceCheckpoint += 1;
     this.bytesSinceCheckpoint += entry.bytes.length;
     this.#onApplied(entry, tookEffect);

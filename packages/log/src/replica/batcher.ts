@@ -1,4 +1,4 @@
-import { type Activation, encodeBatch, LogTimeStamper } from "@quorate/machine";
+import { type Activation, encodeBatch, LogTimeStamper, noteActivation } from "@quorate/machine";
 import type { Ballot, ProposeResult } from "@quorate/paxos";
 import type { LogLimits } from "../limits.ts";
 import type { PendingRequest } from "./pending-requests.ts";
@@ -13,6 +13,18 @@ import type { PendingRequest } from "./pending-requests.ts";
 export function batchBytesAtMost(commandBytes: number, commands: number): number {
   return commandBytes + commands * 48 + 1024;
 }
+
+/** Supplies the notes that batches carry to all replicas (see `noteActivation`). */
+export interface BatchNotes {
+  /** When a note needs an empty batch, if no other batch has taken it; Infinity if none does. */
+  readonly dueMs: number;
+  /** Returns the note for the next batch; usually null. */
+  peek(nowMs: number): Uint8Array | null;
+  /** Called if the engine has accepted a batch with that note. */
+  proposed(nowMs: number): void;
+}
+
+const NO_NOTES: BatchNotes = { dueMs: Infinity, peek: () => null, proposed: () => undefined };
 
 /** A batch that this node has proposed since it became leader, and has not applied yet. */
 interface UndecidedBatch {
@@ -39,6 +51,7 @@ const CLOCK_STEP_PAUSE_MS = 10;
  */
 export class Batcher {
   readonly #limits: LogLimits;
+  readonly #notes: BatchNotes;
   #waiting: PendingRequest[] = [];
   /** Index in `#waiting` of the first command that is not in a batch yet. */
   #firstWaitingIndex = 0;
@@ -70,7 +83,8 @@ export class Batcher {
    */
   mustWaitForDisk = false;
 
-  constructor(limits: LogLimits) {
+  constructor(limits: LogLimits, notes: BatchNotes = NO_NOTES) {
+    this.#notes = notes;
     this.#limits = limits;
   }
 
@@ -145,7 +159,9 @@ export class Batcher {
    */
   isDue(nowMs: number, dueMs: number): boolean {
     if (this.#activations.length > 0) return true;
-    return this.#hasActiveMachines && (this.waitingCount > 0 || this.#isClockStepDue(nowMs, dueMs));
+    return (
+      this.#hasActiveMachines && (this.waitingCount > 0 || this.#isClockStepDue(nowMs, dueMs) || this.#isNoteDue(nowMs))
+    );
   }
 
   /**
@@ -155,7 +171,8 @@ export class Batcher {
   nextDueMs(nowMs: number, dueMs: number): number {
     if (this.#activations.length > 0 || this.waitingCount > 0) return nowMs;
     if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
-    return nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
+    const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
+    return Math.min(clockStepMs, this.#notes.dueMs);
   }
 
   /**
@@ -193,6 +210,7 @@ export class Batcher {
       if (!this.#proposeOne(propose, nowMs)) return hasProposed;
       hasProposed = true;
     }
+    if (this.waitingCount === 0 && this.#isNoteDue(nowMs)) return this.#proposeBatch(propose, nowMs, []) || hasProposed;
     if (hasProposed || !this.#isClockStepDue(nowMs, dueMs) || !this.#proposeEmpty(propose, nowMs, []))
       return hasProposed;
     this.#clockStepMs = this.#stamper.stampMs(nowMs);
@@ -257,6 +275,25 @@ export class Batcher {
     return true;
   }
 
+  #isNoteDue(nowMs: number): boolean {
+    return this.#openBallot !== 0 && nowMs >= this.#notes.dueMs;
+  }
+
+  /** Proposes `requests`, with a note if one is due. Returns whether the engine accepted them. */
+  #proposeBatch(
+    propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
+    nowMs: number,
+    requests: readonly PendingRequest[],
+  ): boolean {
+    const stampMs = this.#stamper.stampMs(nowMs);
+    const note = this.#notes.peek(nowMs);
+    const batch = encodeBatch(stampMs, requests, note === null ? undefined : [noteActivation(note)]);
+    if (propose(this.#openBallot, batch) !== "taken") return false;
+    if (note !== null) this.#notes.proposed(nowMs);
+    this.#undecided.push({ stampMs, requests });
+    return true;
+  }
+
   #proposeOne(propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult, nowMs: number): boolean {
     const requests: PendingRequest[] = [];
     let bytes = 0;
@@ -272,10 +309,8 @@ export class Batcher {
       if (!pending.isSettled) requests.push(pending);
     }
     if (requests.length > 0) {
-      const stampMs = this.#stamper.stampMs(nowMs);
-      if (propose(this.#openBallot, encodeBatch(stampMs, requests)) !== "taken") return false;
+      if (!this.#proposeBatch(propose, nowMs, requests)) return false;
       for (const pending of requests) pending.isProposed = true;
-      this.#undecided.push({ stampMs, requests });
       this.commandBatchCount += 1;
     }
     this.#waitingBytes -= bytes;

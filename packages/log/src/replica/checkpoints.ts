@@ -30,6 +30,12 @@ export interface CheckpointParts {
   readonly snapshotRequests: SnapshotRequests;
   readonly watches: Watches;
   readonly counters: Counters;
+  /** Whether the state is torn or may be wrong, so that it must not be saved. */
+  isSuspect(): boolean;
+  /** Called when a checkpoint of `slot` is durable. */
+  onSaved(slot: number): void;
+  /** Called when a snapshot has replaced the state. */
+  onInstalled(): void;
   /** Stops the replica. */
   fail(error: QuorateError): void;
 }
@@ -97,6 +103,10 @@ export class Checkpoints {
     this.#parts.context.wake();
   }
 
+  get isRequested(): boolean {
+    return this.#isRequested;
+  }
+
   /**
    * When `turn` next starts a checkpoint; Infinity if none is needed, or if another operation or
    * the checkpoints of other groups must end first.
@@ -108,7 +118,9 @@ export class Checkpoints {
 
   /** The same as `dueMs`, but without regard to other groups. */
   get #startMs(): number {
-    return this.#isSaving || this.#isInstalling || !this.#isNeeded() ? Infinity : this.#notBeforeMs;
+    return this.#isSaving || this.#isInstalling || !this.#isNeeded() || this.#parts.isSuspect()
+      ? Infinity
+      : this.#notBeforeMs;
   }
 
   /** Whether a checkpoint is due or requested. */
@@ -263,12 +275,15 @@ export class Checkpoints {
     this.#membersSlot = Math.max(this.#membersSlot, head.membership.slot);
     context.retention.snapshotInstalled(head.slot, head.membership);
     engine.installed(head.slot, head.membership);
+    // The engine may know later slots to be chosen. It then ignores `installed`.
+    engine.applied(head.slot);
     this.restoredTo = head.slot;
     this.savedTo = head.slot;
     this.#savedVersions = new Map(composite.versions);
     counters.add("snapshots-installed");
     context.observer?.installed(head, composite, engine);
     watches.closeAll();
+    this.#parts.onInstalled();
   }
 
   #installNext(): void {
@@ -286,6 +301,7 @@ export class Checkpoints {
       this.savedTo = Math.max(this.savedTo, head.slot);
       engine.checkpointed(head.slot);
       context.observer?.checkpointed(head);
+      this.#parts.onSaved(head.slot);
       return counters.add("checkpoints");
     }
     snapshotRequests.refuseAll(error);
@@ -304,7 +320,7 @@ export class Checkpoints {
     const { appliedTo, composite, orderState } = applier;
     const membership = membershipHistory.membershipAt(appliedTo);
     // A membership change was applied, but the engine has not recorded the new membership yet.
-    if (membership.slot < this.#membersSlot) return null;
+    if (membership.slot < this.#membersSlot || this.#parts.isSuspect()) return null;
     const { revision, digest } = composite;
     return { group: context.group, slot: appliedTo, membership, orderState, revision, digest };
   }

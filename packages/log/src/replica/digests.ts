@@ -60,15 +60,37 @@ export class Digests {
   }
 
   /**
-   * Returns where results diverged if this replica must stop; otherwise null. It must stop if at
+   * Returns where results diverged if this replica must halt; otherwise null. It must halt if at
    * least half of the voters differ from it, since it may then be the one that is wrong. With two
-   * voters, both stop.
+   * voters, both halt.
    */
   findDivergence(voters: readonly number[]): Divergence | null {
     if (this.#differingPeers.size === 0) return null;
     const differingVoterCount = voters.filter((node) => this.#differingPeers.has(node)).length;
     if (differingVoterCount * 2 < voters.length) return null;
-    return { slotFrom: this.#agreedTo + 1, slotTo: this.#firstDifferingSlot };
+    return { slotFrom: Math.min(this.#agreedTo + 1, this.#firstDifferingSlot), slotTo: this.#firstDifferingSlot };
+  }
+
+  /** Forgets all digests and differences, because a snapshot of `slot` has replaced the state. */
+  reset(slot: number, digest: number): void {
+    this.#slots.fill(0);
+    this.#differingPeers.clear();
+    this.#firstDifferingSlot = 0;
+    this.#agreedTo = slot;
+    this.recordDigest(slot, digest);
+  }
+
+  /** Returns the digests that are still stored for the slots `from` to `to`. */
+  list(from: number, to: number): readonly (readonly [slot: number, digest: number])[] {
+    const found: (readonly [number, number])[] = [];
+    for (let slot = Math.max(1, from); slot <= to; slot++)
+      if (this.#slots[this.#indexOf(slot)] === slot) found.push([slot, this.#values[this.#indexOf(slot)]!]);
+    return found;
+  }
+
+  /** A peer whose results differ from those of this replica; 0 if there is none. */
+  get differingPeer(): number {
+    return [...this.#differingPeers][0] ?? 0;
   }
 
   /** The number of peers whose results differ from those of this replica. */
@@ -100,6 +122,7 @@ export class Digests {
     if (this.#slots[this.#indexOf(report.slot)] !== report.slot) return;
     if (this.#values[this.#indexOf(report.slot)] === report.digest) {
       this.#differingPeers.delete(peer);
+      if (this.#differingPeers.size === 0) this.#firstDifferingSlot = 0;
       if (report.slot > this.#agreedTo) this.#agreedTo = report.slot;
       return;
     }

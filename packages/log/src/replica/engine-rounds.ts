@@ -5,6 +5,7 @@ import type { Applier } from "./applier.ts";
 import type { Batcher } from "./batcher.ts";
 import type { Counters } from "./counters.ts";
 import type { EngineView } from "./engine-view.ts";
+import type { ApplyQueue } from "./faults/apply-queue.ts";
 import type { Inbox } from "./inbox.ts";
 import type { LogClock } from "./log-clock.ts";
 import type { OutputDispatcher } from "./output-dispatcher.ts";
@@ -25,6 +26,7 @@ export interface RoundParts {
   readonly reads: Reads;
   readonly dispatcher: OutputDispatcher;
   readonly applier: Applier;
+  readonly queue: ApplyQueue;
   readonly logClock: LogClock;
   readonly entrySupplier: EntrySupplier;
   readonly upgrades: Upgrades;
@@ -74,8 +76,13 @@ export class EngineRounds {
    * round.
    */
   #isDue(nowMs: number): boolean {
-    const { engine, reads, batcher } = this.#parts;
-    return engine.hasOutput || reads.hasUnrequestedReads || batcher.isDue(nowMs, this.#clockStepDueMs());
+    const { engine, reads, batcher, queue } = this.#parts;
+    return (
+      engine.hasOutput ||
+      queue.canApply(nowMs) ||
+      reads.hasUnrequestedReads ||
+      batcher.isDue(nowMs, this.#clockStepDueMs())
+    );
   }
 
   /**
@@ -83,8 +90,8 @@ export class EngineRounds {
    * the state. Infinity unless this node leads, since only the leader proposes clock steps.
    */
   #clockStepDueMs(): number {
-    const { batcher, applier } = this.#parts;
-    return batcher.openBallot === 0 ? Infinity : applier.composite.dueMs();
+    const { batcher, applier, queue } = this.#parts;
+    return batcher.openBallot === 0 || queue.isTorn ? Infinity : applier.composite.dueMs();
   }
 
   /** Runs one round. Returns whether another round has something to do. */
@@ -107,7 +114,7 @@ export class EngineRounds {
       batcher.stopLeading();
       logClock.stopLeading(nowMs);
     }
-    const applied = this.#applyAll(output);
+    const applied = this.#applyAll(output, nowMs);
     for (const supply of output.supply) entrySupplier.supply(supply);
     for (const answer of output.reads) reads.handleReadIndex(answer);
     const becameLeader = this.#followLeadership(output, openBallotBefore, nowMs);
@@ -133,19 +140,17 @@ export class EngineRounds {
     }
   }
 
-  #applyAll({ chosen }: Output): boolean {
-    if (chosen.length === 0) return false;
-    const { context, engine, applier, fail } = this.#parts;
-    for (const entry of chosen) {
-      try {
-        applier.apply(entry);
-      } catch (thrown) {
-        // If the log of this group is corrupt, only this replica must stop. Any other error is a
-        // fault of the program or its process, so it must stop the whole host.
-        if (!(thrown instanceof QuorateError) || thrown.code !== "LOG_CORRUPT") throw thrown;
-        fail(logCorrupt(`group ${context.group}, slot ${entry.slot}`, 0, thrown.message, thrown));
-        return false;
-      }
+  #applyAll({ chosen }: Output, nowMs: number): boolean {
+    const { context, engine, applier, queue, fail } = this.#parts;
+    queue.add(chosen);
+    try {
+      if (!queue.run(nowMs)) return false;
+    } catch (thrown) {
+      // If the log of this group is corrupt, only this replica must stop. The host decides about
+      // all other errors.
+      if (!(thrown instanceof QuorateError) || thrown.code !== "LOG_CORRUPT") throw thrown;
+      fail(logCorrupt(`group ${context.group}, slot ${applier.appliedTo + 1}`, 0, thrown.message, thrown));
+      return false;
     }
     engine.applied(applier.appliedTo);
     return true;

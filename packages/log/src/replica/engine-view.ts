@@ -33,6 +33,12 @@ export class EngineView {
     this.damage = output.damage;
   }
 
+  /** The nodes of the other members, voters or not. */
+  get otherMembers(): readonly number[] {
+    const { voters, nonVoters } = this.membership.members;
+    return [...voters, ...nonVoters].map(({ node }) => node).filter((node) => node !== this.#node);
+  }
+
   /** The node that a client should try instead of this one; 0 if none is known. */
   get otherLeader(): number {
     return this.leader === this.#node ? 0 : this.leader;

@@ -1,4 +1,11 @@
-import { QuorateError, type ReadLevel, type Reply, type RequestId, type Watcher } from "@quorate/machine";
+import {
+  type Activation,
+  QuorateError,
+  type ReadLevel,
+  type Reply,
+  type RequestId,
+  type Watcher,
+} from "@quorate/machine";
 import type {
   DurableState,
   Engine,
@@ -10,7 +17,8 @@ import type {
   Sender,
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
-import { closed, requestRefused } from "../errors.ts";
+import { closed, noLeader, requestRefused } from "../errors.ts";
+import type { FaultMessage } from "../transport/fault-messages.ts";
 import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Replica, ReplicaState, ReplicaStatus } from "./replica.ts";
@@ -18,6 +26,8 @@ import type { ReplicaContext, ReplicaStart } from "./replica-context.ts";
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import { findNextTurnMs } from "./next-turn.ts";
+
+const NO_ACTIVATIONS: readonly Activation[] = [];
 
 /**
  * Implements {@link Replica}, and adds the methods that the host calls. Most methods only queue
@@ -56,6 +66,13 @@ export class GroupReplica implements Replica {
     return this.#failure === null ? this.#parts.applier.replayBytes : 0;
   }
 
+  /** Why this replica serves no requests now; null if it does. */
+  get #refusal(): QuorateError | null {
+    const { repair, view } = this.#parts;
+    if (this.#failure !== null || repair.halt === null) return this.#failure;
+    return view.otherLeader === 0 ? repair.halt : noLeader(this.group, view.otherLeader, "not-applied", null);
+  }
+
   // ── for the callers of the log ──
 
   submit(request: RequestId, releasedTo: number, machine: string, command: Uint8Array, done: Done<Reply>): void {
@@ -66,7 +83,7 @@ export class GroupReplica implements Replica {
       pending.callbacks.push(done);
       return;
     }
-    const error = this.#failure ?? admission.findRefusal(request, releasedTo, machine, command);
+    const error = this.#refusal ?? admission.findRefusal(request, releasedTo, machine, command);
     if (error === null) batcher.add(requests.add(request, releasedTo, machine, command, done));
     else {
       counters.add(`submit-refused-${error.code}`);
@@ -77,7 +94,7 @@ export class GroupReplica implements Replica {
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {
     const { callbacks, clock, wake } = this.#context;
-    if (this.#failure !== null) return callbacks.refuse(done, this.#failure);
+    if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
     this.#parts.reads.add(level, minRevision, machine, query, clock.nowMs(), done);
     wake();
   }
@@ -90,14 +107,14 @@ export class GroupReplica implements Replica {
     done: Done<Watcher<Uint8Array>>,
   ): void {
     const { callbacks, clock, wake } = this.#context;
-    if (this.#failure !== null) return callbacks.refuse(done, this.#failure);
+    if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
     this.#parts.watches.add(minRevision, machine, request, notify, clock.nowMs(), done);
     wake();
   }
 
   snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void {
     const { callbacks, clock, wake } = this.#context;
-    if (this.#failure !== null) return callbacks.refuse(done, this.#failure);
+    if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
     if (slot > 0) return this.#parts.snapshotRequests.read(slot, position, done);
     this.#parts.snapshotRequests.add(minRevision, position, clock.nowMs(), done);
     wake();
@@ -138,7 +155,7 @@ export class GroupReplica implements Replica {
    */
   #request(done: Done, callEngine: () => Refusal | null): void {
     const { group, callbacks } = this.#context;
-    if (this.#failure !== null) return callbacks.refuse(done, this.#failure);
+    if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
     const { inbox, view, batcher } = this.#parts;
     inbox.add(() => {
       const refusal = callEngine();
@@ -157,6 +174,20 @@ export class GroupReplica implements Replica {
   receiveDigest(from: Sender, report: DigestReport): void {
     const { inbox, digests, applier } = this.#parts;
     inbox.add(() => digests.receive(from.node, report, applier.appliedTo));
+  }
+
+  receiveFaultMessage(from: Sender, message: FaultMessage): void {
+    this.#parts.inbox.add(() => this.#parts.repair.receive(from, message));
+  }
+
+  /** Whether the state differs from that of the peers, so that they must not get a snapshot of it. */
+  get isDiverged(): boolean {
+    return this.#parts.queue.isDiverged;
+  }
+
+  /** Whether the replica may delete its data now, if it was removed from its group. */
+  get mayLeave(): boolean {
+    return this.#parts.repair.mayLeave(this.#context.clock.nowMs());
   }
 
   /** The members of the group, as far as this replica knows. */
@@ -233,9 +264,10 @@ export class GroupReplica implements Replica {
    */
   turn(nowMs: number): void {
     if (this.#failure !== null) return;
-    const { view, inbox, batcher, dispatcher, rounds, applier, reads, watches, fullDisk, upgrades } = this.#parts;
-    const { entrySupplier, digestExchange, checkpoints, snapshotRequests, logClock, nodeReports } = this.#parts;
-    const { retention, heardNodes, wake } = this.#context;
+    const { view, inbox, batcher, dispatcher, rounds, fullDisk, upgrades, queue, audits, repair } = this.#parts;
+    const { entrySupplier, digestExchange, checkpoints, logClock, nodeReports } = this.#parts;
+    const { retention, heardNodes } = this.#context;
+    audits.beginTurn(nowMs);
     this.#engine.tick(nowMs, heardNodes.stalledMs, nodeReports.take());
     const persisted = dispatcher.takePersisted();
     if (persisted !== null) this.#engine.persisted(persisted.seq, persisted.unit);
@@ -243,23 +275,43 @@ export class GroupReplica implements Replica {
     fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     rounds.run(nowMs);
     // Only now `view` has the present members, and all of them must support a new version.
-    const activations = upgrades.turn(nowMs);
+    const activations = queue.failure === null ? upgrades.turn(nowMs) : NO_ACTIVATIONS;
     if (activations.length > 0) {
       batcher.activate(activations);
       rounds.run(nowMs);
     }
     logClock.useMembership(view.membership.slot);
     entrySupplier.send();
+    audits.endTurn();
+    repair.turn(nowMs);
     digestExchange.send(nowMs);
     retention.turn(nowMs);
     checkpoints.turn(nowMs);
+    if (repair.halt !== null) this.#refuseAll(this.#refusal!);
+    else if (!queue.isTorn) this.#answer(nowMs);
+    this.#reportLeader();
+  }
+
+  #answer(nowMs: number): void {
+    const { applier, snapshotRequests, reads, watches } = this.#parts;
     snapshotRequests.answer(applier.composite.revision, nowMs);
     reads.answerReady(nowMs);
-    if (reads.hasUnrequestedReads || reads.hasPostponedReads) wake();
+    if (reads.hasUnrequestedReads || reads.hasPostponedReads) this.#context.wake();
     watches.endTurn(applier.composite, applier.appliedTo, nowMs);
-    this.#reportLeader();
-    const divergence = digestExchange.findDivergence();
-    if (divergence !== null) this.end(divergence);
+  }
+
+  /** Refuses all waiting requests, and closes the watches. */
+  #refuseAll(reason: QuorateError): void {
+    const { batcher, requests, reads, watches, snapshotRequests } = this.#parts;
+    batcher.removeWaiting();
+    requests.refuseAll(({ isProposed, request }) => {
+      const outcome = isProposed ? "unknown" : "not-applied";
+      return new QuorateError(reason.code, outcome, reason.message, reason.detail, request, reason);
+    });
+    reads.refuseAll(reason);
+    snapshotRequests.refuseAll(reason);
+    watches.refuseAll(reason);
+    watches.closeAll();
   }
 
   /**
@@ -278,20 +330,12 @@ export class GroupReplica implements Replica {
     if (this.#failure !== null) return;
     const reason = error ?? closed(`the replica of group ${this.#context.group}`, "not-applied", null);
     this.#failure = reason;
-    const { view, inbox, batcher, logClock, requests, reads, watches } = this.#parts;
-    const { snapshotRequests, upgrades, entrySupplier, checkpoints } = this.#parts;
+    const { view, inbox, batcher, logClock, upgrades, entrySupplier, checkpoints } = this.#parts;
     view.leader = 0;
     batcher.stopLeading();
     logClock.stopLeading(this.#context.clock.nowMs());
-    batcher.removeWaiting();
-    requests.refuseAll(({ isProposed, request }) => {
-      const outcome = isProposed ? "unknown" : "not-applied";
-      return new QuorateError(reason.code, outcome, reason.message, reason.detail, request, reason);
-    });
-    reads.refuseAll(reason);
-    snapshotRequests.refuseAll(reason);
-    watches.refuseAll(reason);
-    watches.closeAll();
+    this.#refuseAll(reason);
+    this.#context.auditBudget.remove(this.group);
     upgrades.stopLeading();
     entrySupplier.close();
     checkpoints.stopWaiting();

@@ -27,5 +27,7 @@ export function findNextTurnMs(
     fullDisk.dueMs,
     upgrades.dueMs,
     retention.dueMs,
+    parts.audits.dueMs,
+    parts.repair.dueMs,
   );
 }

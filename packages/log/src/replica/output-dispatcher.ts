@@ -27,6 +27,8 @@ export class OutputDispatcher {
   #persistedSeq = 0;
   #persistedUnit = 0;
   #reportedSeq = 0;
+  /** The highest slot for which this process has made an entry durable. */
+  durableSlot = 0;
   messagesSent = 0;
   recordsAppended = 0;
 
@@ -66,12 +68,17 @@ export class OutputDispatcher {
 
   #append(output: Output): void {
     const { seq, records } = output;
-    for (const record of records) if (record.kind === "members") this.#membershipHistory.add(record.membership);
+    let slot = 0;
+    for (const record of records) {
+      if (record.kind === "members") this.#membershipHistory.add(record.membership);
+      else if (record.kind === "accepted") slot = Math.max(slot, record.entry.slot);
+    }
     this.#appendedSeq = seq;
     this.recordsAppended += records.length;
     this.#log.append(records, (unit) => {
       this.#persistedSeq = seq;
       this.#persistedUnit = unit;
+      this.durableSlot = Math.max(this.durableSlot, slot);
       this.#wake();
     });
   }

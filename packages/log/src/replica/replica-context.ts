@@ -1,11 +1,14 @@
-import type { Clock, Composite } from "@quorate/machine";
+import type { Clock, Composite, QuorateError } from "@quorate/machine";
 import type { Members, OrderState, Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
+import type { RulingFile } from "../host/ruling-file.ts";
 import type { LogLimits } from "../limits.ts";
 import type { PeerMessage, SnapshotChunk } from "../transport/transport.ts";
 import type { GroupLog, SnapshotHead } from "../wal/group-log.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import type { CheckpointQueue } from "./checkpoint-queue.ts";
+import type { AuditBudget } from "./faults/audit-budget.ts";
+import type { Step } from "./faults/skip-agreement.ts";
 import type { HeardNodes } from "./heard-nodes.ts";
 import type { LogRetention } from "./log-retention.ts";
 import type { PeerDirectory } from "./peer-directory.ts";
@@ -28,6 +31,8 @@ export interface ReplicaSnapshots {
   readPart(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void;
   /** Offers the newest snapshot to a peer that lacks entries which the log no longer has. */
   offer(group: number, to: number): void;
+  /** Whether a snapshot is arriving from a peer. */
+  isReceiving(group: number): boolean;
 }
 
 /** What the host provides to a replica. */
@@ -44,6 +49,13 @@ export interface ReplicaContext {
   readonly snapshots: ReplicaSnapshots;
   /** All groups of the node share it. */
   readonly checkpointQueue: CheckpointQueue;
+  readonly auditBudget: AuditBudget;
+  readonly rulings: RulingFile;
+  /** See `ReplicaOptions`. */
+  readonly skippedSteps: readonly Step[];
+  readonly isTrusted: boolean;
+  /** Tells the operator about a failed step or a wrong state. */
+  report(error: QuorateError): void;
   readonly messageEntriesMax: number;
   send(sender: Sender, to: readonly number[], message: PeerMessage): void;
   /**

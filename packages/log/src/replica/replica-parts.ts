@@ -3,13 +3,17 @@ import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxo
 import { Admission } from "./admission.ts";
 import { Applier } from "./applier.ts";
 import { Batcher } from "./batcher.ts";
-import { Checkpoints } from "./checkpoints.ts";
+import { type CheckpointParts, Checkpoints } from "./checkpoints.ts";
 import { Counters } from "./counters.ts";
 import { DigestExchange } from "./digest-exchange.ts";
 import { Digests } from "./digests.ts";
 import { EngineRounds } from "./engine-rounds.ts";
 import { EngineView } from "./engine-view.ts";
 import { EntryIntake } from "./entry-intake.ts";
+import { ApplyQueue, type ApplyQueueParts } from "./faults/apply-queue.ts";
+import { Audits } from "./faults/audits.ts";
+import { Repair, type RepairParts } from "./faults/repair.ts";
+import { SkipAgreement } from "./faults/skip-agreement.ts";
 import { FullDiskPolicy } from "./full-disk.ts";
 import { NodeReports } from "./heard-nodes.ts";
 import { Inbox } from "./inbox.ts";
@@ -45,6 +49,9 @@ export interface ReplicaParts {
   readonly upgrades: Upgrades;
   readonly digests: Digests;
   readonly digestExchange: DigestExchange;
+  readonly queue: ApplyQueue;
+  readonly audits: Audits;
+  readonly repair: Repair;
   readonly counters: Counters;
 }
 
@@ -65,13 +72,13 @@ export function createReplicaParts(
   const counters = new Counters();
   const membershipHistory = new MembershipHistory(durable.memberships);
   const requests = new PendingRequests(callbacks);
-  const batcher = new Batcher(limits);
   const digests = new Digests(limits.digestSlots);
   const watches = new Watches(group, limits, callbacks);
   const handleAppliedEntry = (entry: Entry, tookEffect: boolean): void => {
     if (entry.kind === "members") checkpoints.membersApplied(entry.slot);
     if (entry.kind === "batch" && entry.origin === batcher.openBallot) batcher.batchApplied(tookEffect);
-    digests.recordDigest(entry.slot, applier.composite.digest);
+    digests.recordDigest(entry.slot, applier.digest);
+    if (entry.kind === "batch" && tookEffect) audits.batchApplied(entry);
     observer?.applied(entry, tookEffect, applier.composite);
   };
   const applier = new Applier(
@@ -80,14 +87,18 @@ export function createReplicaParts(
     handleAppliedEntry,
   );
   if (start.slot > 0) applier.replace(start.composite, start.slot, start.orderState);
+  const audits = createAudits(context, view, applier, () => repair);
+  const batcher = new Batcher(limits, audits.plan);
   const reads = createReads(context, view, applier);
-  const upgrades = createUpgrades(context, view, applier);
+  const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
-  const intake = new EntryIntake(context);
+  const intake = createIntake(context, () => queue);
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);
   const send = (from: Sender, to: readonly number[], message: Message): void => {
+    // A halted replica could not serve as leader. Ballot 0 only asks whether it was removed.
+    if (message.kind === "pre-vote" && message.ballot !== 0 && repair.halt !== null) return;
     if (message.kind !== "fetch") return context.send(from, to, message);
     watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
     intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
@@ -96,25 +107,66 @@ export function createReplicaParts(
   const logClock = new LogClock(group, context);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const shared = { context, engine, view, inbox, batcher, requests, reads, watches, dispatcher, applier, fail };
-  const checkpoints = new Checkpoints({ ...shared, membershipHistory, snapshotRequests, counters }, durable);
+  const digestExchange = new DigestExchange(context, view, applier);
+  const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
+  const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
-  const rounds = new EngineRounds({ ...shared, logClock, entrySupplier, upgrades, counters });
-  const digestExchange = new DigestExchange(context, view, applier, digests);
-  return {
-    ...shared,
-    logClock,
-    nodeReports,
-    admission,
-    rounds,
-    checkpoints,
-    snapshotRequests,
-    entrySupplier,
-    fullDisk,
-    upgrades,
-    digests,
-    digestExchange,
-    counters,
-  };
+  const rounds = new EngineRounds({ ...shared, queue, logClock, entrySupplier, upgrades, counters });
+  const serving = { admission, rounds, entrySupplier, fullDisk, upgrades };
+  return { ...stateParts, ...serving, logClock, nodeReports, checkpoints, queue, repair };
+}
+
+/** Creates the parts that apply entries to the state, save it and repair it. */
+function createStateKeepers(
+  parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints"> &
+    Pick<ApplyQueueParts, "dispatcher"> &
+    Pick<CheckpointParts, "snapshotRequests" | "fail">,
+  durable: DurableState,
+): Pick<ReplicaParts, "checkpoints" | "queue" | "repair"> {
+  const { context, applier, dispatcher, membershipHistory, audits, view } = parts;
+  const agreement = new SkipAgreement(context, durable);
+  const queue = new ApplyQueue({
+    context,
+    applier,
+    agreement,
+    dispatcher,
+    membershipHistory,
+    onFailure: (failure) => repair.callFailed(failure),
+    onSkipped: (slot) => repair.skipped(slot),
+  });
+  const checkpoints = new Checkpoints(
+    {
+      ...parts,
+      isSuspect: () => queue.isTorn || queue.isDiverged || audits.isSuspect,
+      onSaved: (slot) => {
+        agreement.checkpointed(slot);
+        if (view.leader === context.node) audits.plan.auditAll();
+      },
+      onInstalled: () => repair.snapshotInstalled(),
+    },
+    durable,
+  );
+  const repair: Repair = new Repair({ ...parts, queue, agreement, checkpoints });
+  return { checkpoints, queue, repair };
+}
+
+function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, repair: () => Repair): Audits {
+  const audits: Audits = new Audits({
+    context,
+    view,
+    applier,
+    onDiverged: ({ kind, machine, audit, peer }) =>
+      repair().diverge({ kind, machine, slotFrom: audits.agreedTo + 1, slotTo: audit.slot }, peer),
+  });
+  return audits;
+}
+
+/** A replica that cannot apply its entries stops taking more, as if its disk were too slow. */
+function createIntake(context: ReplicaContext, queue: () => ApplyQueue): EntryIntake {
+  return new EntryIntake({
+    isLogNearlyFull: context.isLogNearlyFull,
+    hasWriteBacklog: () => context.hasWriteBacklog() || queue().bytes > context.limits.waitingBytesMax,
+  });
 }
 
 // The functions below copy single fields of the context. With thousands of groups, complete copies
@@ -135,7 +187,7 @@ function createReads(context: ReplicaContext, view: EngineView, applier: Applier
   });
 }
 
-function createUpgrades(context: ReplicaContext, view: EngineView, applier: Applier): Upgrades {
+function createUpgrades(context: ReplicaContext, view: EngineView, applier: Applier, repair: () => Repair): Upgrades {
   const { group, node, callbacks, upgradesAutomatically, directory, mainMembers } = context;
   return new Upgrades({
     group,
@@ -145,6 +197,7 @@ function createUpgrades(context: ReplicaContext, view: EngineView, applier: Appl
     composite: () => applier.composite,
     members: () => view.membership.members,
     mainMembers,
+    hasFailed: (machine) => repair().failedUpgrades.has(machine),
     machinesOf: (member) => directory.announcementOf(member.node, member.incarnation)?.machines ?? null,
     leader: () => view.otherLeader,
   });

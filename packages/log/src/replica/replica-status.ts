@@ -25,7 +25,7 @@ export function replicaState(
     appliedTo,
     revision: composite.revision,
     logTimeMs: composite.logTimeMs,
-    digest: composite.digest,
+    digest: applier.digest,
     membership: view.membership,
     membershipMs: nowMs - view.membershipSinceMs,
     leadingMs: view.leader === context.node ? nowMs - view.leaderSinceMs : 0,
@@ -43,6 +43,7 @@ export function replicaState(
     upgrade: upgrades.findPendingUpgrade(),
     damage: view.damage,
     checkpointError: checkpoints.error,
+    halt: parts.repair.halt,
     error,
   };
 }

@@ -69,6 +69,11 @@ export interface ReplicaState {
    * Why the last checkpoint failed; null if it succeeded. While checkpoints fail, the log grows.
    */
   readonly checkpointError: QuorateError | null;
+  /**
+   * Why the replica refuses requests for now: a step has failed, or its state differs from those of
+   * its peers. It still votes, and repairs itself if it can. Null while it serves.
+   */
+  readonly halt?: QuorateError | null;
   /** Why the replica stopped permanently; null while it runs. */
   readonly error: QuorateError | null;
 }

@@ -25,6 +25,8 @@ export interface UpgradeContext {
   readonly upgradesAutomatically: boolean;
   composite(): Composite;
   members(): Members;
+  /** Whether an upgrade of `machine` has failed in this process, so that it is not proposed again. */
+  hasFailed?(machine: string): boolean;
   /** See `ReplicaContext.mainMembers`. */
   mainMembers(): Members | null;
   /**
@@ -138,7 +140,7 @@ export class Upgrades {
       this.dueMs = this.#nextCheckMs;
       return NO_ACTIVATIONS;
     }
-    const versions = this.#allowedVersions();
+    const versions = this.#allowedVersions().filter(([machine]) => this.#context.hasFailed?.(machine) !== true);
     if (versions.length === 0) {
       this.dueMs = nowMs + IDLE_CHECK_MS;
       if (this.#context.mainMembers() !== null) this.#answerActivationRequests();
@@ -244,6 +246,10 @@ export class Upgrades {
   /** Returns an error that names the nodes which lack the versions. */
   #createNotActiveError({ versions, lacking }: PendingUpgrade): QuorateError {
     const { group, node } = this.#context;
+    if (lacking.length === 0) {
+      const why = `group ${group} cannot activate ${versions}, because "upgrade" has failed. The log of node ${node} says why. Start a corrected release`;
+      return new QuorateError("NOT_ACTIVE", "not-applied", why, { group, versions, nodes: "" });
+    }
     const advice = lacking.includes(node)
       ? `Node ${node} leads, and a leader can only activate versions that it supports`
       : `--force leaves out nodes that are dead, as long as a quorum supports the versions; until they run the new release they cannot serve again`;

@@ -1,5 +1,6 @@
 import type { SupportedMachine } from "@quorate/machine";
 import type { Ballot, Message, Sender } from "@quorate/paxos";
+import type { FaultMessage } from "./fault-messages.ts";
 
 /**
  * One chunk of a snapshot, for a peer or a client. A chunk without bytes only offers the snapshot
@@ -205,7 +206,16 @@ export interface Relay {
 
 /** The messages between hosts: those of the consensus engine and the host's own. */
 export type PeerMessage =
-  Message | SnapshotChunk | SnapshotWanted | DigestReport | Forming | OldCopy | Announcement | NodeHeartbeat | Relay;
+  | Message
+  | SnapshotChunk
+  | SnapshotWanted
+  | DigestReport
+  | Forming
+  | OldCopy
+  | Announcement
+  | NodeHeartbeat
+  | Relay
+  | FaultMessage;
 
 /**
  * Sends messages to other nodes. There is one link to each peer, shared by all groups.

@@ -1,9 +1,10 @@
-import type { Announcement, LeaderClaim, PeerMessage } from "@quorate/log";
+import { type Announcement, type LeaderClaim, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
 import {
   checkBoolean,
   checkInt,
   checkList,
   checkNumber,
+  checkTuple,
   type Conversion,
   expectBytes,
   listField,
@@ -14,6 +15,7 @@ import { type Entry, NODE_MAX, SLOT_MAX } from "@quorate/paxos";
 import { encodeAnnouncement, decodeAnnouncement } from "./announcement.ts";
 import {
   BadFrame,
+  fitMessage,
   FRAME_LIMITS,
   type Item,
   readMilliseconds,
@@ -99,6 +101,29 @@ const claimsField = listField(
   FRAME_LIMITS.entriesMax,
 );
 
+const checkChecksum = checkInt(0, CHECKSUM_MAX);
+/** A text that may contain a user's data. */
+const wordsField: Conversion<string> = {
+  encode: fitMessage,
+  decode: (value) => readText(value, FRAME_LIMITS.messageLengthMax),
+};
+
+const rulingsField = listField(
+  objectField<Ruling>({
+    slot: readNatural,
+    index: readNatural,
+    origin: readNatural,
+    state: wordField(RULING_STATES),
+    what: wordsField,
+  }),
+  FRAME_LIMITS.entriesMax,
+);
+
+const keyDigestsField = listField<readonly [string, number]>(
+  { encode: ([key, digest]) => [fitMessage(key), digest], decode: checkTuple(wordsField.decode, checkChecksum) },
+  FRAME_LIMITS.entriesMax,
+);
+
 const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
   "pre-vote": [PeerTag.preVote, { ballot: readNatural, chosenTo: readNatural }],
   "pre-vote-answer": [
@@ -168,6 +193,29 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
   ],
   "snapshot-wanted": [PeerTag.snapshotWanted, { slot: readNatural, position: readNatural }],
   digest: [PeerTag.digest, { slot: readNatural, digest: checkInt(-(2 ** 31), CHECKSUM_MAX), revision: readNatural }],
+  progress: [
+    PeerTag.progress,
+    {
+      wantsAnswer: checkBoolean,
+      appliedTo: readNatural,
+      ranFrom: readNatural,
+      failedIndex: readNatural,
+      divergedAt: readNatural,
+      agreedTo: readNatural,
+      rulings: rulingsField,
+    },
+  ],
+  audit: [
+    PeerTag.audit,
+    {
+      slot: readNatural,
+      digests: checkList(checkTuple(checkChecksum, checkChecksum), FRAME_LIMITS.entriesMax),
+      wantsAnswer: checkBoolean,
+      isInDoubt: checkBoolean,
+    },
+  ],
+  "details-wanted": [PeerTag.detailsWanted, { slot: readNatural, machine: readText, from: readNatural }],
+  details: [PeerTag.details, { slot: readNatural, machine: readText, from: readNatural, digests: keyDigestsField }],
   forming: [
     PeerTag.forming,
     { cluster: readText, state: wordField(FORMING_STATES), incarnation: checkIdentity, members: membersField },

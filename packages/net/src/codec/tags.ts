@@ -36,6 +36,10 @@ export const PeerTag = {
   announcement: 37,
   nodeHeartbeat: 40,
   relay: 39,
+  progress: 41,
+  audit: 42,
+  detailsWanted: 43,
+  details: 44,
 } as const;
 
 /** Kinds of items in a frame from a client. */

@@ -56,7 +56,7 @@ export const leaseTooLong: readonly Mutant[] = [
       {
         file: "packages/log/src/replica/group-replica.ts",
         anchor: "    this.#engine.tick(nowMs, ",
-        replacement: "    reads.requestReadIndexes(this.#engine, nowMs);\n    this.#engine.tick(nowMs, ",
+        replacement: "    this.#parts.reads.requestReadIndexes(this.#engine, nowMs);\n    this.#engine.tick(nowMs, ",
       },
       {
         file: "packages/log/src/replica/reads.ts",

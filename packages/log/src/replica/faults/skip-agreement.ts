@@ -1,0 +1,172 @@
+import { type CallFailure, describeCall } from "@quorate/machine";
+import { type DurableState, type Entry, type Member, type Members, nodeOf } from "@quorate/paxos";
+import { type Progress, type Ruling, RULING_STATES } from "../../transport/fault-messages.ts";
+import type { ReplicaContext } from "../replica-context.ts";
+
+/** Before an operator's order takes effect, peers get this long to say that they have run the call. */
+const FORCE_WAIT_MS = 2_000;
+const NO_CALLS: readonly number[] = [];
+
+/** A call of a state machine, by its position in the log. */
+export type Step = Pick<Ruling, "slot" | "index">;
+
+/** The last report of a member; undefined if it has sent none. */
+export type ProgressOf = (member: Member) => Progress | undefined;
+
+/**
+ * Decides which calls of state machines are skipped (rule 28). A replica that cannot complete a call
+ * renounces it, if it is sure that it never has completed it. A call that all members have renounced
+ * is skipped.
+ */
+export class SkipAgreement {
+  readonly #context: ReplicaContext;
+  readonly #start: Pick<DurableState, "promised" | "promisedLost">;
+  /** The highest slot that the disk knew when this replica started. */
+  readonly startSlot: number;
+  /** The furthest call at which this process has failed. It has got past all earlier ones. */
+  #failed: Step = { slot: 0, index: 0 };
+  /** The operator's orders for slots that this replica has not reached yet. */
+  #orders: readonly Step[];
+  /** A checkpoint covers the slots up to this one, so their rulings are no longer needed. */
+  #forgetTo: number;
+
+  constructor(context: ReplicaContext, durable: DurableState) {
+    const { promised, promisedLost, chosenTo, accepted, faulty } = durable;
+    this.#context = context;
+    this.#start = { promised, promisedLost };
+    this.startSlot = Math.max(chosenTo, accepted.at(-1)?.slot ?? 0, faulty.at(-1) ?? 0);
+    this.#orders = context.skippedSteps.filter(({ slot }) => slot > durable.base);
+    this.#forgetTo = durable.base;
+  }
+
+  checkpointed(slot: number): void {
+    this.#forgetTo = slot;
+  }
+
+  get durableRulings(): readonly Ruling[] {
+    return this.#context.rulings.durable(this.#context.group);
+  }
+
+  get #rulings(): readonly Ruling[] {
+    return this.#context.rulings.latest(this.#context.group);
+  }
+
+  /** Returns the indexes of the calls that must be skipped in `slot`. */
+  skippedIn(slot: number): readonly number[] {
+    const rulings = this.durableRulings;
+    if (rulings.length === 0) return NO_CALLS;
+    return rulings.filter((ruling) => ruling.slot === slot && ruling.state === "skipped").map(({ index }) => index);
+  }
+
+  /** Returns a call of `entry` that this replica may neither run nor skip yet. */
+  findUndecided({ slot, origin }: Entry): Ruling | undefined {
+    if (this.#orders.length > 0) {
+      for (const order of this.#orders)
+        if (order.slot === slot)
+          this.#rule({ ...order, origin, state: "forced", what: "the step that an operator named" });
+      this.#orders = this.#orders.filter((order) => order.slot > slot);
+    }
+    if (this.#rulings.length === 0) return undefined;
+    const skipped = this.skippedIn(slot);
+    return this.#rulings.find((ruling) => ruling.slot === slot && !skipped.includes(ruling.index));
+  }
+
+  /** See `Progress.failedIndex`. */
+  failedIndexIn(slot: number): number {
+    return this.#failed.slot === slot ? this.#failed.index : 0;
+  }
+
+  /**
+   * Notes that a call of `entry` has failed here, and renounces it if that is allowed.
+   *
+   * @param isTracked - whether earlier processes applied this entry only as rule 28 allows.
+   */
+  noteFailure({ slot, origin }: Entry, { call }: CallFailure, isTracked: boolean): void {
+    const ruling: Ruling = { slot, index: call.index, origin, state: "renounced", what: describeCall(call) };
+    if (isBefore(ruling, this.#failed)) return;
+    this.#failed = ruling;
+    if (isTracked && !this.#mayHaveRunEarlier(ruling)) this.#rule(ruling);
+  }
+
+  /**
+   * Takes over the rulings of a peer for calls that this replica has not got past. Call it only if
+   * this replica cannot go on: otherwise it should try these calls itself.
+   */
+  hear({ rulings }: Progress, appliedTo: number, isTracked: boolean): void {
+    const ahead = rulings.filter((ruling) => ruling.slot > appliedTo && !isBefore(ruling, this.#failed));
+    const skipped = ahead.filter(({ state }) => state === "skipped");
+    for (const ruling of skipped) this.#rule(ruling);
+    // After a skip, this replica may be able to go on, and to try the later calls.
+    if (!isTracked || skipped.some(({ slot }) => slot === appliedTo + 1 && this.isSkipping(slot))) return;
+    for (const ruling of ahead)
+      if (ruling.state === "renounced" && !this.#mayHaveRunEarlier(ruling)) this.#rule(ruling);
+  }
+
+  /**
+   * Skips the calls in `slot` that enough replicas have renounced.
+   *
+   * @param members - the members in force at `slot`.
+   * @param waitedMs - for how long this replica has been asking its peers.
+   */
+  decide(slot: number, members: Members, progressOf: ProgressOf, waitedMs: number): void {
+    for (const ruling of this.durableRulings) {
+      if (ruling.slot !== slot || ruling.state === "skipped") continue;
+      const missing = this.findMissing(ruling, members, progressOf);
+      const isAgreed =
+        missing.length === 0 ||
+        (ruling.state === "forced" && waitedMs >= FORCE_WAIT_MS && mayForce(ruling, members, missing, progressOf));
+      if (isAgreed) this.#rule({ ...ruling, state: "skipped" });
+    }
+  }
+
+  /** Returns the members that have not renounced `step`, as far as this replica knows. */
+  findMissing(step: Step, { voters, nonVoters }: Members, progressOf: ProgressOf): readonly Member[] {
+    const { node, incarnation } = this.#context;
+    return [...voters, ...nonVoters].filter((member) => {
+      const isSelf = member.node === node && member.incarnation === incarnation;
+      const rulings = isSelf ? this.durableRulings : (progressOf(member)?.rulings ?? []);
+      return !rulings.some((ruling) => isSame(ruling, step));
+    });
+  }
+
+  /** Whether every call at which this replica is stuck in `slot` is skipped, once that is durable. */
+  isSkipping(slot: number): boolean {
+    const rulings = this.#rulings.filter((ruling) => ruling.slot === slot);
+    const hasOwnFailure = this.#failed.slot === slot && !rulings.some((ruling) => isSame(ruling, this.#failed));
+    return !hasOwnFailure && rulings.every(({ state }) => state === "skipped");
+  }
+
+  /**
+   * Whether an earlier process of this node may have been the first to complete a call. It ran only
+   * the entries on its disk and those that it had proposed, or entries that a peer had run before.
+   */
+  #mayHaveRunEarlier({ slot, origin }: Ruling): boolean {
+    const { promised, promisedLost } = this.#start;
+    return promisedLost || slot <= this.startSlot || (nodeOf(origin) === this.#context.node && origin <= promised);
+  }
+
+  /** Stores a ruling, unless this replica has the same or a later one for that call. */
+  #rule(ruling: Ruling): void {
+    const known = this.#rulings.find((each) => isSame(each, ruling));
+    if (known !== undefined && RULING_STATES.indexOf(known.state) >= RULING_STATES.indexOf(ruling.state)) return;
+    const others = this.#rulings.filter((each) => each !== known && each.slot > this.#forgetTo);
+    this.#context.rulings.set(this.#context.group, [...others, { ...ruling, what: known?.what ?? ruling.what }]);
+  }
+}
+
+/** An operator's order needs a majority of the voters, and no peer that has got past the call. */
+function mayForce(step: Step, { voters }: Members, missing: readonly Member[], progressOf: ProgressOf): boolean {
+  const hasPassed = (member: Member): boolean => {
+    const progress = progressOf(member);
+    return progress !== undefined && isBefore(step, { slot: progress.appliedTo + 1, index: progress.failedIndex });
+  };
+  return 2 * voters.filter((voter) => missing.includes(voter)).length < voters.length && !missing.some(hasPassed);
+}
+
+function isBefore(one: Step, other: Step): boolean {
+  return one.slot < other.slot || (one.slot === other.slot && one.index < other.index);
+}
+
+function isSame(one: Step, other: Step): boolean {
+  return one.slot === other.slot && one.index === other.index;
+}

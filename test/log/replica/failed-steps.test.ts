@@ -1,0 +1,270 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { compose, fromReducer, type QuorateError, type ReducerDefinition } from "@quorate/machine";
+import { type ClusterOptions, MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
+import type { Outcome } from "../test-client.ts";
+
+type Words = ReducerDefinition<readonly Word[], WordCommand, number>;
+type Functions = Partial<Pick<Words, "checkCommand" | "sessionEnded" | "timer">>;
+
+function overflow(): never {
+  throw new RangeError("Maximum call stack size exceeded");
+}
+
+/** A cluster in which the word "bad" exhausts the stack of the nodes in `failing`. */
+class Scene extends MemoryCluster {
+  readonly failing: Set<number>;
+  /** The nodes that have completed `apply` for "bad". */
+  readonly completed: Set<number>;
+
+  constructor(failingNodes: readonly number[], options: Partial<ClusterOptions> = {}, more: Functions = {}) {
+    const failing = new Set(failingNodes);
+    const completed = new Set<number>();
+    const apply =
+      (node: number): Words["apply"] =>
+      (state, command, at) => {
+        if (command[1] === "bad" && failing.has(node)) overflow();
+        if (command[1] === "bad") completed.add(node);
+        return wordsDefinition.apply(state, command, at);
+      };
+    super({
+      machine: (node) => compose([fromReducer({ ...wordsDefinition, apply: apply(node), ...more })]),
+      ...options,
+    });
+    this.failing = failing;
+    this.completed = completed;
+    this.startAll();
+    this.awaitLeader();
+  }
+
+  get followers(): readonly number[] {
+    return [...this.nodes.keys()].filter((id) => id !== this.leader());
+  }
+
+  restart(id: number, own: Partial<ClusterOptions> = {}): void {
+    this.kill(id);
+    this.start(id, false, own);
+    this.time.until(`node ${id} is back`, () => this.node(id).replica !== null);
+  }
+
+  haltOf(id: number): QuorateError {
+    this.time.until(`node ${id} is halted`, () => (this.node(id).replica!.state().halt ?? null) !== null);
+    return this.node(id).replica!.state().halt!;
+  }
+
+  /** Returns the option with which an operator skips the step at which node `id` is halted. */
+  skipOrder(id: number): Partial<ClusterOptions> {
+    const [, slot, index] = String(this.haltOf(id).detail["step"]).split(":").map(Number);
+    return { replica: { skippedSteps: [{ slot: slot!, index: index! }] } };
+  }
+
+  codeOf(outcome: Outcome): string {
+    this.time.until("the request has an outcome", () => outcome.reply !== null || outcome.error !== null);
+    return outcome.error?.code ?? "applied";
+  }
+
+  assertAllHave(words: readonly string[]): void {
+    this.settle();
+    for (const { id, replica, failures } of this.nodes.values()) {
+      assert.deepEqual(failures, []);
+      if (replica !== null) assert.deepEqual(this.words(id), words, `node ${id}`);
+    }
+    assert.equal(new Set(this.replicas.map((replica) => replica.state().digest)).size, 1);
+  }
+}
+
+describe("a step that exhausts the stack", () => {
+  for (const nodes of [1, 3]) {
+    it(`is skipped if it fails on all of ${nodes} replicas, and stays skipped after restarts`, () => {
+      const scene = new Scene([1, 2, 3], { nodes });
+      const leader = scene.leader();
+      const client = scene.client().open();
+      const outcomes = ["a", "bad", "b", "bad", "c"].map((word) => client.append(word));
+      const codes = outcomes.map((outcome) => scene.codeOf(outcome));
+      assert.deepEqual(codes, ["applied", "MACHINE_FAULT", "applied", "MACHINE_FAULT", "applied"]);
+      assert.equal(scene.leader(), leader);
+      assert.match(scene.node(1).problems[0]!.message, /apply of machine "words" \(request 2 of session \d+\) failed/);
+      scene.failing.clear();
+      for (const id of scene.nodes.keys()) scene.restart(id);
+      client.appended("d");
+      scene.assertAllHave(["a", "b", "c", "d"]);
+      assert.equal(scene.completed.size, 0);
+    });
+  }
+
+  const places: Readonly<Record<string, Functions>> = {
+    checkCommand: {
+      checkCommand: (value) => ((value as WordCommand)[1] === "x" ? overflow() : (value as WordCommand)),
+    },
+    sessionEnded: { sessionEnded: overflow },
+    fire: { timer: { dueMs: (state) => (state.at(-1)?.word === "a" ? 0 : Infinity), fire: overflow } },
+  };
+  for (const [place, functions] of Object.entries(places)) {
+    it(`is skipped in ${place}`, () => {
+      const scene = new Scene([], {}, functions);
+      const client = scene.client().open();
+      scene.client(1_000).open();
+      client.appended("a");
+      if (place === "checkCommand") assert.equal(scene.codeOf(client.append("x")), "MACHINE_FAULT");
+      scene.time.run(3_000);
+      client.appended("b");
+      scene.assertAllHave(["a", "b"]);
+      for (const replica of scene.replicas) assert.ok(replica.status().counters["steps-skipped"]! >= 1);
+    });
+  }
+
+  for (const upgrade of [overflow, (): never => assert.fail("a mistake")]) {
+    it(`leaves the old version in force if the upgrade ${upgrade === overflow ? "overflows" : "throws"}`, () => {
+      const scene = new Scene([]);
+      const client = scene.client().open();
+      client.appended("a");
+      const release = (convert: NonNullable<Words["upgrade"]>): Partial<ClusterOptions> => ({
+        machine: () =>
+          compose([
+            fromReducer({
+              ...wordsDefinition,
+              version: 2,
+              versionMin: 1,
+              sessionEndedSince: 1,
+              versionFor: () => 1,
+              upgrade: convert,
+            }),
+          ]),
+      });
+      for (const id of scene.nodes.keys()) scene.restart(id, release(upgrade));
+      scene.time.run(5_000);
+      client.appended("b");
+      scene.assertAllHave(["a", "b"]);
+      assert.equal(scene.replicas[0]!.state().versions.get("words"), 1);
+      assert.equal(scene.replicas[0]!.status().counters["steps-skipped"], 1);
+      for (const id of scene.nodes.keys())
+        scene.restart(
+          id,
+          release((state) => state as readonly Word[]),
+        );
+      scene.time.until("version 2 is in force", () =>
+        scene.replicas.every((each) => each.state().versions.get("words") === 2),
+      );
+    });
+  }
+
+  const minorities: Readonly<Record<string, (scene: Scene) => readonly number[]>> = {
+    "a follower": (scene) => scene.followers.slice(1),
+    "the leader": (scene) => [scene.leader()],
+    "both followers": (scene) => scene.followers,
+    "all but one follower": (scene) => [scene.leader(), scene.followers[0]!],
+  };
+  for (const [who, choose] of Object.entries(minorities)) {
+    it(`is applied if it fails on ${who}, who take a snapshot`, () => {
+      const scene = new Scene([]);
+      for (const id of choose(scene)) scene.failing.add(id);
+      const client = scene.client().open();
+      client.appended("a");
+      assert.equal(client.appended("bad"), 2);
+      client.appended("b");
+      scene.assertAllHave(["a", "bad", "b"]);
+      for (const id of scene.failing) assert.equal(scene.node(id).replica!.status().counters["repairs"], 1);
+    });
+  }
+
+  it("is not skipped if all replicas fail only when they replay it", () => {
+    const scene = new Scene([]);
+    const client = scene.client().open();
+    client.appended("bad");
+    client.appended("a");
+    for (const id of scene.nodes.keys()) scene.failing.add(id);
+    for (const id of scene.nodes.keys()) scene.kill(id);
+    scene.startAll();
+    scene.time.run(10_000);
+    assert.match(scene.haltOf(1).message, /nodes 1, 2, 3 may have applied it/);
+    assert.throws(() => scene.words(1), { code: "OUT_OF_RESOURCES" });
+    // The retry of one replica succeeds.
+    scene.failing.delete(2);
+    scene.time.run(10_000);
+    client.appended("b");
+    scene.assertAllHave(["bad", "a", "b"]);
+  });
+
+  it("is not skipped if only a leader has applied it, whose disk has lost the entry", () => {
+    const scene = new Scene([]);
+    const client = scene.client().open();
+    const leader = scene.leader();
+    for (const id of scene.followers) scene.failing.add(id);
+    scene.time.run(100);
+    scene.node(leader).slowSyncMs = 200;
+    assert.equal(client.appended("bad"), 1);
+    scene.powerLoss([leader], () => 0);
+    scene.node(leader).slowSyncMs = 0;
+    scene.failing.add(leader);
+    scene.start(leader);
+    scene.time.run(10_000);
+    for (const replica of scene.replicas) assert.equal(replica.status().counters["steps-skipped"], undefined);
+    scene.failing.delete(leader);
+    scene.time.run(20_000);
+    scene.assertAllHave(["bad"]);
+  });
+
+  it("waits for a voter that is down, also across restarts of the others", () => {
+    const scene = new Scene([1, 2, 3]);
+    const client = scene.client().open();
+    scene.settle();
+    const [dead, other] = scene.followers as [number, number];
+    scene.kill(dead);
+    const outcome = client.append("bad");
+    assert.match(
+      scene.haltOf(other).message,
+      new RegExp(`machine "words" \\(request 1 .* node ${dead} may have applied it`),
+    );
+    assert.equal(scene.codeOf(outcome), "OUT_OF_RESOURCES");
+    // A replica that has renounced the step never runs it, even if it could now.
+    scene.failing.delete(other);
+    scene.restart(other);
+    scene.start(dead);
+    client.appended("a");
+    scene.assertAllHave(["a"]);
+    assert.equal(scene.completed.size, 0);
+  });
+
+  it("is skipped without a dead voter if the operator says so", () => {
+    const scene = new Scene([1, 2, 3]);
+    const client = scene.client().open();
+    const [dead, other] = scene.followers as [number, number];
+    scene.kill(dead);
+    client.append("bad");
+    scene.restart(other, scene.skipOrder(other));
+    client.appended("a");
+    scene.assertAllHave(["a"]);
+    scene.start(dead);
+    scene.time.run(3_000);
+    scene.assertAllHave(["a"]);
+  });
+
+  it("is not skipped on an operator's order if a peer has applied it", () => {
+    const scene = new Scene([]);
+    const client = scene.client().open();
+    scene.settle();
+    const slot = scene.replicas[0]!.state().appliedTo + 1;
+    const order = { replica: { skippedSteps: [1, 2, 3, 4].map((index) => ({ slot, index })) } };
+    client.appended("a");
+    for (const id of scene.followers) scene.restart(id, order);
+    scene.time.run(5_000);
+    scene.assertAllHave(["a"]);
+  });
+
+  it("is not run by a member that joins after it was skipped", () => {
+    const scene = new Scene([1, 2, 3], { syncMs: 1 });
+    const client = scene.client().open();
+    assert.equal(scene.codeOf(client.append("bad")), "MACHINE_FAULT");
+    const joiner = scene.add(4);
+    scene.start(4, true);
+    scene.time.until("node 4 has joined", () => joiner.replica !== null);
+    const leader = scene.node(scene.leader()).replica!;
+    const { members } = leader.state().membership;
+    const added = { node: 4, incarnation: joiner.host!.status().incarnation, zone: 0 };
+    leader.changeMembers({ ...members, nonVoters: [added] }, (error) => assert.equal(error, null));
+    client.appended("a");
+    scene.time.run(3_000);
+    scene.assertAllHave(["a"]);
+    assert.equal(scene.completed.size, 0);
+  });
+});
