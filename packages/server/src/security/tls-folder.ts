@@ -2,6 +2,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { shellWord } from "@quorate/io";
 import { QuorateError } from "@quorate/machine";
 import { type NodeTls, readOwner } from "@quorate/net/node";
 
@@ -43,12 +44,12 @@ export function readNodeTls(folder: string, cluster: string, node: number): Node
   const owner = readOwner({ subjectaltname: certificate.subjectAltName ?? "" });
   if (owner?.cluster !== cluster || owner.node !== node) {
     throw tlsError(
-      `${path} does not belong to node ${node} of cluster "${cluster}". Make one: quorate certs --cluster ${cluster} --peers ${node}=HOST:PORT`,
+      `${path} does not belong to node ${node} of cluster "${cluster}". Make one: quorate certs --cluster ${shellWord(cluster)} --peers ${node}=HOST:PORT`,
     );
   }
   if (Date.parse(certificate.validTo) < Date.now()) {
     throw tlsError(
-      `${path} expired on ${certificate.validTo}. Replace it: quorate certs --cluster ${cluster} --peers ${node}=HOST:PORT --renew`,
+      `${path} expired on ${certificate.validTo}. Replace it: quorate certs --cluster ${shellWord(cluster)} --peers ${node}=HOST:PORT --renew`,
     );
   }
   const keyPath = join(folder, TLS_FILES.key);
