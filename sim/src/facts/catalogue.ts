@@ -82,6 +82,7 @@ export const INVARIANTS = {
   P4: "Once all replicas are on the right nodes, the placement controllers change no members.",
   P5: "A healed cluster soon has enough voters in each keyed group, and none on dead or leaving nodes if others are free.",
   P6: "A replica that returns to its group knows no older members than before.",
+  P7: "A healed node soon deletes its replicas of keyed groups that it is no member of.",
   U1: "The user's own invariants hold.",
   W1: "The promised ballot on a disk never decreases, not even if the replica leaves its group and returns.",
   W2: "An idle group answers within two election timeouts, also if a link is cut or a node is down.",

@@ -116,3 +116,22 @@ it("A replica that had left returns if only a candidate is there to ask for its 
   group.awaitLeader();
   assert.equal(group.hasLeft(3), false);
 });
+
+it("A new disk that opens a group on the last heartbeat for the lost disk deletes the replica again.", () => {
+  const group = new SecondGroup(4, [1, 2, 3], SHORT_LOG);
+  const { cluster } = group;
+  group.write(30, 2_000);
+  group.kill(3);
+  // The id of a process is derived from this count, and must differ from that of the last one.
+  cluster.add(3).life = 10;
+  cluster.start(3, true);
+  let isAddressed = false;
+  cluster.node(3).onUnknownGroup = () => (isAddressed = true);
+  group.open(4);
+  group.until("the leader addresses the new disk", () => isAddressed);
+  group.change(1, 2, 4);
+  cluster.time.run(100);
+  group.open(3);
+  group.awaitLeft(3);
+  assert.equal(group.hasLeft(3), true);
+});

@@ -22,6 +22,7 @@ const FOUR_NODES = ["", "", "", ""];
 function createWorld(
   zones: readonly string[] = FOUR_NODES,
   leaving: readonly number[] = [],
+  strays: readonly number[] = [],
 ): {
   world: Record<string, unknown>;
   placement: Placement;
@@ -42,7 +43,8 @@ function createWorld(
   };
   const nodes = zones.map((_zone, index) => {
     const id = index + 1;
-    return { id, incarnation: id, startCount: 1, process: {}, hasNextRelease: true, replicaOf: () => replica };
+    const replicaOf = (group: number) => (group === 1 || id <= 3 || strays.includes(id) ? replica : null);
+    return { id, incarnation: id, startCount: 1, process: {}, hasNextRelease: true, replicaOf };
   });
   const members = { currentMembers: membersOf(1, 2, 3), all: () => [membersOf(1, 2, 3)] };
   const world: Record<string, unknown> = {
@@ -68,17 +70,19 @@ interface Healing {
   readonly zones?: readonly string[];
   readonly silent?: readonly number[];
   readonly leaving?: readonly number[];
+  /** Nodes with a replica of group 2 that are no members. */
+  readonly strays?: readonly number[];
 }
 
 /**
  * Heals a world in which the controllers work, but change nothing. Returns the violations, and
  * whether the replicas count as being on the right nodes.
  */
-async function heal({ zones = FOUR_NODES, silent = [], leaving = [] }: Healing): Promise<{
+async function heal({ zones = FOUR_NODES, silent = [], leaving = [], strays = [] }: Healing): Promise<{
   readonly violations: readonly string[];
   readonly isSettled: boolean;
 }> {
-  const { world, placement, violations, time } = createWorld(zones, leaving);
+  const { world, placement, violations, time } = createWorld(zones, leaving, strays);
   const nodes = world["nodes"] as { id: number; process: object | null }[];
   for (const node of nodes) if (silent.includes(node.id)) node.process = null;
   const runUntil = (endMs: number, isMet: () => boolean): Promise<void> => {
@@ -110,6 +114,12 @@ test("P3 is violated if two replicas stay in one zone although a node in another
   assert.deepEqual(await heal({ zones: ["a", "b", "c", "a"] }), HOLDS);
   assert.deepEqual(await heal({ zones: ["a", "a", "b", "b"] }), HOLDS, "there is no third zone");
   assert.deepEqual(await heal({ zones: ["a", "a", "b", "c"], leaving: [4] }), HOLDS, "the third zone has no free node");
+});
+
+test("P7 is violated if a node keeps a replica although it is no member", async () => {
+  assert.deepEqual((await heal({ strays: [4] })).violations, [
+    "P7: 60000 ms after healing, group 2 has a replica on node 4, which is no member",
+  ]);
 });
 
 test("P3 and P5 do not hold while a third of the nodes or a whole zone is silent", async () => {

@@ -250,7 +250,7 @@ export class Groups {
 
   #start(opening: GroupOpening, identity: Identity, start: ReplicaStart): void {
     const { options, life, callbacks, folder, wakeGroup } = this.#context;
-    const { group, priority = options.protocol.priority } = opening.options;
+    const { group, priority = options.protocol.priority, leavesWhenRemoved = false } = opening.options;
     const { log, snapshots } = folder;
     const head = snapshots.latest(group);
     const recovered = this.#findRecovered(group)?.durable;
@@ -264,13 +264,13 @@ export class Groups {
       if (damage !== null) return this.#refuse(opening, damage);
       const seed = random48Bits(options.seed, `engine ${group}`);
       const { incarnation } = identity;
-      engine = createEngine({ ...options.protocol, priority, self: options.id, incarnation, life, seed }, durable);
+      const protocol = { ...options.protocol, priority, isPresumedMember: leavesWhenRemoved };
+      engine = createEngine({ ...protocol, self: options.id, incarnation, life, seed }, durable);
     } catch (thrown) {
       if (thrown instanceof QuorateError) return this.#refuse(opening, thrown);
       if (thrown instanceof InvariantError) return this.#refuse(opening, assertionFailed(options.id, thrown));
       throw thrown;
     }
-    const { leavesWhenRemoved = false } = opening.options;
     const context = createReplicaContext(this.#context, opening.options, identity, {
       onRemoved: () => {
         if (leavesWhenRemoved) this.#removed.set(group, opening.options);

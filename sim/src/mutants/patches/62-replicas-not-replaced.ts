@@ -29,4 +29,18 @@ export const replicasNotReplaced: readonly Mutant[] = [
     // In every run with faults, some nodes may stay off after healing.
     revealedBy: "contention",
   },
+  {
+    id: "62c",
+    what: "A new disk that opens a group on the last message for the lost disk keeps the replica forever.",
+    patches: [
+      {
+        file: "packages/paxos/src/membership/leaving.ts",
+        anchor: "acceptor.promised > 0 || config.isPresumedMember === true;",
+        replacement: "acceptor.promised > 0;",
+      },
+    ],
+    expects: ["P7"],
+    // Any new replica may miss all messages until it is removed again, for example after a crash.
+    revealedBy: "contention",
+  },
 ];
