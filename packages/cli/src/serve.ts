@@ -14,6 +14,7 @@ import { groupsOption, loadMachines, machineOption } from "./load-machines.ts";
 import { durationWithWarning, parseDurationMs, parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
+import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
 
 interface ServeOptions {
   readonly cluster: string;
@@ -35,6 +36,8 @@ interface ServeOptions {
   readonly machine: readonly string[];
   readonly groups?: number;
   readonly zone?: string;
+  readonly skipStep?: SkippedSteps;
+  readonly trustState?: readonly number[];
   readonly json: boolean;
 }
 
@@ -105,6 +108,10 @@ function parseLimits(text: string, earlierLimits: Readonly<Record<string, number
   return limits;
 }
 
+function parseGroups(text: string, earlierGroups: readonly number[] = []): readonly number[] {
+  return [...earlierGroups, ...splitList(text).map((part) => wholeNumber(1, 2 ** 31)(part))];
+}
+
 /** Adds the command `quorate serve`, which runs one replica until it is stopped. */
 export function addServe(program: Command): void {
   program
@@ -135,6 +142,12 @@ export function addServe(program: Command): void {
     .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
     .addOption(machineOption())
     .addOption(groupsOption())
+    .addOption(skipStepOption("give up this step of a state machine, at which a group is halted or blocked"))
+    .option(
+      "--trust-state <groups>",
+      "if these groups are halted with DIVERGED, the state of this node counts",
+      parseGroups,
+    )
     .option("--zone <name>", "name of the rack or building of this node; copies of data are put into different zones")
     .addOption(
       new Option("--log-level <level>", "write events of this level and above to stderr")
@@ -229,6 +242,8 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     insecure,
     upgrades: manualUpgrades ? "manual" : "automatic",
     limits: limit,
+    skippedSteps: options.skipStep ?? [],
+    trustedGroups: options.trustState ?? [],
     ...(listen === undefined ? {} : { listen }),
     ...(tls === undefined ? {} : { tls }),
     ...(tokens === undefined ? {} : { tokens }),

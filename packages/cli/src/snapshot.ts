@@ -16,10 +16,12 @@ import {
 import { loadMachines, machineOption } from "./load-machines.ts";
 import { type CommonOptions, parsePath, splitList, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
+import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
 
 interface SaveOptions extends CommonOptions {
   readonly data?: readonly string[];
   readonly machine: readonly string[];
+  readonly skipStep?: SkippedSteps;
 }
 
 interface RestoreOptions {
@@ -44,7 +46,8 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
         "save from the data folder of a stopped node instead, if a majority of the disks of a group is lost; repeat this option for each folder that is left",
         (folder: string, earlierFolders?: readonly string[]) => [...(earlierFolders ?? []), parsePath(folder)],
       )
-      .addOption(machineOption().env("QUORATE_MACHINE")),
+      .addOption(machineOption().env("QUORATE_MACHINE"))
+      .addOption(skipStepOption("with --data: leave out this step of a state machine, because it never ends")),
   ).action(save);
 
   group
@@ -75,8 +78,9 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
 }
 
 async function save(file: string, options: SaveOptions): Promise<void> {
-  const { data, endpoints, machine, json } = options;
+  const { data, endpoints, machine, json, skipStep = [] } = options;
   if (data === undefined) {
+    if (skipStep.length > 0) throw new QuorateError("BAD_OPTION", "not-applied", "--skip-step needs --data");
     const saved = await withCluster(options, (quorate) =>
       saveSnapshot(quorate, { endpoints, file, ...timeoutOf(options) }),
     );
@@ -84,9 +88,9 @@ async function save(file: string, options: SaveOptions): Promise<void> {
     else print(`saved ${describeSnapshot(saved)}`);
     return;
   }
-  const saved = await saveFolders({ data, file, machines: await loadMachines(machine) });
-  const { incompleteGroups, missingGroups } = saved;
-  if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups });
+  const saved = await saveFolders({ data, file, machines: await loadMachines(machine), skippedSteps: skipStep });
+  const { incompleteGroups, missingGroups, failedSteps } = saved;
+  if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups, failedSteps });
   print(`saved ${describeSnapshot(saved)}`);
   const warnings = folderWarnings(saved);
   for (const line of warnings) printMessage(line);
@@ -137,8 +141,10 @@ function replacementWarnings({ note, head }: SavedSnapshot): string[] {
 }
 
 /** Returns warnings about changes that may be missing in a file that was saved from data folders. */
-function folderWarnings({ incompleteGroups, missingGroups }: SavedFolders): string[] {
-  const warnings: string[] = [];
+function folderWarnings({ incompleteGroups, missingGroups, failedSteps }: SavedFolders): string[] {
+  const warnings = failedSteps.map(
+    (step) => `UNSAFE: the file lacks ${step}. If a node has applied it, its change is MISSING`,
+  );
   const incompleteNames = incompleteGroups.map((group) => (group === MAIN_GROUP ? `${group} (the main group)` : group));
   if (incompleteGroups.length > 0)
     warnings.push(

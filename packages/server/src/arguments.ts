@@ -9,6 +9,7 @@ const { callback, fields, flag, listOf, oneOf, optional, text, wholeNumber } = a
 
 const nodeIdRule = wholeNumber(1, 1023);
 const machinesRule = optional(listOf(fields({ name: text(1, 64), codecs: fields({}), create: callback })));
+const stepsRule = optional(listOf(fields({ group: wholeNumber(1), slot: wholeNumber(1), index: wholeNumber(1) })));
 const limitsRule = optional(fields({}));
 
 const nodeRules: Rules<NodeOptions> = {
@@ -37,6 +38,8 @@ const nodeRules: Rules<NodeOptions> = {
   skippedRequests: optional(
     listOf(fields({ session: wholeNumber(0), number: wholeNumber(1), group: optional(wholeNumber(1)) })),
   ),
+  skippedSteps: stepsRule,
+  trustedGroups: optional(listOf(wholeNumber(1))),
   upgrades: optional(oneOf("automatic", "manual")),
   onError: optional(callback),
   onWaiting: optional(callback),
@@ -54,7 +57,12 @@ const saveSnapshotRules: Rules<SaveSnapshotOptions> = {
 };
 export const SAVE_SNAPSHOT_ARGUMENTS: Signature = { quorate: fields({}), options: fields(saveSnapshotRules) };
 
-const saveFoldersRules: Rules<SaveFoldersOptions> = { data: listOf(text(1), 1), file: text(1), machines: machinesRule };
+const saveFoldersRules: Rules<SaveFoldersOptions> = {
+  data: listOf(text(1), 1),
+  file: text(1),
+  skippedSteps: stepsRule,
+  machines: machinesRule,
+};
 export const SAVE_FOLDERS_ARGUMENTS: Signature = { options: fields(saveFoldersRules) };
 
 const restoreSnapshotRules: Rules<RestoreSnapshotOptions> = {

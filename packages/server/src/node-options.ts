@@ -102,11 +102,21 @@ export interface NodeOptions {
    * Requests to skip. No state machine applies them, and each fails with `MACHINE_FAULT`. The
    * default is none.
    *
-   * Use this only if the same request made every node run out of memory or stack, so that all nodes
-   * stopped with `OUT_OF_RESOURCES`. Then start every node with the same list. If a node had
-   * already applied one of these requests, its state would differ from that of the other nodes.
+   * Prefer `skippedSteps`. Nothing checks this list: it must be the same on every node, and contain
+   * only requests that no node has applied.
    */
   readonly skippedRequests?: readonly RequestId[];
+  /**
+   * Steps of state machines to give up, as the log of a halted or blocked node names them
+   * (`GROUP:SLOT:INDEX`). The default is none. Nodes skip a step by themselves if all replicas fail at
+   * it. This option is for a step that never ends, or that a dead or restarted node may have applied.
+   */
+  readonly skippedSteps?: readonly { readonly group: number; readonly slot: number; readonly index: number }[];
+  /**
+   * Groups that are halted with `DIVERGED`, and in which the state of this node shall count. Give it
+   * to one node, and remove it once the group serves again. The default is none.
+   */
+  readonly trustedGroups?: readonly number[];
   /**
    * Called each second until the node serves, with the reason why it does not serve yet, for
    * instance `reads its log`. By default, the node prints each new reason to stderr.
@@ -120,7 +130,8 @@ export interface NodeOptions {
    */
   readonly upgrades?: "automatic" | "manual";
   /**
-   * Called with errors that the node survives: a state machine threw, or a checkpoint failed.
+   * Called with errors that the node survives: a state machine threw, a replica is halted, or a
+   * checkpoint failed.
    * An error that a machine repeats within 10 s is not reported again, only counted in `status()`.
    * By default, the node prints the error to stderr.
    *

@@ -30,6 +30,7 @@ import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
 import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
 import { AddressesFile } from "./saved-addresses.ts";
+import { watchSteps } from "./step-watchdog.ts";
 
 /** Number of heartbeats that a leader sends within one election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 6;
@@ -167,7 +168,7 @@ export class NodeParts {
 
   #assemble(): AssembledNode {
     const { cluster, id, join = false, machines = [], skippedRequests = [], upgrades } = this.#options;
-    const { groups, leaseMs, repairAfterMs } = this.#options;
+    const { groups, leaseMs, repairAfterMs, skippedSteps, trustedGroups } = this.#options;
     const { initialNodes, zone, limits, electionTimeoutMs } = this.#settings;
     const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT };
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
@@ -186,6 +187,9 @@ export class NodeParts {
       zone,
       machines,
       skippedRequests,
+      skippedSteps,
+      trustedGroups,
+      tracer: machines.length === 0 ? undefined : watchSteps(id, (error) => this.#report(error)),
       groups,
       leaseMs,
       repairAfterMs,

@@ -31,6 +31,8 @@ export interface SavedFolders extends SavedCluster {
    * these groups have no keys.
    */
   readonly missingGroups: readonly number[];
+  /** Describes the steps that were left out because they failed, for example for lack of stack. */
+  readonly failedSteps: readonly string[];
 }
 
 /**
@@ -47,19 +49,28 @@ export interface SavedFolders extends SavedCluster {
  */
 export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFolders> {
   argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);
-  const { data, file, machines = [] } = options;
+  const { data, file, machines = [], skippedSteps = [] } = options;
   const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
   const folders = await openFolders(data);
   const incompleteGroups: number[] = [];
   const missingGroups: number[] = [];
+  const failedSteps: string[] = [];
   const readGroup = async (
     group: number,
     composite: Composite,
     firstMembers: readonly FormedMember[],
   ): Promise<Salvaged | null> => {
     const salvaged = await promiseOf<Salvaged | null>((done) =>
-      salvageGroup(folders, group, composite, firstMembers, done),
+      salvageGroup(
+        folders,
+        group,
+        composite,
+        firstMembers,
+        done,
+        skippedSteps.filter((step) => step.group === group),
+      ),
     );
+    failedSteps.push(...(salvaged?.failedSteps ?? []));
     if (salvaged === null) missingGroups.push(group);
     else if (!salvaged.isComplete) incompleteGroups.push(group);
     return salvaged;
@@ -84,7 +95,7 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
           saveKeyedGroup(index, writer),
     ),
   ]);
-  return { ...toSavedCluster(snapshots), incompleteGroups, missingGroups };
+  return { ...toSavedCluster(snapshots), incompleteGroups, missingGroups, failedSteps };
 }
 
 /** Opens the folders, and checks that they belong to the same cluster. */
