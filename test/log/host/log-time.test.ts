@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
+import { decodeIdleTimes, encodeIdleTimes } from "../../../packages/log/src/host/idle-times-file.ts";
+import type { IdleTime } from "../../../packages/log/src/replica/log-clock.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 /** Kills the leader, waits for the next one, and starts the killed node again. */
@@ -24,6 +27,87 @@ function remainingMs(cluster: MemoryCluster): number {
   }
   return cluster.time.nowMs - fromMs;
 }
+
+/** Returns a cluster with a session of 25 s that has been idle for `idleMs`. */
+function idleCluster(nodes: number, idleMs: number): MemoryCluster {
+  const cluster = new MemoryCluster({ nodes, limits: { tickMs: 25 } });
+  cluster.startAll();
+  cluster.awaitLeader();
+  openSession(cluster, 25_000);
+  cluster.time.run(idleMs);
+  return cluster;
+}
+
+function close(cluster: MemoryCluster, id: number): void {
+  let isClosed = false;
+  cluster.node(id).host!.close(() => (isClosed = true));
+  cluster.time.until("the node is closed", () => isClosed);
+  cluster.kill(id);
+}
+
+/** Starts all nodes after a minute, and checks how long the session then lives. */
+function assertRestLasts(cluster: MemoryCluster, fromMs: number, toMs: number): void {
+  cluster.time.run(60_000);
+  cluster.startAll();
+  cluster.awaitLeader();
+  const leftMs = remainingMs(cluster);
+  assert.ok(leftMs >= fromMs && leftMs <= toMs, `it ends after ${leftMs} ms`);
+}
+
+describe("log time of an idle group", () => {
+  for (const nodes of [1, 3]) {
+    it(`Survives two clean restarts of ${nodes} nodes.`, () => {
+      const cluster = idleCluster(nodes, 11_000);
+      for (const id of cluster.nodes.keys()) close(cluster, id);
+      cluster.startAll();
+      cluster.awaitLeader();
+      cluster.time.run(11_000);
+      for (const id of cluster.nodes.keys()) close(cluster, id);
+      assertRestLasts(cluster, 2_800, 3_200);
+    });
+
+    it(`Loses less than 5 s when ${nodes} nodes are killed.`, () => {
+      const cluster = idleCluster(nodes, 20_500);
+      for (const id of cluster.nodes.keys()) cluster.kill(id);
+      assertRestLasts(cluster, 4_400, 9_500);
+    });
+  }
+
+  it("Survives if the next leader has been down for long.", () => {
+    const cluster = idleCluster(3, 1_000);
+    const [early, late] = [1, 2, 3].filter((id) => id !== cluster.leader()) as [number, number];
+    close(cluster, early);
+    cluster.time.run(21_000);
+    close(cluster, cluster.leader());
+    close(cluster, late);
+    cluster.start(early);
+    cluster.start(late, false, { protocol: { electionTimeoutMs: 5_000 } });
+    assert.equal(cluster.awaitLeader(), early);
+    assert.ok(remainingMs(cluster) <= 3_200);
+  });
+
+  it("Is not used after a later batch, whose session would end too early.", () => {
+    const cluster = idleCluster(1, 20_000);
+    const { disk } = cluster.node(1);
+    const saved = disk.bytes("idle-times");
+    openSession(cluster, 25_000);
+    cluster.kill(1);
+    const [{ group, revision, batchMs }] = decodeIdleTimes(saved) as [IdleTime];
+    const farAhead = encodeIdleTimes([{ group, revision, batchMs, reachedMs: 3_600_000 }]);
+    replaceFile(disk, "idle-times", farAhead, (error) => assert.equal(error, null));
+    assertRestLasts(cluster, 24_900, 25_200);
+  });
+
+  it("Begins at the last batch if its file is damaged.", () => {
+    const cluster = idleCluster(1, 20_000);
+    close(cluster, 1);
+    const { disk } = cluster.node(1);
+    const damaged = disk.bytes("idle-times").map((byte, at) => (at === 39 ? byte ^ 1 : byte));
+    replaceFile(disk, "idle-times", damaged, (error) => assert.equal(error, null));
+    assertRestLasts(cluster, 24_900, 25_200);
+    assert.equal(cluster.node(1).host!.status().counters["idle-times-unreadable"], 1);
+  });
+});
 
 describe("log time", () => {
   for (const everyMs of [18_000, 50_000]) {

@@ -33,6 +33,7 @@ class Watcher {
       }),
       directory: { nodes: [3 - node] },
       sender: () => this.sender,
+      greet: () => undefined,
       wakeGroup: (group) => this.#woken.add(group),
       wakeAll: () => this.#woken.add(0),
     });

@@ -26,7 +26,7 @@ function follower(batch: { readonly origin: number; readonly logTimeMs: number }
     const bytes = kind === "batch" ? encodeBatch(batch.logTimeMs, []) : NO_BYTES;
     applier.apply({ slot, ballot: 40, origin, anchored: true, kind, bytes });
   }
-  const logClock = new LogClock(1, diskOf(1));
+  const logClock = new LogClock(1, diskOf(1), new Map());
   return { logClock, startMs: () => logClock.startLeading(40, applier, MEMBERS, 0) };
 }
 

@@ -166,6 +166,18 @@ export const peerMessages: Readonly<Record<PeerMessage["kind"], fc.Arbitrary<Pee
     members: fc.array(record({ node, incarnation: identity }), { maxLength: 5 }),
   }),
   "old-copy": record({ kind: of("old-copy"), incarnation: identity, life: identity, unit: natural }),
+  "idle-times": record({
+    kind: of("idle-times"),
+    times: fc.array(
+      record({
+        group: fc.integer({ min: 1, max: 2 ** 32 - 1 }),
+        revision: natural,
+        batchMs: milliseconds,
+        reachedMs: milliseconds,
+      }),
+      { maxLength: 3 },
+    ),
+  }),
   "node-heartbeat": record({
     kind: of("node-heartbeat"),
     clockMs: milliseconds,

@@ -21,7 +21,7 @@ export function createReplicaContext(
     onProblem,
   } = replicaOptions;
   const { options, callbacks, folder, snapshotSender, snapshotReceiver, sender, isLeaseValid, wakeGroup } = context;
-  const { directory, heardNodes } = context;
+  const { directory, heardNodes, idleTimes } = context;
   const { id, clock, limits, transport, protocol } = options;
   const { snapshots } = folder;
   const { wal } = folder.log;
@@ -76,6 +76,7 @@ export function createReplicaContext(
     hasWriteBacklog: () => wal.hasWriteBacklog,
     directory,
     heardNodes,
+    idleTimes,
     isLeaseValid,
     wake: () => wakeGroup(group),
     upgradesAutomatically,

@@ -2,6 +2,7 @@ import type { QuorateError } from "@quorate/machine";
 import type { Sender } from "@quorate/paxos";
 import type { CallbackQueue } from "../replica/callback-queue.ts";
 import type { HeardNodes } from "../replica/heard-nodes.ts";
+import type { KnownIdleTimes } from "../replica/log-clock.ts";
 import type { PeerDirectory } from "../replica/peer-directory.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
@@ -16,6 +17,7 @@ export interface GroupsContext extends SnapshotTransfers {
   readonly folder: OpenedFolder;
   readonly directory: PeerDirectory;
   readonly heardNodes: HeardNodes;
+  readonly idleTimes: KnownIdleTimes;
   sender(): Sender;
   isLeaseValid(validUntilMs: number): boolean;
   /** Makes sure that the host soon runs a turn of `group`. */

@@ -19,6 +19,8 @@ export class HeardProcess implements HeardNode {
   version = 0;
   /** Number of the last change of this process's own claims that the other process has received. */
   knownVersion = 0;
+  /** Whether the other process has confirmed a heartbeat of this one. */
+  hasConfirmed = false;
   /** The previous process of the same node. Late messages from it must be ignored. */
   readonly previousLife: number;
   readonly #ownClaims: OwnClaims;

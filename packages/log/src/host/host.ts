@@ -20,6 +20,7 @@ import { TurnSchedule } from "./turn-schedule.ts";
 import { PeerDirectory } from "../replica/peer-directory.ts";
 import { ClusterFormation } from "./cluster-formation.ts";
 import { Groups } from "./groups.ts";
+import { IdleTimes } from "./idle-times.ts";
 import { LogBudget } from "./log-budget.ts";
 import { MessageRouter } from "./message-router.ts";
 import { NodeWatch } from "./node-watch.ts";
@@ -164,7 +165,10 @@ class RunningHost implements Host {
       const closeFolder = (): void => this.#folder.close((error) => this.#callbacks.add(done, error, undefined));
       const parts = this.#parts;
       if (parts === null) closeFolder();
-      else parts.snapshotReceiver.close(() => parts.groups.saveFinalCheckpoints(closeFolder));
+      else {
+        const saveGroups = (): void => parts.groups.saveFinalCheckpoints(closeFolder);
+        parts.snapshotReceiver.close(() => parts.idleTimes.close(saveGroups));
+      }
     }
     this.#schedule.wake();
   }
@@ -172,6 +176,7 @@ class RunningHost implements Host {
   #startRunning(folder: OpenedFolder): void {
     const { transport } = this.#options;
     this.#parts = this.#createParts(folder);
+    this.#parts.idleTimes.load();
     this.#state = "running";
     this.#announce();
     transport.open(
@@ -235,13 +240,14 @@ class RunningHost implements Host {
   readonly #turn = (): void => {
     this.#schedule.begin();
     if (this.#state === "running") {
-      const { formation, groups, missingSnapshots, nodeWatch } = this.#parts!;
+      const { formation, groups, idleTimes, missingSnapshots, nodeWatch } = this.#parts!;
       const nowMs = this.#sleepGuard.nowMs();
       formation.turn(nowMs);
       if (this.#mustAnnounce || this.#isDiskFull() !== this.#directory.ownAnnouncement.diskFull) this.#announce();
-      if (formation.isSettled && !this.#isEnded())
+      if (formation.isSettled && idleTimes.isLoaded && !this.#isEnded())
         for (const { options, done } of this.#pendingGroups.takeAll()) groups.open(formation.identity, options, done);
       missingSnapshots.turn(nowMs);
+      if (!this.#isEnded()) idleTimes.turn(nowMs);
       if (nodeWatch.begin(nowMs)) this.#schedule.visitAll();
       this.#takeTurns(nowMs);
       if (!this.#isEnded()) {
@@ -376,6 +382,7 @@ interface HostParts extends SnapshotTransfers {
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
   readonly groups: Groups;
+  readonly idleTimes: IdleTimes;
   readonly logBudget: LogBudget;
   readonly nodeWatch: NodeWatch;
   readonly replayBudget: ReplayBudget;
@@ -411,16 +418,28 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     wakeAll: () => schedule.wakeAll(),
     replica: (group: number): GroupReplica | undefined => groups.replicas.get(group),
   };
-  const nodeWatch = new NodeWatch(shared);
+  const idleTimes = new IdleTimes({
+    ...shared,
+    measure: () => {
+      nodeWatch.reportClaims();
+      // A replica that has failed may have stopped in the middle of a batch.
+      const intact = [...groups.replicas.values()].filter(
+        ({ failure }) => failure === null || failure.code === "CLOSED",
+      );
+      return intact.map((replica) => replica.measureIdleTime());
+    },
+  });
+  const nodeWatch: NodeWatch = new NodeWatch({ ...shared, greet: (node) => idleTimes.tell(node) });
   const transfers = createSnapshotTransfers({
     ...shared,
     snapshots: folder.snapshots,
     leaderOf: (group) => nodeWatch.leaderOf(group),
   });
-  const groups = new Groups({
+  const groups: Groups = new Groups({
     ...shared,
     ...transfers,
     heardNodes: nodeWatch,
+    idleTimes,
     onLeft: (group, claim) => {
       pendingGroups.remove(group);
       if (claim !== null) nodeWatch.setOwnClaim(claim);
@@ -432,12 +451,13 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     ...transfers,
     formation,
     groups,
+    idleTimes,
     nodeWatch,
     isWanted: (group) => pendingGroups.has(group),
   });
   const logBudget = new LogBudget(options.clock, options.limits, folder, groups.replicas);
   const replayBudget = new ReplayBudget(options.clock, options.limits, folder.snapshots, groups.replicas);
-  return { folder, formation, groups, logBudget, nodeWatch, replayBudget, router, ...transfers };
+  return { folder, formation, groups, idleTimes, logBudget, nodeWatch, replayBudget, router, ...transfers };
 }
 
 /**

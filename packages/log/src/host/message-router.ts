@@ -6,6 +6,7 @@ import type { ClusterFormation } from "./cluster-formation.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { Groups } from "./groups.ts";
 import type { HostOptions } from "./host-options.ts";
+import type { IdleTimes } from "./idle-times.ts";
 import type { NodeWatch } from "./node-watch.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
 import { UnknownGroups } from "./unknown-groups.ts";
@@ -13,7 +14,7 @@ import { UnknownGroups } from "./unknown-groups.ts";
 /** A message for one group. */
 type GroupMessage = Exclude<
   PeerMessage,
-  { kind: "old-copy" | "relay" | "forming" | "announcement" | "node-heartbeat" }
+  { kind: "old-copy" | "relay" | "forming" | "announcement" | "node-heartbeat" | "idle-times" }
 >;
 
 /** What `MessageRouter` needs from the host. */
@@ -21,6 +22,7 @@ export interface RouterContext extends SnapshotTransfers {
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
   readonly groups: Groups;
+  readonly idleTimes: IdleTimes;
   readonly nodeWatch: NodeWatch;
   readonly directory: PeerDirectory;
   readonly counters: Counters;
@@ -62,6 +64,8 @@ export class MessageRouter {
         return wakeAll();
       case "node-heartbeat":
         return nodeWatch.receive(from, message);
+      case "idle-times":
+        return this.#context.idleTimes.add(message.times);
       default:
         if (this.#receiveForGroup(from, group, message)) wakeGroup(group);
     }

@@ -14,6 +14,8 @@ export interface NodeWatchContext {
   readonly directory: Pick<PeerDirectory, "nodes">;
   replica(group: number): Pick<GroupReplica, "hearLeader"> | undefined;
   sender(): Sender;
+  /** Called for each heartbeat of a new process of `node`, until it is known to hear this process. */
+  greet(node: number): void;
   /** Makes sure that the host soon runs a turn of `group`; `wakeAll`: of all groups. */
   wakeGroup(group: number): void;
   wakeAll(): void;
@@ -65,6 +67,8 @@ export class NodeWatch implements HeardNodes {
     const heardProcess = isKnown ? last : this.#replaceProcess(last, from, nowMs);
     const hasReturned = heardProcess.hear(nowMs);
     if (hasReturned || !isKnown) wakeAll();
+    if (!heardProcess.hasConfirmed) this.#context.greet(from.node);
+    heardProcess.hasConfirmed ||= message.heardLife === life;
     heardProcess.knownVersion = message.heardLife === life ? message.heardVersion : 0;
     if (message.base <= heardProcess.version && heardProcess.version < message.version) {
       for (const claim of message.claims) this.#changeClaim(heardProcess, claim);
@@ -108,6 +112,12 @@ export class NodeWatch implements HeardNodes {
    */
   setOwnClaim(claim: LeaderClaim): void {
     this.#ownClaims.set(claim);
+  }
+
+  /** Passes the newest log time of each claim to its replica. Idle replicas do not read it themselves. */
+  reportClaims(): void {
+    for (const heardProcess of this.#heard.values())
+      for (const group of heardProcess.claims.keys()) this.#reportClaim(heardProcess, group);
   }
 
   /** Sends heartbeats if they are due. */

@@ -25,6 +25,7 @@ import type { Replica, ReplicaState, ReplicaStatus } from "./replica.ts";
 import type { ReplicaContext, ReplicaStart } from "./replica-context.ts";
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
+import type { IdleTime } from "./log-clock.ts";
 import { findNextTurnMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
@@ -211,6 +212,11 @@ export class GroupReplica implements Replica {
    */
   hearLeader(from: Sender, claim: LeaderClaim, clockMs: number): void {
     this.#parts.logClock.hear(from, claim, clockMs);
+  }
+
+  measureIdleTime(): IdleTime {
+    const { logClock, applier } = this.#parts;
+    return logClock.measure(applier, this.members, this.#context.clock.nowMs());
   }
 
   /** Reports that `node` refused a new connection, so its process is probably gone (rule 22). */

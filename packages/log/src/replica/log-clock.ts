@@ -8,6 +8,22 @@ import type { Applier } from "./applier.ts";
  */
 type DiskIdentity = Pick<Member, "node" | "incarnation">;
 
+/**
+ * The log time that a group has reached since its last batch. `revision` and `batchMs` identify the
+ * state after that batch: `reachedMs` is valid for this state only.
+ */
+export interface IdleTime {
+  readonly group: number;
+  readonly revision: number;
+  readonly batchMs: number;
+  readonly reachedMs: number;
+}
+
+/** The idle times from earlier processes of this node, and from other nodes. */
+export interface KnownIdleTimes {
+  get(group: number): IdleTime | undefined;
+}
+
 /** A leadership, and the highest log time that its leader has reported. */
 interface HeardLeadership {
   readonly leader: DiskIdentity;
@@ -30,6 +46,7 @@ interface HeardLeadership {
 export class LogClock {
   readonly #group: number;
   readonly #self: DiskIdentity;
+  readonly #idleTimes: KnownIdleTimes;
   /**
    * The leadership with the highest ballot that this process knows of. It may be that of this node.
    */
@@ -40,8 +57,9 @@ export class LogClock {
    */
   claim: LeaderClaim;
 
-  constructor(group: number, { node, incarnation }: DiskIdentity) {
+  constructor(group: number, { node, incarnation }: DiskIdentity, idleTimes: KnownIdleTimes) {
     this.#group = group;
+    this.#idleTimes = idleTimes;
     this.#self = { node, incarnation };
     this.claim = this.#createClaim(0, 0, 0);
   }
@@ -76,10 +94,7 @@ export class LogClock {
    * starts to lead.
    */
   startLeading(ballot: Ballot, applier: Applier, members: Members, nowMs: number): number {
-    const newest = this.#newest;
-    const appliedMs = applier.composite.logTimeMs;
-    const canContinueFromNewest = newest !== null && continuesFrom(newest, applier.lastBatch, members);
-    const logTimeMs = canContinueFromNewest ? Math.max(appliedMs, newest.logTimeMs) : appliedMs;
+    const logTimeMs = this.#reachedMs(applier, members);
     this.claim = this.#createClaim(ballot, applier.appliedTo, logTimeMs - nowMs);
     return logTimeMs;
   }
@@ -92,6 +107,23 @@ export class LogClock {
     if (this.claim.ballot === 0) return;
     this.hear(this.#self, this.claim, nowMs);
     this.claim = this.#createClaim(0, 0, 0);
+  }
+
+  /** Returns the log time at which a leader could start now. */
+  measure(applier: Applier, members: Members, nowMs: number): IdleTime {
+    if (this.claim.ballot !== 0) this.hear(this.#self, this.claim, nowMs);
+    const { revision, logTimeMs: batchMs } = applier.composite;
+    return { group: this.#group, revision, batchMs, reachedMs: this.#reachedMs(applier, members) };
+  }
+
+  #reachedMs(applier: Applier, members: Members): number {
+    const newest = this.#newest;
+    const appliedMs = applier.composite.logTimeMs;
+    const canContinueFromNewest = newest !== null && continuesFrom(newest, applier.lastBatch, members);
+    const logTimeMs = canContinueFromNewest ? Math.max(appliedMs, newest.logTimeMs) : appliedMs;
+    const idle = this.#idleTimes.get(this.#group);
+    const isSameState = idle?.revision === applier.composite.revision && idle.batchMs === appliedMs;
+    return isSameState ? Math.max(logTimeMs, idle.reachedMs) : logTimeMs;
   }
 
   #createClaim(ballot: Ballot, openedTo: number, logOffsetMs: number): LeaderClaim {

@@ -10,6 +10,7 @@ import type { CheckpointQueue } from "./checkpoint-queue.ts";
 import type { AuditBudget } from "./faults/audit-budget.ts";
 import type { Step } from "./faults/skip-agreement.ts";
 import type { HeardNodes } from "./heard-nodes.ts";
+import type { KnownIdleTimes } from "./log-clock.ts";
 import type { LogRetention } from "./log-retention.ts";
 import type { PeerDirectory } from "./peer-directory.ts";
 import type { ReplicaObserver } from "./replica-observer.ts";
@@ -79,6 +80,7 @@ export interface ReplicaContext {
   /** The supported machines, limits and settings that this node and its peers have announced. */
   readonly directory: PeerDirectory;
   readonly heardNodes: HeardNodes;
+  readonly idleTimes: KnownIdleTimes;
   isLeaseValid(validUntilMs: number): boolean;
   /**
    * Returns a number that no other read of this process has (see `Engine.read`). A replica that has

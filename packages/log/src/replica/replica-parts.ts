@@ -104,7 +104,7 @@ export function createReplicaParts(
     intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
   };
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wake);
-  const logClock = new LogClock(group, context);
+  const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const shared = { context, engine, view, inbox, batcher, requests, reads, watches, dispatcher, applier, fail };
   const digestExchange = new DigestExchange(context, view, applier);

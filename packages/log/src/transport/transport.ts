@@ -1,6 +1,7 @@
 import type { SupportedMachine } from "@quorate/machine";
 import type { Ballot, Message, Sender } from "@quorate/paxos";
 import type { FaultMessage } from "./fault-messages.ts";
+import type { IdleTime } from "../replica/log-clock.ts";
 
 /**
  * One chunk of a snapshot, for a peer or a client. A chunk without bytes only offers the snapshot
@@ -181,6 +182,12 @@ export interface NodeHeartbeat {
   readonly heardVersion: number;
 }
 
+/** Tells a new process of a peer how far the log time of idle groups has come (rule 8). */
+interface IdleTimesReport {
+  readonly kind: "idle-times";
+  readonly times: readonly IdleTime[];
+}
+
 /**
  * A message of a relayed connection. By such a connection, one node passes requests to another
  * node, with the same protocol that clients use. The host transports these messages, but does not
@@ -214,6 +221,7 @@ export type PeerMessage =
   | OldCopy
   | Announcement
   | NodeHeartbeat
+  | IdleTimesReport
   | Relay
   | FaultMessage;
 

@@ -124,6 +124,16 @@ const keyDigestsField = listField<readonly [string, number]>(
   FRAME_LIMITS.entriesMax,
 );
 
+const idleTimesField = listField(
+  objectField<Extract<PeerMessage, { kind: "idle-times" }>["times"][number]>({
+    group: checkInt(1, GROUP_MAX),
+    revision: readNatural,
+    batchMs: readMilliseconds,
+    reachedMs: readMilliseconds,
+  }),
+  FRAME_LIMITS.entriesMax,
+);
+
 const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
   "pre-vote": [PeerTag.preVote, { ballot: readNatural, chosenTo: readNatural }],
   "pre-vote-answer": [
@@ -225,6 +235,7 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
     { to: checkIdentity, from: checkInt(1, IDENTITY_MAX), number: readNatural, bytes: expectBytes },
   ],
   "old-copy": [PeerTag.oldCopy, { incarnation: checkIdentity, life: checkIdentity, unit: readNatural }],
+  "idle-times": [PeerTag.idleTimes, { times: idleTimesField }],
   "node-heartbeat": [
     PeerTag.nodeHeartbeat,
     {

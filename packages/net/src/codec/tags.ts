@@ -40,6 +40,7 @@ export const PeerTag = {
   audit: 42,
   detailsWanted: 43,
   details: 44,
+  idleTimes: 48,
 } as const;
 
 /** Kinds of items in a frame from a client. */

@@ -10,7 +10,7 @@ export const logTimeLost: readonly Mutant[] = [
       {
         file: LOG_CLOCK,
         anchor: "newest !== null && continuesFrom(newest, applier.lastBatch, members)",
-        replacement: "newest !== null && nowMs < 0 && continuesFrom(newest, applier.lastBatch, members)",
+        replacement: "newest !== null && appliedMs < 0 && continuesFrom(newest, applier.lastBatch, members)",
       },
     ],
     expects: ["O3"],
