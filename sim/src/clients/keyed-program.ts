@@ -64,7 +64,10 @@ export const keyedProgram: Program = async (world, client, number) => {
 
 function commandOf(choice: number, bits: number): TallyCommand {
   if (choice < 80) return { kind: "add", amount: bits % 1000 };
-  return choice < 92 ? { kind: "alarm", afterMs: bits % ALARM_MS_MAX } : { kind: "delete" };
+  if (choice >= 92) return { kind: "delete" };
+  // Two equal deadlines, and one that is usually due by the time they fire.
+  const afterMs = [0, 0, 1].slice(0, 1 + (choice % 3)).map((laterMs) => (bits % ALARM_MS_MAX) + laterMs);
+  return { kind: "alarm", afterMs };
 }
 
 async function call(

@@ -64,8 +64,10 @@ export class PlainKeys {
     const { timer } = this.#reducer;
     if (timer === undefined) return;
     for (const key of this.#keys.values()) {
-      const state = lastOf(key.states);
-      if (state !== undefined && timer.dueMs(state, at) <= at.logTimeMs) this.#replace(key, timer.fire(state, at), at);
+      for (let state = lastOf(key.states); state !== undefined && timer.dueMs(state, at) <= at.logTimeMs;) {
+        state = timer.fire(state, at);
+        this.#replace(key, state, at);
+      }
     }
   }
 

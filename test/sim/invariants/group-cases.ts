@@ -6,7 +6,7 @@ import { B1, B3, batchOf, commandOf, entryOf, GROUP, membersOf, OWNED, type Scen
 
 const { command: commandCodec, result: resultCodec, query: queryCodec, answer: answerCodec } = tallyMachine(1).codecs;
 
-const INITIAL: Tally = { total: 0, alarmMs: null, alarms: 0, visitors: [], version: 1 };
+const INITIAL: Tally = { total: 0, alarmsMs: [], recent: [], largest: null, alarms: 0, visitors: [], version: 1 };
 
 const KEYS = ["a", "foo"];
 const OWN_KEY = KEYS.find((key) => positionOf(key) < OWNED.end)!;
@@ -33,7 +33,7 @@ function read(scene: Scene, key: string, revision: number, state: Tally): void {
   scene.checks.queryAnswered("client 1025", "tally", query, { revision, logTimeMs: 0, bytes });
 }
 
-const AFTER_FIVE: Tally = { ...INITIAL, total: 5, visitors: [7] };
+const AFTER_FIVE: Tally = { ...INITIAL, total: 5, recent: [{ amount: 5 }], largest: { amount: 5 }, visitors: [7] };
 
 const REMOVAL = { members: membersOf(1, 2), slot: 2, floor: B1 };
 

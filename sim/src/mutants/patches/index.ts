@@ -65,6 +65,7 @@ import { replicasShareZone } from "./63-replicas-share-zone.ts";
 import { expiredKeysLiveOn } from "./64-expired-keys-live-on.ts";
 import { groupsCreatedWrongly } from "./65-groups-created-wrongly.ts";
 import { catalogWrong } from "./66-catalog-wrong.ts";
+import { reducersChanged } from "./67-reducers-changed.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -134,4 +135,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...expiredKeysLiveOn,
   ...groupsCreatedWrongly,
   ...catalogWrong,
+  ...reducersChanged,
 ];
