@@ -6,8 +6,7 @@ export {
   type CampaignShrink,
   type Share,
 } from "./campaign/campaign.ts";
-export { COVERAGE_EVENTS } from "./facts/coverage.ts";
-export { arbitrarySchedule, scheduleOf } from "./faults/schedule.ts";
+export { scheduleOf } from "./faults/schedule.ts";
 export { type InvariantId, INVARIANTS, type Violation } from "./facts/catalogue.ts";
 export { readRepro, ReproError, type ReproCode } from "./report/read-repro.ts";
 export { replayRepro, type ReplayResult } from "./report/replay-repro.ts";
@@ -25,23 +24,58 @@ export {
   type UserInvariant,
 } from "./simulate.ts";
 export { tracePage } from "./report/page/trace-page.ts";
-export { causalPast } from "./report/trace/causal-past.ts";
-export { type Lane, type Trace, traceEvent, type TraceEvent, type TraceKind } from "./report/trace/trace.ts";
+export { type Lane, type Trace, type TraceEvent, type TraceKind } from "./report/trace/trace.ts";
 export { traceText } from "./report/trace/trace-text.ts";
-export {
-  type ClockedEvent,
-  clockedEvents,
-  shivizLog,
-  SHIVIZ_EXPRESSION,
-  type VectorClock,
-} from "./report/trace/vector-clocks.ts";
-export { type Failure, writeFailure } from "./report/write-failure.ts";
-export { type RecordedFailure, recordFailure } from "./report/record-failure.ts";
-export { valueIdentity } from "./ghost/value-identity.ts";
-export { findNamedLanes } from "./report/page/named-lanes.ts";
+export { shivizLog } from "./report/trace/vector-clocks.ts";
+export { type Failure } from "./report/write-failure.ts";
+export { type RecordedFailure } from "./report/record-failure.ts";
 export type { InvolvedNodes } from "./faults/strike.ts";
 export type { Minimality } from "./shrink/one-minimal.ts";
 export type { CallKind, ObservedRun, Observer } from "./facts/observer.ts";
 export type { LockOperation, StoreOperation } from "./facts/operations.ts";
 export type { LogMachines, MachinesUnderTest } from "./world/machines-under-test.ts";
 export type { SystemUnderTest, CreateSystemUnderTest, LoadSize } from "./clients/program.ts";
+
+// Internals that earlier releases exported.
+export {
+  /** @deprecated Internal. */
+  COVERAGE_EVENTS,
+} from "./facts/coverage.ts";
+export {
+  /** @deprecated Internal. */
+  arbitrarySchedule,
+} from "./faults/schedule.ts";
+export {
+  /** @deprecated Internal. */
+  causalPast,
+} from "./report/trace/causal-past.ts";
+export {
+  /** @deprecated Internal. */
+  traceEvent,
+} from "./report/trace/trace.ts";
+export {
+  /** @deprecated Internal. */
+  type ClockedEvent,
+  /** @deprecated Internal. */
+  clockedEvents,
+  /** @deprecated Internal. */
+  SHIVIZ_EXPRESSION,
+  /** @deprecated Internal. */
+  type VectorClock,
+} from "./report/trace/vector-clocks.ts";
+export {
+  /** @deprecated Internal. */
+  writeFailure,
+} from "./report/write-failure.ts";
+export {
+  /** @deprecated Internal. */
+  recordFailure,
+} from "./report/record-failure.ts";
+export {
+  /** @deprecated Internal. */
+  valueIdentity,
+} from "./ghost/value-identity.ts";
+export {
+  /** @deprecated Internal. */
+  findNamedLanes,
+} from "./report/page/named-lanes.ts";

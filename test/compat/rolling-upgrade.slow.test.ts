@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
+import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
 import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
@@ -11,7 +12,10 @@ import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
   ...["--cluster", "rolling", "--groups", "3", "--election-timeout", "1s"],
-  ...["--limit", "checkpointEntries=20", "--limit", "heldEntriesMax=1"],
+  ...Object.entries({ ...LIMITS, checkpointEntries: 20, heldEntriesMax: 1 }).flatMap(([name, value]) => [
+    "--limit",
+    `${name}=${value}`,
+  ]),
 ];
 
 class Upgrade {
@@ -49,10 +53,10 @@ class Upgrade {
     await this.progress();
     const held = await this.loads[0]!.client.lock.acquire("held throughout");
     // A new node replays the log of an old one that crashed, and catches up from an old leader.
-    await this.replace(1, "SIGKILL", PRESENT, 60);
+    await this.replace(1, "SIGKILL", PRESENT, 25);
     await this.lead(1);
     // An old node gets a snapshot from a new leader.
-    await this.replace(3, "SIGKILL", old, 60);
+    await this.replace(3, "SIGKILL", old, 25);
     await this.replace(2, "SIGTERM", PRESENT, 1);
     await this.lead(3);
     // Until all nodes run the new release, the old one reads what the new one has stored.

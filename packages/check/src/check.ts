@@ -1,6 +1,7 @@
 import { Budget, runInTurns, STEPS_MAX_DEFAULT } from "./budget.ts";
 import { CheckError } from "./errors.ts";
 import { type FirstBadEvent, firstBadEventOfKey } from "./first-bad-event.ts";
+import { type OldModel, toModel } from "./first-release.ts";
 import { type History, partitionByKey } from "./history.ts";
 import type { Model } from "./models/model.ts";
 import type { Operation } from "./operation.ts";
@@ -41,6 +42,8 @@ export interface CheckResult {
    * `Operation.returnedAt`. 0 unless the verdict is `not-linearizable`.
    */
   readonly firstBadEventAt: number;
+  /** @deprecated Use `firstBadEventAt`. */
+  readonly firstBadEvent?: number;
   /**
    * Whether it is proven that no earlier return makes the history non-linearizable. `false` if the
    * step budget ran out before this was proven, or if the verdict is `linearizable` or `unknown`.
@@ -67,9 +70,10 @@ export interface CheckResult {
  */
 export function check(
   history: History,
-  model: Model,
+  givenModel: Model | OldModel,
   options: CheckOptions = { stepsMax: STEPS_MAX_DEFAULT },
 ): CheckResult {
+  const model = toModel(givenModel);
   const budget = new Budget(options.stepsMax);
   assertCheckable(history, model);
   const partitions = [...partitionByKey(history.operations)];
@@ -95,7 +99,7 @@ export function check(
     first = bad;
     firstBadKeyIndex = index;
   }
-  return {
+  const result: CheckResult = {
     verdict: first !== null ? "not-linearizable" : verdicts.includes("unknown") ? "unknown" : "linearizable",
     firstBadEventAt: first === null ? 0 : first.returnedAt,
     firstBadEventProven: first !== null && isProven,
@@ -103,6 +107,7 @@ export function check(
     steps: budget.steps,
     keys,
   };
+  return Object.defineProperty(result, "firstBadEvent", { value: result.firstBadEventAt });
 }
 
 /**

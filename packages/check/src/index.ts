@@ -10,14 +10,20 @@ export { MODEL_NAMES, modelByName } from "./models/model-by-name.ts";
 export { ILLEGAL, type Model } from "./models/model.ts";
 export { mutex } from "./models/mutex.ts";
 export { register } from "./models/register.ts";
-export {
-  type Operation,
-  type OperationOutcome,
-  type Scalar,
-  showOperation,
-  showValue,
-  type Value,
-} from "./operation.ts";
+export { type Operation, type OperationOutcome, type Scalar, showOperation, type Value } from "./operation.ts";
 export type { RevisionedOperation, ObservationKind } from "./revisioned-operation.ts";
 export type { Verdict } from "./verdict.ts";
 export type { Witness } from "./witness.ts";
+
+// Internals that earlier releases exported. The packages get them from internal.ts.
+export {
+  /** @deprecated Internal. */
+  showValue,
+} from "./operation.ts";
+
+// Names of the first release.
+export {
+  /** @deprecated Use `ObservationKind`. */
+  type ObservationKind as Sight,
+} from "./revisioned-operation.ts";
+export type { OldModel, OldRevisionedOperation } from "./first-release.ts";

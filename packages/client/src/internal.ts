@@ -1,2 +1,5 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
+export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
+export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
+export { Link, type ResponseHandler } from "./connections/link.ts";

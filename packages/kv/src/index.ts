@@ -5,7 +5,6 @@ export {
   type LifetimeOptions,
   type PutOptions,
   type RangeOptions,
-  textOfValue,
   type Value,
 } from "./client/entry.ts";
 export { KvError } from "./client/errors.ts";
@@ -27,4 +26,44 @@ export { compare, operation, TransactionBuilder } from "./client/transaction-bui
 export { type KvChange, KvWatch, type KvWatchEvent, type WatchOptions } from "./client/watch.ts";
 export type * from "./machine/command.ts";
 export { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
-export { KV_NAME, KV_VERSION, kvMachine } from "./machine/machine.ts";
+export { KV_NAME, kvMachine } from "./machine/machine.ts";
+
+// Internals that earlier releases exported. The packages get them from internal.ts.
+export {
+  /** @deprecated Internal. */
+  textOfValue,
+} from "./client/entry.ts";
+export {
+  /** @deprecated Internal. */
+  KV_VERSION,
+} from "./machine/machine.ts";
+export {
+  /** @deprecated Internal. */
+  type refused,
+  /** @deprecated Internal. */
+  type FLAG_PREVIOUS,
+  /** @deprecated Internal. */
+  type FLAG_EPHEMERAL,
+  /** @deprecated Internal. */
+  type FLAG_KEEP_VALUE,
+  /** @deprecated Internal. */
+  type FLAG_KEEP_LIFETIME,
+  /** @deprecated Internal. */
+  type FLAG_DESCENDING,
+  /** @deprecated Internal. */
+  type FLAG_KEYS_ONLY,
+  /** @deprecated Internal. */
+  type FLAG_COUNT_ONLY,
+  /** @deprecated Internal. */
+  type FLAG_NO_PUTS,
+  /** @deprecated Internal. */
+  type FLAG_NO_DELETES,
+  /** @deprecated Internal. */
+  type PUT_DONE,
+} from "./machine/command.ts";
+
+// Names of the first release.
+export {
+  /** @deprecated Use `WriteResult`. */
+  type WriteResult as Written,
+} from "./client/kv.ts";

@@ -1,6 +1,6 @@
 export { type Election, election, type Leadership } from "./client/election.ts";
 export { Fence, type FenceOptions } from "./client/fence.ts";
-export { HeldLock, type HeldLockState, JEOPARDY_FRACTION } from "./client/held-lock.ts";
+export { HeldLock, type HeldLockState } from "./client/held-lock.ts";
 export { DELAY_MS_DEFAULT, lock, type LockClientOptions } from "./client/lock.ts";
 export type { AcquireOptions, ForceOptions, LockClient, LockListing } from "./client/lock-client.ts";
 export type { ClaimState, LockMode, Want } from "./machine/claim.ts";
@@ -17,3 +17,15 @@ export type {
   LockWatch,
 } from "./machine/query.ts";
 export type { ClaimStatus } from "./machine/status.ts";
+
+// Internals that earlier releases exported. The packages get them from internal.ts.
+export {
+  /** @deprecated Internal. */
+  JEOPARDY_FRACTION,
+} from "./client/held-lock.ts";
+
+// Names of the first release.
+export {
+  /** @deprecated Internal. */
+  JEOPARDY_FRACTION as JEOPARDY_PART,
+} from "./client/held-lock.ts";

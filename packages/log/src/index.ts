@@ -1,16 +1,13 @@
 export type { Disk, DiskFile, Done } from "./disk/disk.ts";
-export { withoutSync } from "./disk/lying-disk.ts";
 export { KEEP_ALL, LOSE_ALL, MemoryDisk } from "./disk/memory-disk.ts";
-export { BLOCK_BYTES, SECTOR_BYTES } from "./disk/sector.ts";
 export type { DiskFault, DiskOperation } from "./disk/disk-fault.ts";
 export type { PowerLoss, MemoryDiskOptions, UnsyncedChange } from "./disk/memory-disk.ts";
 export type { SyncedBytes } from "./disk/memory-file.ts";
-export { type Identity, type LoadedIdentity, loadIdentity } from "./host/identity.ts";
+export { type Identity } from "./host/identity.ts";
 export { createHost } from "./host/host.ts";
 export type { FailedGroup, Host, HostStatus, StoredGroup } from "./host/host-interface.ts";
 export type { NodeSilence } from "./host/node-watch.ts";
 export { type EngineSettings, type HostOptions, initialMembers, type ReplicaOptions } from "./host/host-options.ts";
-export { beginRestore, restoredHead, type RestoredFolder, type RestoreOptions } from "./host/restore-folder.ts";
 export { inspectFolder } from "./inspect/inspect-folder.ts";
 export type {
   FolderFault,
@@ -21,25 +18,13 @@ export type {
   SnapshotReport,
   UnitReport,
 } from "./inspect/report.ts";
-export type { GroupCopy } from "./inspect/merge-copies.ts";
-export { openSalvage, salvageGroup, type Salvaged, type SalvagedFolder } from "./inspect/salvage.ts";
-export { incarnationOf } from "./host/identity.ts";
 export { LOG_LIMITS, type LogLimits } from "./limits.ts";
 export type { Replica, ReplicaState, ReplicaStatus } from "./replica/replica.ts";
 export type { PendingUpgrade } from "./replica/upgrades.ts";
 export type { ReplicaObserver } from "./replica/replica-observer.ts";
 export type { SnapshotProgress } from "./snapshot/receive.ts";
 export { SNAPSHOT_DEFAULTS, type SnapshotLimits } from "./snapshot/limits.ts";
-export {
-  encodeSavedNote,
-  readSavedNotes,
-  readSavedSnapshot,
-  type SavedNote,
-  type SavedPart,
-  type SavedSnapshot,
-} from "./snapshot/saved-snapshot.ts";
-export { snapshotParts } from "./snapshot/snapshot-file.ts";
-export { checkWholeSnapshot } from "./snapshot/whole-snapshot.ts";
+export { type SavedNote, type SavedSnapshot } from "./snapshot/saved-snapshot.ts";
 export { memoryNetwork } from "./transport/memory-transport.ts";
 export type { FramePart, FrameSchedule, MemoryNetwork } from "./transport/memory-transport.ts";
 export type {
@@ -59,7 +44,6 @@ export type {
 } from "./transport/transport.ts";
 export type { SnapshotHead } from "./wal/group-log.ts";
 export {
-  ballotOfRecord,
   type FoundRecord,
   type StoredRecord,
   type BornRecord,
@@ -67,7 +51,99 @@ export {
   type GroupSummary,
   type TrimRecord,
 } from "./wal/record-codec.ts";
-export { segmentKeyOf, readWrittenRecords, type WrittenRecords } from "./wal/written-records.ts";
+export { type WrittenRecords } from "./wal/written-records.ts";
 export { WAL_DEFAULTS, type WalLimits } from "./wal/limits.ts";
-export type { SegmentKey } from "./wal/format.ts";
 export type { WalFault } from "./wal/recovered.ts";
+
+// Internals that earlier releases exported. The packages get them from internal.ts.
+export {
+  /** @deprecated Internal. */
+  withoutSync,
+} from "./disk/lying-disk.ts";
+export {
+  /** @deprecated Internal. */
+  BLOCK_BYTES,
+  /** @deprecated Internal. */
+  SECTOR_BYTES,
+} from "./disk/sector.ts";
+export {
+  /** @deprecated Internal. */
+  type LoadedIdentity,
+  /** @deprecated Internal. */
+  loadIdentity,
+  /** @deprecated Internal. */
+  incarnationOf,
+} from "./host/identity.ts";
+export {
+  /** @deprecated Internal. */
+  beginRestore,
+  /** @deprecated Internal. */
+  restoredHead,
+  /** @deprecated Internal. */
+  type RestoredFolder,
+  /** @deprecated Internal. */
+  type RestoreOptions,
+} from "./host/restore-folder.ts";
+export {
+  /** @deprecated Internal. */
+  type GroupCopy,
+} from "./inspect/merge-copies.ts";
+export {
+  /** @deprecated Internal. */
+  openSalvage,
+  /** @deprecated Internal. */
+  salvageGroup,
+  /** @deprecated Internal. */
+  type Salvaged,
+  /** @deprecated Internal. */
+  type SalvagedFolder,
+} from "./inspect/salvage.ts";
+export {
+  /** @deprecated Internal. */
+  encodeSavedNote,
+  /** @deprecated Internal. */
+  readSavedNotes,
+  /** @deprecated Internal. */
+  readSavedSnapshot,
+  /** @deprecated Internal. */
+  type SavedPart,
+} from "./snapshot/saved-snapshot.ts";
+export {
+  /** @deprecated Internal. */
+  snapshotParts,
+} from "./snapshot/snapshot-file.ts";
+export {
+  /** @deprecated Internal. */
+  checkWholeSnapshot,
+} from "./snapshot/whole-snapshot.ts";
+export {
+  /** @deprecated Internal. */
+  ballotOfRecord,
+} from "./wal/record-codec.ts";
+export {
+  /** @deprecated Internal. */
+  segmentKeyOf,
+  /** @deprecated Internal. */
+  readWrittenRecords,
+} from "./wal/written-records.ts";
+export {
+  /** @deprecated Internal. */
+  type SegmentKey,
+} from "./wal/format.ts";
+
+// Names of the first release.
+export {
+  /** @deprecated Use `PowerLoss`. */
+  type PowerLoss as Decide,
+  /** @deprecated Use `UnsyncedChange`. */
+  type UnsyncedChange as Pending,
+} from "./disk/memory-disk.ts";
+export {
+  /** @deprecated Internal. */
+  checkWholeSnapshot as wholeSnapshot,
+} from "./snapshot/whole-snapshot.ts";
+export {
+  /** @deprecated Internal. */
+  readWrittenRecords as writtenRecords,
+} from "./wal/written-records.ts";
+export type { OldMemoryDiskOptions } from "./disk/memory-disk.ts";

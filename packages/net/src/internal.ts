@@ -1,2 +1,4 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
+export { dialInProcess, type DialInProcessOptions } from "./dial-in-process.ts";
+export { probeRead } from "./server/leader-check.ts";

@@ -22,3 +22,10 @@ export {
 export { connect } from "@quorate/server/connect";
 export { freePorts, startTestCluster, type TestCluster } from "./test-cluster.ts";
 export type { TestClusterOptions } from "./test-cluster-options.ts";
+
+// Names of the first release.
+export { saveFolder, type SaveFolderOptions } from "./save-folder.ts";
+export {
+  /** @deprecated A restore raises the revision by more than this: read `RestoredCluster.revision`. */
+  REVISION_JUMP,
+} from "@quorate/server";

@@ -14,3 +14,4 @@ export { saveSnapshot } from "./snapshot/save-snapshot.ts";
 export { type SavedCluster, toSavedCluster } from "./snapshot/saved-cluster.ts";
 export { promiseOf, readSavedFile } from "./snapshot/saved-file.ts";
 export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";
+export { REVISION_JUMP } from "./snapshot/restored-revision.ts";

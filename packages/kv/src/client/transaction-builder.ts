@@ -31,6 +31,7 @@ import type {
   TransactionResult,
 } from "./transaction.ts";
 import { BUILDER_ARGUMENTS, COMPARE_ARGUMENTS, OPERATION_ARGUMENTS } from "./transaction-arguments.ts";
+import { withType } from "./type-alias.ts";
 
 function toComparedRange(compared: Compared): KeyRange {
   return toKeyRange(typeof compared === "string" ? { key: compared } : compared);
@@ -182,17 +183,17 @@ function isRange(operationInput: TransactionOperation): operationInput is RangeR
 export function toOperationResult(done: OperationDone): OperationResult {
   switch (done.kind) {
     case "put":
-      return { kind: "put", previous: toEntry(done.previous) };
+      return withType({ kind: "put", previous: toEntry(done.previous) });
     case "delete":
-      return { ...done, previous: toEntries(done.previous) };
+      return withType({ ...done, previous: toEntries(done.previous) });
     case "compareAndSet":
-      return { ...done, found: toEntry(done.found) };
+      return withType({ ...done, found: toEntry(done.found) });
     case "transaction":
-      return { ...done, results: done.results.map(toOperationResult) };
+      return withType({ ...done, results: done.results.map(toOperationResult) });
     case "range":
-      return { ...done, entries: toEntries(done.entries) };
+      return withType({ ...done, entries: toEntries(done.entries) });
     default:
-      return done;
+      return withType(done);
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Compare, Operator, TransactionOperation } from "../machine/command.ts";
 import type { KvEntry, KvRange, LifetimeOptions, Value } from "./entry.ts";
+import type { WithType } from "./type-alias.ts";
 
 /** A condition of a transaction. Use `compare` to create it. */
 export interface Condition {
@@ -98,7 +99,7 @@ export interface RangeOperationOptions {
  * the operation, with three exceptions: `touch` gives `put`, `deleteRange` gives `delete`, and
  * `get` gives `range`.
  */
-export type OperationResult =
+export type OperationResult = WithType<
   | { readonly kind: "put"; readonly previous: KvEntry | null }
   | {
       readonly kind: "delete";
@@ -110,7 +111,8 @@ export type OperationResult =
   | { readonly kind: "increment"; readonly value: number }
   | { readonly kind: "append"; readonly bytes: number }
   | { readonly kind: "transaction"; readonly succeeded: boolean; readonly results: readonly OperationResult[] }
-  | { readonly kind: "range"; readonly entries: readonly KvEntry[]; readonly count: number; readonly next: string };
+  | { readonly kind: "range"; readonly entries: readonly KvEntry[]; readonly count: number; readonly next: string }
+>;
 
 /** The result of a transaction. */
 export interface TransactionResult {

@@ -11,6 +11,7 @@ import {
   type KeyRange,
 } from "../machine/command.ts";
 import { toEntry, type KvEntry, toKeyRange, type KvRange } from "./entry.ts";
+import { type WithType, withType } from "./type-alias.ts";
 
 /** Options of a watch. */
 export interface WatchOptions extends CallOptions {
@@ -36,7 +37,7 @@ export interface WatchOptions extends CallOptions {
 }
 
 /** A change of one key. */
-export type KvChange =
+export type KvChange = WithType<
   | { readonly kind: "put"; readonly key: string; readonly entry: KvEntry; readonly previous: KvEntry | null }
   | {
       readonly kind: "delete";
@@ -46,7 +47,8 @@ export type KvChange =
        * Why the key was deleted: by a command, because it expired, or because its session ended.
        */
       readonly cause: ChangeCause;
-    };
+    }
+>;
 
 /**
  * An event of a watch.
@@ -57,10 +59,11 @@ export type KvChange =
  *   they were reported. Read the keys again. Then start a new watch, and set its `fromRevision` to
  *   the revision of this read plus 1.
  */
-export type KvWatchEvent =
+export type KvWatchEvent = WithType<
   | { readonly kind: "changes"; readonly revision: number; readonly changes: readonly KvChange[] }
   | { readonly kind: "progress"; readonly revision: number }
-  | { readonly kind: "compacted"; readonly revision: number };
+  | { readonly kind: "compacted"; readonly revision: number }
+>;
 
 /**
  * A watch of a range. It reports each change exactly once and in order, even if the connection
@@ -157,11 +160,11 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
    */
   #assembleEvent(event: Event): KvWatchEvent | null {
     const { revision } = event;
-    if (event.kind === "compacted") return event;
+    if (event.kind === "compacted") return withType(event);
     if (revision <= this.#reportedTo) return null;
     if (event.kind === "progress") {
       this.#reportedTo = revision;
-      return this.#options.progress === true ? event : null;
+      return this.#options.progress === true ? withType(event) : null;
     }
     const { fragment } = event;
     // Fragment 0 restarts the revision: after a reconnect, all of its fragments are sent again.
@@ -177,7 +180,7 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
     const changes = this.#incompleteChanges;
     this.#clearIncompleteChanges();
     this.#reportedTo = revision;
-    return { kind: "changes", revision, changes };
+    return withType({ kind: "changes", revision, changes });
   }
 
   #clearIncompleteChanges(): void {
@@ -189,6 +192,6 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
 function toKvChange({ key, entry, previous, cause }: KeyChange): KvChange {
   const newEntry = toEntry(entry);
   return newEntry === null
-    ? { kind: "delete", key, previous: toEntry(previous), cause }
-    : { kind: "put", key, entry: newEntry, previous: toEntry(previous) };
+    ? withType({ kind: "delete", key, previous: toEntry(previous), cause })
+    : withType({ kind: "put", key, entry: newEntry, previous: toEntry(previous) });
 }

@@ -56,8 +56,14 @@ export const KV_VERSION = 2;
  *
  * @param limits - limits that differ from `KV_LIMITS`. They must be equal on all replicas.
  */
-export function kvMachine(limits: Partial<KvLimits> = {}): MachineDefinition<KvShape> {
-  const allLimits = { ...KV_LIMITS, ...limits };
+export function kvMachine(
+  limits: Partial<KvLimits> & {
+    /** @deprecated Use `progressIntervalRevisions`. */
+    readonly progressRevisions?: number;
+  } = {},
+): MachineDefinition<KvShape> {
+  const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
+  const allLimits = { ...KV_LIMITS, progressIntervalRevisions: progressRevisions, ...given };
   return {
     name: KV_NAME,
     version: KV_VERSION,

@@ -52,7 +52,11 @@ const claimNumbers = new WeakMap<Caller, number>();
  * session ends. After each renewal of the session, the client asks the log whether the locks are
  * still held.
  */
-export function lock(caller: Caller, clock: Clock, options: LockClientOptions = {}): LockClient {
+export function lock(caller: Caller, clock: Clock, options?: LockClientOptions): LockClient;
+/** @deprecated Pass `{ drift }`. */
+export function lock(caller: Caller, clock: Clock, drift: number): LockClient;
+export function lock(caller: Caller, clock: Clock, given: LockClientOptions | number = {}): LockClient {
+  const options = typeof given === "number" ? { drift: given } : given;
   return argument.withCheckedArguments("lock", new CallerLocks(caller, clock, options) as LockClient, LOCK_ARGUMENTS);
 }
 

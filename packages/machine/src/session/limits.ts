@@ -74,13 +74,17 @@ export const SESSION_LIMITS: SessionLimits = {
 export const SETTLEMENT_OVERHEAD_BYTES = 64;
 
 /**
- * Returns the limits in `changed`, and the defaults for all others.
+ * Returns the limits in `changed`, and the defaults for all others. The first release called
+ * `unreleasedBytesTotalMax` by the name resultBytesTotalMax.
  *
  * @throws QuorateError `BAD_OPTION` for a limit that is not a positive integer, or for limits that
  * contradict each other.
  */
-export function sessionLimits(changed: Partial<SessionLimits>): SessionLimits {
-  const limits = { ...SESSION_LIMITS, ...changed };
+export function sessionLimits(
+  changed: Partial<SessionLimits> & { readonly resultBytesTotalMax?: number },
+): SessionLimits {
+  const { resultBytesTotalMax = SESSION_LIMITS.unreleasedBytesTotalMax, ...given } = changed;
+  const limits = { ...SESSION_LIMITS, unreleasedBytesTotalMax: resultBytesTotalMax, ...given };
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1)
       throw badLimit(`${name} is ${String(value)}, not an integer of 1 or more`);

@@ -2,6 +2,21 @@ export type { Access, Rights } from "./access.ts";
 export { type DialNodeOptions, dialWebSocket } from "./dial.ts";
 export { listen, type Listener } from "./listen.ts";
 export type { ListenOptions } from "./listen-options.ts";
-export { isNodeHost, isNodeOrigin } from "./origins.ts";
 export { createPeerTransport, type NodePeerTransport, type NodePeerTransportOptions } from "./peer-transport.ts";
-export { readCertificateOwner, type CertificateOwner, type NodeTls, readOwner, formatOwnerUri } from "./tls.ts";
+export { type CertificateOwner, type NodeTls } from "./tls.ts";
+
+// Internals that earlier releases exported. The packages get them from internal.ts.
+export {
+  /** @deprecated Internal. */
+  isNodeHost,
+  /** @deprecated Internal. */
+  isNodeOrigin,
+} from "./origins.ts";
+export {
+  /** @deprecated Internal. */
+  readCertificateOwner,
+  /** @deprecated Internal. */
+  readOwner,
+  /** @deprecated Internal. */
+  formatOwnerUri,
+} from "./tls.ts";

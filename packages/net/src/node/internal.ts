@@ -1,2 +1,4 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
+export { isNodeHost, isNodeOrigin } from "./origins.ts";
+export { readCertificateOwner, readOwner, formatOwnerUri } from "./tls.ts";

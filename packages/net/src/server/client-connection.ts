@@ -5,8 +5,9 @@ import { CloseCode, checkClientHello, toFailure, toRefusal } from "../handshake.
 import { TURN_MESSAGE_BYTES_MAX } from "../limits.ts";
 import { countRequestBytes } from "../request-bytes.ts";
 import { createTurnWriter, type TurnWriter } from "../turn-writer.ts";
-import type { Socket, SocketEvents } from "../socket.ts";
+import type { Socket, SocketEnd, SocketEvents } from "../socket.ts";
 import { type RequestFrame, errorFrame, type PortContext, type ServedReplica } from "./port-context.ts";
+import { tooOldError } from "./old-clients.ts";
 import { ClientWatches } from "./client-watches.ts";
 
 type NodeRequestFrame = Extract<ClientFrame, { kind: "node-request" }>;
@@ -47,10 +48,18 @@ export class ClientConnection {
   #sentEndpoints: readonly (readonly [node: number, endpoint: string])[] = [];
   /** The version of the leaders that were last sent to this client. */
   #sentLeadersVersion = -1;
+  /** See `OldClients`. Ends with the first list of leaders. */
+  #mayBeTooOld: boolean;
   #isClosed = false;
   #lastHeardMs: number;
 
-  constructor(port: PortContext, make: (events: SocketEvents) => Socket) {
+  constructor(
+    port: PortContext,
+    make: (events: SocketEvents) => Socket,
+    mayBeTooOld: boolean = false,
+    onClosedByClient?: (end: SocketEnd) => void,
+  ) {
+    this.#mayBeTooOld = mayBeTooOld;
     this.#port = port;
     this.#lastHeardMs = port.clock.nowMs();
     this.#socket = make({
@@ -63,7 +72,10 @@ export class ClientConnection {
         this.#resumeReads();
         this.#watches.resume();
       },
-      closed: () => this.#end(),
+      closed: (end) => {
+        onClosedByClient?.(end);
+        this.#end();
+      },
     });
     this.#writer = createTurnWriter<ServerFrame>({
       clock: port.clock,
@@ -125,6 +137,7 @@ export class ClientConnection {
     const { version, message } = this.#port.leaders;
     if (version === this.#sentLeadersVersion) return;
     this.#sentLeadersVersion = version;
+    this.#mayBeTooOld = false;
     this.#socket.send(message);
   }
 
@@ -153,10 +166,21 @@ export class ClientConnection {
       this.#port.counters.add(counter);
       return this.close(code, reason);
     }
+    if (this.#mayBeTooOld) return this.#refuseAsTooOld(frames);
     for (const frame of frames) {
       if (this.#isClosed) return;
       this.#handleFrame(frame);
     }
+  }
+
+  #refuseAsTooOld(frames: readonly ClientFrame[]): void {
+    for (const frame of frames) {
+      if (this.#isClosed) return;
+      if (frame.kind === "call" || frame.kind === "read") this.#refuse(frame, tooOldError());
+      else this.#handleFrame(frame);
+    }
+    this.#writer.flush();
+    this.#sendLeaders();
   }
 
   #receiveHello(bytes: Uint8Array): void {
@@ -174,7 +198,7 @@ export class ClientConnection {
     // Send this frame even if no leader is known. It shows the client that this node can pass
     // requests on to the leader.
     this.#port.leaders.refreshIfOld();
-    this.#sendLeaders();
+    if (!this.#mayBeTooOld) this.#sendLeaders();
   }
 
   #handleFrame(frame: ClientFrame): void {

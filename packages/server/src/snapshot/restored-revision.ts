@@ -6,7 +6,7 @@ const REVISIONS_PER_MS = 1000;
  * Added to the revision of a snapshot that is above the present time. Then the clock is behind, or it
  * was ahead when the saved cluster was itself restored.
  */
-const REVISION_JUMP = 1_000_000_000;
+export const REVISION_JUMP = 1_000_000_000;
 /** A clock before this time was never set. */
 const CLOCK_MIN_MS = Date.UTC(2026, 0, 1);
 /** Until this time, restored clusters use less than half of the revisions, which end at 2^53. */

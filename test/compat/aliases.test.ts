@@ -1,0 +1,70 @@
+/** Uses the package as a program for the first release does. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { connect, operation, REVISION_JUMP, saveFolder, startTestCluster } from "quorate";
+import { check, checkByRevision, HistoryRecorder, register } from "quorate/check";
+import { kvMachine } from "quorate/kv";
+import { MemoryDisk } from "quorate/log";
+import { compose } from "quorate/machine";
+
+test("events, changes and results have `type`, which changes neither their JSON nor comparisons", async () => {
+  await using cluster = await startTestCluster();
+  await using client = connect(cluster.endpoints);
+  const { results } = await client.kv.transaction().do(operation.put("a", "1"), operation.increment("a")).commit();
+  assert.deepEqual(
+    results.map(({ type }) => type),
+    ["put", "increment"],
+  );
+  assert.deepEqual(results[1], { kind: "increment", value: 2 });
+  await client.kv.delete("a");
+  const seen = [];
+  for await (const event of client.kv.watch({ key: "a" }, { fromRevision: 1 })) {
+    if (event.type !== "changes") assert.fail(`type is ${event.type}`);
+    assert.doesNotMatch(JSON.stringify(event), /"type"/u);
+    if (seen.push(event.changes[0]!.type) === 2) break;
+  }
+  assert.deepEqual(seen, ["put", "delete"]);
+});
+
+test("renamed limits take effect", () => {
+  const { limits } = compose([kvMachine({ progressRevisions: 7 }) as never], {
+    limits: { resultBytesTotalMax: 9 << 20 } as never,
+  });
+  assert.deepEqual([limits["kv.progressIntervalRevisions"], limits["session.unreleasedBytesTotalMax"]], [7, 9 << 20]);
+});
+
+test("saveFolder reads one folder, and REVISION_JUMP has its value", async () => {
+  await assert.rejects(saveFolder({ data: "no-such-folder", file: "no-such-folder/backup.snap" }), /no-such-folder/u);
+  assert.equal(REVISION_JUMP, 1_000_000_000);
+});
+
+test("the checkers take models and operations with the old names", () => {
+  const { unsupportedReason, stepPending, ...rest } = register();
+  const history = {
+    ...new HistoryRecorder().history(),
+    operations: [
+      { process: 1, key: "", name: "read", input: null, output: 5, outcome: "ok", calledAt: 1, returnedAt: 2 },
+    ],
+  };
+  const result = check(history as never, { ...rest, complaint: unsupportedReason, stepOpen: stepPending });
+  assert.deepEqual([result.verdict, result.firstBadEvent], ["not-linearizable", 2]);
+  const read = {
+    process: 1,
+    key: "a",
+    outcome: "ok",
+    calledAt: 1,
+    returnedAt: 2,
+    revision: 3,
+    writes: false,
+    value: null,
+  };
+  const seeing = (seenValue: string | null, seenModRevision: number): string =>
+    checkByRevision([{ ...read, sees: "entry", seenValue, seenModRevision } as never]).verdict;
+  assert.deepEqual([seeing(null, 0), seeing("never written", 2)], ["linearizable", "not-linearizable"]);
+});
+
+test("a MemoryDisk takes the option `later`", () => {
+  const waiting: (() => void)[] = [];
+  new MemoryDisk({ later: (run) => waiting.push(run) }).list("", () => undefined);
+  assert.equal(waiting.length, 1);
+});
