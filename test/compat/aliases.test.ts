@@ -39,27 +39,15 @@ test("saveFolder reads one folder, and REVISION_JUMP has its value", async () =>
 });
 
 test("the checkers take models and operations with the old names", () => {
-  const { unsupportedReason, stepPending, ...rest } = register();
-  const history = {
-    ...new HistoryRecorder().history(),
-    operations: [
-      { process: 1, key: "", name: "read", input: null, output: 5, outcome: "ok", calledAt: 1, returnedAt: 2 },
-    ],
-  };
-  const result = check(history as never, { ...rest, complaint: unsupportedReason, stepOpen: stepPending });
+  const { unsupportedReason, stepPending, ...rest } = register;
+  const recorder = new HistoryRecorder();
+  recorder.invoke(1, "read", "", null);
+  recorder.ok(1, 5);
+  const result = check(recorder.history(), { ...rest, complaint: unsupportedReason, stepOpen: stepPending });
   assert.deepEqual([result.verdict, result.firstBadEvent], ["not-linearizable", 2]);
-  const read = {
-    process: 1,
-    key: "a",
-    outcome: "ok",
-    calledAt: 1,
-    returnedAt: 2,
-    revision: 3,
-    writes: false,
-    value: null,
-  };
+  const read = { process: 1, kind: "read", key: "a", invokedAt: 1, returnedAt: 2, revision: 3, value: null } as const;
   const seeing = (seenValue: string | null, seenModRevision: number): string =>
-    checkByRevision([{ ...read, sees: "entry", seenValue, seenModRevision } as never]).verdict;
+    checkByRevision([{ ...read, sees: "entry", seenValue, seenModRevision }]).verdict;
   assert.deepEqual([seeing(null, 0), seeing("never written", 2)], ["linearizable", "not-linearizable"]);
 });
 

@@ -4,7 +4,7 @@ import { dirname, resolve } from "node:path";
 import { parseSync, type Program, Visitor } from "oxc-parser";
 
 /** One declaration: the file it is in, and its name there. */
-interface Place {
+export interface Place {
   readonly file: string;
   readonly name: string;
 }
@@ -23,7 +23,7 @@ interface Module {
 
 const modules = new Map<string, Module>();
 
-function moduleAt(file: string): Module {
+export function moduleAt(file: string): Module {
   const known = modules.get(file);
   if (known !== undefined) return known;
   const { program, module } = parseSync(file, readFileSync(file, "utf8"));
@@ -68,7 +68,7 @@ function moduleAt(file: string): Module {
 /**
  * Where a name that a module exports is declared; null if it does not export it, or a library does.
  */
-function exported({ file, name }: Place): Place | null {
+export function exported({ file, name }: Place): Place | null {
   const { exports, stars } = moduleAt(file);
   const found = exports.get(name);
   if (found !== undefined) return found.file === file ? local(found) : exported(found);
@@ -79,14 +79,14 @@ function exported({ file, name }: Place): Place | null {
  * Where a name that is used in a module is declared; null for a global, a type parameter, or a
  * library's.
  */
-function local({ file, name }: Place): Place | null {
+export function local({ file, name }: Place): Place | null {
   const { imports, declarations } = moduleAt(file);
   const imported = imports.get(name);
   if (imported !== undefined) return imported === null ? null : exported(imported);
   return declarations.has(name) ? { file, name } : null;
 }
 
-function exportedNames(file: string): string[] {
+export function exportedNames(file: string): string[] {
   const { exports, stars } = moduleAt(file);
   return [...exports.keys(), ...stars.flatMap(exportedNames)];
 }

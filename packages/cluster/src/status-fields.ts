@@ -1,6 +1,6 @@
 import type { ReplicaReport, StatusFields } from "@quorate/client";
 import type { Host, PendingUpgrade, Replica } from "@quorate/log";
-import { nameNodes, type SupportedMachine } from "@quorate/machine";
+import { nameNodes, RELEASE, type SupportedMachine } from "@quorate/machine";
 import { findGroupsLackingVoters } from "@quorate/placement";
 import { joinNodeIds } from "@quorate/sdk";
 import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";
@@ -28,6 +28,7 @@ export function statusFields(
     node,
     pid,
     cluster,
+    version: RELEASE,
     state: hostStatus?.state ?? "starting",
     logBytes: hostStatus?.walBytesWritten ?? 0,
     logDiskBytes: hostStatus?.walBytes ?? 0,

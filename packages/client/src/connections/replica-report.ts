@@ -4,6 +4,8 @@ export interface ReplicaReport {
   /** Process id. */
   readonly pid: number;
   readonly cluster: string;
+  /** The release that the node runs, such as `0.2.0`. Earlier releases do not report it. */
+  readonly version?: string;
   /**
    * `forming`: the node waits for the other nodes of a new cluster. `formed`: its cluster is
    * complete.

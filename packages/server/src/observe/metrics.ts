@@ -2,6 +2,7 @@ import type { Host, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts } from "@quorate/cluster";
+import { RELEASE } from "@quorate/machine";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
 import type { Observation } from "./observation.ts";
@@ -76,6 +77,12 @@ function fromReplica(read: (state: ReturnType<Replica["state"]>) => number): Met
 
 /** All metrics of a node. `docs/monitoring.md` lists them. */
 export const METRICS: readonly Metric[] = [
+  {
+    name: "quorate_build_info",
+    type: "gauge",
+    help: "Always 1. The label version is the release that this node runs.",
+    read: () => [{ labels: { version: RELEASE }, value: 1 }],
+  },
   {
     name: "quorate_write_duration_seconds",
     type: "histogram",

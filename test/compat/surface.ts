@@ -1,0 +1,120 @@
+/**
+ * Lists what a built package promises, as one fact per line. Members, parameters and the cases of a
+ * union are separate facts, so an addition changes no other line.
+ */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Command } from "commander";
+import { exported, exportedNames, local, moduleAt, type Place } from "../release/exported-types.ts";
+
+/** A node of the syntax tree. Each case below knows its own fields. */
+// oxlint-disable-next-line typescript/no-explicit-any
+type Syntax = any;
+
+const sources = new Map<string, string>();
+
+function textOf(file: string, { start, end }: Syntax): string {
+  if (!sources.has(file)) sources.set(file, readFileSync(file, "utf8"));
+  const text = sources.get(file)!.slice(start, end);
+  return text.replaceAll(/\/\*[^]*?\*\/|import\("[^"]*"\)\./gu, "").replaceAll(/\s+/gu, " ");
+}
+
+function* declarationFacts({ file, name }: Place, path: string): Generator<string> {
+  for (const statement of moduleAt(file).declarations.get(name)! as Syntax[]) {
+    const declared = statement.declaration ?? statement;
+    const generics: Syntax[] = declared.typeParameters?.params ?? [];
+    for (const [index, each] of generics.entries()) yield `${path}<${index}>: ${textOf(file, each)}`;
+    if (declared.type === "TSDeclareFunction") yield* signatureFacts(file, declared, path);
+    else if (declared.type === "TSTypeAliasDeclaration") yield* typeFacts(file, declared.typeAnnotation, path);
+    else if (declared.type === "VariableDeclaration") {
+      const type = declared.declarations[0].id.typeAnnotation?.typeAnnotation;
+      if (type !== undefined) yield* typeFacts(file, type, path);
+    } else {
+      // A member may move to or from a base interface.
+      for (const base of declared.extends ?? []) {
+        const place = base.typeArguments ? null : local({ file, name: base.expression.name });
+        if (place === null) yield `${path} extends ${textOf(file, base)}`;
+        else yield* declarationFacts(place, path);
+      }
+      yield* memberFacts(file, declared.body.body, path);
+    }
+  }
+}
+
+function* memberFacts(file: string, members: readonly Syntax[], path: string): Generator<string> {
+  for (const member of members) {
+    if (member.key?.type === "PrivateIdentifier" || member.accessibility === "private") continue;
+    const at = member.key ? `${path}.${textOf(file, member.key)}${member.optional ? "?" : ""}` : `${path}[]`;
+    const signature = member.value ?? member;
+    if (signature.params !== undefined) yield* signatureFacts(file, signature, at);
+    else yield* typeFacts(file, member.typeAnnotation?.typeAnnotation, at);
+  }
+}
+
+function* signatureFacts(file: string, { params, returnType }: Syntax, path: string): Generator<string> {
+  const required = params.filter((each: Syntax) => !each.optional && each.type !== "RestElement").length;
+  if (returnType) yield* typeFacts(file, returnType.typeAnnotation, `${path}(${required} required)`);
+  else yield `${path}(${required} required)`;
+  for (const [index, each] of params.entries())
+    yield* typeFacts(file, each.typeAnnotation?.typeAnnotation, `${path}(#${index})`);
+}
+
+function* typeFacts(file: string, type: Syntax, path: string): Generator<string> {
+  switch (type?.type) {
+    case undefined:
+      return yield path;
+    case "TSUnionType":
+    case "TSIntersectionType":
+      for (const each of type.types) yield* typeFacts(file, each, path);
+      return;
+    case "TSParenthesizedType":
+      return yield* typeFacts(file, type.typeAnnotation, path);
+    case "TSFunctionType":
+      return yield* signatureFacts(file, type, path);
+    case "TSTypeLiteral": {
+      const kind = type.members.find((member: Syntax) => member.key?.name === "kind")?.typeAnnotation.typeAnnotation;
+      return yield* memberFacts(
+        file,
+        type.members,
+        kind?.type === "TSLiteralType" ? `${path}{${kind.literal.value}}` : path,
+      );
+    }
+    case "TSTypeReference":
+      if (!type.typeArguments) break;
+      for (const [index, each] of type.typeArguments.params.entries())
+        yield* typeFacts(file, each, `${path}: ${textOf(file, type.typeName)}<${index}>`);
+      return;
+    default:
+  }
+  yield `${path}: ${textOf(file, type)}`;
+}
+
+/** Returns the names that each entry exports, and the types behind them. */
+export function exportFacts(root: string): Set<string> {
+  const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+  const facts = new Set<string>();
+  for (const [entry, target] of Object.entries<Syntax>(exports)) {
+    if (typeof target === "string") continue;
+    const file = join(root, target.default.replace(/\.js$/u, ".d.ts"));
+    for (const name of exportedNames(file)) {
+      facts.add(`import quorate${entry.slice(1)} ${name}`);
+      const place = exported({ file, name });
+      if (place !== null) for (const fact of declarationFacts(place, name)) facts.add(`type ${fact}`);
+    }
+  }
+  return facts;
+}
+
+/** Returns each command, its arguments, and its flags with their short forms and variables. */
+export function commandFacts(command: Command, parent = "command"): string[] {
+  const path = `${parent} ${command.name()}`;
+  return [
+    `${path} (${command.registeredArguments.filter(({ required }) => required).length} required)`,
+    ...command.options.flatMap(({ short, long, envVar, required }) =>
+      [short, long, envVar]
+        .filter((name) => name !== undefined)
+        .map((name) => `${path} ${name}${required ? " VALUE" : ""}`),
+    ),
+    ...command.commands.flatMap((each) => commandFacts(each, path)),
+  ];
+}
