@@ -1,7 +1,10 @@
 /** Uses the package as a program for the first release does. */
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
-import { connect, operation, REVISION_JUMP, saveFolder, startTestCluster } from "quorate";
+import { connect, createNode, freePorts, operation, REVISION_JUMP, saveFolder, startTestCluster } from "quorate";
 import { check, checkByRevision, HistoryRecorder, register } from "quorate/check";
 import { kvMachine } from "quorate/kv";
 import { MemoryDisk } from "quorate/log";
@@ -26,6 +29,16 @@ test("events, changes and results have `type`, which changes neither their JSON 
   assert.deepEqual(seen, ["put", "delete"]);
 });
 
+test("the status of a replica has `governing`, `opening`, and the old names of its damage", async (t) => {
+  const data = mkdtempSync(join(tmpdir(), "quorate-aliases-"));
+  const [port] = await freePorts(1);
+  const node = await createNode({ cluster: "aliases", id: 1, data, peers: { 1: `127.0.0.1:${port}` } });
+  t.after(() => node.close().then(() => rmSync(data, { recursive: true })));
+  await node.kv.put("a", "b");
+  const { governing, opening, ballot, damage } = node.replica.status();
+  assert.deepEqual([governing.members.voters.length, opening, damage.cured, damage.mute], [1, ballot, 0, false]);
+});
+
 test("renamed limits take effect", () => {
   const { limits } = compose([kvMachine({ progressRevisions: 7 }) as never], {
     limits: { resultBytesTotalMax: 9 << 20 } as never,
@@ -42,7 +55,7 @@ test("the checkers take models and operations with the old names", () => {
   const { unsupportedReason, stepPending, ...rest } = register;
   const recorder = new HistoryRecorder();
   recorder.invoke(1, "read", "", null);
-  recorder.ok(1, 5);
+  recorder.complete(1, "ok", 5);
   const result = check(recorder.history(), { ...rest, complaint: unsupportedReason, stepOpen: stepPending });
   assert.deepEqual([result.verdict, result.firstBadEvent], ["not-linearizable", 2]);
   const read = { process: 1, kind: "read", key: "a", invokedAt: 1, returnedAt: 2, revision: 3, value: null } as const;

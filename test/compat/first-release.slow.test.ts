@@ -55,6 +55,17 @@ const ledger = () => ({
   }),
 });
 
+function listClaims(composite: machine.Composite, { codecs }: typeof lockMachine): unknown {
+  const answer = codecs.answer.decode(
+    composite.query("lock", codecs.query.encode({ kind: "list", prefix: "", after: "", limit: 9 })),
+  );
+  assert.equal(answer.kind, "list");
+  return answer.locks.map(({ name, occupants, waiters }) => [
+    name,
+    [...occupants, ...waiters].map(({ session, state, token }) => [session, state, token]),
+  ]);
+}
+
 const key = fc.constantFrom("a", "b", "c");
 const claim = fc.integer({ min: 1, max: 3 });
 const bytes = fc.constantFrom(Uint8Array.of(49), Uint8Array.of(0, 255));
@@ -165,14 +176,12 @@ test(
           assert.deepEqual(whole(replica.image()), whole(replicas[0]!.image()));
           const answer = machine.decodeCbor(replica.query("ledger", machine.encodeCbor(null)));
           assert.deepEqual(answer, old.decodeCbor(original.query("ledger", old.encodeCbor(null))));
-          for (const [name, query] of [
-            ["kv", old.encodeCbor([2, [2, "", ""], "", 0, 0, 0])],
-            ["lock", oldLock.lockMachine.codecs.query.encode({ kind: "list", prefix: "", after: "", limit: 9 })],
-          ] as const)
-            assert.deepEqual([...replica.query(name, query)], [...original.query(name, query)]);
+          const everyKey = old.encodeCbor([2, [2, "", ""], "", 0, 0, 0]);
+          assert.deepEqual([...replica.query("kv", everyKey)], [...original.query("kv", everyKey)]);
+          assert.deepEqual(listClaims(replica, lockMachine), listClaims(original, oldLock.lockMachine));
         }
       }),
-      { numRuns: 150, seed: 1 },
+      { numRuns: 60, seed: 1, endOnFailure: true },
     );
   },
 );

@@ -1,5 +1,17 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
+export { withoutSync } from "./disk/lying-disk.ts";
+export { BLOCK_BYTES, SECTOR_BYTES } from "./disk/sector.ts";
+export { type LoadedIdentity, loadIdentity, incarnationOf } from "./host/identity.ts";
+export { beginRestore, restoredHead, type RestoredFolder, type RestoreOptions } from "./host/restore-folder.ts";
+export { type GroupCopy } from "./inspect/merge-copies.ts";
+export { openSalvage, salvageGroup, type Salvaged, type SalvagedFolder } from "./inspect/salvage.ts";
+export { encodeSavedNote, readSavedNotes, readSavedSnapshot, type SavedPart } from "./snapshot/saved-snapshot.ts";
+export { snapshotParts } from "./snapshot/snapshot-file.ts";
+export { checkWholeSnapshot } from "./snapshot/whole-snapshot.ts";
+export { ballotOfRecord } from "./wal/record-codec.ts";
+export { segmentKeyOf, readWrittenRecords } from "./wal/written-records.ts";
+export { type SegmentKey } from "./wal/format.ts";
 export { readWholeFile, replaceFile } from "./disk/whole-file.ts";
 export { random48Bits } from "./host/keyed-random.ts";
 export { type Ruling, RULING_STATES } from "./transport/fault-messages.ts";

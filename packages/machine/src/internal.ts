@@ -1,5 +1,49 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
+export * as argument from "./arguments.ts";
+export { type ArgumentRule, type Signature } from "./arguments.ts";
+export {
+  type Batch,
+  type BatchCommand,
+  decodeBatch,
+  encodeBatch,
+  MACHINE_ADDRESS_LENGTH_MAX,
+  peekBatchLogTimeMs,
+} from "./batch.ts";
+export { expectBytes, expectInt, expectList, expectNumber, expectText, expectTuple } from "./check.ts";
+export { createAfter } from "./clock.ts";
+export { crc32c } from "./crc32c.ts";
+export { describeThrown } from "./describe-thrown.ts";
+export { nameRequest } from "./errors.ts";
+export { KEY_LENGTH_MAX, KEY_LIST_MAX } from "./keyed/definition.ts";
+export { CLOCK_LAG_MS_MAX } from "./lease-clock.ts";
+export { IdMap } from "./id-map.ts";
+export { LogTimeStamper, nextLogTimeMs } from "./log-time.ts";
+export {
+  type Conversion,
+  type Field,
+  type Fields,
+  type Kinds,
+  listField,
+  messageCodec,
+  nameField,
+  objectField,
+  type MemberOfKind,
+  unionField,
+} from "./message-codec.ts";
+export { nameNodes } from "./name-nodes.ts";
+export { forwardAbort, onAbort } from "./on-abort.ts";
+export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } from "./ranges-machine.ts";
+export { raiseRevision } from "./raise-revision.ts";
+export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
+export { SESSION_MACHINE } from "./session/command.ts";
+export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
+export { settlementError } from "./settlement-error.ts";
+export { DueKeys } from "./sorted/due-keys.ts";
+export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-map.ts";
+export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
+export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./versions.ts";
+export { xxh32 } from "./xxh32.ts";
 export { findNote, noteActivation } from "./batch.ts";
 export type { FrozenMachine } from "./composite.ts";
 export {
@@ -16,3 +60,4 @@ export type { KeyMemory } from "./keyed/key-memory.ts";
 export type { WatchCallOptions } from "./caller.ts";
 export { reasonOf } from "./describe-thrown.ts";
 export { readWholeImage } from "./record-image.ts";
+export { RELEASE } from "./release.ts";
