@@ -55,7 +55,7 @@ test("the checkers take models and operations with the old names", () => {
   const { unsupportedReason, stepPending, ...rest } = register;
   const recorder = new HistoryRecorder();
   recorder.invoke(1, "read", "", null);
-  recorder.complete(1, "ok", 5);
+  recorder.complete(1, "read", "", "ok", 5);
   const result = check(recorder.history(), { ...rest, complaint: unsupportedReason, stepOpen: stepPending });
   assert.deepEqual([result.verdict, result.firstBadEvent], ["not-linearizable", 2]);
   const read = { process: 1, kind: "read", key: "a", invokedAt: 1, returnedAt: 2, revision: 3, value: null } as const;
