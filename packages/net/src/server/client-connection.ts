@@ -50,6 +50,8 @@ export class ClientConnection {
   #sentLeadersVersion = -1;
   /** See `OldClients`. Ends with the first list of leaders. */
   #mayBeTooOld: boolean;
+  /** The number of the request to open a session that `#testForOldClient` has refused; 0 if none. */
+  #refusedOpening = 0;
   #isClosed = false;
   #lastHeardMs: number;
 
@@ -166,21 +168,30 @@ export class ClientConnection {
       this.#port.counters.add(counter);
       return this.close(code, reason);
     }
-    if (this.#mayBeTooOld) return this.#refuseAsTooOld(frames);
+    if (this.#mayBeTooOld) return this.#testForOldClient(frames);
     for (const frame of frames) {
       if (this.#isClosed) return;
       this.#handleFrame(frame);
     }
   }
 
-  #refuseAsTooOld(frames: readonly ClientFrame[]): void {
+  #testForOldClient(frames: readonly ClientFrame[]): void {
+    const earlierOpening = this.#refusedOpening;
     for (const frame of frames) {
       if (this.#isClosed) return;
-      if (frame.kind === "call" || frame.kind === "read") this.#refuse(frame, tooOldError());
-      else this.#handleFrame(frame);
+      const isOpening = frame.kind === "call" && frame.session === 0;
+      if (isOpening && frame.number === earlierOpening) {
+        this.#refusedOpening = 0;
+        this.#handleFrame(frame);
+      } else if (isOpening) {
+        this.#refusedOpening = frame.number;
+        this.#refuse(frame, tooOldError(earlierOpening === 0 ? "TOO_STALE" : "DENIED"));
+      } else if (earlierOpening === 0 && (frame.kind === "call" || frame.kind === "read")) {
+        this.#refuse(frame, tooOldError("TOO_STALE"));
+      } else this.#handleFrame(frame);
     }
     this.#writer.flush();
-    this.#sendLeaders();
+    if (this.#refusedOpening === 0) this.#sendLeaders();
   }
 
   #receiveHello(bytes: Uint8Array): void {

@@ -10,8 +10,9 @@ const ADDRESSES_MAX = 1_000;
  * client. But they close the connection at the first list of leaders, connect again, and would only
  * report a timeout in the end, which their `lock run` takes for a busy lock.
  *
- * So the next connections from such an address get `tooOldError` for their first requests, before
- * that list. For the first release its code is final. Later clients send the request again.
+ * So the next connections from such an address get `TOO_STALE` for their first requests, before that
+ * list. For the first release this code is final, while later clients send the same request again.
+ * If the request opened a session, an old client tries another number. Only `DENIED` ends that.
  */
 export class OldClients {
   readonly #suspectedUntilMs = new Map<string, number>();
@@ -27,8 +28,8 @@ export class OldClients {
   }
 }
 
-export function tooOldError(): QuorateError {
+export function tooOldError(code: "TOO_STALE" | "DENIED"): QuorateError {
   const words =
     "A client at this address is too old for this cluster. Install the release of the nodes there (docs/upgrading.md)";
-  return new QuorateError("TOO_STALE", "not-applied", words);
+  return new QuorateError(code, "not-applied", words);
 }
