@@ -25,6 +25,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
 import { buildBrowserModule } from "./browser-module.ts";
+import { linkChunks } from "./link-chunks.ts";
 import { buildPage } from "./page.ts";
 import { copyOf, declarationsOf, specifierOf } from "./paths.ts";
 
@@ -95,7 +96,7 @@ async function buildForNode(): Promise<void> {
     inject: [join(root, "release/real-timers.ts")],
   });
   for (const { path, text } of outputFiles) {
-    const { code } = await transform(text, {
+    const { code } = await transform(linkChunks(path, text), {
       format: "cjs",
       platform: "node",
       target: "node20",
