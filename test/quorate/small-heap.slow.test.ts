@@ -16,7 +16,7 @@ const file = join(folder, "machines.mjs");
 await writeFile(
   file,
   `import { fromReducer, keyed } from ${JSON.stringify(new URL("../dist/index.js", pathToFileURL(BIN)).href)};
-  const items = (seed) => Array.from({ length: 1000 }, (_, index) => ({ seed, text: "item " + seed + index }));
+  const items = (seed) => Array.from({ length: 100 }, (_, index) => ({ seed, text: JSON.stringify(String(index).padEnd(1000)) }));
   const list = (name) =>
     fromReducer({ name, version: 1, initial: [], apply: (all, seed) => [seed === null ? [] : [...all, items(seed)], true] });
   export const rooms = keyed(fromReducer({ name: "rooms", version: 1, initial: "", apply: (_, text) => [text ?? undefined, true] }));

@@ -31,7 +31,7 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly upgradesAutomatically: boolean;
   readonly skippedSteps?: readonly Pick<MachineCall, "group" | "slot" | "index">[] | undefined;
   readonly trustedGroups?: readonly number[] | undefined;
-  readonly hostLimits: Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol">;
+  readonly hostLimits: Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol" | "isMemoryFull">;
   readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
   readonly hooks: NodeHooks;
 }

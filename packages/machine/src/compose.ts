@@ -141,6 +141,11 @@ class ComposedMachine implements Composite {
     return openWatch(this.#activeMachines, this.#activeMachines.get(machine), request, wake, this.#noteFault);
   }
 
+  describeFormats(): string {
+    const oldest = this.#activeMachines.all.map(({ machine, version }) => machine.oldestVersion?.() ?? version);
+    return JSON.stringify([[...this.versions], oldest]);
+  }
+
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
     const active = this.#activeMachines.find(machineNameOf(machine));
     if (active === undefined || active.definition.ignoresFullMemory === true) return false;

@@ -78,6 +78,11 @@ export interface Composite {
    * of more than `SessionLimits.resultBytesMax` bytes.
    */
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array>;
+  /**
+   * Describes which versions a program must support to restore the present state. If this differs from
+   * the newest snapshot, the next release may be unable to start from that snapshot.
+   */
+  describeFormats(): string;
   /** Returns whether a command would make the present state larger. Changes nothing, and never throws. */
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean;
   /** Returns the earliest log time at which something expires; Infinity if nothing will expire. */

@@ -99,6 +99,8 @@ export interface StateMachine<S extends Shape> {
    * the log, so that replicas of all releases get the same. Must not change the state.
    */
   upgradeInput?(version: number): Uint8Array;
+  /** Returns the oldest version in whose format a part of the state is stored. Default: the one in force. */
+  oldestVersion?(): number;
   /**
    * Answers a query without changing the state. Queries run between steps, and `at` describes the
    * last step. The machine must limit the size of the answer itself, for instance by pages.

@@ -57,6 +57,8 @@ export class MemoryGuard {
 
   /** Checks regularly, until the returned function is called. */
   start(): () => void {
+    // At once, because the limit for decoded states must hold while the log is replayed.
+    this.check(performance.now());
     const timer = setInterval(() => this.check(performance.now()), CHECK_MS);
     return () => {
       clearInterval(timer);

@@ -89,6 +89,10 @@ export class ObservedComposite implements Composite {
     return this.#inner.watch(machine, request, wake);
   }
 
+  describeFormats(): string {
+    return this.#inner.describeFormats();
+  }
+
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
     return this.#inner.needsMemory(request, machine, command);
   }

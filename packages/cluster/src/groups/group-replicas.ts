@@ -90,6 +90,11 @@ export class GroupReplicas {
     };
   }
 
+  /** The errors of the replicas that have stopped. */
+  get errors(): readonly QuorateError[] {
+    return [...this.#replicas.values()].flatMap(({ error }) => error ?? []);
+  }
+
   /** The error of the first replica that has stopped, or is halted without a leader; null if all of them run. */
   get error(): QuorateError | null {
     for (const { error } of this.#replicas.values()) if (error !== null) return error;

@@ -104,6 +104,10 @@ export class KeyedGroups {
     const missing = this.#findMissingMachines();
     if (missing.length > 0) throw missingMachines(this.#context.node, missing);
     await this.#replicas.untilServed(LEADER_WAIT_MS, (group) => this.#host!.status().fetching.includes(group));
+    // A rolling upgrade must stop here, or these groups would lose one replica after the other.
+    const { errors } = this.#replicas;
+    const lostUpgrade = errors.find(({ code, detail }) => code === "LOG_OLDER" && detail["keys"] !== undefined);
+    if (lostUpgrade !== undefined) throw lostUpgrade;
   }
 
   /**

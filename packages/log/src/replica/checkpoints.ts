@@ -75,8 +75,8 @@ export class Checkpoints {
    * chosen. So a peer that lacks these slots must get a snapshot, not entries from the log.
    */
   restoredTo: number;
-  /** The versions that were in force at the newest checkpoint; none if there is no checkpoint. */
-  #savedVersions: ReadonlyMap<string, number>;
+  /** `Composite.describeFormats` at the newest checkpoint. */
+  #savedFormats: string;
   /** Why the last checkpoint failed; null if it succeeded. */
   error: QuorateError | null = null;
 
@@ -84,7 +84,7 @@ export class Checkpoints {
     this.#parts = parts;
     this.#membersSlot = memberships[0]!.slot;
     this.savedTo = base;
-    this.#savedVersions = new Map(parts.applier.composite.versions);
+    this.#savedFormats = parts.applier.composite.describeFormats();
     this.restoredTo = Math.max(base, parts.applier.appliedTo);
   }
 
@@ -196,15 +196,15 @@ export class Checkpoints {
   #isWorthSaving(entries: number): boolean {
     const { bytesSinceCheckpoint, composite } = this.#parts.applier;
     if (entries > REPLAY_ENTRIES_MAX || bytesSinceCheckpoint > REPLAY_BYTES_MAX) return true;
-    // The next release may not support the versions that these entries were applied with.
-    const hasUpgraded = [...composite.versions].some(([name, version]) => this.#savedVersions.get(name) !== version);
+    // The next release may not support the versions that these entries were applied with, or converted from.
+    const hasUpgraded = composite.describeFormats() !== this.#savedFormats;
     return entries > 0 && hasUpgraded;
   }
 
   #write(head: SnapshotHead, done: (error: QuorateError | null) => void): void {
     const { context, applier } = this.#parts;
     const image = applier.composite.image();
-    const versions = new Map(applier.composite.versions);
+    const formats = applier.composite.describeFormats();
     const abortableImage: Image = {
       next: (bytesMax) => {
         if (context.clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(context.group);
@@ -216,7 +216,7 @@ export class Checkpoints {
     context.snapshots.checkpoint(head, abortableImage, (error) => {
       this.writingTo = null;
       context.checkpointQueue.leave(context.group);
-      if (error === null) this.#savedVersions = versions;
+      if (error === null) this.#savedFormats = formats;
       const onWritten = this.#onWritten;
       this.#onWritten = () => undefined;
       done(error);
@@ -279,7 +279,7 @@ export class Checkpoints {
     engine.applied(head.slot);
     this.restoredTo = head.slot;
     this.savedTo = head.slot;
-    this.#savedVersions = new Map(composite.versions);
+    this.#savedFormats = composite.describeFormats();
     counters.add("snapshots-installed");
     context.observer?.installed(head, composite, engine);
     watches.closeAll();

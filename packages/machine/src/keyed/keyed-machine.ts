@@ -171,6 +171,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     for (const watches of this.#watches.values()) watches.wake();
   }
 
+  oldestVersion(): number {
+    return Math.min(this.#version, ...this.#states.versions.keys());
+  }
+
   query(
     query: KeyedShape<State, Command, Result, Query, Answer>["query"],
   ): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
