@@ -24,6 +24,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       printTable(["endpoint", ...COLUMNS], rows);
       for (const line of [
         ...differencesIn(answers),
+        ...haltsIn(answers),
         ...groupProblemsIn(answers),
         ...lostVotesIn(answers),
         ...memoryProblemsIn(answers),
@@ -72,6 +73,10 @@ function groupProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap(({ node, groupProblem = "" }) =>
     groupProblem === "" ? [] : [`keyed state machines on node ${node}: ${groupProblem}`],
   );
+}
+
+function haltsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, halt = "" }) => (halt === "" ? [] : [`node ${node} refuses requests: ${halt}`]));
 }
 
 function missingCopiesIn(answers: readonly NodeAnswer[]): readonly string[] {

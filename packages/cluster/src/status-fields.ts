@@ -70,6 +70,7 @@ export function statusFields(
     supportedVersions: status.machines.map(supportedVersions).join(", "),
     upgrade: upgrade === null ? "" : describeUpgrade(upgrade),
     checkpointError: status.checkpointError?.message ?? "",
+    halt: status.halt?.message ?? "",
     error: status.error?.code ?? "",
   };
 }

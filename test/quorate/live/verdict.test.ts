@@ -67,3 +67,8 @@ test("a node that does not answer is missing, even if it does not vote in the ma
   assert.deepEqual([mood, sentence], ["warn", "Node 5 is missing. The others go on, and node 1 leads."]);
   assert.equal(advice, "If a node fails now, some keyed state machines may stop until it is back.");
 });
+
+test("the verdict says why a node refuses requests", () => {
+  const { mood, problems } = judgeNodes(3, [{}, { halt: "its state differs" }, { halt: "" }]);
+  assert.deepEqual([mood, problems], ["warn", ["Node 2 refuses requests: its state differs"]]);
+});

@@ -96,6 +96,8 @@ export interface ReplicaReport {
    * fail.
    */
   readonly checkpointError?: string;
+  /** Why the replica of the main group refuses requests for now; empty while it serves. */
+  readonly halt?: string;
   /** Code of the error that stopped the replica; empty if there was none. */
   readonly error?: string;
   readonly [counter: string]: string | number | undefined;
