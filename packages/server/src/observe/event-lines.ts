@@ -84,7 +84,8 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   refused: { level: "warn", text: ({ reason, count }) => `refused ${count} requests or connections: ${reason}` },
   "certificate-expires": {
     level: "warn",
-    text: ({ at }) => `the certificate of this node expires at ${at}: replace its files with quorate certs --renew`,
+    text: ({ at }) =>
+      `the certificate of this node expires at ${at}, or its authority does: run quorate certs --renew, which says if you need a new authority`,
   },
   "nodes-differ": { level: "warn", text: ({ what }) => what },
   "version-activated": {

@@ -59,9 +59,9 @@ export type NodeEvent =
    */
   | { readonly kind: "refused"; readonly reason: string; readonly count: number }
   /**
-   * The certificate of this node expires within 14 days, or has expired. Once it has expired, other
-   * nodes and clients refuse new connections to this node. `at`: the time of expiry in ISO format.
-   * Repeated once a day.
+   * The certificate of this node or of its authority expires within 14 days, or has expired. After
+   * that, other nodes and clients refuse new connections to this node. `at`: the time of expiry in
+   * ISO format. Repeated once a day.
    */
   | { readonly kind: "certificate-expires"; readonly at: string }
   /**
