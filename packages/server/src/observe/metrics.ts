@@ -329,7 +329,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_certificate_expiry_timestamp_seconds",
     type: "gauge",
-    help: "When the certificate of this node expires, in seconds since 1970. Missing without TLS.",
+    help: "When the certificate of this node or of its authority expires, in seconds since 1970. Missing without TLS.",
     read: ({ certificateEndsMs }) => (certificateEndsMs === null ? [] : singleSample(certificateEndsMs / 1_000)),
   },
   {
