@@ -47,6 +47,18 @@ test("a slow watcher gets the newest state, and a command that cannot be encoded
   await assert.rejects(client.read(halfEmoji), refusal);
 });
 
+test("a careless CommonJS machine gets errors that say why, and its node keeps running", async () => {
+  const file = new URL("./careless-machine.cjs", import.meta.url);
+  await using cluster = await startTestCluster({ nodes: 1, machines: [file] });
+  await using quorate = connect(cluster.endpoints);
+  const client = quorate.machine(
+    fromReducer<null, string, number>({ name: "careless", version: 1, initial: null, apply: () => [null, 0] }),
+  );
+  await assert.rejects(client.call("change"), { code: "MACHINE_FAULT", message: /changed state in place/ });
+  await assert.rejects(client.call("refuse"), { code: "MACHINE_FAULT", message: /: sold out\.$/ });
+  assert.deepEqual([await client.call("notify"), await client.call("count")], [0, 0]);
+});
+
 test("a watch asks for the events after the last one that was delivered", async () => {
   await using cluster = await startTestCluster({
     nodes: 1,

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 
-import { QuorateError } from "@quorate/machine";
+import { describeThrown, QuorateError } from "@quorate/machine";
 import {
   createEventLog,
   createNode,
@@ -205,6 +205,7 @@ async function serve(options: ServeOptions): Promise<void> {
   process.on("SIGTERM", () => void stop(0));
   // logrotate and operators send SIGHUP to mean "reload". The node watches its files anyway.
   process.on("SIGHUP", () => {});
+  if (options.machine.length > 0) surviveRejections(logEvent);
 
   try {
     node = await createNode({
@@ -227,6 +228,23 @@ async function serve(options: ServeOptions): Promise<void> {
   const { id, data } = options;
   if (options.json) printJson({ node: id, endpoint: node.endpoint, data });
   else print(`node ${id} serves at ${node.endpoint}, data in ${data}`);
+}
+
+/** Minimum time between two lines about unhandled rejections, in milliseconds. */
+const REJECTION_LOG_INTERVAL_MS = 10_000;
+
+/**
+ * A state machine may call an async function and drop its promise. The rejection would end every
+ * replica, and again at each replay of the log.
+ */
+function surviveRejections(log: (event: NodeEvent) => void): void {
+  let loggedMs = -Infinity;
+  process.on("unhandledRejection", (cause) => {
+    if (performance.now() - loggedMs < REJECTION_LOG_INTERVAL_MS) return;
+    loggedMs = performance.now();
+    const message = `a promise was rejected and not handled: ${describeThrown(cause)}. A state machine must not call async functions`;
+    log({ kind: "error", error: new QuorateError("MACHINE_FAULT", "unknown", message, {}, null, cause) });
+  });
 }
 
 /** Converts the options of the command line to those of `createNode`. */

@@ -21,7 +21,7 @@ export function settlementError(request: RequestId, settlement: Settlement): Quo
     error,
     outcomeOf(request, settlement),
     `Request ${nameRequest(request)}: ${words}`,
-    { session: request.session, number: request.number, revision, ...(reason === undefined ? {} : { reason }) },
+    { session: request.session, number: request.number, revision },
     request,
   );
 }

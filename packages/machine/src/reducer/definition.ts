@@ -79,7 +79,7 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
   readonly initial: State;
   /**
    * Returns the next state and the result. It must not change `state`. If it throws, the command
-   * fails with `MACHINE_FAULT` and changes nothing. The caller gets the message in `detail.reason`.
+   * fails with `MACHINE_FAULT` and changes nothing. The error of the caller ends with the message.
    */
   apply(state: State, command: Command, at: At): readonly [State, Result];
   /** Changes the state at a certain log time, without a command. By default, there is no timer. */
