@@ -1,3 +1,5 @@
+import * as argument from "./arguments.ts";
+
 export type { PositionRange } from "@quorate/ranges";
 export { type Activation } from "./batch.ts";
 export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./caller.ts";
@@ -77,8 +79,10 @@ export type { Encodable, RequiresEncodable } from "./value/encodable.ts";
 export { machineAddress } from "./versions.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
-/** @deprecated Internal. */
-export * as argument from "./arguments.ts";
+export {
+  /** @deprecated Internal. */
+  argument,
+};
 export {
   /** @deprecated Internal. */
   type ArgumentRule,

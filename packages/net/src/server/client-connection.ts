@@ -7,7 +7,7 @@ import { countRequestBytes } from "../request-bytes.ts";
 import { createTurnWriter, type TurnWriter } from "../turn-writer.ts";
 import type { Socket, SocketEnd, SocketEvents } from "../socket.ts";
 import { type RequestFrame, errorFrame, type PortContext, type ServedReplica } from "./port-context.ts";
-import { tooOldError } from "./old-clients.ts";
+import { TOO_OLD, tooOldError } from "./old-clients.ts";
 import { ClientWatches } from "./client-watches.ts";
 
 type NodeRequestFrame = Extract<ClientFrame, { kind: "node-request" }>;
@@ -183,9 +183,13 @@ export class ClientConnection {
       if (isOpening && frame.number === earlierOpening) {
         this.#refusedOpening = 0;
         this.#handleFrame(frame);
+      } else if (isOpening && earlierOpening !== 0) {
+        this.#refuse(frame, tooOldError("DENIED"));
+        this.#port.counters.add("refused-wrong-version");
+        return this.close(CloseCode.denied, TOO_OLD);
       } else if (isOpening) {
         this.#refusedOpening = frame.number;
-        this.#refuse(frame, tooOldError(earlierOpening === 0 ? "TOO_STALE" : "DENIED"));
+        this.#refuse(frame, tooOldError("TOO_STALE"));
       } else if (earlierOpening === 0 && (frame.kind === "call" || frame.kind === "read")) {
         this.#refuse(frame, tooOldError("TOO_STALE"));
       } else this.#handleFrame(frame);

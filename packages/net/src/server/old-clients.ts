@@ -28,8 +28,9 @@ export class OldClients {
   }
 }
 
+/** Short enough for the reason of a WebSocket close. */
+export const TOO_OLD = "a client at this address is too old for this cluster: install the release of the nodes there";
+
 export function tooOldError(code: "TOO_STALE" | "DENIED"): QuorateError {
-  const words =
-    "A client at this address is too old for this cluster. Install the release of the nodes there (docs/upgrading.md)";
-  return new QuorateError(code, "not-applied", words);
+  return new QuorateError(code, "not-applied", TOO_OLD);
 }
