@@ -76,6 +76,8 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/check",
       "@quorate/net",
       "@quorate/net/codec",
+      "@quorate/sdk",
+      "@quorate/server/portable",
     ],
     libraries: { "fast-check": "", esbuild: "mutants/" },
     nodePlaces: ["cli.ts", "cli/", "node/", "report/", "mutants/", "campaign/"],

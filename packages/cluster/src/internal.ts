@@ -14,3 +14,4 @@ export type { GroupCounts } from "./groups/group-replicas.ts";
 export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
+export { delay } from "./timers.ts";

@@ -2,3 +2,5 @@
 export * from "./index.ts";
 export { dialInProcess, type DialInProcessOptions } from "./dial-in-process.ts";
 export { probeRead } from "./server/leader-check.ts";
+export { guardClient } from "./server/client-guard.ts";
+export type { Access, CertificateOwner, Rights } from "./server/access.ts";

@@ -17,3 +17,4 @@ export {
   type LiveSlot,
   type LiveTables,
 } from "./live-data.ts";
+export { createProvingDial } from "./proving-dial.ts";

@@ -7,7 +7,8 @@ import type { World } from "../world/world.ts";
 import type { Program } from "./program.ts";
 import { TALLY_MACHINE, type TallyCommand, tallyMachine } from "./tally-machine.ts";
 
-const { command: commandCodec, query: queryCodec } = tallyMachine(1).codecs;
+const { codecs } = tallyMachine(1);
+const { command: commandCodec, query: queryCodec } = codecs;
 
 /** The keys that clients use. Half of them belong to group 2 if there are three groups. */
 const KEYS = ["room0", "room7", "room14", "room21", "room28", "room35", "room42", "room49"];
@@ -16,6 +17,8 @@ const ALARM_MS_MAX = 3000;
 /** After this many calls, a client pauses for up to `PAUSE_MS_MAX`, so that groups become idle. */
 const CALLS_BETWEEN_PAUSES = 10;
 const PAUSE_MS_MAX = 6000;
+/** A watch of a key ends after this time, even if it has not shown the last change. */
+const WATCH_MS_MAX = 2000;
 
 /** Returns the group that owns a key of the keyed machines. */
 function groupOfKey({ config: { groups } }: World, key: string): number {
@@ -41,7 +44,7 @@ async function callerOfGroup(client: SimulatedClient, group: number): Promise<Ca
 }
 
 /**
- * Calls and reads the keyed machine. Now and then, it sends a command to a group that does not own
+ * Calls, reads and watches the keyed machine. Now and then, it sends a command to a group that does not own
  * the key. This group must refuse it.
  */
 export const keyedProgram: Program = async (world, client, number) => {
@@ -54,7 +57,8 @@ export const keyedProgram: Program = async (world, client, number) => {
     const key = KEYS[randomBits(count, 2) % KEYS.length]!;
     const choice = randomBits(count, 3) % 100;
     const owner = groupOfKey(world, key);
-    if (choice < 30) await ask(world, client, owner, key);
+    if (choice < 10) await watch(world, client, owner, key);
+    else if (choice < 30) await ask(world, client, owner, key);
     else {
       const group = choice < 35 ? MAIN_GROUP + 1 + (randomBits(count, 4) % (world.config.groups - 1)) : owner;
       await call(world, client, group, key, commandOf(choice, randomBits(count, 5)));
@@ -96,12 +100,48 @@ async function ask(world: World, client: SimulatedClient, group: number, key: st
   }
 }
 
+/**
+ * Watches a key, and changes it once the watch has begun. Each event must show the state at its revision (J6),
+ * and in a calm cluster the change must arrive (J4). A node without a replica of the group relays the watch.
+ */
+async function watch(world: World, client: SimulatedClient, group: number, key: string): Promise<void> {
+  const { checks } = world.groups[group - MAIN_GROUP]!;
+  const caller = callerOfKey(world, client, key);
+  const who = `the watch of ${key} by client ${client.id}`;
+  const query = queryCodec.encode({ kind: "ask", key, query: null });
+  const wasCalm = checks?.calm.isCalm === true;
+  const abort = new AbortController();
+  const cancelAbort = client.process.clock.after(WATCH_MS_MAX, () => abort.abort());
+  let changedAt = 0;
+  try {
+    for await (const event of caller.watch(TALLY_MACHINE, () => codecs.watch.encode(key), { signal: abort.signal })) {
+      const bytes = codecs.answer.encode({ kind: "ask", answer: codecs.event.decode(event.bytes) });
+      checks?.queryAnswered(who, TALLY_MACHINE, query, { ...event, bytes });
+      changedAt ||= (await caller.call(TALLY_MACHINE, commandCodec.encode([key, { kind: "add", amount: 1 }]))).revision;
+      if (event.revision >= changedAt) return world.coverage.hit("change of a key watched");
+    }
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    world.failed(client, error, who, group);
+  } finally {
+    cancelAbort();
+  }
+  if (wasCalm && checks.calm.isCalm) world.report("J4", `${who} has not shown a change within ${WATCH_MS_MAX} ms`);
+}
+
+/** Returns the queries that read all keys of a group. */
+export function queriesOfGroup(world: World, group: number): readonly Uint8Array[] {
+  const keys = KEYS.filter((key) => groupOfKey(world, key) === group);
+  return [
+    queryCodec.encode({ kind: "list", after: "", limit: KEYS.length }),
+    ...keys.map((key) => queryCodec.encode({ kind: "ask", key, query: null })),
+  ];
+}
+
 /** Reads every key of every group. Rejects if a read fails. */
 export async function readAllKeys(world: World, client: SimulatedClient): Promise<void> {
   for (let group = MAIN_GROUP + 1; group <= world.config.groups; group++) {
     const caller = await callerOfGroup(client, group);
-    await caller.read(TALLY_MACHINE, queryCodec.encode({ kind: "list", after: "", limit: KEYS.length }));
-    for (const key of KEYS.filter((each) => groupOfKey(world, each) === group))
-      await callerOfKey(world, client, key).read(TALLY_MACHINE, queryCodec.encode({ kind: "ask", key, query: null }));
+    for (const query of queriesOfGroup(world, group)) await caller.read(TALLY_MACHINE, query);
   }
 }

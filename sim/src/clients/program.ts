@@ -1,17 +1,35 @@
 import type { RunConfig } from "../facts/config.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import { MAIN_GROUP, type MachinesUnderTest } from "../world/machines-under-test.ts";
+import type { Token } from "../world/tokens-file.ts";
 import type { World } from "../world/world.ts";
 
 /**
  * A simulated user: an async program that uses the production client. It must return soon after
  * `world.isLoaded` becomes false.
  */
-export type Program = (world: World, client: SimulatedClient, number: number) => Promise<void>;
+export interface Program {
+  (world: World, client: SimulatedClient, number: number): Promise<void>;
+  /** The token of the client in runs with tokens. The default is `admin`. */
+  readonly token?: Token;
+}
+
+/** Returns the same program for a client that is no administrator. */
+export function withLimitedToken(program: Program): Program {
+  return Object.assign((...args: Parameters<Program>) => program(...args), { token: "limited" } as const);
+}
 
 /** The name of a configuration field that sets the number of keys, of groups, or of clients of one kind. */
 export type LoadSize =
-  "lockClients" | "watchClients" | "storeClients" | "readClients" | "kvClients" | "keyedClients" | "groups" | "keys";
+  | "lockClients"
+  | "watchClients"
+  | "storeClients"
+  | "readClients"
+  | "kvClients"
+  | "keyedClients"
+  | "backupClients"
+  | "groups"
+  | "keys";
 
 /**
  * The system under test: its state machines, the client programs that use them, and the final

@@ -4,11 +4,12 @@ import { type MachineDefinition, rangesMachine, type Shape } from "@quorate/mach
 import { initialPositions, type PositionRange } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";
 import { type LogMachines, MAIN_GROUP } from "../world/machines-under-test.ts";
+import { backupProgram, saveAndRestore } from "./backup-program.ts";
 import { keyedProgram, readAllKeys } from "./keyed-program.ts";
 import { readEverything, kvProgram, readProgram } from "./kv-program.ts";
 import { createLockProgram } from "./lock-program.ts";
 import { nextRelease, PROBE_MACHINE, probeMachine, probeProgram } from "./next-release.ts";
-import type { SystemUnderTest } from "./program.ts";
+import { type SystemUnderTest, withLimitedToken } from "./program.ts";
 import { storeProgram } from "./store-program.ts";
 import { tallyMachine } from "./tally-machine.ts";
 import { watchProgram } from "./watch-program.ts";
@@ -30,17 +31,21 @@ const TIGHT_STORE_LIMITS = { keyBytesMax: 64, valueBytesMax: 4096, pageBytesMax:
  */
 export function quorateUnderTest(config: RunConfig): SystemUnderTest {
   const { kvClients, readClients, storeClients, lockClients, watchClients, keyedClients, groups } = config;
+  const { backupClients = 0, lockOperations } = config;
+  const lockProgram = createLockProgram();
+  const needsAdmin = lockOperations.some((operation) => ["force", "force-now", "look"].includes(operation));
   return {
     machinesOf: (group) => (group === MAIN_GROUP ? mainMachines(config) : keyedMachines(config, group)),
     ownMachines: OWN_MACHINES,
     programs: [
-      ...repeatValue(kvProgram, kvClients),
-      ...repeatValue(readProgram, readClients),
+      ...repeatValue(withLimitedToken(kvProgram), kvClients),
+      ...repeatValue(withLimitedToken(readProgram), readClients),
       ...repeatValue(storeProgram, storeClients),
-      ...repeatValue(createLockProgram(), lockClients),
-      ...repeatValue(watchProgram, watchClients),
+      ...repeatValue(needsAdmin ? lockProgram : withLimitedToken(lockProgram), lockClients),
+      ...repeatValue(withLimitedToken(watchProgram), watchClients),
       probeProgram,
-      ...repeatValue(keyedProgram, groups === 1 ? 0 : keyedClients),
+      ...repeatValue(withLimitedToken(keyedProgram), groups === 1 ? 0 : keyedClients),
+      ...repeatValue(backupProgram, backupClients),
     ],
     sizes: [
       "lockClients",
@@ -49,6 +54,7 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
       "readClients",
       "kvClients",
       "keyedClients",
+      "backupClients",
       "groups",
       "keys",
     ],
@@ -56,6 +62,7 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
     readBack: async (world, client, number) => {
       await readEverything(world, client, number);
       await readAllKeys(world, client);
+      if (backupClients > 0) await saveAndRestore(world, client);
     },
   };
 }

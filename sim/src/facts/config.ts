@@ -63,6 +63,8 @@ export interface RunConfig {
   readonly keyedClients: number;
   /** Session timeout of these clients in milliseconds. */
   readonly keyedSessionTtlMs: number;
+  /** Number of clients that save backups and restore them. The default is 0. */
+  readonly backupClients?: number;
   /**
    * Whether every third client can reach only one node. This node then passes the client's calls on
    * to the leader.

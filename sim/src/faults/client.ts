@@ -78,7 +78,7 @@ export const clientReset: FaultDefinition = {
 export const clientDenied: FaultDefinition = {
   strike: ({ world, node, peer, fault }) => {
     const nodes = deniesEverywhere(fault) ? world.nodes : [node, peer];
-    return undoAll(...nodes.map(({ clientAccess }) => clientAccess.deny()));
+    return undoAll(...nodes.flatMap(({ tokensFile }) => tokensFile?.deny() ?? []));
   },
   describe: ({ node, peer }, fault) => {
     const nodes = deniesEverywhere(fault) ? "all nodes" : node === peer ? node : `${node} and ${peer}`;

@@ -255,6 +255,7 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
     watchClients: pick(seed, 16, [1, 1, 2]),
     keyedClients: pick(seed, 38, [1, 2]),
     keyedSessionTtlMs: pick(seed, 39, [1000, 3000, 300_000]),
+    backupClients: pick(seed, 42, [0, 0, 0, 1]),
     oneNodeClients: pick(seed, 36, [false, true]),
     seconds: options.seconds,
     calmSeconds: options.calmSeconds ?? 0,

@@ -37,6 +37,11 @@ export class CalmChecker extends Checker {
   readonly #sessions = new Map<number, number>();
   readonly #deadProcesses = new Set<number>();
 
+  /** Whether nothing may fail now. */
+  get isCalm(): boolean {
+    return this.#calmNodes.length > 0;
+  }
+
   override calmed(core: readonly number[]): void {
     this.#calmNodes = core;
     for (const id of core) {

@@ -144,6 +144,10 @@ export class SessionChecker extends Checker {
 
   // ── outcomes that callers were told ──
 
+  get highestAnswered(): number {
+    return this.#highestAnswered;
+  }
+
   override callInvoked(_client: number, call: number, kind: CallKind): void {
     if (kind === "call") this.#calls.set(call, this.#highestAnswered);
   }

@@ -84,7 +84,8 @@ function parseRepro(text: string, file: string): Repro {
   must(isWhole(seed), `"seed" must be a whole number of 0 or more`);
   must(typeof hash === "string", `"hash" must be a text`);
   must(isObject(config), `"config" must be an object`);
-  for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, (config as Json)[name], must);
+  const fields: Json = { backupClients: 0, ...(config as Json) };
+  for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
   must(((config as Json)["nodes"] as number) <= 9, `"config.nodes" must be 9 at most`);
   must(Array.isArray(schedule), `"schedule" must be a list of faults`);
   for (const [index, fault] of (schedule as readonly unknown[]).entries()) mustBeFault(index, fault, must);

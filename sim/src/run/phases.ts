@@ -275,14 +275,14 @@ export class Phases {
   }
 
   #addClient(program: Program, index: number = this.#world.clients.length): void {
-    const client = this.#newClient();
+    const client = this.#newClient(program.token);
     this.#world.clients[index] = client;
     this.#programs.set(client, program);
     this.#reportProgramError(program(this.#world, client, this.#clients.length), () => this.#programs.delete(client));
   }
 
-  #newClient(): SimulatedClient {
-    const client = new SimulatedClient(this.#world, this.#clients.length + 1, this.#world.config.sessionTtlMs);
+  #newClient(token?: Program["token"]): SimulatedClient {
+    const client = new SimulatedClient(this.#world, this.#clients.length + 1, this.#world.config.sessionTtlMs, token);
     this.#clients.push(client);
     return client;
   }

@@ -15,6 +15,7 @@ const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
   ["readClients", 0],
   ["kvClients", 0],
   ["keyedClients", 0],
+  ["backupClients", 0],
   ["groups", 1],
   ["groups", 2],
   ["kvClients", 1],
@@ -26,7 +27,7 @@ const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
 export async function reduceLoad(attempts: Attempts): Promise<void> {
   for (const [size, value] of SMALLER_SIZES) {
     const { config } = attempts.best;
-    if (config[size] <= value || !(size === "nodes" || attempts.systemUnderTestFor(config).sizes.includes(size)))
+    if ((config[size] ?? 0) <= value || !(size === "nodes" || attempts.systemUnderTestFor(config).sizes.includes(size)))
       continue;
     const smaller: RunConfig = { ...config, [size]: value };
     if (attempts.systemUnderTestFor(smaller).programs.length > 0)

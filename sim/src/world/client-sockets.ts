@@ -1,7 +1,6 @@
 import { crc32c } from "@quorate/machine";
 import type { OpenSocket, Socket } from "@quorate/net";
 import { decodeClientFrames, decodeClientHello, decodeServerFrames, decodeServerHello } from "@quorate/net/codec";
-import type { ClientAccess } from "./client-access.ts";
 import { damageBytes, decodingError } from "./corrupt-frames.ts";
 import type { Coverage } from "../facts/coverage.ts";
 import { INTACT, type SimulatedNetwork } from "./network.ts";
@@ -19,7 +18,6 @@ export interface DamagingWorld {
 export interface DialledWorld extends DamagingWorld {
   readonly nodes: readonly {
     readonly id: number;
-    readonly clientAccess: ClientAccess;
     listener(): Pick<ListeningSide, "process" | "frameBytesMax" | "accept"> | null;
   }[];
 }
@@ -67,8 +65,7 @@ export function createSocketOpener(world: DialledWorld, client: DiallingClient):
         serverAt: () => {
           const listener = client.reaches(node.id) ? node.listener() : null;
           if (listener === null) return null;
-          const accept: ListeningSide["accept"] = (make) => listener.accept(node.clientAccess.guard(make));
-          return { ...listener, accept, bufferBytes: BUFFER_BYTES, sent, convertReceived: toServer };
+          return { ...listener, bufferBytes: BUFFER_BYTES, sent, convertReceived: toServer };
         },
       },
       {

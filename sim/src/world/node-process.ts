@@ -17,6 +17,7 @@ import { type Placement, PLACEMENT_SETTINGS, zoneNameOf } from "./placement.ts";
 import type { Process } from "./process.ts";
 import type { RelayLedger } from "./relay-ledger.ts";
 import type { ListeningSide } from "./socket-pair.ts";
+import type { TokensFile } from "./tokens-file.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /**
@@ -58,6 +59,7 @@ export interface NodeProcessWorld extends NodeReplicasWorld, PeerSocketsWorld {
 export interface NodeProcessOptions extends Omit<NodeReplicasOptions, "machines"> {
   readonly process: Process;
   readonly disk: MemoryDisk;
+  readonly tokensFile: TokensFile | null;
   readonly addresses: SocketTransportOptions["addresses"];
   /** The number of this process among all processes that the machine has started, from 1. */
   readonly start: number;
@@ -132,11 +134,11 @@ export class NodeProcess {
 
   /** Returns the end that accepts client connections for this process. */
   listener(): Pick<ListeningSide, "process" | "frameBytesMax" | "accept"> {
-    const { process } = this.#options;
+    const { process, tokensFile } = this.#options;
     return {
       process,
       frameBytesMax: NET_LIMITS.clientFrameBytesMax,
-      accept: (make) => this.node.clients.accept(make),
+      accept: (make) => this.node.clients.accept(tokensFile?.guard(make, process.clock) ?? make),
     };
   }
 

@@ -1,6 +1,7 @@
 import { type Client, CLIENT_LIMITS, createClient, type Dial } from "@quorate/client";
 import type { Caller } from "@quorate/machine";
 import { dialOver, type Socket } from "@quorate/net";
+import { connectFrom, createProvingDial, type Quorate } from "@quorate/sdk";
 import type { Observer } from "../facts/observer.ts";
 import type { Checks } from "../invariants/checks.ts";
 import { type DialledWorld, endpointOf, createSocketOpener } from "./client-sockets.ts";
@@ -13,6 +14,7 @@ import { clocksOf, type MachineClocks } from "./machine-clocks.ts";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
 import { MAIN_GROUP } from "./machines-under-test.ts";
 import type { ActiveMemberships } from "./active-memberships.ts";
+import { type Token, usesTokens } from "./tokens-file.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
 /** Ids of clients start above those of nodes, because each id must identify one node or client. */
@@ -30,7 +32,7 @@ const ONE_NODE_CLIENT_EVERY = 3;
 
 /** The parts of the simulated world that a client uses. */
 interface ClientWorld extends DialledWorld {
-  readonly config: Pick<RunConfig, "nodes" | "oneNodeClients" | "keyedSessionTtlMs">;
+  readonly config: Pick<RunConfig, "nodes" | "kinds" | "oneNodeClients" | "keyedSessionTtlMs">;
   readonly areFaultsActive: boolean;
   /** The nodes that must work after healing. */
   readonly calmCore: readonly { readonly id: number }[];
@@ -72,11 +74,13 @@ export class SimulatedClient {
   readonly #isLimited: boolean;
   readonly #isFinal: boolean;
   readonly #number: number;
+  readonly #token: Token;
   #keyedClient: Client | null = null;
 
   /** @param number - the number of this client among all clients of the run, from 1. */
-  constructor(world: ClientWorld, number: number, sessionTtlMs: number) {
+  constructor(world: ClientWorld, number: number, sessionTtlMs: number, token: Token = "admin") {
     this.#world = world;
+    this.#token = token;
     this.#number = number;
     this.id = CLIENT_ID_FROM + number;
     const clocks: MachineClocks = clocksOf(world, this.id);
@@ -95,6 +99,18 @@ export class SimulatedClient {
   get groups(): Client["groups"] {
     this.#keyedClient ??= this.#createClient(1, this.#world.config.keyedSessionTtlMs);
     return this.#keyedClient.groups;
+  }
+
+  /** The addresses of the nodes to which this client can connect. */
+  get endpoints(): readonly string[] {
+    return this.#world.nodes.filter(({ id }) => this.reaches(id)).map(({ id }) => endpointOf(id));
+  }
+
+  /** Returns what `connect` returns in production. The observers do not see its calls. */
+  connect(): Quorate {
+    const seed = keyedSeed(this.#world.seed, Purpose.clientSeed, this.#number, 2);
+    const platform = { clock: this.process.clock, createDial: () => this.#createDialler(), seed };
+    return connectFrom({ ...platform, owner: `client ${this.id}`, staysAtOneNode: this.#isLimited }, this.endpoints);
   }
 
   /** Wraps a caller whose requests belong to `group`, so that observers see each call. */
@@ -162,9 +178,9 @@ export class SimulatedClient {
 
   /** @param index - distinguishes the clients of this process. */
   #createClient(index: number, sessionTtlMs: number): Client {
-    const { nodes, seed } = this.#world;
+    const { seed } = this.#world;
     return createClient({
-      endpoints: nodes.map((node) => endpointOf(node.id)).filter((_, position) => this.reaches(position + 1)),
+      endpoints: this.endpoints,
       staysAtOneNode: this.#isLimited,
       dial: this.#createDialler(),
       clock: this.process.clock,
@@ -178,6 +194,8 @@ export class SimulatedClient {
   #createDialler(): Dial {
     const world = this.#world;
     const openSocket = createSocketOpener(world, this);
-    return observedDial(dialOver({ clock: this.process.clock, cluster: CLUSTER, openSocket }), world.observer, this.id);
+    const credential = usesTokens(world.config) ? this.#token : "";
+    const dial = dialOver({ clock: this.process.clock, cluster: CLUSTER, credential, openSocket });
+    return observedDial(credential === "" ? dial : createProvingDial(dial), world.observer, this.id);
   }
 }

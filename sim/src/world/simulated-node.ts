@@ -1,17 +1,18 @@
 import { type AssembledNode, GROUPS_FILE } from "@quorate/cluster";
 import type { DiskOperation, MemoryDisk, Replica, ReplicaState } from "@quorate/log";
 import type { Code, QuorateError } from "@quorate/machine";
-import { ClientAccess } from "./client-access.ts";
 import type { DataLossGuard } from "./data-loss-guard.ts";
 import { DiskCondition } from "./disk-condition.ts";
 import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "./disk-copy.ts";
 import { type DiskWorld, FaultyDisk, type SpaceShortage } from "./faulty-disk.ts";
 import { clocksOf, type MachineClocks } from "./machine-clocks.ts";
+import { machinesOfRelease } from "./machines-under-test.ts";
 import type { SimulatedNetwork } from "./network.ts";
 import { NodeProcess, type NodeProcessOptions, type NodeProcessWorld } from "./node-process.ts";
 import { Process } from "./process.ts";
 import { quorumZoneOf } from "./quorum-rule.ts";
 import type { ListeningSide } from "./socket-pair.ts";
+import { TokensFile, usesTokens } from "./tokens-file.ts";
 import type { Report } from "../facts/catalogue.ts";
 import type { Coverage } from "../facts/coverage.ts";
 
@@ -40,7 +41,8 @@ interface NodeWorld extends DiskWorld, NodeProcessWorld {
 export class SimulatedNode {
   readonly id: number;
   readonly clocks: MachineClocks;
-  readonly clientAccess: ClientAccess = new ClientAccess();
+  /** Null if the run uses no tokens. */
+  readonly tokensFile: TokensFile | null;
   /** The failure domain of the machine; always 0 unless the quorum rule is `zones`. */
   readonly zone: number;
   readonly #disk: FaultyDisk;
@@ -75,6 +77,9 @@ export class SimulatedNode {
     this.id = id;
     this.clocks = clocksOf(world, id);
     this.zone = quorumZoneOf(world.config, id);
+    const { machines } = machinesOfRelease(world.systemUnderTest, world.config, false);
+    const names = machines.map(({ name }) => name);
+    this.tokensFile = usesTokens(world.config) ? new TokensFile(world, id, names) : null;
     this.#joins = id > world.config.nodes;
     this.hasNextRelease = this.#joins;
     this.#disk = new FaultyDisk(world, this, (operation) => world.diskOperates(this, operation));
@@ -123,6 +128,7 @@ export class SimulatedNode {
       node: this.id,
       disk,
       addresses: this.#addresses,
+      tokensFile: this.tokensFile,
       joins: this.#joins,
       start: this.startCount,
       hasNextRelease,

@@ -19,7 +19,7 @@ import {
 } from "@quorate/net/codec";
 import { ClientAccess } from "../../../packages/server/src/security/client-access.ts";
 import { hashOf } from "../../../packages/server/src/security/tokens.ts";
-import { guardClient } from "../../../packages/net/src/node/client-guard.ts";
+import { guardClient } from "../../../packages/net/src/server/client-guard.ts";
 import { mutated, randomFrom } from "./mutate.ts";
 
 const TOKEN = "a token of the test";
@@ -204,7 +204,7 @@ export function fuzzPorts(seed: number, count: number): FuzzResult {
     const caller = line();
     const isClient = random(2) === 0;
     if (isClient) {
-      clients.accept(guardClient(caller.open, { access, owner: null, counters, limits }));
+      clients.accept(guardClient(caller.open, { access, owner: null, counters, limits, endOfTurn: setImmediate }));
     } else peers.accept(caller.open);
     // Some callers send garbage instead of a hello.
     if (random(16) > 0) caller.send(isClient ? clientHello : peerHello);

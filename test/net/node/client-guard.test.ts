@@ -8,7 +8,7 @@ import { decodeServerFrames, encodeClientFrames, encodeClientHello } from "@quor
 import type { Access, Rights } from "@quorate/net/node";
 import { WebSocket } from "ws";
 import { createCounters } from "../../../packages/net/src/counters.ts";
-import { guardClient, OPENINGS_MAX } from "../../../packages/net/src/node/client-guard.ts";
+import { guardClient, OPENINGS_MAX } from "../../../packages/net/src/server/client-guard.ts";
 import type { Socket, SocketEvents } from "../../../packages/net/src/socket.ts";
 import { clock, closing, FakeReplica, listening, QuorateError, rawSocket, until } from "../sockets.ts";
 
@@ -86,7 +86,13 @@ test("an error of the log while it takes a request is not caught, so that it sto
   const clients = createClientPort({ cluster: "c", node: 1, endpoints: new Map(), clock, replica: () => replica });
   const limits = { clientFrameBytesMax: 1000, clientQueueBytesMax: 1000 };
   clients.accept(
-    guardClient(open, { access: { admit: () => RIGHTS }, owner: null, counters: createCounters(), limits }),
+    guardClient(open, {
+      access: { admit: () => RIGHTS },
+      owner: null,
+      counters: createCounters(),
+      limits,
+      endOfTurn: setImmediate,
+    }),
   );
   receive(encodeClientHello({ cluster: "c", credential: "" }));
   const request = { level: "stale", minRevision: 0, machine: "kv", query: new Uint8Array(0) } as const;

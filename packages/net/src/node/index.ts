@@ -1,4 +1,4 @@
-export type { Access, Rights } from "./access.ts";
+export type { Access, Rights } from "../server/access.ts";
 export { type DialNodeOptions, dialWebSocket } from "./dial.ts";
 export { listen, type Listener } from "./listen.ts";
 export type { ListenOptions } from "./listen-options.ts";

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { NetLimits } from "../limits.ts";
 import type { PeerTransport } from "../peers/peer-transport.ts";
 import type { ClientPort } from "../server/client-port.ts";
-import type { Access } from "./access.ts";
+import type { Access } from "../server/access.ts";
 import type { NodeTls } from "./tls.ts";
 
 /** Options of `listen`. One port serves peers, clients and HTTP. */

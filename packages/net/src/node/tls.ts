@@ -1,5 +1,8 @@
 import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
+import type { CertificateOwner } from "../server/access.ts";
+
+export type { CertificateOwner };
 
 /**
  * Certificates for a TLS connection, in PEM format: the authority to trust (`ca`), and the
@@ -9,16 +12,6 @@ export interface NodeTls {
   readonly ca?: string | Buffer;
   readonly cert?: string | Buffer;
   readonly key?: string | Buffer;
-}
-
-/**
- * The owner of a certificate that the authority of a cluster signed. The certificate contains the
- * owner as a URI: `quorate://CLUSTER/node/ID` or `quorate://CLUSTER/client/NAME`.
- */
-export interface CertificateOwner {
-  readonly cluster: string;
-  /** The node's id; 0 for the certificate of a client. */
-  readonly node: number;
 }
 
 const OWNER_URI = /^URI:quorate:\/\/\/?(?<cluster>[^/?#\s]+)\/(?:node\/(?<node>[1-9]\d{0,3})|client\/[^/?#\s]+)$/;

@@ -9,7 +9,7 @@ import { PEER_PATH } from "../peers/peer-transport.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import { requireNodeCertificate } from "./certified-peer.ts";
 import { toCountedAddress } from "./client-address.ts";
-import { guardClient } from "./client-guard.ts";
+import { guardClient } from "../server/client-guard.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import { isNodeOrigin, isAllowedOrigin } from "./origins.ts";
 import { wrapNodeSocket } from "./socket.ts";
@@ -144,6 +144,12 @@ export class WebSocketUpgrades {
   #guard(open: (events: SocketEvents) => Socket, owner: CertificateOwner | null): (events: SocketEvents) => Socket {
     const { access } = this.#options;
     if (access === undefined) return open;
-    return guardClient(open, { access, owner, counters: this.#counters, limits: this.#limits });
+    return guardClient(open, {
+      access,
+      owner,
+      counters: this.#counters,
+      limits: this.#limits,
+      endOfTurn: setImmediate,
+    });
   }
 }

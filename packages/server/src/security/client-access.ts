@@ -1,4 +1,4 @@
-import type { Access, CertificateOwner, Rights } from "@quorate/net/node";
+import type { Access, CertificateOwner, Rights } from "@quorate/net";
 import { framePermissions } from "./frame-permissions.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { SessionQuota } from "./session-quota.ts";
@@ -12,12 +12,15 @@ const ALL_RIGHTS: Rights = { isAdmin: true, isCurrent: () => true, findRefusal: 
  */
 export class ClientAccess implements Access {
   readonly #cluster: string;
+  readonly #nowMs: () => number;
   #tokens: ReadonlyMap<string, StoredToken> = new Map();
   /** Counts the sessions of all clients that use a token. The key is the hash of the token. */
   readonly #quotas = new Map<string, SessionQuota>();
 
-  constructor(cluster: string, tokens: readonly StoredToken[]) {
+  /** @param nowMs - returns monotonic milliseconds. */
+  constructor(cluster: string, tokens: readonly StoredToken[], nowMs: () => number = () => performance.now()) {
     this.#cluster = cluster;
+    this.#nowMs = nowMs;
     this.replaceTokens(tokens);
   }
 
@@ -56,7 +59,7 @@ export class ClientAccess implements Access {
           ? ""
           : `token "${token.name}" does not allow ${describe(missingPermission)}`;
       },
-      countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs),
+      countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs, this.#nowMs()),
     };
   }
 

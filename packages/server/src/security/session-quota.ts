@@ -22,7 +22,7 @@ export const SESSIONS_PER_TOKEN_MAX = 100_000;
  */
 export class SessionQuota {
   /**
-   * By group: when each session expires unless it is renewed, as a time of `performance.now()`. The
+   * By group: when each session expires unless it is renewed, in monotonic milliseconds. The
    * key is the number of the request that opened the session.
    */
   readonly #groups = new Map<number, Map<number, number>>();
@@ -37,8 +37,7 @@ export class SessionQuota {
    *
    * @param number - the number of the request that opens or has opened the session.
    */
-  countSession(group: number, number: number, ttlMs: number): boolean {
-    const nowMs = performance.now();
+  countSession(group: number, number: number, ttlMs: number, nowMs: number): boolean {
     if (!this.#has(group, number)) {
       if (this.#isFull(group)) this.#removeExpired(nowMs);
       if (this.#isFull(group)) return false;

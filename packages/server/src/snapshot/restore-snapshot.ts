@@ -1,25 +1,17 @@
 import { join } from "node:path";
 
-import { chooseFirstMembers } from "@quorate/catalog";
-import {
-  beginRestore,
-  type FormedMember,
-  type Identity,
-  restoredHead,
-  type RestoredFolder,
-  SNAPSHOT_DEFAULTS,
-  type SnapshotHead,
-} from "@quorate/log";
+import type { Disk } from "@quorate/log";
 import { createNodeDisk } from "@quorate/log/node";
-import { argument, type Image, QuorateError, raiseRevision } from "@quorate/machine";
-import { MAJORITY, NODE_MAX } from "@quorate/paxos";
-import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { argument, QuorateError } from "@quorate/machine";
+import { NODE_MAX } from "@quorate/paxos";
 
 import { RESTORE_SNAPSHOT_ARGUMENTS } from "../arguments.ts";
 import { randomSeed } from "../random-seed.ts";
 import { type SavedCluster, toSavedCluster } from "./saved-cluster.ts";
 import { readRestoreTime, restoredRevision } from "./restored-revision.ts";
-import { promiseOf, readSavedFile } from "./saved-file.ts";
+import { restoreFolders } from "./restore-folders.ts";
+import { readSavedFile } from "./saved-file.ts";
+import type { OnSnapshot } from "./saved-snapshots.ts";
 import type { RestoreSnapshotOptions } from "./snapshot-options.ts";
 
 /** The data folder of one node in a restored cluster. */
@@ -64,53 +56,10 @@ export async function restoreSnapshot(options: RestoreSnapshotOptions): Promise<
   const nowMs = readRestoreTime();
   const members = [...nodes].sort((one, other) => one - other).map((node) => ({ node, incarnation: randomSeed() }));
   const createdNodes = members.map((member) => ({ ...member, folder: join(data, String(member.node)) }));
-  const keyedGroups = chooseFirstMembers(
-    members.map((member) => ({ ...member, zone: "" })),
-    saved.keyedGroups.length,
-  );
-  const folders = new Map<number, RestoredFolder>();
-  try {
-    for (const { node, incarnation, folder } of createdNodes) {
-      const identity: Identity = { cluster, node, incarnation, state: "formed", members };
-      const { chunkBytes } = SNAPSHOT_DEFAULTS;
-      const restoredFolder = await promiseOf<RestoredFolder>((done) =>
-        beginRestore({ disk: createNodeDisk(folder), identity, chunkBytes }, done),
-      );
-      folders.set(node, restoredFolder);
-    }
-    // Only one group is in memory at a time.
-    await readSavedFile(file, ({ head }, chunks) => {
-      const voters = head.group === MAIN_GROUP ? members : keyedGroups[head.group - FIRST_KEYED_GROUP]!.firstMembers;
-      return writeSnapshot(folders, voters, head, chunks, restoredRevision(head.revision, nowMs));
-    });
-    for (const [node, folder] of folders) {
-      folders.delete(node);
-      await promiseOf((done) => folder.finish(done));
-    }
-  } finally {
-    for (const folder of folders.values()) folder.cancel();
-  }
+  const diskOf = (node: number): Disk => createNodeDisk(join(data, String(node)));
+  const read = (onSnapshot: OnSnapshot): Promise<unknown> => readSavedFile(file, onSnapshot);
+  await restoreFolders({ cluster, members, groupCount: saved.keyedGroups.length, nowMs, diskOf, read });
   return { ...saved, cluster, revision: restoredRevision(saved.head.revision, nowMs), nodes: createdNodes };
-}
-
-/**
- * Writes the snapshot of one group to the folders of its voters.
- *
- * @param folders - the new folders by node.
- * @param revision - revision from which the group continues.
- */
-async function writeSnapshot(
-  folders: ReadonlyMap<number, RestoredFolder>,
-  voters: readonly FormedMember[],
-  head: SnapshotHead,
-  savedChunks: readonly Uint8Array[],
-  revision: number,
-): Promise<void> {
-  const chunks = raiseRevision(savedChunks, revision);
-  const { leaseMs } = head.membership.members;
-  const members = { voters: voters.map((voter) => ({ ...voter, zone: 0 })), nonVoters: [], quorum: MAJORITY, leaseMs };
-  const newHead = restoredHead(head, members, revision);
-  for (const { node } of voters) await promiseOf((done) => folders.get(node)!.write(newHead, imageOf(chunks), done));
 }
 
 function checkOptions({ nodes, replace = false }: RestoreSnapshotOptions, cluster: string, oldName: string): void {
@@ -128,16 +77,4 @@ function checkOptions({ nodes, replace = false }: RestoreSnapshotOptions, cluste
         `If the old cluster is lost for good and none of its nodes will ever run again, replace it with --unsafe-replace`,
     );
   }
-}
-
-/**
- * Returns an image (the saved state) whose chunks are already in memory. Its `next` returns these
- * chunks unchanged, and ignores the requested size.
- */
-function imageOf(chunks: readonly Uint8Array[]): Image {
-  let next = 0;
-  return {
-    next: () => chunks[next++] ?? null,
-    release: () => undefined,
-  };
 }

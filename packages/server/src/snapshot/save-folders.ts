@@ -15,7 +15,8 @@ import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";
 import { GroupMachines } from "@quorate/cluster";
 import { createEmptyGroup } from "./empty-group.ts";
-import { promiseOf, type SnapshotWriter, type WriteSnapshot, writeSavedFile } from "./saved-file.ts";
+import { writeSavedFile } from "./saved-file.ts";
+import { promiseOf, type SnapshotWriter, type WriteSnapshot } from "./saved-snapshots.ts";
 import { type SavedCluster, toSavedCluster } from "./saved-cluster.ts";
 import type { SaveFoldersOptions } from "./snapshot-options.ts";
 

@@ -66,6 +66,8 @@ import { expiredKeysLiveOn } from "./64-expired-keys-live-on.ts";
 import { groupsCreatedWrongly } from "./65-groups-created-wrongly.ts";
 import { catalogWrong } from "./66-catalog-wrong.ts";
 import { reducersChanged } from "./67-reducers-changed.ts";
+import { backupLacksWrites } from "./68-backup-lacks-writes.ts";
+import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -136,4 +138,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...groupsCreatedWrongly,
   ...catalogWrong,
   ...reducersChanged,
+  ...backupLacksWrites,
+  ...tokenNotWithdrawn,
 ];

@@ -1,5 +1,14 @@
 import type { ClientFrame } from "@quorate/client";
-import type { CertificateOwner } from "./tls.ts";
+
+/**
+ * The owner of a certificate that the authority of a cluster signed. The certificate contains the
+ * owner as a URI: `quorate://CLUSTER/node/ID` or `quorate://CLUSTER/client/NAME`.
+ */
+export interface CertificateOwner {
+  readonly cluster: string;
+  /** The node's id; 0 for the certificate of a client. */
+  readonly node: number;
+}
 
 /** Decides which clients may connect, and what each of them may do. */
 export interface Access {

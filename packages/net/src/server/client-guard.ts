@@ -12,8 +12,7 @@ import type { Counters } from "../counters.ts";
 import { CloseCode, toFailure } from "../handshake.ts";
 import type { NetLimits } from "../limits.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
-import type { Access, Rights } from "./access.ts";
-import type { CertificateOwner } from "./tls.ts";
+import type { Access, CertificateOwner, Rights } from "./access.ts";
 
 /** A request that opens a session. */
 interface Opening {
@@ -43,6 +42,8 @@ export interface GuardOptions {
   readonly owner: CertificateOwner | null;
   readonly counters: Counters;
   readonly limits: Pick<NetLimits, "clientFrameBytesMax" | "clientQueueBytesMax">;
+  /** See `Clock.endOfTurn`. */
+  readonly endOfTurn: (run: () => void) => void;
 }
 
 /**
@@ -291,7 +292,7 @@ class ClientGuard {
     }
     // This code runs while the client port calls `send`. Pass the delayed requests to the client
     // port only after `send` has returned.
-    if (this.#delayedCalls.length > 0) setImmediate(() => this.#resumeCalls());
+    if (this.#delayedCalls.length > 0) this.#options.endOfTurn(() => this.#resumeCalls());
   }
 
   /** Handles the delayed calls of all groups in which no session is being opened any more. */

@@ -1,0 +1,6 @@
+/** The parts of the server that use no sockets, files or timers. The simulator runs them. */
+export { ClientAccess } from "./security/client-access.ts";
+export { hashOf, type StoredToken } from "./security/tokens.ts";
+export { planDownloads } from "./snapshot/download.ts";
+export { restoreFolders } from "./snapshot/restore-folders.ts";
+export { type OnSnapshot, promiseOf, readSnapshots, writeSnapshots } from "./snapshot/saved-snapshots.ts";

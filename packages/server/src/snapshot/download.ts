@@ -1,0 +1,176 @@
+import { catalogMachine } from "@quorate/catalog";
+import { delay, readClusterView } from "@quorate/cluster";
+import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/machine";
+import { type GroupState, showNote } from "@quorate/placement";
+import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { endpointOf, type Quorate } from "@quorate/sdk";
+import type { SnapshotWriter, WriteSnapshot } from "./saved-snapshots.ts";
+import type { SaveSnapshotOptions } from "./snapshot-options.ts";
+
+/**
+ * How long a node may take to write its state to its disk before it sends the first part, in
+ * milliseconds. If the command gave up earlier, the next node would have to begin from the start. A
+ * node that stops answering is noticed long before.
+ */
+const FIRST_PART_MS_MAX = 600_000;
+
+/** Returns, for each group, the function that downloads its snapshot (see `saveSnapshot`). */
+export async function planDownloads(
+  quorate: Quorate,
+  clock: Clock,
+  options: SaveSnapshotOptions,
+): Promise<readonly WriteSnapshot[]> {
+  const { timeoutMs = 10_000 } = options;
+  const { revision } = await quorate.kv.read("quorate/snapshot", { timeoutMs });
+  const groupCount = await countKeyedGroups(quorate, timeoutMs);
+  const download = createDownload(quorate, clock, options, timeoutMs);
+  const saveMainGroup: WriteSnapshot = async (writer) => {
+    const note = await download(MAIN_GROUP, revision, writer);
+    // If keyed groups were created meanwhile, the saved catalog may name groups that are not in the
+    // file.
+    if ((await countKeyedGroups(quorate, timeoutMs)) === groupCount) return note;
+    throw new QuorateError(
+      "TOO_STALE",
+      "not-applied",
+      "the cluster has just created groups for keyed machines: save it again",
+    );
+  };
+  const saveKeyedGroups = Array.from(
+    { length: groupCount },
+    // The revision can be 0: a snapshot of these groups always has all acknowledged writes.
+    (_, index): WriteSnapshot =>
+      (writer) =>
+        download(FIRST_KEYED_GROUP + index, 0, writer),
+  );
+  return [saveMainGroup, ...saveKeyedGroups];
+}
+
+/** Returns the number of keyed groups; 0 if the cluster has none. */
+async function countKeyedGroups(quorate: Quorate, timeoutMs: number): Promise<number> {
+  try {
+    return (await quorate.machine(catalogMachine).read(null, { timeoutMs })).groups.length;
+  } catch (error) {
+    // An older release has no catalog, and no such groups.
+    if (error instanceof QuorateError && error.code === "UNKNOWN_MACHINE") return 0;
+    throw error;
+  }
+}
+
+/** Errors for which asking another replica would not help. */
+const FINAL_ERRORS: ReadonlySet<Code> = new Set(["BAD_OPTION", "NOT_WRITABLE", "ABORTED"]);
+
+/**
+ * Refusals of a running node while replicas or leaders move: it has no replica yet or any more, the
+ * group elects a leader, or the snapshot was replaced during the download.
+ */
+const PASSING_ERRORS: ReadonlySet<Code> = new Set([
+  "NO_LEADER",
+  "NOT_FORMED",
+  "TOO_STALE",
+  "COMPACTED",
+  "CLOSED",
+  "OVERLOADED",
+]);
+
+/** Pause before all nodes are asked again. */
+const RETRY_MS = 100;
+
+type Download = (group: number, minRevision: number, writer: SnapshotWriter) => ReturnType<WriteSnapshot>;
+
+/**
+ * Returns a function that downloads the snapshot of a group from the first node that sends it. If all
+ * nodes refuse for a reason that may pass, it asks them again for `timeoutMs`.
+ */
+function createDownload(
+  quorate: Quorate,
+  clock: Clock,
+  { endpoints, file }: SaveSnapshotOptions,
+  timeoutMs: number,
+): Download {
+  const { client } = quorate;
+  return async (group, minRevision, writer) => {
+    let endMs: number | null = null;
+    let lostBefore = "";
+    for (; ; await delay(clock, RETRY_MS)) {
+      const refusals: QuorateError[] = [];
+      // The nodes in `endpoints` may have no replica of the group. So ask all other nodes, too.
+      const others = client.endpoints().map(({ endpoint }) => endpoint);
+      for (const endpoint of new Set([...endpoints.map((address) => endpointOf(address)), ...others])) {
+        try {
+          await downloadFrom(quorate, endpoint, { group, minRevision, timeoutMs }, writer);
+          const { cluster, node } = await client.status(endpoint, { timeoutMs });
+          return {
+            cluster: String(cluster),
+            node: Number(node),
+            savedAt: new Date(clock.wallMs()).toISOString(),
+            chosenTo: 0,
+          };
+        } catch (error) {
+          if (!(error instanceof QuorateError) || isFinal(error, file)) throw error;
+          refusals.push(error);
+          writer.restart();
+        }
+      }
+      endMs ??= clock.nowMs() + (timeoutMs || Infinity);
+      const lost = group === MAIN_GROUP ? "" : await explainLostMajorities(quorate, timeoutMs);
+      // Nodes report at different moments, so a moving group may once seem to lack its majority.
+      const isLost = lost !== "" && lost === lostBefore;
+      lostBefore = lost;
+      if (!isLost && clock.nowMs() < endMs && refusals.some(({ code }) => PASSING_ERRORS.has(code))) continue;
+      const what = group === MAIN_GROUP ? "a snapshot" : `a snapshot of group ${group}`;
+      const reasons = refusals.map(({ message }) => message).join("; ");
+      throw new QuorateError("NO_REPLICA", "not-applied", lost || `no node sent ${what}. ${reasons}`);
+    }
+  };
+}
+
+function isFinal({ code, detail }: QuorateError, file: string): boolean {
+  // A replica may have a full disk too, or may be closed. Its errors name its endpoint.
+  if (code === "DISK_FULL") return detail["file"] === file;
+  if (code === "CLOSED") return detail["endpoint"] === undefined;
+  return FINAL_ERRORS.has(code);
+}
+
+/**
+ * Names all keyed groups of which no majority runs, and says what to do; empty if there are none.
+ */
+async function explainLostMajorities(quorate: Quorate, timeoutMs: number): Promise<string> {
+  const { catalog, view, groups } = await readClusterView(quorate, { timeoutMs });
+  const runningGroups = new Set(groups.filter(hasMajority).map(({ group }) => group));
+  const lostGroups = catalog.groups
+    .map((_, index) => FIRST_KEYED_GROUP + index)
+    .filter((group) => !runningGroups.has(group));
+  if (lostGroups.length === 0) return "";
+  const silentNodes = view.nodes
+    .filter(({ state, report }) => state !== "removed" && report === null)
+    .map(({ node }) => node)
+    .sort((one, other) => one - other);
+  const note = showNote({ groups: lostGroups, text: "most replicas do not run, so nothing was saved" });
+  if (silentNodes.length === 0) return `${note}. To see why, run: quorate status`;
+  return (
+    `${note}. Start the nodes that do not answer (${nameNodes(silentNodes)}), and try again. ` +
+    `If their disks are lost, stop all nodes, and save the data folders that are left: quorate snapshot save --data FOLDER --data FOLDER …`
+  );
+}
+
+function hasMajority({ voters }: GroupState): boolean {
+  return voters.filter(({ health }) => health === "running").length * 2 > voters.length;
+}
+
+async function downloadFrom(
+  { client }: Quorate,
+  endpoint: string,
+  { group, minRevision, timeoutMs }: { group: number; minRevision: number; timeoutMs: number },
+  writer: SnapshotWriter,
+): Promise<void> {
+  let slot = 0;
+  let position = 0;
+  for (;;) {
+    const limit = { timeoutMs: slot === 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
+    const part = await client.snapshotPart(endpoint, { group, slot, position, minRevision }, limit);
+    await writer.write(part.bytes);
+    slot = part.slot;
+    position += part.bytes.length;
+    if (position >= part.bytesTotal) return;
+  }
+}

@@ -1,0 +1,99 @@
+import { chooseFirstMembers } from "@quorate/catalog";
+import {
+  beginRestore,
+  type Disk,
+  type FormedMember,
+  type Identity,
+  restoredHead,
+  type RestoredFolder,
+  SNAPSHOT_DEFAULTS,
+  type SnapshotHead,
+} from "@quorate/log";
+import { type Image, raiseRevision } from "@quorate/machine";
+import { MAJORITY } from "@quorate/paxos";
+import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { restoredRevision } from "./restored-revision.ts";
+import { type OnSnapshot, promiseOf } from "./saved-snapshots.ts";
+
+/** Options of {@link restoreFolders}. */
+export interface RestoreFoldersOptions {
+  readonly cluster: string;
+  /** The nodes of the new cluster with their new incarnations, ascending by node. */
+  readonly members: readonly FormedMember[];
+  /** The number of keyed groups in the saved file. */
+  readonly groupCount: number;
+  /** The present time in milliseconds since 1970. */
+  readonly nowMs: number;
+  readonly diskOf: (node: number) => Disk;
+  /** Reads the saved file. */
+  readonly read: (onSnapshot: OnSnapshot) => Promise<unknown>;
+}
+
+/** Writes the data folders of a new cluster from a saved file (see `restoreSnapshot`). */
+export async function restoreFolders({
+  cluster,
+  members,
+  groupCount,
+  nowMs,
+  diskOf,
+  read,
+}: RestoreFoldersOptions): Promise<void> {
+  const keyedGroups = chooseFirstMembers(
+    members.map((member) => ({ ...member, zone: "" })),
+    groupCount,
+  );
+  const folders = new Map<number, RestoredFolder>();
+  try {
+    for (const { node, incarnation } of members) {
+      const identity: Identity = { cluster, node, incarnation, state: "formed", members };
+      const { chunkBytes } = SNAPSHOT_DEFAULTS;
+      const restoredFolder = await promiseOf<RestoredFolder>((done) =>
+        beginRestore({ disk: diskOf(node), identity, chunkBytes }, done),
+      );
+      folders.set(node, restoredFolder);
+    }
+    // Only one group is in memory at a time.
+    await read(({ head }, chunks) => {
+      const voters = head.group === MAIN_GROUP ? members : keyedGroups[head.group - FIRST_KEYED_GROUP]!.firstMembers;
+      return writeSnapshot(folders, voters, head, chunks, restoredRevision(head.revision, nowMs));
+    });
+    for (const [node, folder] of folders) {
+      folders.delete(node);
+      await promiseOf((done) => folder.finish(done));
+    }
+  } finally {
+    for (const folder of folders.values()) folder.cancel();
+  }
+}
+
+/**
+ * Writes the snapshot of one group to the folders of its voters.
+ *
+ * @param folders - the new folders by node.
+ * @param revision - revision from which the group continues.
+ */
+async function writeSnapshot(
+  folders: ReadonlyMap<number, RestoredFolder>,
+  voters: readonly FormedMember[],
+  head: SnapshotHead,
+  savedChunks: readonly Uint8Array[],
+  revision: number,
+): Promise<void> {
+  const chunks = raiseRevision(savedChunks, revision);
+  const { leaseMs } = head.membership.members;
+  const members = { voters: voters.map((voter) => ({ ...voter, zone: 0 })), nonVoters: [], quorum: MAJORITY, leaseMs };
+  const newHead = restoredHead(head, members, revision);
+  for (const { node } of voters) await promiseOf((done) => folders.get(node)!.write(newHead, imageOf(chunks), done));
+}
+
+/**
+ * Returns an image (the saved state) whose chunks are already in memory. Its `next` returns these
+ * chunks unchanged, and ignores the requested size.
+ */
+function imageOf(chunks: readonly Uint8Array[]): Image {
+  let next = 0;
+  return {
+    next: () => chunks[next++] ?? null,
+    release: () => undefined,
+  };
+}

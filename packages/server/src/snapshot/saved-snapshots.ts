@@ -1,0 +1,71 @@
+import {
+  type DiskFile,
+  type Done,
+  encodeSavedNote,
+  readSavedNotes,
+  readSavedSnapshot,
+  type SavedNote,
+  type SavedPart,
+  type SavedSnapshot,
+} from "@quorate/log";
+
+/** Writes one snapshot to a file. */
+export interface SnapshotWriter {
+  /** Appends bytes to the snapshot. */
+  write(bytes: Uint8Array): Promise<void>;
+  /** Drops what was written of this snapshot, for another attempt. */
+  restart(): void;
+}
+
+/** Writes one snapshot, and returns a note about its origin, which is stored with it. */
+export type WriteSnapshot = (writer: SnapshotWriter) => Promise<Omit<SavedNote, "bytes" | "part" | "parts">>;
+
+/** Gets one snapshot of a saved file, with its state in chunks. */
+export type OnSnapshot = (snapshot: SavedSnapshot, chunks: readonly Uint8Array[]) => Promise<void>;
+
+/** The methods of Node's `FileHandle` that {@link writeSnapshots} needs. */
+export interface WritableFile {
+  write(bytes: Uint8Array, offset: number, length: number, position: number): Promise<{ bytesWritten: number }>;
+  truncate(bytes: number): Promise<void>;
+}
+
+/** Writes the content of a saved file: each snapshot, followed by its note. */
+export async function writeSnapshots(handle: WritableFile, snapshots: readonly WriteSnapshot[]): Promise<void> {
+  let position = 0;
+  const write = async (bytes: Uint8Array): Promise<void> => {
+    for (let done = 0; done < bytes.length;) {
+      const { bytesWritten } = await handle.write(bytes, done, bytes.length - done, position);
+      done += bytesWritten;
+      position += bytesWritten;
+    }
+  };
+  for (const [index, writeSnapshot] of snapshots.entries()) {
+    const begin = position;
+    const note = await writeSnapshot({ write, restart: () => (position = begin) });
+    await write(encodeSavedNote({ ...note, bytes: position - begin, part: index + 1, parts: snapshots.length }));
+  }
+  // An attempt that was dropped may have been longer than the file is now.
+  await handle.truncate(position);
+}
+
+/** Reads and checks the content of a saved file, and closes it (see `readSavedFile`). */
+export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapshot): Promise<readonly SavedSnapshot[]> {
+  try {
+    const snapshots: SavedSnapshot[] = [];
+    for (const part of await promiseOf<readonly SavedPart[]>((done) => readSavedNotes(openedFile, done))) {
+      const chunks: Uint8Array[] = [];
+      const keep = onSnapshot === undefined ? (): void => undefined : (chunk: Uint8Array) => void chunks.push(chunk);
+      const snapshot = await promiseOf<SavedSnapshot>((done) => readSavedSnapshot(openedFile, part, keep, done));
+      snapshots.push(snapshot);
+      await onSnapshot?.(snapshot, chunks);
+    }
+    return snapshots;
+  } finally {
+    await promiseOf((done) => openedFile.close(done));
+  }
+}
+
+/** Converts an operation that ends with a callback into a promise. */
+export function promiseOf<T = void>(begin: (done: Done<T>) => void): Promise<T> {
+  return new Promise((settle, reject) => begin((error, value) => (error === null ? settle(value) : reject(error))));
+}

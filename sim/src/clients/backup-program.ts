@@ -1,0 +1,125 @@
+import { KV_NAME, kvMachine } from "@quorate/kv";
+import { type DiskFile, MemoryDisk, type SavedSnapshot } from "@quorate/log";
+import { type Composite, QuorateError } from "@quorate/machine";
+import {
+  type OnSnapshot,
+  planDownloads,
+  promiseOf,
+  readSnapshots,
+  restoreFolders,
+  writeSnapshots,
+} from "@quorate/server/portable";
+import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { MAIN_GROUP } from "../world/machines-under-test.ts";
+import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../world/restored-node.ts";
+import type { SimulatedClient } from "../world/simulated-client.ts";
+import type { World } from "../world/world.ts";
+import { queriesOfGroup } from "./keyed-program.ts";
+import type { Program } from "./program.ts";
+import { TALLY_MACHINE } from "./tally-machine.ts";
+
+const FILE = "backup";
+const PAUSE_MS_MAX = 4000;
+const TIMEOUT_MS = 2000;
+/** The wall clock at a restore, from which the new cluster takes its revisions. */
+const RESTORED_AT_MS = Date.UTC(2030, 0, 1);
+
+const ALL_KEYS = kvMachine().codecs.query.encode({
+  kind: "range",
+  range: { kind: "prefix", from: "", end: "" },
+  after: "",
+  limit: 0,
+  flags: 0,
+  atRevision: 0,
+});
+
+/** Saves a backup now and then, and restores it. Under faults, saving may fail. */
+export const backupProgram: Program = async (world, client, number) => {
+  // A download may wait for minutes, so the program does not wait for its last one.
+  const loadEnded = new Promise<void>((resolve) => world.whenLoadEnds(resolve));
+  for (let count = 1; world.isLoaded; count++) {
+    const saveLater = async (): Promise<void> => {
+      await client.sleep(PAUSE_MS_MAX * keyedFraction(world.seed, Purpose.program, number, count, 1));
+      if (world.isLoaded) await saveAndRestore(world, client, true);
+    };
+    await Promise.race([saveLater(), loadEnded]);
+  }
+};
+
+/**
+ * Saves a backup as `quorate snapshot save` does, and starts a new cluster from it (S1, S2).
+ *
+ * @param mayFail - whether the function resolves if the cluster refuses to send its snapshots.
+ */
+export async function saveAndRestore(world: World, client: SimulatedClient, mayFail: boolean = false): Promise<void> {
+  const acknowledged = world.groups.map(({ checks }) => checks?.sessions.highestAnswered ?? 0);
+  let bytes: Uint8Array;
+  try {
+    bytes = await download(client);
+  } catch (error) {
+    if (mayFail && error instanceof QuorateError) return;
+    throw error;
+  }
+  world.coverage.hit(world.areFaultsActive ? "backup saved during faults" : "backup saved after healing");
+  const createDisk = (): MemoryDisk => new MemoryDisk({ runLater: (run) => client.process.clock.endOfTurn(run) });
+  const fileDisk = createDisk();
+  await promiseOf<DiskFile>((done) => fileDisk.create(FILE, bytes.length, () => bytes, done));
+  const read = async (onSnapshot?: OnSnapshot): Promise<readonly SavedSnapshot[]> =>
+    readSnapshots(await promiseOf<DiskFile>((done) => fileDisk.open(FILE, done)), onSnapshot);
+  const revisions = new Map((await read()).map(({ head }) => [head.group, head.revision]));
+  for (const [index, revision] of acknowledged.entries()) {
+    const saved = revisions.get(MAIN_GROUP + index) ?? 0;
+    const lacks = `has group ${MAIN_GROUP + index} at revision ${saved}, but ${revision} was acknowledged before it began`;
+    if (saved < revision) world.report("S1", `the backup of client ${client.id} ${lacks}`);
+  }
+  const disk = createDisk();
+  const cluster = { cluster: RESTORED_CLUSTER, members: [RESTORED_MEMBER], groupCount: revisions.size - MAIN_GROUP };
+  await restoreFolders({ ...cluster, nowMs: RESTORED_AT_MS, diskOf: () => disk, read });
+  const opened = new Set<number>();
+  await startRestoredNode(world, client.process.clock, disk, (group, composite) => {
+    opened.add(group);
+    // The backup may be older than the keyed groups, which the new cluster then creates.
+    if (revisions.has(group)) checkState(world, group, composite, revisions.get(group)!);
+  });
+  for (const group of revisions.keys())
+    if (!opened.has(group)) world.report("S2", `the node that was restored from a backup does not open group ${group}`);
+}
+
+async function download(client: SimulatedClient): Promise<Uint8Array> {
+  const quorate = client.connect();
+  const parts: { readonly position: number; readonly bytes: Uint8Array }[] = [];
+  let content = new Uint8Array(0);
+  try {
+    const options = { file: FILE, endpoints: client.endpoints, timeoutMs: TIMEOUT_MS };
+    await writeSnapshots(
+      {
+        write: (bytes, offset, length, position) => {
+          parts.push({ position, bytes: bytes.slice(offset, offset + length) });
+          return Promise.resolve({ bytesWritten: length });
+        },
+        truncate: (length) => {
+          content = new Uint8Array(length);
+          for (const { position, bytes } of parts)
+            if (position < length) content.set(bytes.subarray(0, length - position), position);
+          return Promise.resolve();
+        },
+      },
+      await planDownloads(quorate, client.process.clock, options),
+    );
+  } finally {
+    await quorate.close();
+  }
+  return content;
+}
+
+/** Compares the restored state of a group with the model, at the revision at which it was saved. */
+function checkState(world: World, group: number, composite: Composite, revision: number): void {
+  const { checks } = world.groups[group - MAIN_GROUP]!;
+  const [machine, queries] =
+    group === MAIN_GROUP ? [KV_NAME, [ALL_KEYS]] : [TALLY_MACHINE, queriesOfGroup(world, group)];
+  if (!composite.versions.has(machine)) return;
+  for (const query of queries) {
+    const reply = { revision, logTimeMs: composite.logTimeMs, bytes: composite.query(machine, query) };
+    checks?.queryAnswered("the node that was restored from a backup", machine, query, reply);
+  }
+}
