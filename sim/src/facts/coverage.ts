@@ -42,6 +42,7 @@ export const COVERAGE_EVENTS = [
   "old copy of a disk put back",
   "read lease expired while reading",
   "machines upgraded",
+  "node stopped in an orderly way",
   "silent connection closed",
   "silent link between nodes closed",
   "node asked its peer to dial",

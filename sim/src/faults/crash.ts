@@ -95,15 +95,22 @@ function hitsClientMachine({ randomBits }: Fault): boolean {
 }
 
 /**
- * Kills a process. Everything that the process wrote to disk remains, even if it was not synced.
+ * Kills a process. Everything that the process wrote to disk remains, even if it was not synced. One time in
+ * four, the process may first hand over its groups and close its log.
  */
 export const kill: FaultDefinition = {
-  strike: ({ node }) => {
-    node.kill();
+  strike: ({ node, fault }) => {
+    if (isOrderly(fault)) node.stop();
+    else node.kill();
     return () => node.start();
   },
-  describe: ({ node }, fault) => `${node} is killed, and restarts ${describeDuration(fault).replace("for", "after")}`,
+  describe: ({ node }, fault) =>
+    `${node} ${isOrderly(fault) ? "shuts down" : "is killed"}, and restarts ${describeDuration(fault).replace("for", "after")}`,
 };
+
+function isOrderly({ randomBits }: Fault): boolean {
+  return (randomBits >>> 8) % 4 === 3;
+}
 
 /**
  * Restarts the nodes with the next release, one after the other. Half of the time it skips some

@@ -79,6 +79,7 @@ export class NodeProcess {
   readonly #sockets: PeerTransport | null;
   readonly #world: NodeProcessWorld;
   readonly #options: NodeProcessOptions;
+  #hasStarted = false;
 
   constructor(world: NodeProcessWorld, options: NodeProcessOptions) {
     this.#world = world;
@@ -120,7 +121,10 @@ export class NodeProcess {
       portLimits: portLimitsOf(config),
       hooks: this.#createHooks(),
     });
-    this.node.start().catch((error: unknown) => this.#fail(error));
+    this.node.start().then(
+      () => (this.#hasStarted = true),
+      (error: unknown) => this.#fail(error),
+    );
     world.observer.processStarted(id, start);
   }
 
@@ -145,6 +149,17 @@ export class NodeProcess {
   /** Returns the end that accepts the connections of other nodes. */
   peerListener(): Pick<ListeningSide, "process" | "accept"> {
     return { process: this.#options.process, accept: (make) => this.#sockets!.accept(make) };
+  }
+
+  /** Stops the node as `close` of `createNode` does, and then calls `stopped`. A node that still starts just ends. */
+  close(stopped: () => void): void {
+    if (!this.#hasStarted) return stopped();
+    const close = async (): Promise<void> => {
+      await this.node.handOver();
+      await this.node.close();
+      this.#world.coverage.hit("node stopped in an orderly way");
+    };
+    this.#options.process.enter(() => void close().then(stopped, (error: unknown) => this.#fail(error)));
   }
 
   /** Ends the process abruptly. */

@@ -63,6 +63,7 @@ export class SimulatedNode {
   #joins: boolean;
   /** Whether the process has failed with an expected error, and will be restarted. */
   #hasFailed = false;
+  #isStopping = false;
   /** What faults have done to the disk. */
   readonly #condition = new DiskCondition();
   /** When the replica of the current process began to serve. */
@@ -111,6 +112,8 @@ export class SimulatedNode {
   }
 
   start(): void {
+    // A process supervisor does not wait for an orderly stop forever.
+    if (this.#isStopping) this.kill();
     if (this.process !== null) return;
     // The operator has noticed that the peers ignore this node, and replaces the disk.
     if (this.#condition.hasUsedOldCopy(this.startCount)) return this.rejoin();
@@ -168,6 +171,16 @@ export class SimulatedNode {
   upgrade(): void {
     if (this.replicas.length > 0 && this.#world.haveAllLogsBegun) this.hasNextRelease = true;
     this.kill();
+  }
+
+  /** Lets the process hand over its groups and close its log before it ends. */
+  stop(): void {
+    const { process } = this;
+    if (process === null || this.#isStopping) return;
+    this.#isStopping = true;
+    this.#nodeProcess!.close(() => {
+      if (this.process === process) this.kill();
+    });
   }
 
   /** Kills the process. The operating system keeps everything that the process wrote. */
@@ -375,6 +388,7 @@ export class SimulatedNode {
   }
 
   #end(): void {
+    this.#isStopping = false;
     this.#disk.processEnded();
     this.#nodeProcess?.end();
     this.#nodeProcess = null;
