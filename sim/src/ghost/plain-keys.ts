@@ -35,8 +35,9 @@ export class PlainKeys {
     this.#initialStates = [{ revision: 0, state: machine.reducer.initial }];
   }
 
-  /** Brings a new version into force. */
-  upgradeTo(version: number, revision: number): void {
+  /** Brings the version of a newer release into force. Keys that are not stored get its initial state. */
+  upgradeTo({ version, reducer }: AnyKeyedMachine, revision: number): void {
+    if (this.#version < version) this.#initialStates.push({ revision, state: reducer.initial });
     const upgrade = (state: unknown, next: number): unknown => this.#reducer.upgrade?.(state, next) ?? state;
     while (this.#version < version) {
       this.#version += 1;
@@ -45,7 +46,6 @@ export class PlainKeys {
         const state = lastOf(key.states);
         if (state !== undefined) key.states.push({ revision, state: upgrade(state, next) });
       }
-      this.#initialStates.push({ revision, state: upgrade(lastOf(this.#initialStates), next) });
     }
   }
 

@@ -86,8 +86,9 @@ export class KeyedChecker extends Checker {
     for (const [name, version] of versions) {
       const model = this.#models.get(name);
       const definition = this.#definitions.find((each) => each.name === name && each.version === version);
-      if (model !== undefined) model.upgradeTo(version, revision);
-      else if (definition !== undefined) this.#models.set(name, new PlainKeys(definition));
+      if (definition === undefined) continue;
+      if (model !== undefined) model.upgradeTo(definition, revision);
+      else this.#models.set(name, new PlainKeys(definition));
     }
   }
 
