@@ -21,8 +21,8 @@ import { TALLY_MACHINE } from "./tally-machine.ts";
 const FILE = "backup";
 const PAUSE_MS_MAX = 4000;
 const TIMEOUT_MS = 2000;
-/** The wall clock at a restore, from which the new cluster takes its revisions. */
-const RESTORED_AT_MS = Date.UTC(2030, 0, 1);
+/** The wall clock at a restore (in the year 2030), from which the new cluster takes its revisions. */
+const RESTORED_AT_MS = 1_900_000_000_000;
 
 const ALL_KEYS = kvMachine().codecs.query.encode({
   kind: "range",

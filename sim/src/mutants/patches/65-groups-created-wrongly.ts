@@ -18,15 +18,15 @@ export const groupsCreatedWrongly: readonly Mutant[] = [
   },
   {
     id: "65b",
-    what: "A node does not repeat a command to the catalog that has failed.",
+    what: "A node does not register again after a restart, so it stays drained.",
     patches: [
       {
-        file: "packages/cluster/src/groups/keyed-groups.ts",
-        anchor: "      const command = this.#nextCommand();\n",
-        replacement: `      const command = this.#callError === "" ? this.#nextCommand() : null;\n`,
+        file: "packages/cluster/src/groups/catalog-steps.ts",
+        anchor: "entry.life === self.life && ",
+        replacement: "",
       },
     ],
-    expects: ["N4", "K1"],
+    expects: ["N4"],
     revealedBy: "contention",
   },
   {
