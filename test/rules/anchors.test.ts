@@ -8,7 +8,7 @@ import { BUGS } from "../paxos/explore/bugs.ts";
 import { REMOVALS } from "./removals.ts";
 import { typeErrorsOf } from "./type-errors.ts";
 
-const RULES = 27;
+const RULES = 29;
 
 test("each place at which a rule is taken out, or a bug of the explorer planted, occurs exactly once in the sources", () => {
   const wrong = [...REMOVALS, ...BUGS]

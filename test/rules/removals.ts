@@ -1,9 +1,10 @@
 import { ENGINE } from "./engine.ts";
+import { FAULTY_MACHINES } from "./faults.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
 import { SESSIONS } from "./sessions.ts";
 
 /** All removals, sorted by rule. */
-export const REMOVALS: readonly Removal[] = [...ENGINE, ...SESSIONS, ...IDLE_GROUPS].sort(
+export const REMOVALS: readonly Removal[] = [...ENGINE, ...SESSIONS, ...IDLE_GROUPS, ...FAULTY_MACHINES].sort(
   (one, other) => one.rule - other.rule,
 );

@@ -185,6 +185,21 @@ describe("a step that exhausts the stack", () => {
     scene.assertAllHave(["bad", "a", "b"]);
   });
 
+  it("is not run by a follower before it is on its disk, unless a peer has run it", () => {
+    const scene = new Scene([1, 2, 3]);
+    const client = scene.client().open();
+    const slow = scene.followers[0]!;
+    scene.time.run(100);
+    scene.failing.delete(slow);
+    scene.node(slow).slowSyncMs = 900;
+    client.append("a");
+    scene.time.run(300);
+    assert.deepEqual(scene.words(slow), ["a"]);
+    client.append("bad");
+    scene.time.run(300);
+    assert.equal(scene.completed.size, 0);
+  });
+
   it("is not skipped if only a leader has applied it, whose disk has lost the entry", () => {
     const scene = new Scene([]);
     const client = scene.client().open();

@@ -3,6 +3,7 @@ import { slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { wiped } from "../errors.ts";
+import { readRulings, RulingFile } from "../replica/faults/ruling-file.ts";
 import { openSnapshots, type Snapshots } from "../snapshot/snapshots.ts";
 import { parseSegmentName, WAL_FOLDER } from "../wal/format.ts";
 import type { WalFault } from "../wal/recovered.ts";
@@ -11,7 +12,6 @@ import { MAIN_GROUP } from "./failure-scope.ts";
 import type { HostOptions } from "./host-options.ts";
 import { type Identity, readIdentity, writeIdentity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
-import { readRulings, RulingFile } from "./ruling-file.ts";
 
 /** The contents of an open data folder. */
 export interface OpenedFolder {

@@ -1,14 +1,14 @@
 import type { Clock, Composite, QuorateError } from "@quorate/machine";
 import type { Members, OrderState, Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
-import type { RulingFile } from "../host/ruling-file.ts";
 import type { LogLimits } from "../limits.ts";
+import type { Step } from "../transport/fault-messages.ts";
 import type { PeerMessage, SnapshotChunk } from "../transport/transport.ts";
 import type { GroupLog, SnapshotHead } from "../wal/group-log.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import type { CheckpointQueue } from "./checkpoint-queue.ts";
 import type { AuditBudget } from "./faults/audit-budget.ts";
-import type { Step } from "./faults/skip-agreement.ts";
+import type { RulingFile } from "./faults/ruling-file.ts";
 import type { HeardNodes } from "./heard-nodes.ts";
 import type { KnownIdleTimes } from "./log-clock.ts";
 import type { LogRetention } from "./log-retention.ts";

@@ -3,11 +3,15 @@ import type { Ballot } from "@quorate/paxos";
 /** The states of a {@link Ruling}, in the order in which it can pass through them. */
 export const RULING_STATES = ["renounced", "forced", "skipped"] as const;
 
-/** What a replica has durably decided about one call of a state machine (rule 28). */
-export interface Ruling {
+/** A call of a state machine, by its position in the log. */
+export interface Step {
   readonly slot: number;
   /** See `MachineCall.index`. */
   readonly index: number;
+}
+
+/** What a replica has durably decided about one call of a state machine (rule 28). */
+export interface Ruling extends Step {
   /** The origin of the entry in that slot. */
   readonly origin: Ballot;
   /**

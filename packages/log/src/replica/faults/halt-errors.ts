@@ -1,6 +1,6 @@
 import { type CallFailure, type Code, nameNodes, nameStep, QuorateError } from "@quorate/machine";
+import type { Step } from "../../transport/fault-messages.ts";
 import type { ReplicaContext } from "../replica-context.ts";
-import type { Step } from "./skip-agreement.ts";
 
 type Where = Pick<ReplicaContext, "group" | "node">;
 

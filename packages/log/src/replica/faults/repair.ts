@@ -244,8 +244,10 @@ export class Repair {
   }
 
   #handleDivergence(wait: Wait, nowMs: number): void {
-    const { context } = this.#parts;
+    const { context, agreement, applier, queue } = this.#parts;
     const search = this.#search!;
+    // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
     search.turn(nowMs);
     if (!wait.isReported) this.halt = diverged(context, search.difference);
     if (!search.isComplete) return;

@@ -1,14 +1,11 @@
 import { type CallFailure, describeCall } from "@quorate/machine";
 import { type DurableState, type Entry, type Member, type Members, nodeOf } from "@quorate/paxos";
-import { type Progress, type Ruling, RULING_STATES } from "../../transport/fault-messages.ts";
+import { type Progress, type Ruling, RULING_STATES, type Step } from "../../transport/fault-messages.ts";
 import type { ReplicaContext } from "../replica-context.ts";
 
 /** Before an operator's order takes effect, peers get this long to say that they have run the call. */
 const FORCE_WAIT_MS = 2_000;
 const NO_CALLS: readonly number[] = [];
-
-/** A call of a state machine, by its position in the log. */
-export type Step = Pick<Ruling, "slot" | "index">;
 
 /** The last report of a member; undefined if it has sent none. */
 export type ProgressOf = (member: Member) => Progress | undefined;

@@ -1,9 +1,9 @@
 import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
-import type { Disk, Done } from "../disk/disk.ts";
-import { runInOrder } from "../disk/in-turn.ts";
-import { readWholeFile, replaceFile } from "../disk/whole-file.ts";
-import { logCorrupt, logNewer } from "../errors.ts";
-import type { Ruling } from "../transport/fault-messages.ts";
+import type { Disk, Done } from "../../disk/disk.ts";
+import { runInOrder } from "../../disk/in-turn.ts";
+import { readWholeFile, replaceFile } from "../../disk/whole-file.ts";
+import { logCorrupt, logNewer } from "../../errors.ts";
+import type { Ruling } from "../../transport/fault-messages.ts";
 
 /** Two copies, so that a node keeps its promises if one is damaged. The first is written first. */
 const PATHS = ["rulings", "rulings.copy"] as const;
