@@ -1,5 +1,5 @@
 import type { Ballot, Member, Members } from "@quorate/paxos";
-import type { LeaderClaim } from "../transport/transport.ts";
+import type { IdleTime, LeaderClaim } from "../transport/transport.ts";
 import type { Applier } from "./applier.ts";
 
 /**
@@ -8,16 +8,7 @@ import type { Applier } from "./applier.ts";
  */
 type DiskIdentity = Pick<Member, "node" | "incarnation">;
 
-/**
- * The log time that a group has reached since its last batch. `revision` and `batchMs` identify the
- * state after that batch: `reachedMs` is valid for this state only.
- */
-export interface IdleTime {
-  readonly group: number;
-  readonly revision: number;
-  readonly batchMs: number;
-  readonly reachedMs: number;
-}
+export type { IdleTime };
 
 /** The idle times from earlier processes of this node, and from other nodes. */
 export interface KnownIdleTimes {

@@ -1,7 +1,6 @@
 import type { SupportedMachine } from "@quorate/machine";
 import type { Ballot, Message, Sender } from "@quorate/paxos";
 import type { FaultMessage } from "./fault-messages.ts";
-import type { IdleTime } from "../replica/log-clock.ts";
 
 /**
  * One chunk of a snapshot, for a peer or a client. A chunk without bytes only offers the snapshot
@@ -180,6 +179,17 @@ export interface NodeHeartbeat {
    * this number.
    */
   readonly heardVersion: number;
+}
+
+/**
+ * The log time that a group has reached since its last batch. `revision` and `batchMs` identify the
+ * state after that batch: `reachedMs` is valid for this state only.
+ */
+export interface IdleTime {
+  readonly group: number;
+  readonly revision: number;
+  readonly batchMs: number;
+  readonly reachedMs: number;
 }
 
 /** Tells a new process of a peer how far the log time of idle groups has come (rule 8). */
