@@ -58,33 +58,37 @@ const LOADS: Record<string, Load> = {
 };
 
 for (const [name, { write, clear }] of Object.entries(LOADS)) {
-  test(`a heap that is filled by ${name}: the node warns, refuses, restarts, and accepts writes once data is deleted`, async (t) => {
-    const [port] = await freePorts(1);
-    const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
-    const options = [...serve, "--data", join(folder, name), "--machine", file];
-    let log = "";
-    const start = async () => {
-      const child = spawn(process.execPath, ["--max-old-space-size=80", BIN, ...options]);
-      t.after(() => child.kill("SIGKILL"));
-      child.stderr.on("data", (bytes) => (log += bytes));
-      await Promise.race([once(child.stdout, "data"), once(child, "close").then(() => assert.fail(log))]);
-      return child;
-    };
-    const first = await start();
-    const q = connect([`127.0.0.1:${port}`]);
-    t.after(() => q.close());
-    const isAccepted = (index: number) =>
-      write(q, index).then(
-        () => true,
-        (error) => error.code !== "MEMORY_FULL" && assert.fail(`${error.message}\n${log}`),
-      );
-    let count = 0;
-    while (await isAccepted(count)) count++;
-    assert.match(log, /memory-low.*memory-full/s);
-    first.kill("SIGKILL");
-    await once(first, "close");
-    await start();
-    await clear(q, count);
-    while (!(await isAccepted(0)));
-  });
+  test(
+    `a heap that is filled by ${name}: the node warns, refuses, restarts, and accepts writes once data is deleted`,
+    { timeout: 120_000 },
+    async (t) => {
+      const [port] = await freePorts(1);
+      const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
+      const options = [...serve, "--data", join(folder, name), "--machine", file];
+      let log = "";
+      const start = async () => {
+        const child = spawn(process.execPath, ["--max-old-space-size=80", BIN, ...options]);
+        t.after(() => child.kill("SIGKILL"));
+        child.stderr.on("data", (bytes) => (log += bytes));
+        await Promise.race([once(child.stdout, "data"), once(child, "close").then(() => assert.fail(log))]);
+        return child;
+      };
+      const first = await start();
+      const q = connect([`127.0.0.1:${port}`]);
+      t.after(() => q.close());
+      const isAccepted = (index: number) =>
+        write(q, index).then(
+          () => true,
+          (error) => error.code !== "MEMORY_FULL" && assert.fail(`${error.message}\n${log}`),
+        );
+      let count = 0;
+      while (await isAccepted(count)) count++;
+      assert.match(log, /memory-low.*memory-full/s);
+      first.kill("SIGKILL");
+      await once(first, "close");
+      await start();
+      await clear(q, count);
+      while (!(await isAccepted(0)));
+    },
+  );
 }

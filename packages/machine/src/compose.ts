@@ -122,6 +122,7 @@ class ComposedMachine implements Composite {
       for (const activation of remaining) this.#activate(activation);
       this.#clockStep();
       this.#applyCommands(commands, reply);
+      for (const { machine } of this.#activeMachines.all) machine.forgetUndo?.();
     } finally {
       this.#calls.end();
     }

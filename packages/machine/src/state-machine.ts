@@ -54,6 +54,8 @@ export interface StateMachine<S extends Shape> {
    * Without this method, the command stays applied, and its result is dropped.
    */
   undo?(): void;
+  /** Called after each batch. Drops what `undo` would need, so that deleted data is freed. */
+  forgetUndo?(): void;
   /**
    * Returns whether `command` would make the present state larger, without changing it. While the
    * memory of a node is full, the leader refuses such commands with `MEMORY_FULL`. Without this

@@ -27,13 +27,6 @@ const FIRED_MAX = 1_000;
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
 
-/**
- * What `undo` needs: the key of the last command, and its content before. `undo` follows `apply` at
- * once, so one for all machines is enough. One for each would keep a decoded state for every group.
- */
-let lastKey = "";
-let lastContent: KeyState<unknown> | undefined;
-
 /** What a keyed machine consists of. */
 export interface KeyedMachineParts<State, Command, Result, Query, Answer> {
   readonly definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
@@ -68,6 +61,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   readonly #watches = new Map<string, StateWatches<State>>();
   /** For busy keys of an older version, by `StateCell.decoded`. */
   readonly #conversions = new WeakMap<object, Conversion<State>>();
+  /** The key of the last command, and its content before that command, for `undo`. */
+  #lastKey = "";
+  #lastContent: KeyState<State> | undefined;
 
   /** @throws QuorateError `LOG_OLDER` if this release cannot convert some of the keys. */
   constructor(parts: KeyedMachineParts<State, Command, Result, Query, Answer>, head: KeyedHead, version: number) {
@@ -91,8 +87,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
     const [next, result] = this.#reducer.apply(state, command, at);
-    lastKey = key;
-    lastContent = before;
+    this.#lastKey = key;
+    this.#lastContent = before;
     // A key whose state is still the initial one needs no memory.
     if (before === undefined && next.state === state) return result;
     const sessions = before?.sessions ?? NO_SESSIONS;
@@ -103,8 +99,13 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   undo(): void {
-    const stored = this.#states.get(lastKey);
-    this.#set(lastKey, stored, this.#read(stored), lastContent as KeyState<State> | undefined);
+    const stored = this.#states.get(this.#lastKey);
+    this.#set(this.#lastKey, stored, this.#read(stored), this.#lastContent);
+  }
+
+  forgetUndo(): void {
+    this.#lastKey = "";
+    this.#lastContent = undefined;
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
@@ -272,8 +273,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     }
     // Only now, because a command that throws must not have changed anything.
     for (const change of changes) change();
-    lastKey = "";
-    lastContent = undefined;
+    this.forgetUndo();
     return failed;
   }
 

@@ -95,6 +95,10 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     return result;
   }
 
+  forgetUndo(): void {
+    this.#previous = this.#current;
+  }
+
   undo(): void {
     this.#replaceState(this.#previous);
   }
