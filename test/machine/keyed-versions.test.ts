@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compose, decodeCbor, encodeCbor, fromReducer, keyed, type KeyedOutdatedAnswer } from "@quorate/machine";
+import { keyed as keyedOfOtherCopy } from "quorate";
 import { restored } from "./log-of-machines.ts";
 import { OneReducer } from "./one-reducer.ts";
 
@@ -102,6 +103,11 @@ for (const [what, next] of LOST) {
     assert.deepEqual([install(wallets, next), wallets.call(5, "cold")], [[], 1005]);
   });
 }
+
+test("the refusal of a machine from another copy of the package is not taken for damage", () => {
+  const next = keyedOfOtherCopy(release(2, 2, { sum: 0 }));
+  assert.throws(() => restored(compose([next]), upgraded().image()), { code: "LOG_OLDER" });
+});
 
 test("a lost step is noticed even if it leaves the initial state as it is", () => {
   const wallets = upgraded(release(2, 1, 100, (state) => (state === 100 ? state : toObject(state))));

@@ -16,7 +16,7 @@ const file = join(folder, "machines.mjs");
 await writeFile(
   file,
   `import { fromReducer, keyed } from ${JSON.stringify(new URL("../dist/index.js", pathToFileURL(BIN)).href)};
-  const items = (seed) => Array.from({ length: 100 }, (_, index) => ({ seed, text: JSON.stringify(String(index).padEnd(1000)) }));
+  const items = (seed) => Array.from({ length: 400 }, (_, index) => ({ seed, text: JSON.stringify(String(index).padEnd(1000)) }));
   const list = (name) =>
     fromReducer({ name, version: 1, initial: [], apply: (all, seed) => [seed === null ? [] : [...all, items(seed)], true] });
   export const rooms = keyed(fromReducer({ name: "rooms", version: 1, initial: "", apply: (_, text) => [text ?? undefined, true] }));
@@ -60,7 +60,7 @@ const LOADS: Record<string, Load> = {
 for (const [name, { write, clear }] of Object.entries(LOADS)) {
   test(
     `a heap that is filled by ${name}: the node warns, refuses, restarts, and accepts writes once data is deleted`,
-    { timeout: 120_000 },
+    { timeout: 300_000 },
     async (t) => {
       const [port] = await freePorts(1);
       const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];

@@ -294,6 +294,11 @@ class ImageReader {
     } catch (cause) {
       if (isResourceFailure(cause)) throw outOfResources(section.name, cause);
       if (cause instanceof QuorateError) throw cause;
+      // The file of a machine may import another copy of this package. Its refusal is no damage.
+      if (cause instanceof Error && cause.name === "QuorateError") {
+        const { code, outcome, message, detail } = cause as QuorateError;
+        throw new QuorateError(code, outcome, message, detail, null, cause);
+      }
       throw corruptImage(`machine "${section.name}" refuses its part (${describeThrown(cause)})`, cause);
     }
     this.#sections.shift();
