@@ -1,7 +1,6 @@
 import { QuorateError, type RequestId } from "./errors.ts";
 import { TextCache } from "./text-cache.ts";
 import { plainBytes } from "./plain-bytes.ts";
-import { SESSION_MACHINE } from "./session/command.ts";
 import { xxh32 } from "./xxh32.ts";
 
 /** One request in a batch. */
@@ -46,12 +45,14 @@ export interface Batch {
   readonly activations: readonly Activation[];
 }
 
+const NOTE_MACHINE = "session";
+
 /**
  * Returns the activation that carries `note` from the leader to the replicas. It activates version 1
  * of "session", which is in force in every log that has begun. So it changes nothing in any release.
  */
 export function noteActivation(note: Uint8Array): Activation {
-  return { machine: SESSION_MACHINE, version: 1, image: note };
+  return { machine: NOTE_MACHINE, version: 1, image: note };
 }
 
 /** Returns the note in a batch (see `noteActivation`); null if it has none. */
@@ -60,7 +61,7 @@ export function findNote(batch: Uint8Array): Uint8Array | null {
 }
 
 function isNote({ machine, image }: Activation): boolean {
-  return machine === SESSION_MACHINE && image.length > 0;
+  return machine === NOTE_MACHINE && image.length > 0;
 }
 
 /** The longest machine address (the name and the needed version), in characters. */

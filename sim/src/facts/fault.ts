@@ -63,6 +63,7 @@ export const FAULT_KINDS = [
   "wipe",
   "members-return",
   "candidate-removed",
+  "short-stack",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

@@ -172,13 +172,20 @@ const THEMES: readonly Theme[] = [
   },
   // Machines are overloaded and run out of resources.
   {
-    probability: 0.06,
+    probability: 0.04,
     kinds: ["starve", "shortage", "disk-full", "disk-stall", "pause", "client-starved", "client-burst"],
     otherKindsProbability: 0.05,
     gapsMs: [400, 800, 1500],
   },
+  // Commands fail on all or some replicas, while these restart.
+  {
+    probability: 0.04,
+    kinds: ["short-stack", "power-loss", "disk-stall"],
+    otherKindsProbability: 0.03,
+    gapsMs: [400, 800],
+  },
   // All kinds.
-  { probability: 0.07, kinds: [], otherKindsProbability: 0.5, gapsMs: [250, 600, 1500, 4000] },
+  { probability: 0.05, kinds: [], otherKindsProbability: 0.5, gapsMs: [250, 600, 1500, 4000] },
 ];
 
 function themeOf(seed: number): Theme {

@@ -8,6 +8,7 @@ import * as disk from "./disk.ts";
 import * as greedy from "./greedy.ts";
 import * as leader from "./leader.ts";
 import * as link from "./link.ts";
+import * as machine from "./machine.ts";
 import * as members from "./members.ts";
 import * as partition from "./partition.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
@@ -75,6 +76,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   wipe: disk.wipe,
   "members-return": members.membersReturn,
   "candidate-removed": members.candidateRemoved,
+  "short-stack": machine.shortStack,
 };
 
 /** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */

@@ -14,7 +14,7 @@ import type {
 /** Observes the steps of one replica. */
 export interface StepObserver {
   /** Called before a batch is applied. */
-  began(batch: Uint8Array): void;
+  began(batch: Uint8Array, slot: number): void;
   /** Called with the outcome of each request of a step, before the client receives it. */
   settled(request: RequestId, settlement: Settlement, revisionBefore: number): void;
   /** Called after a step that brought a new version of a machine into force. */
@@ -66,7 +66,7 @@ export class ObservedComposite implements Composite {
   }
 
   step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void {
-    this.#observer.began(batch);
+    this.#observer.began(batch, place?.slot ?? 0);
     const before = this.#inner.revision;
     this.#inner.step(
       batch,

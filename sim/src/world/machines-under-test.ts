@@ -2,6 +2,7 @@ import { KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type MachineDefinition, RANGES_MACHINE, type Shape } from "@quorate/machine";
 import type { RunConfig } from "../facts/config.ts";
+import { withShortStacks } from "./short-stacks.ts";
 
 /** The state machines that run in the log of one group. */
 export interface LogMachines {
@@ -58,7 +59,7 @@ export function machinesOfRelease(
   }
   byName.delete(RANGES_MACHINE);
   const [store, locks, ...machines] = byName.values();
-  return { services: [store!, locks!], machines };
+  return { services: [store!, locks!], machines: machines.map(withShortStacks) };
 }
 
 function unkeyed(machine: MachineDefinition<Shape>): MachineDefinition<Shape> {

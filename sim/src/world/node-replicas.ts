@@ -10,6 +10,7 @@ import { ObservedComposite } from "../ghost/observed-composite.ts";
 import type { CatalogChecker } from "../invariants/catalog.ts";
 import { ObservedReplica } from "./observed-replica.ts";
 import { quorumZoneOf, ruleOf } from "./quorum-rule.ts";
+import type { ShortStacks } from "./short-stacks.ts";
 
 /** The parts of the simulated world that the replicas of a node use. */
 export interface NodeReplicasWorld {
@@ -17,6 +18,7 @@ export interface NodeReplicasWorld {
   readonly observer: Observer;
   readonly report: Report;
   readonly catalog: CatalogChecker;
+  readonly shortStacks: ShortStacks;
 }
 
 /** Options of {@link NodeReplicas}. */
@@ -38,6 +40,8 @@ export class NodeReplicas {
   readonly #serving = new Map<number, Replica>();
   /** The batch that a replica of this process applied last. */
   #batch: Uint8Array = NO_BYTES;
+  /** By group: the slot that its replica began to apply last. */
+  readonly #slots = new Map<number, number>();
 
   constructor(world: NodeReplicasWorld, options: NodeReplicasOptions) {
     this.#world = world;
@@ -61,18 +65,24 @@ export class NodeReplicas {
 
   /** See `NodeHooks.beforeOpen`. */
   beforeOpen(options: ReplicaOptions): ReplicaOptions {
-    const { observer, catalog } = this.#world;
+    const { observer, catalog, shortStacks } = this.#world;
     const { node, onUpgraded } = this.#options;
     const { group, members, onLeft } = options;
     catalog.replicaOpens(node, group, members.voters);
     const observed = new ObservedReplica(node, group, observer);
     this.#observed.set(group, observed);
+    let highestSlot = 0;
     const machine = new ObservedComposite(options.machine, {
-      began: (bytes) => {
+      began: (bytes, slot) => {
         this.#batch = bytes;
+        this.#slots.set(group, slot);
+        highestSlot = Math.max(highestSlot, slot);
+        shortStacks.batchBegins(node, group, slot, bytes);
       },
-      settled: (request, settlement, revisionBefore) =>
-        observer.settled(node, request, settlement, revisionBefore, group),
+      settled: (request, settlement, revisionBefore) => {
+        // After a failed step, the replica may apply earlier slots again to rebuild its state.
+        if (this.#slots.get(group) === highestSlot) observer.settled(node, request, settlement, revisionBefore, group);
+      },
       upgraded: () => {
         const replica = this.find(group);
         if (replica !== null) onUpgraded(replica);
@@ -94,6 +104,8 @@ export class NodeReplicas {
 
   reportFault(fault: MachineFault): void {
     const { node, machines } = this.#options;
+    const group = fault.request?.group ?? 1;
+    if (fault.during === "apply" && this.#world.shortStacks.isSkip(node, group, this.#slots.get(group) ?? 0)) return;
     this.#world.report("X3", `node ${node}: ${describeMachineFault(fault, this.#batch, machines)}`);
   }
 

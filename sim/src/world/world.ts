@@ -25,6 +25,7 @@ import { hasPlacement, Placement, zoneNameOf } from "./placement.ts";
 import { RelayLedger } from "./relay-ledger.ts";
 import { RollingHash } from "./rolling-hash.ts";
 import type { SimulatedClient } from "./simulated-client.ts";
+import { ShortStacks } from "./short-stacks.ts";
 import { SimulatedGroup } from "./simulated-group.ts";
 import { SimulatedNode } from "./simulated-node.ts";
 import { StrayFrames } from "./stray-frames.ts";
@@ -95,6 +96,7 @@ export class World {
   readonly report: Report = (invariant, witness) => {
     this.violation ??= { invariant, witness, atMs: this.time.nowMs };
   };
+  readonly shortStacks: ShortStacks = new ShortStacks(this.report);
   readonly relays: RelayLedger = new RelayLedger(this.report);
   /** Fires when a node sends a frame. */
   readonly #framesTrigger = new Trigger<{ readonly sender: SimulatedNode; readonly parts: readonly FramePart[] }>();
@@ -295,7 +297,9 @@ export class World {
     this.hash.add(client.id);
     const event = EVENTS_BY_ERROR[error.code];
     if (event !== undefined) this.coverage.hit(event);
-    if (error.outcome === "applied") this.report("X3", `${what}: ${error.message}`);
+    // `ShortStacks` checks the commands that the replicas have skipped.
+    const wasSkipped = error.message.includes("the command was skipped");
+    if (error.outcome === "applied" && !wasSkipped) this.report("X3", `${what}: ${error.message}`);
     this.groups[group - MAIN_GROUP]!.checks?.failed(error, what);
   }
 

@@ -10,6 +10,7 @@ import { Scene } from "./scene.ts";
  * of runs and histories.
  */
 const ELSEWHERE = [
+  "D8",
   "G10",
   "G7",
   "J1",

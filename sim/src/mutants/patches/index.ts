@@ -68,6 +68,7 @@ import { catalogWrong } from "./66-catalog-wrong.ts";
 import { reducersChanged } from "./67-reducers-changed.ts";
 import { backupLacksWrites } from "./68-backup-lacks-writes.ts";
 import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
+import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -140,4 +141,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...reducersChanged,
   ...backupLacksWrites,
   ...tokenNotWithdrawn,
+  ...stepSkippedEarly,
 ];
