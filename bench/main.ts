@@ -1,3 +1,4 @@
+// npm run bench -- peers [--rounds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- engine|apply [--seconds N] [--value-bytes N] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
 // npm run bench -- sim [--seconds N] [--json]
@@ -34,6 +35,7 @@ import { measureKills } from "./kills.ts";
 import { measureLogSize } from "./log-size.ts";
 import { memoryUse } from "./memory.ts";
 import { pageCost } from "./page-cost.ts";
+import { comparePeers } from "./peers/compare.ts";
 import { recoverTimes } from "./recover.ts";
 import { measureRepair } from "./repair.ts";
 import { measureSilentLeader } from "./silent-leader.ts";
@@ -60,6 +62,9 @@ const { values, positionals } = parseArgs({
     rest: { type: "string" },
     "load-percent": { type: "string" },
     "repair-after": { type: "string" },
+    only: { type: "string" },
+    against: { type: "string" },
+    plot: { type: "string" },
     kill: { type: "boolean", default: false },
     folder: { type: "string", default: "." },
     json: { type: "boolean", default: false },
@@ -87,6 +92,16 @@ const MEBI = 1_024 * 1_024;
 
 /** The measurement for each name that the command line accepts. */
 const benches: Readonly<Record<string, () => Promise<object> | object>> = {
+  peers: () =>
+    comparePeers({
+      folder,
+      rounds: numberOr("rounds", 3),
+      keys: numberOr("keys", 10_000),
+      valueBytes,
+      only: values.only?.split(",") ?? [],
+      against: values.against,
+      plot: values.plot,
+    }),
   engine: () => ({ valueBytes, rates: engineRates(seconds, valueBytes) }),
   apply: () => applyCost(seconds, valueBytes),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),

@@ -1,0 +1,120 @@
+// The load on etcd, through its own client: `etcd-load PLAN`. See `Plan` in ../systems.ts.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"sort"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/clientv3/concurrency"
+)
+
+type step struct {
+	Callers int
+	Seconds float64
+}
+
+type plan struct {
+	Operation                     string
+	Endpoints                     []string
+	Connections, Keys, ValueBytes int
+	Steps                         []step
+}
+
+type call func(caller int, key string) error
+
+var ctx = context.Background()
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		log.Fatal(err)
+	}
+	return value
+}
+
+// Quorate's client talks to the leader, so this one does too.
+func findLeader(endpoints []string) string {
+	client := must(clientv3.New(clientv3.Config{Endpoints: endpoints}))
+	defer client.Close()
+	for _, endpoint := range endpoints {
+		if status := must(client.Status(ctx, endpoint)); status.Leader == status.Header.MemberId {
+			return endpoint
+		}
+	}
+	panic("etcd has no leader")
+}
+
+func connect(p plan, leader string) call {
+	client := must(clientv3.New(clientv3.Config{Endpoints: []string{leader}}))
+	value := strings.Repeat("x", p.ValueBytes)
+	switch p.Operation {
+	case "put":
+		return func(_ int, key string) error { _, err := client.Put(ctx, key, value); return err }
+	case "get":
+		return func(_ int, key string) error { _, err := client.Get(ctx, key); return err }
+	case "lock":
+		session := must(concurrency.NewSession(client))
+		return func(caller int, _ string) error {
+			mutex := concurrency.NewMutex(session, fmt.Sprint("lock-", caller))
+			if err := mutex.Lock(ctx); err != nil {
+				return err
+			}
+			return mutex.Unlock(ctx)
+		}
+	}
+	panic("unknown operation " + p.Operation)
+}
+
+var nextKey int64
+
+func run(s step, calls []call, keys int) map[string]float64 {
+	var all []float64
+	var guard sync.Mutex
+	var callers sync.WaitGroup
+	start := time.Now()
+	for caller := 0; caller < s.Callers; caller++ {
+		callers.Add(1)
+		go func(caller int) {
+			defer callers.Done()
+			var latencies []float64
+			for sent := start; sent.Sub(start).Seconds() < s.Seconds; sent = time.Now() {
+				key := fmt.Sprint("key-", atomic.AddInt64(&nextKey, 1)%int64(keys))
+				must(0, calls[caller%len(calls)](caller, key))
+				latencies = append(latencies, 1000*time.Since(sent).Seconds())
+			}
+			guard.Lock()
+			defer guard.Unlock()
+			all = append(all, latencies...)
+		}(caller)
+	}
+	callers.Wait()
+	seconds := time.Since(start).Seconds()
+	sort.Float64s(all)
+	return map[string]float64{
+		"count": float64(len(all)), "seconds": seconds, "p50Ms": all[len(all)/2], "p99Ms": all[len(all)*99/100],
+	}
+}
+
+func main() {
+	var p plan
+	must(0, json.Unmarshal([]byte(os.Args[1]), &p))
+	leader := findLeader(p.Endpoints)
+	calls := make([]call, p.Connections)
+	for index := range calls {
+		calls[index] = connect(p, leader)
+	}
+	for _, s := range p.Steps {
+		fmt.Println(string(must(json.Marshal(run(s, calls, p.Keys)))))
+	}
+	// The benchmark still reads the CPU time of this process, and then ends it.
+	must(io.ReadAll(os.Stdin))
+}

@@ -1,0 +1,76 @@
+// The load on Quorate or on the bare program: `node node-load.mjs PLAN`. See `Plan` in systems.ts.
+// It is JavaScript, so that no loader for TypeScript competes with a cold cluster.
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { createHistogram } from "node:perf_hooks";
+import { pathToFileURL } from "node:url";
+import { WebSocket } from "ws";
+
+/** @type {import("./systems.ts").Plan} */
+const { operation, endpoints, connections, steps, keys, valueBytes, checkout } = JSON.parse(process.argv[2] ?? "");
+const value = new Uint8Array(valueBytes).fill(120);
+
+/** @typedef {(caller: number, key: string) => Promise<unknown>} Call */
+
+/** @param {string} folder @returns {Promise<Call>} */
+async function connectQuorate(folder) {
+  const { kv, lock, keyed } = createRequire(join(folder, "package.json"))("quorate").connect(endpoints);
+  if (operation === "put") return (_, key) => kv.put(key, value);
+  if (operation === "get") return (_, key) => kv.get(key);
+  if (operation === "lock") return (caller) => lock.withLock(`lock-${caller}`, () => undefined);
+  const rooms = keyed((await import(pathToFileURL(join(folder, "bench/values-machine.mjs")).href)).keyedValues);
+  const text = "x".repeat(valueBytes);
+  return (_, key) => rooms.at(key).call(text);
+}
+
+/** Like Quorate's client, this sends all calls of one turn as one message. @returns {Promise<Call>} */
+async function connectBare() {
+  const socket = new WebSocket(`ws://${endpoints[0]}`, { perMessageDeflate: false });
+  await once(socket, "open");
+  /** @typedef {{ parts: Uint8Array[], resolvers: ((nothing: null) => void)[] }} Message */
+  /** @type {Message[]} */
+  const unanswered = [];
+  /** @type {Message | null} */
+  let next = null;
+  socket.on("message", () => unanswered.shift()?.resolvers.forEach((resolve) => resolve(null)));
+  const begin = () => {
+    /** @type {Message} */
+    const message = { parts: [], resolvers: [] };
+    setImmediate(() => {
+      next = null;
+      unanswered.push(message);
+      socket.send(Buffer.concat(message.parts));
+    });
+    return message;
+  };
+  return (_, key) =>
+    new Promise((resolve) => {
+      next ??= begin();
+      next.parts.push(Buffer.from(key), value);
+      next.resolvers.push(resolve);
+    });
+}
+
+const calls = await Promise.all(
+  Array.from({ length: connections }, () => (checkout === undefined ? connectBare() : connectQuorate(checkout))),
+);
+let nextKey = 0;
+for (const { callers, seconds } of steps) {
+  const latencies = createHistogram();
+  const startMs = performance.now();
+  const repeat = async (/** @type {unknown} */ _, /** @type {number} */ caller) => {
+    const call = /** @type {Call} */ (calls[caller % connections]);
+    for (let nowMs = startMs; nowMs < startMs + 1_000 * seconds;) {
+      const sentMs = nowMs;
+      await call(caller, `key-${nextKey++ % keys}`);
+      nowMs = performance.now();
+      latencies.record(Math.ceil(1_000 * (nowMs - sentMs)) || 1);
+    }
+  };
+  await Promise.all(Array.from({ length: callers }, repeat));
+  const [p50Ms, p99Ms] = [50, 99].map((percent) => latencies.percentile(percent) / 1_000);
+  console.log(JSON.stringify({ count: latencies.count, seconds: (performance.now() - startMs) / 1_000, p50Ms, p99Ms }));
+}
+// The benchmark still reads the CPU time of this process, and then ends it.
+process.stdin.resume();

@@ -1,0 +1,166 @@
+/** Starts three nodes of each system that the benchmark compares, and runs a load on them. */
+import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import * as quorate from "quorate";
+import { pause } from "../../packages/cli/src/load.ts";
+import { cpuMicros } from "../cpu-time.ts";
+
+export interface Load {
+  readonly operation: "put" | "get" | "lock" | "call";
+  readonly connections: number;
+  /** The number of keyed groups, for `call`. */
+  readonly groups?: number;
+  readonly keys: number;
+  readonly valueBytes: number;
+  /** Each caller makes one call after the other. */
+  readonly steps: readonly { readonly callers: number; readonly seconds: number }[];
+}
+
+/** The argument of a load process, as JSON. The process prints a line of JSON after each step. */
+export interface Plan extends Load {
+  readonly endpoints: readonly string[];
+  /** The built checkout of Quorate whose client is used. */
+  readonly checkout?: string;
+}
+
+export interface StepResult {
+  readonly opsPerSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** Of the nodes and the load together; NaN without `/proc`. */
+  readonly cpuMicrosPerOp: number;
+}
+
+interface Nodes {
+  readonly endpoints: readonly string[];
+  readonly pids: readonly number[];
+  stop(): Promise<unknown>;
+}
+
+export interface System {
+  readonly loadCommand: readonly [string, ...string[]];
+  readonly checkout?: string;
+  /** Resolves when the nodes serve, with their data in the empty `folder`. */
+  start(folder: string, load: Load): Promise<Nodes>;
+}
+
+const here = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+const NODE_LOAD = [process.execPath, here("node-load.mjs")] as const;
+const ETCD_START_MS = 30_000;
+
+export function quorateOf(checkout: string): System {
+  const { startTestCluster, connect } = createRequire(join(checkout, "package.json"))("quorate") as typeof quorate;
+  return {
+    loadCommand: NODE_LOAD,
+    checkout,
+    async start(folder, { groups }) {
+      const keyed = groups === undefined ? {} : { groups, machines: [join(checkout, "bench/values-machine.mjs")] };
+      const cluster = await startTestCluster({ folder, ...keyed });
+      await using client = connect(cluster.endpoints);
+      await client.kv.put("ready", "");
+      const pids = cluster.nodes.map((node) => cluster.pid(node));
+      return { endpoints: cluster.endpoints, pids, stop: () => cluster.stop() };
+    },
+  };
+}
+
+export const bare: System = {
+  loadCommand: NODE_LOAD,
+  async start(folder) {
+    const ports = (await quorate.freePorts(3)).map(String);
+    const children: ChildProcess[] = [];
+    for (const index of [2, 1, 0]) {
+      const args = [here("bare-node.mjs"), join(folder, `log-${index}`), ...(index === 0 ? ports : [ports[index]!])];
+      const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit"] });
+      children.push(child);
+      await once(child.stdout, "readable");
+    }
+    return nodesOf(children, [`127.0.0.1:${ports[0]}`]);
+  },
+};
+
+/** Compiles the load into `folder`. Returns the reason instead if etcd or its client is missing. */
+export function findEtcd(folder: string): System | string {
+  const packages = "install Debian's etcd-server, golang-go and golang-etcd-server-dev";
+  if (spawnSync("etcd", ["--version"]).status !== 0) return `etcd does not start: ${packages}`;
+  const program = join(folder, "etcd-load");
+  const env = { GOPATH: "/usr/share/gocode", ...process.env, GO111MODULE: "off" };
+  const built = spawnSync("go", ["build", "-o", program], { cwd: here("etcd-load"), env, encoding: "utf8" });
+  if (built.status !== 0) return `its client does not compile (${built.error?.message ?? built.stderr}): ${packages}`;
+  return { loadCommand: [program], start: startEtcd };
+}
+
+async function startEtcd(folder: string): Promise<Nodes> {
+  const urls = (await quorate.freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
+  const [clients, peers] = [urls.slice(0, 3), urls.slice(3)];
+  const children = clients.map((client, index) => {
+    const flags = {
+      name: index,
+      "data-dir": join(folder, String(index)),
+      "listen-client-urls": client,
+      "advertise-client-urls": client,
+      "listen-peer-urls": peers[index],
+      "initial-advertise-peer-urls": peers[index],
+      "initial-cluster": peers.map((peer, name) => `${name}=${peer}`).join(","),
+      logger: "zap",
+      "log-level": "fatal",
+    };
+    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+    return spawn("etcd", args, { stdio: ["ignore", "ignore", "inherit"] });
+  });
+  const nodes = nodesOf(children, clients);
+  const signal = AbortSignal.timeout(ETCD_START_MS);
+  for (const client of clients) {
+    for (;;) {
+      const answer = await fetch(`${client}/health`, { signal }).catch((error: unknown) => error);
+      if (answer instanceof Response && answer.ok) break;
+      if (signal.aborted) {
+        await nodes.stop();
+        throw new Error(`etcd at ${client} did not become healthy`, { cause: answer });
+      }
+      await pause(50);
+    }
+  }
+  return nodes;
+}
+
+function nodesOf(children: readonly ChildProcess[], endpoints: readonly string[]): Nodes {
+  return { endpoints, pids: children.map(({ pid }) => pid!), stop: () => Promise.all(children.map(kill)) };
+}
+
+async function kill(child: ChildProcess): Promise<void> {
+  if (child.exitCode === null && child.signalCode === null && child.kill("SIGKILL")) await once(child, "exit");
+}
+
+/** Runs `load` on new nodes, and returns a result for each step. Throws if a call fails. */
+export async function measure(system: System, load: Load, folder: string): Promise<StepResult[]> {
+  const nodes = await system.start(folder, load);
+  const { checkout, loadCommand } = system;
+  const plan: Plan = { ...load, endpoints: nodes.endpoints, ...(checkout === undefined ? {} : { checkout }) };
+  const child = spawn(loadCommand[0], [...loadCommand.slice(1), JSON.stringify(plan)], {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  const readCpu = (): number => [...nodes.pids, child.pid!].reduce((sum, pid) => sum + (cpuMicros(pid) ?? NaN), 0);
+  const results: StepResult[] = [];
+  try {
+    let cpuBefore = readCpu();
+    for await (const line of createInterface({ input: child.stdout })) {
+      const cpu = readCpu();
+      const { count, seconds, p50Ms, p99Ms } = JSON.parse(line) as Record<
+        "count" | "seconds" | "p50Ms" | "p99Ms",
+        number
+      >;
+      results.push({ opsPerSecond: count / seconds, p50Ms, p99Ms, cpuMicrosPerOp: (cpu - cpuBefore) / count });
+      cpuBefore = cpu;
+      if (results.length === load.steps.length) return results;
+    }
+    throw new Error(`the load "${load.operation}" failed in step ${results.length + 1}`);
+  } finally {
+    await kill(child);
+    await nodes.stop();
+  }
+}
