@@ -24,7 +24,7 @@ export const reducersChanged: readonly Mutant[] = [
         replacement: "    if (at.revision > 0) throw this.#stalled(current, at);",
       },
     ],
-    expects: ["D6", "J6"],
+    expects: ["X3", "D6", "J6"],
     revealedBy: "contention",
   },
 ];
