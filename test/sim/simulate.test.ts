@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Caller, decodeCbor, encodeCbor, fromReducer, QuorateError } from "@quorate/machine";
+import { type Caller, decodeCbor, encodeCbor, fromReducer, keyed, QuorateError } from "@quorate/machine";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -174,4 +174,20 @@ test("a machine of yours may be named like one of this project: it is not taken 
   };
   const { failure } = await simulate({ machine, clients: [client], faults: [], seconds: 2, nodes: 3, seeds: 1 });
   assert.equal(failure, null);
+});
+
+test("a keyed machine answers the caller that clients get", async () => {
+  const machine = keyed(counter((sum, by) => sum + by));
+  const add = async (caller: Caller): Promise<number> =>
+    decodeCbor((await caller.call("counter", machine.codecs.command.encode(["key", 2]))).bytes) as number;
+  const { failure } = await simulate({
+    machine,
+    clients: [async (caller) => void (await add(caller))],
+    invariants: [async (caller) => ((await add(caller)) === 4 ? null : "a command is missing")],
+    faults: [],
+    seeds: 1,
+    seconds: 1,
+    nodes: 3,
+  });
+  assert.equal(failure, null, failure?.witness);
 });

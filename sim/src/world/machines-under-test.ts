@@ -1,4 +1,3 @@
-import { KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type MachineDefinition, RANGES_MACHINE, type Shape } from "@quorate/machine";
 import type { RunConfig } from "../facts/config.ts";
@@ -35,7 +34,7 @@ export const MAIN_GROUP = 1;
 
 /** The state machines of one release, in the form in which a node gets them. */
 interface NodeMachines {
-  /** The store and the locks. */
+  /** The locks, which the placement controllers need. The store is one of `machines`, if it is under test. */
   readonly services: readonly MachineDefinition<Shape>[];
   readonly machines: readonly MachineDefinition<Shape>[];
 }
@@ -49,17 +48,14 @@ export function machinesOfRelease(
   { groups }: Pick<RunConfig, "groups">,
   isNext: boolean,
 ): NodeMachines {
-  const byName = new Map<string, MachineDefinition<Shape>>([
-    [KV_NAME, kvMachine() as MachineDefinition<Shape>],
-    [LOCK_MACHINE, lockMachine as MachineDefinition<Shape>],
-  ]);
+  const byName = new Map<string, MachineDefinition<Shape>>([[LOCK_MACHINE, lockMachine as MachineDefinition<Shape>]]);
   for (let group = MAIN_GROUP; group <= groups; group++) {
     const { machines, next } = machinesOf(group);
     for (const machine of isNext ? next : machines) byName.set(machine.name, groups === 1 ? unkeyed(machine) : machine);
   }
   byName.delete(RANGES_MACHINE);
-  const [store, locks, ...machines] = byName.values();
-  return { services: [store!, locks!], machines: machines.map(withShortStacks) };
+  const [locks, ...machines] = byName.values();
+  return { services: [locks!], machines: machines.map(withShortStacks) };
 }
 
 function unkeyed(machine: MachineDefinition<Shape>): MachineDefinition<Shape> {
