@@ -94,6 +94,7 @@ class ComposedMachine implements Composite {
     this.revision = position.revision;
     this.logTimeMs = position.logTimeMs;
     this.digest = position.digest;
+    if (machines.all.some(({ definition }) => settings.auditedOften.has(definition.name))) this.auditedChanges = 1;
   }
 
   get versions(): ReadonlyMap<string, number> {
@@ -121,8 +122,12 @@ class ComposedMachine implements Composite {
     try {
       for (const activation of remaining) this.#activate(activation);
       this.#clockStep();
+      const failure = this.#calls.takePostponed();
+      if (failure !== null) throw this.#resumable(failure, () => this.#applyCommands(commands, reply));
       this.#applyCommands(commands, reply);
       for (const { machine } of this.#activeMachines.all) machine.forgetUndo?.();
+    } catch (thrown) {
+      throw this.#calls.takePostponed() ?? thrown;
     } finally {
       this.#calls.end();
     }
@@ -236,9 +241,14 @@ class ComposedMachine implements Composite {
         settlement = command.request.session === 0 ? this.#openSession(command) : this.#applyOnce(command);
       } catch (thrown) {
         if (thrown instanceof CallFailure && this.#hasChangedNothing(thrown.call))
-          thrown.resume = (skipped) => this.#resume(thrown.call, commands.slice(index), reply, skipped);
+          thrown.resume = (skipped) =>
+            this.#resume(skipped, () =>
+              this.#reply(this.#skipCommand(thrown.call, command.request), commands.slice(index), reply),
+            );
         throw thrown;
       }
+      const failure = this.#calls.takePostponed();
+      if (failure !== null) throw this.#resumable(failure, () => this.#reply(settlement, commands.slice(index), reply));
       this.digest = digestReply(this.digest, command.request, settlement);
       reply(command.request, settlement);
     }
@@ -251,16 +261,36 @@ class ComposedMachine implements Composite {
     );
   }
 
-  /** Skips `call`, at which the first of `commands` has failed, and applies the others. */
-  #resume(call: MachineCall, commands: readonly BatchCommand[], reply: OnReply, skipped: readonly number[]): void {
-    const { request } = commands[0]!;
+  #skipCommand(call: MachineCall, request: RequestId): Settlement {
     const settlement = this.#settleSkipped(call, request);
     this.#table.storeSettlement(this.#table.getForUpdate(request.session)!, request.number, settlement);
+    return settlement;
+  }
+
+  /** Replies to the first of `commands`, and applies the others. */
+  #reply(settlement: Settlement, commands: readonly BatchCommand[], reply: OnReply): void {
+    const { request } = commands[0]!;
     this.digest = digestReply(this.digest, request, settlement);
     reply(request, settlement);
+    this.#applyCommands(commands.slice(1), reply);
+  }
+
+  /** A postponed failure leaves the state as a skip would, so only `applyRest` remains to be done. */
+  #resumable(failure: CallFailure, applyRest: () => void): CallFailure {
+    failure.resume = (skipped) => {
+      const { machine, during } = failure.call;
+      this.#noteFault(machine, during, skippedCall());
+      this.#resume(skipped, applyRest);
+    };
+    return failure;
+  }
+
+  #resume(skipped: readonly number[], applyRest: () => void): void {
     this.#calls.skipped = skipped;
     try {
-      this.#applyCommands(commands.slice(1), reply);
+      applyRest();
+    } catch (thrown) {
+      throw this.#calls.takePostponed() ?? thrown;
     } finally {
       this.#calls.end();
     }
@@ -310,7 +340,7 @@ class ComposedMachine implements Composite {
     for (const active of this.#activeMachines.all) {
       if (!this.#isDue(active)) continue;
       this.#runCatching(active, "advance", () =>
-        active.machine.advance?.(this.#currentAt(0, active), this.#calls.enterKey),
+        active.machine.advance?.(this.#currentAt(0, active), this.#calls.enterKey, this.#calls.postponeFailure),
       );
     }
     this.digest = digestStep(this.digest, this.revision);
@@ -504,7 +534,12 @@ class ComposedMachine implements Composite {
       for (const active of this.#activeMachines.all) {
         if (active.machine.sessionEnded === undefined) continue;
         this.#runCatching(active, "sessionEnded", () =>
-          active.machine.sessionEnded!(id, this.#currentAt(0, active), this.#calls.enterKey),
+          active.machine.sessionEnded!(
+            id,
+            this.#currentAt(0, active),
+            this.#calls.enterKey,
+            this.#calls.postponeFailure,
+          ),
         );
       }
     }

@@ -62,6 +62,13 @@ export class CallFailure extends QuorateError {
    * `CallFailure`. Null if the call may have changed the state, which must then be discarded.
    */
   resume: ((skipped: readonly number[]) => void) | null = null;
+  /**
+   * The index of the last call that ran. A keyed machine goes on with its other keys after a failure.
+   * These calls are tentative: nobody may see their effects before `resume`.
+   */
+  ranTo: number;
+  /** The failures among the tentative calls. */
+  later: readonly CallFailure[] = [];
 
   constructor(call: MachineCall, cause: unknown, where: string = "") {
     const { machine, key, request } = call;
@@ -74,6 +81,14 @@ export class CallFailure extends QuorateError {
       cause,
     );
     this.call = { ...call };
+    this.ranTo = call.index;
+  }
+
+  /** Whether `resume` exists, and `skipped` has exactly those of the calls from this one on that have failed. */
+  mayResume(skipped: readonly number[]): boolean {
+    const ran = new Set(skipped.filter((index) => this.call.index <= index && index <= this.ranTo));
+    const failures = [this, ...this.later];
+    return this.resume !== null && ran.size === failures.length && failures.every(({ call }) => ran.has(call.index));
   }
 }
 
@@ -82,6 +97,7 @@ export class MachineCalls {
   readonly #tracer: CallTracer | null;
   readonly #call: { -readonly [K in keyof MachineCall]: MachineCall[K] };
   #count = 0;
+  #postponed: CallFailure[] = [];
   skipped: readonly number[] = [];
 
   constructor(group: number, tracer: CallTracer | null) {
@@ -98,6 +114,7 @@ export class MachineCalls {
     this.#call.slot = slot;
     this.#count = 0;
     this.skipped = skipped;
+    if (this.#postponed.length > 0) this.#postponed = [];
   }
 
   /** Begins the next call of the batch. Returns false if it must be skipped. */
@@ -120,6 +137,21 @@ export class MachineCalls {
     const { machine, during } = this.#call;
     if (!this.begin(machine, during, key, null)) throw skippedCall();
   };
+
+  /** The `postpone` argument of `StateMachine.advance`. */
+  readonly postponeFailure = (error: unknown): void => {
+    this.#postponed.push(new CallFailure(this.#call, error));
+  };
+
+  /** Returns the first postponed failure, with the others in its `later`; null if there is none. */
+  takePostponed(): CallFailure | null {
+    if (this.#postponed.length === 0) return null;
+    const first = this.#postponed[0]!;
+    first.later = this.#postponed.slice(1);
+    first.ranTo = this.#count;
+    this.#postponed = [];
+    return first;
+  }
 
   /** Throws a `CallFailure` for the current call if `error` cannot become its result. */
   refuseResourceFailure(error: unknown): void {

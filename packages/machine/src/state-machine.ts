@@ -71,7 +71,7 @@ export interface StateMachine<S extends Shape> {
    * Expires everything that is due at `at.logTimeMs`. This is a separate step, called a clock step.
    * It has its own revision, and runs before the commands of the same batch.
    */
-  advance?(at: At, enter?: EnterKey): void;
+  advance?(at: At, enter?: EnterKey, postpone?: PostponeFailure): void;
   /**
    * Returns the earliest log time at which something expires that concerns `command`. Only needed
    * if `advance` limits how much expires in one step, and only called if it has left something.
@@ -86,7 +86,7 @@ export interface StateMachine<S extends Shape> {
   /**
    * Releases everything that `session` owned. Called when the session was closed or has expired.
    */
-  sessionEnded?(session: number, at: At, enter?: EnterKey): void;
+  sessionEnded?(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void;
   /**
    * Converts the state from the previous version to `at.version`, which comes into force with this
    * step. It is called for each version in order, without gaps. If it throws, the replica stops,
@@ -130,6 +130,12 @@ export interface StateMachine<S extends Shape> {
  * it throws, the machine treats that as an error of this code.
  */
 export type EnterKey = (key: string) => void;
+
+/**
+ * Takes the error if the key that was entered last ran out of stack or memory, and is now as if
+ * `enter` had thrown. The machine goes on with its other keys, so that one attempt finds all that fail.
+ */
+export type PostponeFailure = (error: unknown) => void;
 
 /**
  * A snapshot of a state, read in chunks. Equal states must give equal bytes, whatever commands led

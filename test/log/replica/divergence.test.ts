@@ -83,6 +83,22 @@ describe("replicas that differ", () => {
     assertAllHave(cluster, ["a", "b"]);
   });
 
+  it("changes that were saved in checkpoints before their audit are compared after a restart", () => {
+    const unaudited = (node: number): Composite => release(node === 3 ? "!" : "", { auditedOften: [] });
+    const cluster = started({ machine: unaudited });
+    const client = cluster.client().open();
+    for (let count = 0; count < 101; count++) client.appended("a");
+    cluster.settle();
+    let closed = 0;
+    for (const { host } of cluster.nodes.values()) host!.close(() => closed++);
+    cluster.time.until("all nodes have stopped", () => closed === 3);
+    restartAll(cluster, () => ({ machine: () => release("") }));
+    assertAllHave(
+      cluster,
+      Array.from({ length: 101 }, () => "a"),
+    );
+  });
+
   it("two replicas that differ halt, and the third decides when it returns", () => {
     const cluster = started({ machine: (node) => release(node === 2 ? "!" : "") });
     cluster.kill(3);

@@ -1,6 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, fromReducer, type QuorateError, type ReducerDefinition } from "@quorate/machine";
+import {
+  compose,
+  decodeCbor,
+  encodeCbor,
+  fromReducer,
+  keyed,
+  SESSION_MACHINE,
+  sessionCommands,
+  type QuorateError,
+  type ReducerDefinition,
+} from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
 import type { Outcome } from "../test-client.ts";
 
@@ -240,6 +250,21 @@ describe("a step that exhausts the stack", () => {
     assert.equal(scene.completed.size, 0);
   });
 
+  it("does not keep a later step from being skipped, if a replica restarts while it waits", () => {
+    const scene = new Scene([1, 2, 3]);
+    const client = scene.client().open();
+    scene.settle();
+    const [dead, other] = scene.followers as [number, number];
+    scene.kill(dead);
+    client.append("bad");
+    client.append("bad");
+    scene.haltOf(other);
+    scene.restart(other);
+    scene.start(dead);
+    client.appended("a");
+    scene.assertAllHave(["a"]);
+  });
+
   it("is skipped without a dead voter if the operator says so", () => {
     const scene = new Scene([1, 2, 3]);
     const client = scene.client().open();
@@ -282,4 +307,70 @@ describe("a step that exhausts the stack", () => {
     scene.assertAllHave(["a"]);
     assert.equal(scene.completed.size, 0);
   });
+});
+
+describe("many keys that exhaust the stack in one entry", () => {
+  const KEYS = Array.from({ length: 40 }, (_none, index) => index);
+  type Room = { readonly index: number; readonly dueMs: number | null; readonly ends: number };
+
+  /** Makes all rooms end at once, and returns the cluster and the rooms in which that has taken effect. */
+  function endRooms(cause: string, fails: (node: number, index: number) => boolean) {
+    const machine = (node: number) => {
+      const end = (room: Room): Room =>
+        fails(node, room.index) ? overflow() : { ...room, dueMs: null, ends: room.ends + 1 };
+      const room = fromReducer<Room, string, null>({
+        name: "words",
+        version: 1,
+        initial: { index: 0, dueMs: null, ends: 0 },
+        apply: (_room, index) => [{ index: Number(index), dueMs: cause === "a timer" ? 1_500 : null, ends: 0 }, null],
+        ...(cause === "a timer"
+          ? { timer: { dueMs: ({ dueMs }) => dueMs ?? Infinity, fire: end } }
+          : { sessionEnded: end }),
+      });
+      return compose([keyed(room)], { auditedOften: ["words"] });
+    };
+    const cluster = new MemoryCluster({ machine });
+    cluster.startAll();
+    const leader = cluster.node(cluster.awaitLeader()).replica!;
+    const client = cluster.client(cause === "an expired session" ? 1_000 : 60_000).open();
+    for (const index of KEYS) client.append(String(index), `key ${index}` as "append");
+    cluster.time.run(100);
+    const close = sessionCommands.encodeClose();
+    if (cause === "a closed session")
+      leader.submit({ session: client.session, number: 99 }, 0, SESSION_MACHINE, close, () => undefined);
+    cluster.time.run(6_000);
+    const ended = cluster.replicas.map((replica) => {
+      const found: number[] = [];
+      for (const index of KEYS) {
+        const query = encodeCbor({ kind: "ask", key: `key ${index}`, query: null });
+        replica.read("stale", 0, "words", query, (error, reply) => {
+          assert.ifError(error);
+          const { answer } = decodeCbor(reply.bytes) as { answer: Room };
+          found.push(...Array.from({ length: answer.ends }, () => index));
+        });
+      }
+      cluster.time.run(10);
+      assert.equal(replica.status().counters["diverged"], undefined);
+      return found;
+    });
+    assert.deepEqual(ended, [ended[0], ended[0], ended[0]]);
+    assert.equal(new Set(cluster.replicas.map((replica) => replica.state().digest)).size, 1);
+    return { cluster, ended: ended[0]! };
+  }
+
+  for (const cause of ["a timer", "an expired session", "a closed session"]) {
+    it(`are skipped together after ${cause}, without rebuilding the state`, () => {
+      const { cluster, ended } = endRooms(cause, (_node, index) => index % 2 === 0);
+      assert.deepEqual(
+        ended,
+        KEYS.filter((index) => index % 2 === 1),
+      );
+      for (const replica of cluster.replicas) assert.equal(replica.status().counters["states-rebuilt"], undefined);
+    });
+
+    it(`leave all replicas alike after ${cause}, if each fails at other keys`, () => {
+      const { ended } = endRooms(cause, (node, index) => index % 2 === 0 || index % 3 === node - 1);
+      assert.ok(ended.every((index) => index % 2 === 1));
+    });
+  }
 });

@@ -1,4 +1,11 @@
-import { CallFailure, type Composite, nameStep, QuorateError, readWholeImage } from "@quorate/machine";
+import {
+  CallFailure,
+  type Composite,
+  type MachineCall,
+  nameStep,
+  QuorateError,
+  readWholeImage,
+} from "@quorate/machine";
 import { ENGINE_DEFAULTS, type Entry, MAJORITY, type MembershipEpoch, slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
@@ -10,11 +17,12 @@ import { Applier } from "../replica/applier.ts";
 import { ImageReader } from "../replica/image-reader.ts";
 import { SNAPSHOT_DEFAULTS } from "../snapshot/limits.ts";
 import { openSnapshots } from "../snapshot/snapshots.ts";
-import type { Step } from "../transport/fault-messages.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { recover } from "../wal/recovery.ts";
 import { durableStatesOf } from "../wal/wal.ts";
 import { findChosenTo, type GroupCopy, findMergedChosenTo, hasAllChosen, mergeVotes } from "./merge-copies.ts";
+
+type Step = Pick<MachineCall, "slot" | "index">;
 
 /** The data folder of a stopped node, opened for reading. */
 export interface SalvagedFolder {
@@ -185,8 +193,10 @@ function applySkipping(applier: Applier, entry: Entry, skips: Skips): boolean {
       return true;
     } catch (thrown) {
       if (!(thrown instanceof CallFailure) || skipped.includes(thrown.call.index)) throw thrown;
-      skips.steps.push({ slot: entry.slot, index: thrown.call.index });
-      skips.failed.push(`step ${nameStep(thrown.call)}: ${thrown.message}`);
+      for (const { call, message } of [thrown, ...thrown.later]) {
+        skips.steps.push({ slot: entry.slot, index: call.index });
+        skips.failed.push(`step ${nameStep(call)}: ${message}`);
+      }
       ({ resume } = thrown);
       if (resume === null) return false;
     }

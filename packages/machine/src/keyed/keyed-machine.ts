@@ -2,7 +2,7 @@ import { checkBytes, checkList, checkTuple } from "../check.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import { isResourceFailure } from "../resource-failure.ts";
-import type { At, EnterKey, Image, MachineContext, StateMachine, Watcher } from "../state-machine.ts";
+import type { At, EnterKey, Image, MachineContext, PostponeFailure, StateMachine, Watcher } from "../state-machine.ts";
 import { cbor } from "../value/cbor.ts";
 import type { KeyedConvertCommand, KeyedMachineDefinition, KeyedShape } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
@@ -121,8 +121,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return this.#states.due.dueMs();
   }
 
-  advance(at: At, enter?: EnterKey): void {
-    updateEach(this.#states.due.readDue(at.logTimeMs, FIRED_MAX), (key) => this.#fire(key, at, enter));
+  advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
+    updateEach(this.#states.due.readDue(at.logTimeMs, FIRED_MAX), (key) => this.#fire(key, at, enter, postpone));
   }
 
   dueMsFor([key]: readonly [string, Command]): number {
@@ -133,7 +133,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#fire(key, at, enter);
   }
 
-  sessionEnded(session: number, at: At, enter?: EnterKey): void {
+  sessionEnded(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
     updateEach(this.#states.keysOf(session), (key) => {
       const before = this.#states.read(this.#states.get(key)!);
       const others = before.sessions.filter((each) => each !== session);
@@ -142,9 +142,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       // throws.
       this.#set(key, this.#states.get(key), before, { ...before, sessions });
       enter?.(key);
-      const stored = this.#states.get(key);
-      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, at);
-      this.#set(key, stored, before, this.#contentOf(next, sessions));
+      postponing(postpone, () => {
+        const stored = this.#states.get(key);
+        const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, at);
+        this.#set(key, stored, before, this.#contentOf(next, sessions));
+      });
     });
   }
 
@@ -278,17 +280,19 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   /** Fires the timer of `key`, which is due. */
-  #fire(key: string, at: At, enter: EnterKey | undefined): void {
+  #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
     const before = this.#states.read(this.#states.get(key)!);
     // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
     // next command or the end of a session.
     this.#set(key, this.#states.get(key), before, { ...before, dueMs: Infinity });
     enter?.(key);
-    const stored = this.#states.get(key)!;
-    const current = this.#convert(stored, before);
-    // The conversion to a newer version may have moved the due time.
-    const next = current.dueMs > at.logTimeMs ? current : this.#reducer.fire(current.state, at);
-    this.#set(key, stored, before, this.#contentOf(next, before.sessions));
+    postponing(postpone, () => {
+      const stored = this.#states.get(key)!;
+      const current = this.#convert(stored, before);
+      // The conversion to a newer version may have moved the due time.
+      const next = current.dueMs > at.logTimeMs ? current : this.#reducer.fire(current.state, at);
+      this.#set(key, stored, before, this.#contentOf(next, before.sessions));
+    });
   }
 
   /** A state of undefined removes the key. */
@@ -310,6 +314,16 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
 export function encodeCopy<State>(reducer: { encode(state: State): Uint8Array }, state: State): Uint8Array {
   return new Uint8Array(reducer.encode(state));
+}
+
+/** Calls `step`, which changes nothing if it throws. */
+function postponing(postpone: PostponeFailure | undefined, step: () => void): void {
+  try {
+    step();
+  } catch (error) {
+    if (postpone === undefined || !isResourceFailure(error)) throw error;
+    postpone(error);
+  }
 }
 
 /**

@@ -86,9 +86,9 @@ export class ApplyQueue {
     if (entry?.kind !== "batch") return null;
     if (this.#parts.agreement.findUndecided(entry) !== undefined) return "undecided";
     if (this.failure === null) return this.#mayRun(entry) ? null : "unconfirmed";
-    const isSkipped = this.#parts.agreement.skippedIn(entry.slot).includes(this.failure.call.index);
-    if (!isSkipped && nowMs < this.retryAtMs) return "failed";
-    return !this.isTorn || (isSkipped && this.failure.resume !== null) ? null : "torn";
+    const skipped = this.#parts.agreement.skippedIn(entry.slot);
+    if (!skipped.includes(this.failure.call.index) && nowMs < this.retryAtMs) return "failed";
+    return !this.isTorn || this.failure.mayResume(skipped) ? null : "torn";
   }
 
   canApply(nowMs: number): boolean {

@@ -63,6 +63,8 @@ export class AuditPlan implements BatchNotes {
     this.#applier = applier;
     this.#isBusy = isBusy;
     this.stateReplaced();
+    // A checkpoint may have changes that were never audited.
+    if (this.#auditedChanges > 0) this.#changedMs = context.clock.nowMs();
   }
 
   get dueMs(): number {

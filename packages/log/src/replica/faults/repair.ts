@@ -105,7 +105,7 @@ export class Repair {
 
   callFailed(failure: CallFailure): void {
     const { context, watches, counters } = this.#parts;
-    if (failure.resume === null) watches.closeAll();
+    if (failure.resume === null || failure.ranTo > failure.call.index) watches.closeAll();
     if (failure.call.during === "upgrade") this.failedUpgrades.add(failure.call.machine);
     counters.add("steps-failed");
     context.report(callFailed(context, failure));

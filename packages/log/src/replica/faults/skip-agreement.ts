@@ -20,6 +20,8 @@ export class SkipAgreement {
   readonly #start: Pick<DurableState, "promised" | "promisedLost">;
   /** The highest slot that the disk knew when this replica started. */
   readonly startSlot: number;
+  /** Earlier processes had renounced this call and not skipped it, so they have completed no later one. */
+  readonly #barrier: Step;
   /** The furthest call at which this process has failed. It has got past all earlier ones. */
   #failed: Step = { slot: 0, index: 0 };
   /** The operator's orders for slots that this replica has not reached yet. */
@@ -34,6 +36,9 @@ export class SkipAgreement {
     this.startSlot = Math.max(chosenTo, accepted.at(-1)?.slot ?? 0, faulty.at(-1) ?? 0);
     this.#orders = context.skippedSteps.filter(({ slot }) => slot > durable.base);
     this.#forgetTo = durable.base;
+    this.#barrier = this.#rulings
+      .filter(({ slot, state }) => slot > durable.base && state === "renounced")
+      .reduce<Step>((first, each) => (isBefore(each, first) ? each : first), { slot: Infinity, index: 0 });
   }
 
   checkpointed(slot: number): void {
@@ -58,14 +63,13 @@ export class SkipAgreement {
   /** Returns a call of `entry` that this replica may neither run nor skip yet. */
   findUndecided({ slot, origin }: Entry): Ruling | undefined {
     if (this.#orders.length > 0) {
-      for (const order of this.#orders)
-        if (order.slot === slot)
-          this.#rule({ ...order, origin, state: "forced", what: "the step that an operator named" });
+      const due = this.#orders.filter((order) => order.slot === slot);
+      this.#rule(due.map((order) => ({ ...order, origin, state: "forced", what: "the step that an operator named" })));
       this.#orders = this.#orders.filter((order) => order.slot > slot);
     }
     if (this.#rulings.length === 0) return undefined;
-    const skipped = this.skippedIn(slot);
-    return this.#rulings.find((ruling) => ruling.slot === slot && !skipped.includes(ruling.index));
+    const skipped = new Set(this.skippedIn(slot));
+    return this.#rulings.find((ruling) => ruling.slot === slot && !skipped.has(ruling.index));
   }
 
   /** See `Progress.failedIndex`. */
@@ -78,11 +82,17 @@ export class SkipAgreement {
    *
    * @param isTracked - whether earlier processes applied this entry only as rule 28 allows.
    */
-  noteFailure({ slot, origin }: Entry, { call }: CallFailure, isTracked: boolean): void {
-    const ruling: Ruling = { slot, index: call.index, origin, state: "renounced", what: describeCall(call) };
-    if (isBefore(ruling, this.#failed)) return;
-    this.#failed = ruling;
-    if (isTracked && !this.#mayHaveRunEarlier(ruling)) this.#rule(ruling);
+  noteFailure({ slot, origin }: Entry, failure: CallFailure, isTracked: boolean): void {
+    const rulings = [failure, ...failure.later].map(({ call }): Ruling => ({
+      slot,
+      index: call.index,
+      origin,
+      state: "renounced",
+      what: describeCall(call),
+    }));
+    if (isBefore(rulings[0]!, this.#failed)) return;
+    this.#failed = rulings[0]!;
+    if (isTracked) this.#rule(rulings.filter((ruling) => !this.#mayHaveRunEarlier(ruling)));
   }
 
   /**
@@ -92,11 +102,10 @@ export class SkipAgreement {
   hear({ rulings }: Progress, appliedTo: number, isTracked: boolean): void {
     const ahead = rulings.filter((ruling) => ruling.slot > appliedTo && !isBefore(ruling, this.#failed));
     const skipped = ahead.filter(({ state }) => state === "skipped");
-    for (const ruling of skipped) this.#rule(ruling);
+    this.#rule(skipped);
     // After a skip, this replica may be able to go on, and to try the later calls.
-    if (!isTracked || skipped.some(({ slot }) => slot === appliedTo + 1 && this.isSkipping(slot))) return;
-    for (const ruling of ahead)
-      if (ruling.state === "renounced" && !this.#mayHaveRunEarlier(ruling)) this.#rule(ruling);
+    if (!isTracked || (skipped.some(({ slot }) => slot === appliedTo + 1) && this.isSkipping(appliedTo + 1))) return;
+    this.#rule(ahead.filter((ruling) => ruling.state === "renounced" && !this.#mayHaveRunEarlier(ruling)));
   }
 
   /**
@@ -106,14 +115,15 @@ export class SkipAgreement {
    * @param waitedMs - for how long this replica has been asking its peers.
    */
   decide(slot: number, members: Members, progressOf: ProgressOf, waitedMs: number): void {
-    for (const ruling of this.durableRulings) {
-      if (ruling.slot !== slot || ruling.state === "skipped") continue;
+    const agreed = this.durableRulings.filter((ruling) => {
+      if (ruling.slot !== slot || ruling.state === "skipped") return false;
       const missing = this.findMissing(ruling, members, progressOf);
-      const isAgreed =
+      return (
         missing.length === 0 ||
-        (ruling.state === "forced" && waitedMs >= FORCE_WAIT_MS && mayForce(ruling, members, missing, progressOf));
-      if (isAgreed) this.#rule({ ...ruling, state: "skipped" });
-    }
+        (ruling.state === "forced" && waitedMs >= FORCE_WAIT_MS && mayForce(ruling, members, missing, progressOf))
+      );
+    });
+    this.#rule(agreed.map((ruling) => ({ ...ruling, state: "skipped" })));
   }
 
   /** Returns the members that have not renounced `step`, as far as this replica knows. */
@@ -121,8 +131,8 @@ export class SkipAgreement {
     const { node, incarnation } = this.#context;
     return [...voters, ...nonVoters].filter((member) => {
       const isSelf = member.node === node && member.incarnation === incarnation;
-      const rulings = isSelf ? this.durableRulings : (progressOf(member)?.rulings ?? []);
-      return !rulings.some((ruling) => isSame(ruling, step));
+      const rulings = isSelf ? this.durableRulings : progressOf(member)?.rulings;
+      return rulings === undefined || !byStep(rulings).has(keyOf(step));
     });
   }
 
@@ -137,18 +147,38 @@ export class SkipAgreement {
    * Whether an earlier process of this node may have been the first to complete a call. It ran only
    * the entries on its disk and those that it had proposed, or entries that a peer had run before.
    */
-  #mayHaveRunEarlier({ slot, origin }: Ruling): boolean {
+  #mayHaveRunEarlier(ruling: Ruling): boolean {
+    const { slot, origin } = ruling;
     const { promised, promisedLost } = this.#start;
-    return promisedLost || slot <= this.startSlot || (nodeOf(origin) === this.#context.node && origin <= promised);
+    if (promisedLost) return true;
+    if (isBefore(this.#barrier, ruling)) return false;
+    return slot <= this.startSlot || (nodeOf(origin) === this.#context.node && origin <= promised);
   }
 
-  /** Stores a ruling, unless this replica has the same or a later one for that call. */
-  #rule(ruling: Ruling): void {
-    const known = this.#rulings.find((each) => isSame(each, ruling));
-    if (known !== undefined && RULING_STATES.indexOf(known.state) >= RULING_STATES.indexOf(ruling.state)) return;
-    const others = this.#rulings.filter((each) => each !== known && each.slot > this.#forgetTo);
-    this.#context.rulings.set(this.#context.group, [...others, { ...ruling, what: known?.what ?? ruling.what }]);
+  /** Stores each ruling, unless this replica has the same or a later one for that call. */
+  #rule(rulings: readonly Ruling[]): void {
+    const known = byStep(this.#rulings);
+    const news = rulings.flatMap((ruling) => {
+      const old = known.get(keyOf(ruling));
+      const isNew = old === undefined || RULING_STATES.indexOf(old.state) < RULING_STATES.indexOf(ruling.state);
+      return isNew ? [{ ...ruling, what: old?.what ?? ruling.what }] : [];
+    });
+    if (news.length === 0) return;
+    const kept = this.#rulings.filter(({ slot }) => slot > this.#forgetTo);
+    this.#context.rulings.set(this.#context.group, [...byStep([...kept, ...news]).values()]);
   }
+}
+
+/** One slot can have thousands of rulings: one for each key of a machine. */
+const indexes = new WeakMap<readonly Ruling[], ReadonlyMap<string, Ruling>>();
+
+function byStep(rulings: readonly Ruling[]): ReadonlyMap<string, Ruling> {
+  if (!indexes.has(rulings)) indexes.set(rulings, new Map(rulings.map((ruling) => [keyOf(ruling), ruling])));
+  return indexes.get(rulings)!;
+}
+
+function keyOf({ slot, index }: Step): string {
+  return `${slot}:${index}`;
 }
 
 /** An operator's order needs a majority of the voters, and no peer that has got past the call. */
