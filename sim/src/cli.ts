@@ -21,8 +21,8 @@ import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
 const USAGE = `npm run sim -- [options]
   --seeds N         number of runs (default 20)
   --seed S          seed of the first run (default 1); each further run uses the next one
-  --seconds T       simulated seconds of load and faults in each run (default 30)
-  --calm T          simulated seconds after healing in which nothing may fail (default 20; 0: clients end when the cluster heals)
+  --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 3 to 5, at most 30)
+  --calm T          simulated seconds after healing in which nothing may fail (default: drawn from the seed, or 20 with --seconds; 0: clients end when the cluster heals)
   --for 60s         wall time limit (s, m or h), instead of a number of runs
   --jobs N          number of processes that share the runs (default 1)
   --share I/N       only every N-th run, beginning with the I-th
@@ -49,6 +49,14 @@ function parseDurationMs(text: string): number {
   const match = /^(\d+)(s|m|h)$/u.exec(text);
   if (match === null) throw new UsageError(`--for must be a time such as 60s, 10m or 8h, not "${text}"`);
   return Number(match[1]) * { s: 1000, m: 60_000, h: 3_600_000 }[match[2] as "s" | "m" | "h"];
+}
+
+function parseDurations(seconds?: string, calm?: string): Pick<CampaignOptions, "seconds" | "calmSeconds"> {
+  const calmText = calm ?? (seconds === undefined ? null : "20");
+  return {
+    seconds: seconds === undefined ? 0 : parseNumber("seconds", seconds, 1, 3600),
+    ...(calmText === null ? {} : { calmSeconds: parseNumber("calm", calmText, 0, 3600) }),
+  };
 }
 
 function parseShare(text: string): Share {
@@ -109,8 +117,8 @@ async function main(words: readonly string[]): Promise<number> {
     options: {
       seeds: { type: "string" },
       seed: { type: "string", default: "1" },
-      seconds: { type: "string", default: "30" },
-      calm: { type: "string", default: "20" },
+      seconds: { type: "string" },
+      calm: { type: "string" },
       for: { type: "string" },
       jobs: { type: "string", default: "1" },
       share: { type: "string" },
@@ -136,8 +144,7 @@ async function main(words: readonly string[]): Promise<number> {
   const options: CampaignOptions = {
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),
     seeds: values.seeds !== undefined ? parseNumber("seeds", values.seeds, 1, 1e9) : forText === null ? 20 : Infinity,
-    seconds: parseNumber("seconds", values.seconds, 1, 3600),
-    calmSeconds: parseNumber("calm", values.calm, 0, 3600),
+    ...parseDurations(values.seconds, values.calm),
     nodes: values.nodes === undefined ? 0 : parseNumber("nodes", values.nodes, 1, 9),
     without: values.without.map(parseFaultKind),
     plant: parsePlant(values.plant),

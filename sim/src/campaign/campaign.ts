@@ -97,7 +97,7 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
   ) {
     const seed = options.seed + index;
     const config = configOf(seed, options);
-    const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs);
+    const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs, config.faultsFromMs);
     const result: RunResult = await runOnce(config, seed, schedule);
     if (index % REPEAT_EVERY === 0) {
       repeatedRuns += 1;

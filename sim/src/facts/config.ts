@@ -81,6 +81,8 @@ export interface RunConfig {
   readonly kinds: readonly FaultKind[];
   /** Mean time between two faults, in milliseconds. */
   readonly gapMs: number;
+  /** Time at which the schedule of faults begins, in milliseconds. The default is 0. */
+  readonly faultsFromMs?: number;
   /**
    * Approximate number of entries after which a node writes the next checkpoint (a snapshot of its
    * state). The exact number differs between nodes.
@@ -168,10 +170,14 @@ export interface RunConfig {
  * The part of the configuration that the caller of a campaign sets. Each seed determines the rest.
  */
 export interface ConfigOptions {
+  /**
+   * Simulated seconds of load and faults. 0 means that the seed determines them. Most runs are then
+   * short, and have a small cluster.
+   */
   readonly seconds: number;
   /**
    * Simulated seconds in which nothing may fail, after the healed cluster has settled. By default,
-   * clients end when the cluster heals.
+   * clients end when the cluster heals, unless the seed determines the duration of the run.
    */
   readonly calmSeconds?: number;
   /** Number of voters. 0 means that the seed determines it. */

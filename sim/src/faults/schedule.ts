@@ -28,12 +28,16 @@ export function arbitrarySchedule(
 /**
  * Returns the fault schedule of a seed. Its numbers are drawn without fast-check's bias toward
  * small ones, because a fault with a duration near 0 has no effect.
+ *
+ * @param fromMs - delays all faults by this many milliseconds.
  */
 export function scheduleOf(
   seed: number,
   kinds: readonly FaultKind[],
   seconds: number,
   gapMs: number,
+  fromMs: number = 0,
 ): readonly Fault[] {
-  return fc.sample(arbitrarySchedule(kinds, seconds, gapMs), { seed: seed | 0, numRuns: 1, unbiased: true })[0]!;
+  const [faults] = fc.sample(arbitrarySchedule(kinds, seconds, gapMs), { seed: seed | 0, numRuns: 1, unbiased: true });
+  return faults!.map((fault, index) => (index === 0 && fromMs > 0 ? { ...fault, gapMs: fromMs + fault.gapMs } : fault));
 }

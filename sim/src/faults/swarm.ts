@@ -2,6 +2,7 @@ import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
+import { scaleOf } from "./scale.ts";
 
 /**
  * For each setting, the values from which a run picks one. Some themes have their own values, see
@@ -228,6 +229,9 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   return ignoresTheme && allowed.length > 0 ? someOf(seed, 202, allowed) : kinds;
 }
 
+/** A new cluster usually serves after this many election timeouts. */
+const FORMING_TIMEOUTS = 3;
+
 /**
  * Returns the configuration of a seed, with random sizes, rates, limits and kinds of fault.
  *
@@ -235,6 +239,7 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
  * and others, "Swarm testing", 2012).
  */
 export function configOf(seed: number, options: ConfigOptions): RunConfig {
+  const scale = scaleOf(seed, options);
   const theme = themeOf(seed);
   const kinds = kindsOf(seed, theme, options.without);
   const sizes = { ...SIZES, ...theme.sizes };
@@ -244,10 +249,11 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
   // too long for snapshots.
   const quorum = pick(seed, 9, ["majority", "majority", "majority", "flexible", "zones"] as const);
   const kib = pick(seed, 30, sizes.snapshotKibPerSecond);
+  const electionTimeoutMs = pick(seed, 11, [90, 150, 300]);
   return {
-    nodes: options.nodes === 0 ? pick(seed, 1, [1, 3, 3, 3, 3, 4, 5, 5, 5, 7]) : options.nodes,
-    spares: pick(seed, 8, [0, 1, 2, 2, 3]),
-    groups: pick(seed, 37, [1, 2, 3, 3]),
+    nodes: options.nodes === 0 ? pick(seed, 1, scale.nodes) : options.nodes,
+    spares: pick(seed, 8, scale.spares),
+    groups: pick(seed, 37, scale.groups),
     // The controllers change only groups whose quorum is a majority.
     hasControllers: quorum === "majority" && pick(seed, 40, [false, true, true]),
     placementZones: pick(seed, 41, [0, 2, 3, 3]),
@@ -264,16 +270,17 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
     keyedSessionTtlMs: pick(seed, 39, [1000, 3000, 300_000]),
     backupClients: pick(seed, 42, [0, 0, 0, 1]),
     oneNodeClients: pick(seed, 36, [false, true]),
-    seconds: options.seconds,
-    calmSeconds: options.calmSeconds ?? 0,
+    seconds: pick(seed, 92, scale.seconds),
+    calmSeconds: options.calmSeconds ?? pick(seed, 93, scale.calmSeconds),
     kinds,
-    gapMs: pick(seed, 4, theme.gapsMs),
+    gapMs: Math.min(pick(seed, 4, theme.gapsMs), scale.gapMsMax),
+    ...(pick(seed, 94, scale.formsFirst) ? { faultsFromMs: FORMING_TIMEOUTS * electionTimeoutMs } : {}),
     checkpointEntries: pick(seed, 5, sizes.checkpointEntries),
     segmentBytes: pick(seed, 14, sizes.segmentKib) * 1024,
     keys: pick(seed, 6, [1, 3, 8]),
     valueBytes,
     thinkMs: pick(seed, 7, [20, 150, 150, 400]),
-    electionTimeoutMs: pick(seed, 11, [90, 150, 300]),
+    electionTimeoutMs,
     windowSlots: pick(seed, 12, [4, 16, 256]),
     messageEntriesMax: pick(seed, 13, [1, 4, 64]),
     chunkBytes: pick(seed, 22, [256, 1024, 4096]),

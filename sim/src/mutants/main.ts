@@ -34,7 +34,7 @@ import { missingOf, summaryOf, tableOf } from "./table.ts";
 const USAGE = `npm run sim:mutants -- [options]
   --only 7,12b        rows or single mutants to hunt, in this order (default: all); "clean": the unmodified sources
   --seed S            seed of the first run (default 1)
-  --seconds T         simulated seconds of load and faults in each run (default ${HUNT_SECONDS})
+  --seconds T         simulated seconds of load and faults in each run (default ${HUNT_SECONDS}; 0: drawn from the seed, as by npm run sim)
   --cpu-minutes M     maximum CPU time for finding one bug, in minutes (default 30)
   --shrink S          maximum CPU time for shrinking a failure, in seconds (default 120)
   --quick             skips shrinking and control runs
@@ -112,7 +112,7 @@ function parseSettings(): Settings | null {
   if (values.help) return null;
   const options: HuntOptions = {
     seed: parseNumber("seed", values.seed, 0, 2 ** 31 - 1),
-    seconds: parseNumber("seconds", values.seconds, 1, 3600),
+    seconds: parseNumber("seconds", values.seconds, 0, 3600),
     cpuMinutes: parseNumber("cpu-minutes", values["cpu-minutes"], 0.01, 600),
     shrinkCpuSecondsMax: values.quick ? 0 : parseNumber("shrink", values.shrink, 0, 1e6),
   };

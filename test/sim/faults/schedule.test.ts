@@ -14,3 +14,9 @@ test("only the kinds that were asked for are drawn, and without kinds there are 
   assert.deepEqual([...kinds].sort(), ["isolate", "kill"]);
   assert.deepEqual(scheduleOf(3, [], 60, 200), []);
 });
+
+test("a schedule that begins later has the same faults", () => {
+  const [first, ...rest] = scheduleOf(3, ["kill", "isolate"], 4, 500);
+  const later = scheduleOf(3, ["kill", "isolate"], 4, 500, 900);
+  assert.deepEqual(later, [{ ...first, gapMs: first!.gapMs + 900 }, ...rest]);
+});

@@ -30,3 +30,21 @@ test("where many kinds are allowed, no run is left without any, and none has one
 test("where no kind is allowed, there is none", () => {
   assert.deepEqual(kindsOf(1), []);
 });
+
+test("without a duration, most runs are short and small, and some are long and large", () => {
+  const configs = Array.from({ length: 1000 }, (_, seed) =>
+    configOf(seed, { seconds: 0, nodes: 0, without: [], plant: "none" }),
+  );
+  assert.ok(configs.filter(({ seconds, nodes }) => seconds <= 5 && nodes <= 3).length > 500);
+  assert.ok(configs.every(({ seconds, gapMs }) => (seconds * 1000) / gapMs >= 6));
+  assert.ok(configs.some(({ seconds, calmSeconds, nodes }) => seconds === 30 && calmSeconds === 20 && nodes === 7));
+  assert.ok(configs.filter(({ groups, hasControllers }) => groups === 3 && hasControllers).length > 40);
+});
+
+test("durations that the options set hold for every seed", () => {
+  for (const seed of SEEDS) {
+    const { seconds, calmSeconds } = configOf(seed, { seconds: 7, nodes: 0, without: [], plant: "none" });
+    assert.deepEqual([seconds, calmSeconds], [7, 0]);
+    assert.equal(configOf(seed, { seconds: 0, calmSeconds: 2, nodes: 0, without: [], plant: "none" }).calmSeconds, 2);
+  }
+});

@@ -1,0 +1,63 @@
+import type { ConfigOptions } from "../facts/config.ts";
+import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
+
+/** The duration of a run and the size of its cluster. A run picks one value from each list. */
+export interface Scale {
+  readonly seconds: readonly number[];
+  readonly calmSeconds: readonly number[];
+  /** Limit on the mean time between two faults, so that a short run has enough of them. */
+  readonly gapMsMax: number;
+  /**
+   * Whether the faults wait until the cluster has had time to form. Otherwise they can keep it from
+   * forming for all of a short run.
+   */
+  readonly formsFirst: readonly boolean[];
+  readonly nodes: readonly number[];
+  readonly spares: readonly number[];
+  readonly groups: readonly number[];
+}
+
+const SMALL: Scale = {
+  seconds: [3, 4, 5],
+  calmSeconds: [0],
+  gapMsMax: 500,
+  formsFirst: [true, true, true, true, false],
+  nodes: [1, 3, 3, 3, 3, 3, 3, 3, 4, 5],
+  spares: [0, 0, 1, 1, 2],
+  groups: [1, 1, 1, 1, 1, 2, 2, 3],
+};
+
+const MEDIUM: Scale = {
+  seconds: [8, 10],
+  calmSeconds: [0, 4],
+  gapMsMax: 1000,
+  formsFirst: [true, false],
+  nodes: [3, 3, 4, 5, 5],
+  spares: [0, 1, 2, 2],
+  groups: [1, 2, 3, 3],
+};
+
+const LARGE: Scale = {
+  seconds: [30],
+  calmSeconds: [20],
+  gapMsMax: Infinity,
+  formsFirst: [false],
+  nodes: [1, 3, 3, 3, 3, 4, 5, 5, 5, 7],
+  spares: [0, 1, 2, 2, 3],
+  groups: [1, 2, 3, 3],
+};
+
+/** With these probabilities, each scale takes about a third of a campaign's CPU time. */
+const LARGE_PROBABILITY = 0.04;
+const MEDIUM_PROBABILITY = 0.14;
+
+/**
+ * Returns the scale of a run. Most bugs show within seconds on three nodes, so most runs are small.
+ * If the options set the duration, clusters of all sizes occur.
+ */
+export function scaleOf(seed: number, { seconds }: Pick<ConfigOptions, "seconds">): Scale {
+  if (seconds > 0) return { ...LARGE, seconds: [seconds], calmSeconds: [0] };
+  const drawn = keyedFraction(seed, Purpose.swarm, 91);
+  if (drawn < LARGE_PROBABILITY) return LARGE;
+  return drawn < LARGE_PROBABILITY + MEDIUM_PROBABILITY ? MEDIUM : SMALL;
+}
