@@ -187,7 +187,7 @@ describe("a step that exhausts the stack", () => {
     scene.startAll();
     scene.time.run(10_000);
     assert.match(scene.haltOf(1).message, /nodes 1, 2, 3 may have applied it/);
-    assert.throws(() => scene.words(1), { code: "OUT_OF_RESOURCES" });
+    assert.throws(() => scene.words(scene.replicas[0]!.state().leader || 1), { code: "OUT_OF_RESOURCES" });
     // The retry of one replica succeeds.
     scene.failing.delete(2);
     scene.time.run(10_000);
@@ -245,6 +245,7 @@ describe("a step that exhausts the stack", () => {
     scene.failing.delete(other);
     scene.restart(other);
     scene.start(dead);
+    scene.time.run(3_000);
     client.appended("a");
     scene.assertAllHave(["a"]);
     assert.equal(scene.completed.size, 0);
@@ -261,6 +262,7 @@ describe("a step that exhausts the stack", () => {
     scene.haltOf(other);
     scene.restart(other);
     scene.start(dead);
+    scene.time.run(3_000);
     client.appended("a");
     scene.assertAllHave(["a"]);
   });
@@ -272,6 +274,7 @@ describe("a step that exhausts the stack", () => {
     scene.kill(dead);
     client.append("bad");
     scene.restart(other, scene.skipOrder(other));
+    scene.time.run(5_000);
     client.appended("a");
     scene.assertAllHave(["a"]);
     scene.start(dead);

@@ -95,11 +95,11 @@ export class GroupReplicas {
     return [...this.#replicas.values()].flatMap(({ error }) => error ?? []);
   }
 
-  /** The error of the first replica that has stopped, or is halted without a leader; null if all of them run. */
+  /** The error of the first replica that has stopped, or is halted; null if all of them run. */
   get error(): QuorateError | null {
     for (const { error } of this.#replicas.values()) if (error !== null) return error;
-    for (const { replica, leader } of this.#replicas.values()) {
-      const halt = leader === 0 ? (replica?.state().halt ?? null) : null;
+    for (const { replica } of this.#replicas.values()) {
+      const halt = replica?.state().halt ?? null;
       if (halt !== null) return halt;
     }
     return null;

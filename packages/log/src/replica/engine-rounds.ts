@@ -68,7 +68,14 @@ export class EngineRounds {
 
   /** When the next round has something to propose, if there is no input before; otherwise Infinity. */
   dueMs(nowMs: number): number {
-    return this.#mustRunAgain ? nowMs : this.#parts.batcher.nextDueMs(nowMs, this.#clockStepDueMs());
+    if (this.#mustRunAgain) return nowMs;
+    return this.#mayPropose ? this.#parts.batcher.nextDueMs(nowMs, this.#clockStepDueMs()) : Infinity;
+  }
+
+  /** A leader that cannot apply its entries proposes no more. */
+  get #mayPropose(): boolean {
+    const { queue } = this.#parts;
+    return queue.failure === null && !queue.isDiverged;
   }
 
   /**
@@ -81,7 +88,7 @@ export class EngineRounds {
       engine.hasOutput ||
       queue.canApply(nowMs) ||
       reads.hasUnrequestedReads ||
-      batcher.isDue(nowMs, this.#clockStepDueMs())
+      (this.#mayPropose && batcher.isDue(nowMs, this.#clockStepDueMs()))
     );
   }
 
@@ -90,8 +97,8 @@ export class EngineRounds {
    * the state. Infinity unless this node leads, since only the leader proposes clock steps.
    */
   #clockStepDueMs(): number {
-    const { batcher, applier, queue } = this.#parts;
-    return batcher.openBallot === 0 || queue.isTorn ? Infinity : applier.composite.dueMs();
+    const { batcher, applier } = this.#parts;
+    return batcher.openBallot === 0 ? Infinity : applier.composite.dueMs();
   }
 
   /** Runs one round. Returns whether another round has something to do. */
@@ -99,7 +106,7 @@ export class EngineRounds {
     const { context, engine, view, inbox, batcher, logClock, reads, dispatcher, entrySupplier } = this.#parts;
     batcher.entryBytesMax = context.directory.entryBytesLowest;
     batcher.mustWaitForDisk = context.hasWriteBacklog();
-    batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
+    if (this.#mayPropose) batcher.propose(this.#propose, nowMs, this.#clockStepDueMs(), dispatcher.isWriting);
     reads.requestReadIndexes(engine, nowMs);
     const output = engine.output();
     context.observer?.output(output, nowMs);

@@ -97,8 +97,8 @@ export function createReplicaParts(
   const inbox = new Inbox(context, intake, counters);
   const admission = new Admission(context, view, batcher, fullDisk, applier);
   const send = (from: Sender, to: readonly number[], message: Message): void => {
-    // A halted replica could not serve as leader. Ballot 0 only asks whether it was removed.
-    if (message.kind === "pre-vote" && message.ballot !== 0 && repair.halt !== null) return;
+    // A pre-vote with ballot 0 only asks whether this node was removed.
+    if (message.kind === "pre-vote" && message.ballot !== 0 && !repair.mayCampaign(context.clock.nowMs())) return;
     if (message.kind !== "fetch") return context.send(from, to, message);
     watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
     intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));

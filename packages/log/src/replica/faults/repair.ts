@@ -97,6 +97,11 @@ export class Repair {
     return this.halt === null ? wait.sinceMs : Math.min(wait.askAtMs, this.#search?.dueMs ?? Infinity);
   }
 
+  /** A halted replica leaves the leadership to a peer that can serve. */
+  mayCampaign(nowMs: number): boolean {
+    return this.halt === null || this.#wait === null || !this.#canPeerLead(this.#wait, nowMs);
+  }
+
   /** Whether a replica that was removed from its group may delete its data. */
   mayLeave(nowMs: number): boolean {
     const isMember = this.#parts.queue.next !== undefined && this.#parts.queue.isMemberAt(this.#parts.queue.next);
@@ -181,10 +186,25 @@ export class Repair {
     else if (obstacle !== "unconfirmed" || nowMs - wait.sinceMs >= PATIENCE_MS)
       this.#handleStuckEntry(wait, obstacle, nowMs);
     const { view, context, engine } = this.#parts;
-    if (this.halt !== null && view.leader === context.node && view.membership.members.voters.length > 1) {
+    if (this.halt !== null && view.leader === context.node && this.#canPeerLead(wait, nowMs)) {
       engine.stepDown();
       context.wake();
     }
+  }
+
+  /** If no voter can serve, a halted leader stays, so that the requests of all nodes reach it and get the reason. */
+  #canPeerLead(wait: Wait, nowMs: number): boolean {
+    const { voters } = this.#parts.view.membership.members;
+    // Peers of an older release do not say whether they can serve.
+    if (!this.#parts.queue.isTracked) return voters.length > 1;
+    const divergedAt = this.#search?.difference.slotTo ?? 0;
+    return voters.some(({ node }) => {
+      const peer = wait.peers.get(node);
+      if (peer === undefined || peer.progress.divergedAt > 0 || nowMs - peer.heardMs >= HEARD_MS_MAX) return false;
+      if (divergedAt === 0) return peer.progress.appliedTo > wait.appliedTo;
+      // A peer without a majority may be about to halt, too.
+      return peer.progress.agreedTo >= divergedAt || peer.heardMs - wait.sinceMs >= 2 * PATIENCE_MS;
+    });
   }
 
   #compareResults(nowMs: number): void {
