@@ -17,6 +17,15 @@ const CAUSES_MAX = 8;
  * succeed with the same command, so such an error must never become the result of a command.
  */
 export function isResourceFailure(error: unknown): boolean {
+  try {
+    return hasExhaustedCause(error);
+  } catch {
+    // A machine can throw anything, also an object whose getters throw. The engine's own errors are plain.
+    return false;
+  }
+}
+
+function hasExhaustedCause(error: unknown): boolean {
   let cause = error;
   for (let depth = 0; depth < CAUSES_MAX && cause instanceof Error; depth++) {
     const isNative = cause instanceof RangeError || cause.name === "InternalError";

@@ -1,6 +1,8 @@
+import { writeSync } from "node:fs";
+import { debuglog } from "node:util";
 import { Worker } from "node:worker_threads";
 
-import { CALL_KINDS, type CallTracer, QuorateError } from "@quorate/machine";
+import { CALL_KINDS, type CallTracer, describeCall, type MachineCall, nameStep, QuorateError } from "@quorate/machine";
 
 /** A call is reported once it has run for this many seconds. */
 const REPORT_AFTER_S = 5;
@@ -63,8 +65,11 @@ let lastMachine = "";
  */
 export function watchSteps(node: number, onError: (error: QuorateError) => void): CallTracer {
   const { numbers, machine: machineText, key: keyText } = (shared ??= startWatchdog(onError));
+  const logsSteps = debuglog("quorate-steps").enabled;
   return {
-    enter({ group, slot, index, machine, during, key, request }) {
+    enter(call) {
+      if (logsSteps && call.index > 0) logStep(node, call);
+      const { group, slot, index, machine, during, key, request } = call;
       numbers[Field.serial] = ++serial;
       numbers[Field.node] = node;
       numbers[Field.group] = group;
@@ -80,6 +85,23 @@ export function watchSteps(node: number, onError: (error: QuorateError) => void)
       numbers[Field.serial] = 0;
     },
   };
+}
+
+/**
+ * V8 aborts at some allocations without an exception, so only a line that was written before the call can
+ * name it. This waits for the reader: if a line were dropped, the operator would skip the wrong step.
+ */
+function logStep(node: number, call: MachineCall): void {
+  const line = JSON.stringify({ node, event: "step-begins", step: nameStep(call), msg: describeCall(call) });
+  const escaped = line.replace(/[\u007f-\u009f]/g, (each) => `\\u00${each.charCodeAt(0).toString(16)}`);
+  for (let bytes = Buffer.from(`${escaped}\n`); bytes.length > 0;) {
+    try {
+      bytes = bytes.subarray(writeSync(2, bytes));
+    } catch (error) {
+      // With any other error, nobody reads the log.
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") return;
+    }
+  }
 }
 
 function startWatchdog(onError: (error: QuorateError) => void): SharedCall {
