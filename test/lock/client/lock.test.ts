@@ -313,3 +313,15 @@ test("validate, describe, forceRelease and audit say what the log knows", async 
   await settled();
   assert.equal(held.state, "lost");
 });
+
+test("a session that lives longer than an hour gets no lock, and the error names the option", async () => {
+  const { log, clock } = setUp();
+  const tooLong = new TestCaller(log, clock, 3, 3_600_001);
+  await assert.rejects(lock(tooLong, clock).acquire("a"), {
+    code: "BAD_OPTION",
+    outcome: "not-applied",
+    message: /sessionTtlMs/,
+  });
+  assert.deepEqual(tooLong.commands, []);
+  assert.equal((await lock(new TestCaller(log, clock, 4, 3_600_000), clock).acquire("a")).state, "held");
+});

@@ -10,6 +10,7 @@ import {
 
 import type { Want } from "../machine/claim.ts";
 import { commandCodec, type LockResult, resultCodec } from "../machine/command.ts";
+import { SESSION_TTL_MS_MAX } from "../machine/limits.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { answerCodec, eventCodec, queryCodec, watchCodec } from "../machine/query.ts";
 import type { ClaimStatus } from "../machine/status.ts";
@@ -100,6 +101,10 @@ async function sendAcquire(
   { ttlMs: sessionTtlMs }: SessionLease,
   signal: AbortSignal,
 ): Promise<LockResult> {
+  if (sessionTtlMs > SESSION_TTL_MS_MAX) {
+    const message = `a lock needs a session that lives at most ${SESSION_TTL_MS_MAX} ms, but this one lives ${sessionTtlMs} ms. Connect with a lower sessionTtlMs (--ttl)`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   const command = commandCodec.encode({ kind: "acquire", claim, wants, wait, delayMs, sessionTtlMs, value });
   const reply = await caller.call(LOCK_MACHINE, command, { timeoutMs: 0, signal });
   return resultCodec.decode(reply.bytes);
