@@ -7,7 +7,7 @@ import type { EngineEvent, IgnoreReason } from "./output/events.ts";
 import { OutputQueue } from "./output/output-queue.ts";
 import { Grants } from "./reads/lease.ts";
 import { Learner } from "./learner/learner.ts";
-import type { Member } from "./membership/members.ts";
+import type { Member, MembershipEpoch } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
 import type { Send, Supply } from "./output/output.ts";
 import { Peers } from "./peers.ts";
@@ -20,6 +20,13 @@ import { SlotWindow } from "./acceptor/slot-window.ts";
  * leader.
  */
 const DISK_STALL_MS_MAX = 30_000;
+
+/** The members of `membership` except this node. Every message needs them, so they are cached. */
+interface OtherMembers {
+  readonly membership: MembershipEpoch;
+  readonly members: readonly Member[];
+  readonly nodes: readonly number[];
+}
 
 /**
  * The state that all parts of an engine share: acceptor, learner, peers, and the queues for the
@@ -63,6 +70,7 @@ export class Core implements DurabilityContext {
    * message is dropped.
    */
   campaignBallot: Ballot = 0;
+  private others: OtherMembers | null = null;
 
   constructor(config: EngineConfig, durable: DurableState) {
     this.config = config;
@@ -169,9 +177,22 @@ export class Core implements DurabilityContext {
   }
 
   /** Returns the ids of the other nodes in the membership in force, voters first. */
-  otherMembers(): number[] {
-    const { voters, nonVoters } = this.learner.membership.members;
-    return [...voters, ...nonVoters].map((member) => member.node).filter((node) => node !== this.config.self);
+  otherMembers(): readonly number[] {
+    return this.currentOthers().nodes;
+  }
+
+  /** Returns the same members with their disks. */
+  otherDisks(): readonly Member[] {
+    return this.currentOthers().members;
+  }
+
+  private currentOthers(): OtherMembers {
+    const { membership } = this.learner;
+    if (this.others?.membership === membership) return this.others;
+    const { voters, nonVoters } = membership.members;
+    const members = [...voters, ...nonVoters].filter(({ node }) => node !== this.config.self);
+    this.others = { membership, members, nodes: members.map(({ node }) => node) };
+    return this.others;
   }
 
   /** Returns the ids of the other voters in the membership in force. */

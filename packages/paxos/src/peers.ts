@@ -30,6 +30,8 @@ export interface Peer {
   chosenTo: number;
   /** When the peer last responded in this node's ballot. −Infinity means not yet. */
   answeredMs: number;
+  /** When the peer last reported a new vote in this node's ballot. −Infinity means not yet. */
+  votedMs: number;
   /** Highest heartbeat round that the peer responded to in this node's ballot. */
   answeredRound: number;
   /**
@@ -153,6 +155,7 @@ export class Peers {
     for (const peer of this.sortedPeers) {
       peer.acceptedTo = acceptedTo;
       peer.answeredMs = -Infinity;
+      peer.votedMs = -Infinity;
       peer.answeredRound = 0;
       peer.leaseHeartbeatSentMs = -Infinity;
       peer.grantMs = 0;
@@ -178,6 +181,7 @@ function newPeer(node: number, incarnation: number): Peer {
     acceptedTo: 0,
     chosenTo: 0,
     answeredMs: -Infinity,
+    votedMs: -Infinity,
     answeredRound: 0,
     leaseHeartbeatSentMs: -Infinity,
     grantMs: 0,

@@ -21,6 +21,8 @@ export class AcceptPhase {
   nextSlot: number;
   /** The entries of this slot and all lower ones have been sent to the followers. */
   sentTo: number;
+  /** When the last new entry was sent to all members. */
+  sentMs: number = -Infinity;
   /**
    * The leader opens, that is, accepts new requests, once this ballot has chosen this slot and this
    * node has applied it (rule 8). 0 means that the slot is not known yet.
@@ -118,6 +120,7 @@ export class AcceptPhase {
   sendNew(): void {
     if (!this.hasUnsentEntries) return;
     const others = this.core.otherMembers();
+    this.sentMs = this.core.nowMs;
     while (this.hasUnsentEntries) {
       const accept = this.createAcceptMessage(this.sentTo + 1, this.nextSlot - 1);
       must(accept !== null, "a leader still has every proposed entry that it has not sent");

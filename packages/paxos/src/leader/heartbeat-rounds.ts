@@ -18,8 +18,8 @@ export class HeartbeatRounds {
   private round = 0;
   /** The last round that the timer started. A round also starts whenever a read waits for one. */
   private timerRound = 0;
-  /** When the timer starts the next round. */
-  private dueMs = 0;
+  /** When the timer starts the next round; −Infinity if a round was demanded. */
+  dueMs = 0;
   /**
    * When each round was sent, in milliseconds. Contains only rounds that can still grant a lease.
    */
@@ -37,12 +37,32 @@ export class HeartbeatRounds {
 
   /** Makes a round due now. */
   start(): void {
-    this.dueMs = this.core.nowMs;
+    this.dueMs = -Infinity;
   }
 
   /** Sends no heartbeat in this turn, because the group is idle (rule 27). */
   postpone(): void {
     this.dueMs = this.core.nowMs + this.core.config.heartbeatMs;
+  }
+
+  /**
+   * Counts a new vote of `peer` as its answer. If all members vote, `accept` and `accepted` do the
+   * work of a round, so the next one is postponed (rule 21). A member that has lost an entry, lags or
+   * has no replica does not vote, and gets the heartbeats that repair this. Votes confirm no reads and
+   * grant no leases.
+   */
+  recordVote(peer: Peer, { sentMs }: AcceptPhase): void {
+    const { core } = this;
+    peer.votedMs = peer.answeredMs = core.nowMs;
+    peer.isAnswerPresumed = false;
+    if (this.dueMs === -Infinity || core.usesLeases) return;
+    let heardMs = sentMs;
+    for (const { node, incarnation } of core.otherDisks()) {
+      const { isFollowing, votedMs } = core.peers.findOrCreate(node, incarnation);
+      if (!isFollowing) return;
+      if (votedMs < heardMs) heardMs = votedMs;
+    }
+    this.dueMs = Math.max(this.dueMs, heardMs + core.config.heartbeatMs);
   }
 
   /** Whether the heartbeat interval has passed, or a read waits for a round. */

@@ -64,6 +64,8 @@ export class IdleLeader {
 
   /** When `tick` must be called next, unless the leader gets other input. */
   dueMs(accepts: AcceptPhase | null): number {
+    if (!this.isResting && this.isSteady(accepts))
+      return Math.min(this.heartbeatRounds.dueMs, this.deadline.deadlineMs);
     const need = this.isResting ? this.findNeed(accepts) : "heartbeats";
     if (need === "nothing") return Infinity;
     return need === "probes" ? this.probeDueMs : this.core.nowMs;
@@ -80,13 +82,22 @@ export class IdleLeader {
     const isIdle =
       accepts !== null &&
       accepts.nextSlot - 1 === core.learner.appliedTo &&
-      core.isVoter &&
-      !core.usesLeases &&
       core.durability.isAllDurable &&
       core.reads.count === 0 &&
-      this.memberChange.target === null &&
-      this.handover.successor === 0;
+      this.isSteady(accepts);
     return isIdle ? findMembersNeed(core, accepts, this.probeMs) : "heartbeats";
+  }
+
+  /** Whether heartbeats and the quorum's deadline are the only timers of this leader. */
+  private isSteady(accepts: AcceptPhase | null): boolean {
+    const { core } = this;
+    return (
+      accepts !== null &&
+      core.isVoter &&
+      !core.usesLeases &&
+      this.memberChange.target === null &&
+      this.handover.successor === 0
+    );
   }
 
   private get probeMs(): number {

@@ -222,11 +222,12 @@ export class Leadership {
   }
 
   /** Records the last slot up to which a follower's votes are durable. Then counts votes. */
-  onAccepted(peer: Peer, { acceptedTo, chosenTo }: Accepted | HeartbeatAnswer): void {
+  onAccepted(peer: Peer, { kind, acceptedTo, chosenTo }: Accepted | HeartbeatAnswer): void {
     if (chosenTo > peer.chosenTo) peer.chosenTo = chosenTo;
     // `acceptedTo` also covers slots that the follower knows to be chosen. So it may be above the
     // last slot proposed in this ballot.
     const cappedAcceptedTo = Math.min(acceptedTo, this.accepts!.nextSlot - 1);
+    if (kind === "accepted" && peer.acceptedTo < cappedAcceptedTo) this.heartbeatRounds.recordVote(peer, this.accepts!);
     if (cappedAcceptedTo > peer.acceptedTo) peer.acceptedTo = cappedAcceptedTo;
     this.countVotes();
   }

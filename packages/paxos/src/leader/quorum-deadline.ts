@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 
 /** Decides when a candidate or leader resigns because no quorum responds (rule 21). */
 export class QuorumDeadline {
-  private deadlineMs: number;
+  deadlineMs: number;
   /** When a quorum last responded; before the first response, when the campaign began. */
   private quorumHeardMs: number;
   private readonly core: Core;

@@ -65,10 +65,9 @@ export function lacksTooManyEntries({ learner, config }: Core, { chosenTo }: Pee
  * again.
  */
 export function presumeAnswers(core: Core, accepts: AcceptPhase): void {
-  const { voters, nonVoters } = core.learner.membership.members;
-  for (const member of [...voters, ...nonVoters]) {
-    const peer = findPeer(core, member);
-    if (peer === null || !peer.isAlive || !isSettled(peer, accepts)) continue;
+  for (const { node, incarnation } of core.otherDisks()) {
+    const peer = core.peers.findOrCreate(node, incarnation);
+    if (!peer.isAlive || !isSettled(peer, accepts)) continue;
     peer.answeredMs = core.nowMs;
     peer.isAnswerPresumed = true;
   }
