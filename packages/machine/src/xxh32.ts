@@ -18,6 +18,8 @@ const PRIME_5 = 0x165667b1;
 
 const STRIPE_BYTES = 16;
 
+const { imul } = Math;
+
 /**
  * From this length on, reading words through a `DataView` saves more time than creating the view
  * costs.
@@ -39,17 +41,20 @@ export function xxh32(bytes: Uint8Array, from: number = 0, end: number = bytes.l
   hash = (hash + length) | 0;
   let at = length < STRIPE_BYTES ? from : end - (length % STRIPE_BYTES);
   for (; at + 4 <= end; at += 4) {
-    hash = Math.imul(rotateLeft((hash + Math.imul(wordAt(bytes, at), PRIME_3)) | 0, 17), PRIME_4);
+    hash = imul(rotateLeft((hash + imul(wordAt(bytes, at), PRIME_3)) | 0, 17), PRIME_4);
   }
-  for (; at < end; at++) hash = Math.imul(rotateLeft((hash + Math.imul(bytes[at]!, PRIME_5)) | 0, 11), PRIME_1);
-  hash = Math.imul(hash ^ (hash >>> 15), PRIME_2);
-  hash = Math.imul(hash ^ (hash >>> 13), PRIME_3);
+  for (; at < end; at++) hash = imul(rotateLeft((hash + imul(bytes[at]!, PRIME_5)) | 0, 11), PRIME_1);
+  hash = imul(hash ^ (hash >>> 15), PRIME_2);
+  hash = imul(hash ^ (hash >>> 13), PRIME_3);
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
 /**
  * Hashes all complete stripes, which are blocks of four words. Each of the four positions in a
  * stripe has its own sum. Returns the four sums, merged into one number.
+ *
+ * The loop calls no function of its own: until V8 has optimised it, these would be a third of all
+ * calls that a write makes.
  */
 function hashStripes(bytes: Uint8Array, from: number, end: number): number {
   let first = (PRIME_1 + PRIME_2) | 0;
@@ -57,10 +62,24 @@ function hashStripes(bytes: Uint8Array, from: number, end: number): number {
   let third = 0;
   let fourth = -PRIME_1 | 0;
   for (let at = from; at <= end - STRIPE_BYTES; at += STRIPE_BYTES) {
-    first = updateSum(first, wordAt(bytes, at));
-    second = updateSum(second, wordAt(bytes, at + 4));
-    third = updateSum(third, wordAt(bytes, at + 8));
-    fourth = updateSum(fourth, wordAt(bytes, at + 12));
+    first =
+      (first + imul(bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24), PRIME_2)) | 0;
+    first = imul((first << 13) | (first >>> 19), PRIME_1);
+    second =
+      (second +
+        imul(bytes[at + 4]! | (bytes[at + 5]! << 8) | (bytes[at + 6]! << 16) | (bytes[at + 7]! << 24), PRIME_2)) |
+      0;
+    second = imul((second << 13) | (second >>> 19), PRIME_1);
+    third =
+      (third +
+        imul(bytes[at + 8]! | (bytes[at + 9]! << 8) | (bytes[at + 10]! << 16) | (bytes[at + 11]! << 24), PRIME_2)) |
+      0;
+    third = imul((third << 13) | (third >>> 19), PRIME_1);
+    fourth =
+      (fourth +
+        imul(bytes[at + 12]! | (bytes[at + 13]! << 8) | (bytes[at + 14]! << 16) | (bytes[at + 15]! << 24), PRIME_2)) |
+      0;
+    fourth = imul((fourth << 13) | (fourth >>> 19), PRIME_1);
   }
   return mergeSums(first, second, third, fourth);
 }
@@ -75,10 +94,14 @@ function hashStripesThroughView(view: DataView, from: number, end: number): numb
   let third = 0;
   let fourth = -PRIME_1 | 0;
   for (let at = from; at <= end - STRIPE_BYTES; at += STRIPE_BYTES) {
-    first = updateSum(first, view.getInt32(at, true));
-    second = updateSum(second, view.getInt32(at + 4, true));
-    third = updateSum(third, view.getInt32(at + 8, true));
-    fourth = updateSum(fourth, view.getInt32(at + 12, true));
+    first = (first + imul(view.getInt32(at, true), PRIME_2)) | 0;
+    first = imul((first << 13) | (first >>> 19), PRIME_1);
+    second = (second + imul(view.getInt32(at + 4, true), PRIME_2)) | 0;
+    second = imul((second << 13) | (second >>> 19), PRIME_1);
+    third = (third + imul(view.getInt32(at + 8, true), PRIME_2)) | 0;
+    third = imul((third << 13) | (third >>> 19), PRIME_1);
+    fourth = (fourth + imul(view.getInt32(at + 12, true), PRIME_2)) | 0;
+    fourth = imul((fourth << 13) | (fourth >>> 19), PRIME_1);
   }
   return mergeSums(first, second, third, fourth);
 }
@@ -89,10 +112,6 @@ function mergeSums(first: number, second: number, third: number, fourth: number)
 
 function wordAt(bytes: Uint8Array, at: number): number {
   return bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24);
-}
-
-function updateSum(sum: number, lane: number): number {
-  return Math.imul(rotateLeft((sum + Math.imul(lane, PRIME_2)) | 0, 13), PRIME_1);
 }
 
 function rotateLeft(word: number, bits: number): number {
