@@ -27,7 +27,7 @@ import { findIntactRecords, findUnits, type FoundUnit, readUnit, readWithoutHead
  * synced.
  */
 export function recover(options: RecoveryOptions, done: Done<Recovery>): void {
-  new Recoverer(options, done).run(0);
+  new Recoverer(options, done, true).run(0);
 }
 
 class Recoverer {
@@ -77,8 +77,15 @@ class Recoverer {
    * Whether the last unit was torn, and was therefore cut off (its sectors are marked as unused).
    */
   #isTornUnitCut = false;
+  /** Whether the first pass still replays segments (see `#replayEarly`). */
+  #replaysEarly: boolean;
+  /** The segment that the first pass has read last, while `#replaysEarly` is true. */
+  #lastRead: { readonly segment: Segment; readonly content: SegmentContent } | null = null;
+  /** The first pass has replayed this many of `#segments`. */
+  #replayedCount = 0;
 
-  constructor(options: RecoveryOptions, done: Done<Recovery>) {
+  constructor(options: RecoveryOptions, done: Done<Recovery>, replaysEarly: boolean) {
+    this.#replaysEarly = replaysEarly;
     this.#options = options;
     this.#groups = new RecoveredGroups(options.coveredTo);
     this.#disk = options.disk;
@@ -118,11 +125,14 @@ class Recoverer {
           const segment = segmentOf(this.#cluster, number, file);
           this.#segments.push(segment);
           this.#reader.read(segment, this.#firstSegmentNumber, (readError, content) => {
-            next(readError ?? this.#findUnitsIn(segment, content), undefined);
+            const failure = readError ?? this.#findUnitsIn(segment, content);
+            if (failure === null && this.#replaysEarly) this.#replayEarly(segment, content);
+            next(failure, undefined);
           });
         });
       },
       this.#onSuccess(() => {
+        this.#lastRead = null;
         const stale = numbers.filter((number) => number < this.#oldestNeeded);
         if (stale.length > 0) return this.#restartWithout(stale);
         if (this.#options.confirmDamage?.(this.#reader.unreadablePlaces) === false)
@@ -141,7 +151,7 @@ class Recoverer {
   /** Starts again, because the states of all sectors depend on the lowest segment number. */
   #restartWithout(stale: readonly number[]): void {
     const done = withStaleRemoval(this.#disk, stale, this.#done);
-    this.#closeFiles(() => new Recoverer(this.#options, done).run(stale.at(-1)!));
+    this.#closeFiles(() => new Recoverer(this.#options, done, true).run(stale.at(-1)!));
   }
 
   /** First pass: checks the file header, and finds the units with intact headers. */
@@ -163,6 +173,28 @@ class Recoverer {
     this.#sectors.set(segment.number, content.sectors);
     if (content.unexpected.length > 0) this.#unexpected.set(segment.number, content.unexpected);
     return null;
+  }
+
+  /**
+   * Replays the segment before `segment` in the first pass, if nothing is damaged or missing up to the
+   * last unit of `segment`. The earlier segment then has no gap, is not the end of the log and needs no
+   * repair, so the second pass skips it. An intact log is thus read once, except for its end.
+   */
+  #replayEarly(segment: Segment, content: SegmentContent): void {
+    const previous = this.#lastRead;
+    const previousUnits = previous === null ? [] : this.#units.get(previous.segment.number)!;
+    const units = this.#units.get(segment.number)!;
+    const unitBefore =
+      previousUnits.at(-1)?.header.unit ?? (segment.number === 1 ? 0 : (units[0]?.header.unit ?? 0) - 1);
+    this.#replaysEarly =
+      units[0]?.offset === FIRST_UNIT_OFFSET &&
+      units.every(({ header }, index) => header.unit === unitBefore + 1 + index) &&
+      this.#groups.faults.length === 0 &&
+      this.#reader.unreadablePlaces === "";
+    this.#lastRead = this.#replaysEarly ? { segment, content } : null;
+    if (!this.#replaysEarly || previous === null) return;
+    for (const unit of previousUnits) this.#replayUnit(previous.segment, previous.content, { unit, isLast: false }, []);
+    this.#replayedCount += 1;
   }
 
   /** Finds gaps in the unit numbers, and plans the second pass, which reads the records. */
@@ -191,6 +223,11 @@ class Recoverer {
     }
     const first = this.#segments[0];
     if (first !== undefined && oldestNeededSegment !== 0 && oldestNeededSegment < first.number) {
+      // This loss must be noted before any record is replayed.
+      if (this.#replayedCount > 0)
+        return this.#closeFiles(() =>
+          new Recoverer(this.#options, this.#done, false).run(this.#firstSegmentNumber - 1),
+        );
       const why = "the segment is missing, and it was still needed";
       this.#groups.noteUnreadableBytes(
         { file: segmentPath(oldestNeededSegment), offset: 0, why },
@@ -205,7 +242,7 @@ class Recoverer {
     this.#position = previousUnit?.end ?? FIRST_UNIT_OFFSET;
     this.#planEnd(previousUnit);
     runInOrder(
-      this.#segments,
+      this.#segments.slice(this.#replayedCount),
       (segment, next) => {
         this.#replay(segment, next);
       },
@@ -388,8 +425,9 @@ class Recoverer {
 }
 
 /**
- * Recovery reads the log twice: first to find the write units, then to read their records. A step
- * tells the second pass how to handle one part of the log. The steps are in log order.
+ * Recovery reads the end of the log, and everything from the first damage on, twice: first to find
+ * the write units, then to read their records. A step tells the second pass how to handle one part of
+ * the log. The steps are in log order.
  */
 type RecoveryStep =
   | {
