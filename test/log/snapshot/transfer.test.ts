@@ -263,3 +263,30 @@ test("a power loss at any moment of a transfer to a full disk leaves a whole sna
   }
   assert.ok(states > 50, String(states));
 });
+
+test("of many offered snapshots, four arrive at a time, the rest without another offer, and a small one at once", () => {
+  const pair = new TransferPair();
+  const groups = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
+  for (const group of groups) pair.write(9, group === 10 ? 100 : 20_000, group);
+  for (const group of groups) pair.sender.offer(group, 2);
+  let transfersMax = 0;
+  for (let ms = 0; ms < 2_000; ms++) {
+    pair.turns.advance(1);
+    transfersMax = Math.max(transfersMax, pair.receiver.progress().filter(({ group }) => group !== 10).length);
+  }
+  assert.equal(transfersMax, 4);
+  assert.equal(pair.installed.length, groups.length);
+  assert.equal(pair.installed[0]!.group, 10);
+});
+
+test("transfers that have stalled do not hold up another one", () => {
+  const pair = new TransferPair();
+  for (const group of [1, 2, 3, 4, 5]) pair.write(9, 20_000, group);
+  pair.lose = ({ kind }) => kind === "snapshot-wanted";
+  for (const group of [1, 2, 3, 4]) pair.sender.offer(group, 2);
+  pair.turns.advance(2 * LIMITS.giveUpMs);
+  pair.lose = () => false;
+  pair.sender.offer(5, 2);
+  pair.turns.advance(1_000);
+  assert.deepEqual(pair.installed, [head(9, 5)]);
+});

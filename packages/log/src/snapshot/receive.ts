@@ -9,6 +9,12 @@ import type { Snapshots } from "./snapshots.ts";
 /** Suffix of the name of a file that is being received from a peer. */
 export const PARTIAL_SUFFIX = ".part";
 
+/**
+ * A node receives at most this many snapshots at a time, so that its groups return one after another
+ * instead of all at the end. Snapshots of a single chunk never wait.
+ */
+const TRANSFERS_MAX = 4;
+
 /** Options of {@link createSnapshotReceiver}. */
 export interface SnapshotReceiverOptions {
   readonly snapshots: Snapshots;
@@ -93,6 +99,8 @@ export function createSnapshotReceiver(options: SnapshotReceiverOptions): Snapsh
 class Receiver implements SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   readonly #incoming = new Map<number, IncomingSnapshot>();
+  /** By group: the last offer that had to wait for other transfers. The group that waits longest is first. */
+  readonly #waiting = new Map<number, Pick<IncomingSnapshot, "from" | "slot" | "bytesTotal">>();
   /** When a snapshot last did not fit on the disk. */
   #noSpaceMs = -Infinity;
   /** If the receiver was closed: called once all transfers have ended. Otherwise `null`. */
@@ -108,6 +116,9 @@ class Receiver implements SnapshotReceiver {
     const storedSlot = this.#options.snapshots.latest(group)?.slot ?? 0;
     if (slot <= appliedTo || slot <= storedSlot) return;
     let incoming = this.#incoming.get(group);
+    if (incoming === undefined && bytesTotal > this.#options.limits.chunkBytes && this.#freePlaces <= 0)
+      return void this.#waiting.set(group, { from, slot, bytesTotal });
+    this.#waiting.delete(group);
     if (incoming === undefined || this.#mustReplace(incoming, from, message)) {
       if (incoming?.isBusy === true) return;
       incoming = this.#begin(group, from, slot, bytesTotal);
@@ -140,6 +151,7 @@ class Receiver implements SnapshotReceiver {
   }
 
   abort(group: number, done: () => void): void {
+    this.#waiting.delete(group);
     const incoming = this.#incoming.get(group);
     if (incoming === undefined) return done();
     incoming.onAborted = done;
@@ -166,6 +178,20 @@ class Receiver implements SnapshotReceiver {
       incoming.cancelRetry();
       // If an operation on the file is in progress, the file is closed after it.
       if (!incoming.isBusy) this.#closeFile(incoming);
+    }
+  }
+
+  /** How many more transfers may begin. One that has stalled takes no place. */
+  get #freePlaces(): number {
+    return TRANSFERS_MAX - [...this.#incoming.keys()].filter((group) => this.isReceiving(group)).length;
+  }
+
+  /** Begins the transfers that have waited longest. A peer that has a newer snapshot by now offers that. */
+  #beginWaiting(): void {
+    for (const [group, { from, slot, bytesTotal }] of this.#waiting) {
+      if (this.#freePlaces <= 0) return;
+      this.#waiting.delete(group);
+      if (slot > (this.#options.snapshots.latest(group)?.slot ?? 0)) this.#begin(group, from, slot, bytesTotal);
     }
   }
 
@@ -307,6 +333,7 @@ class Receiver implements SnapshotReceiver {
     if (error?.code === "DISK_FULL") this.#noSpaceMs = this.#options.clock.nowMs();
     this.#incoming.delete(incoming.group);
     incoming.onAborted?.();
+    if (this.#onClosed === null) this.#beginWaiting();
     if (this.#incoming.size === 0) this.#onClosed?.();
   }
 }
