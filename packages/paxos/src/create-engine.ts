@@ -39,6 +39,8 @@ class PaxosEngine implements Engine, EngineActions {
   private readonly election: Election;
   private readonly follower: Follower;
   private started = false;
+  /** Until this time, `advance` may replace `tick`. */
+  private advancesUntilMs = -Infinity;
   /** The engine has already recorded that every slot up to here is chosen. */
   private recordedChosenTo: number;
   /** The state in the last output; `null` before the first output. */
@@ -75,6 +77,7 @@ class PaxosEngine implements Engine, EngineActions {
     must(!this.started || nowMs >= core.nowMs, "the clock of tick never goes back");
     core.nowMs = nowMs;
     core.turnMs = stalledMs;
+    this.advancesUntilMs = nowMs + core.config.heartbeatMs / 2;
     if (stalledMs > core.config.diskStallMs / 2) core.durability.onStall(stalledMs);
     if (!this.started) {
       this.started = true;
@@ -92,6 +95,13 @@ class PaxosEngine implements Engine, EngineActions {
     core.reads.refuseForwarded(nowMs - 2 * core.currentElectionTimeoutMs);
     this.removalNotifier.tick();
     this.deliverLoopback();
+  }
+
+  advance(nowMs: number): boolean {
+    if (nowMs >= this.advancesUntilMs) return false;
+    must(nowMs >= this.core.nowMs, "the clock of advance never goes back");
+    this.core.nowMs = nowMs;
+    return true;
   }
 
   /** Handles the reports of the host about other nodes (rule 27). */

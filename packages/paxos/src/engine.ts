@@ -71,6 +71,12 @@ export interface Engine {
    */
   tick(nowMs: number, stalledMs?: number, reports?: readonly NodeReport[]): void;
   /**
+   * A cheaper `tick`, which only advances the clock. It is allowed before `dueMs`, if no report has
+   * changed as described there. Returns false and does nothing if the last `tick` was half a heartbeat
+   * interval ago or more. Call `tick` then.
+   */
+  advance(nowMs: number): boolean;
+  /**
    * When the engine next needs a call of `tick`, on the clock of `tick`. Infinity while the group is
    * idle (rule 27); for a busy leader, its next heartbeat. Read it after `output`.
    *

@@ -1,5 +1,5 @@
 import { LogRetention } from "../replica/log-retention.ts";
-import type { ReplicaContext } from "../replica/replica-context.ts";
+import type { ReplicaContext, ReplicaSnapshots } from "../replica/replica-context.ts";
 import { takeCheckpoint } from "../snapshot/checkpoint.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
@@ -20,7 +20,7 @@ export function createReplicaContext(
     isTrusted = false,
     onProblem,
   } = replicaOptions;
-  const { options, callbacks, folder, snapshotSender, snapshotReceiver, sender, isLeaseValid, wakeGroup } = context;
+  const { options, callbacks, folder, sender, isLeaseValid, wakeGroup } = context;
   const { directory, heardNodes, idleTimes } = context;
   const { id, clock, limits, transport, protocol } = options;
   const { snapshots } = folder;
@@ -43,26 +43,7 @@ export function createReplicaContext(
     callbacks,
     log,
     retention,
-    snapshots: {
-      checkpoint: (head, image, done) =>
-        takeCheckpoint({ snapshots, log: retention }, head, image, (error) => {
-          // A stalled transfer must not keep the space that was reserved for this checkpoint. If
-          // the disk was full, the replica will try again.
-          if (snapshotReceiver.isReceiving(group)) done(error, undefined);
-          else snapshotReceiver.abort(group, () => done(error, undefined));
-        }),
-      read: (groupId, push, done) =>
-        snapshots.read(groupId, push, (error, head) => {
-          const latest = snapshots.latest(groupId);
-          if (error?.code === "LOG_CORRUPT" && latest !== null) snapshots.reportDamaged(latest, error);
-          done(error, head);
-        }),
-      latest: (groupId) => snapshots.latest(groupId),
-      bytes: (groupId) => snapshots.fileBytes(groupId),
-      readPart: (groupId, slot, position, done) => snapshotSender.readPart(groupId, slot, position, done),
-      offer: (groupId, to) => snapshotSender.offer(groupId, to),
-      isReceiving: (groupId) => snapshotReceiver.isReceiving(groupId),
-    },
+    snapshots: createReplicaSnapshots(context, group, retention),
     rulings: folder.rulings,
     skippedSteps,
     isTrusted,
@@ -79,8 +60,36 @@ export function createReplicaContext(
     idleTimes,
     isLeaseValid,
     wake: () => wakeGroup(group),
+    wakeForSlot: () => context.wakeForSlot(group),
     upgradesAutomatically,
     observer: observer ?? null,
     ...groupFields,
+  };
+}
+
+function createReplicaSnapshots(
+  { folder: { snapshots }, snapshotSender, snapshotReceiver }: GroupsContext,
+  group: number,
+  retention: LogRetention,
+): ReplicaSnapshots {
+  return {
+    checkpoint: (head, image, done) =>
+      takeCheckpoint({ snapshots, log: retention }, head, image, (error) => {
+        // A stalled transfer must not keep the space that was reserved for this checkpoint. If
+        // the disk was full, the replica will try again.
+        if (snapshotReceiver.isReceiving(group)) done(error, undefined);
+        else snapshotReceiver.abort(group, () => done(error, undefined));
+      }),
+    read: (groupId, push, done) =>
+      snapshots.read(groupId, push, (error, head) => {
+        const latest = snapshots.latest(groupId);
+        if (error?.code === "LOG_CORRUPT" && latest !== null) snapshots.reportDamaged(latest, error);
+        done(error, head);
+      }),
+    latest: (groupId) => snapshots.latest(groupId),
+    bytes: (groupId) => snapshots.fileBytes(groupId),
+    readPart: (groupId, slot, position, done) => snapshotSender.readPart(groupId, slot, position, done),
+    offer: (groupId, to) => snapshotSender.offer(groupId, to),
+    isReceiving: (groupId) => snapshotReceiver.isReceiving(groupId),
   };
 }

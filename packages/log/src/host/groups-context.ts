@@ -22,6 +22,8 @@ export interface GroupsContext extends SnapshotTransfers {
   isLeaseValid(validUntilMs: number): boolean;
   /** Makes sure that the host soon runs a turn of `group`. */
   wakeGroup(group: number): void;
+  /** See `TurnSchedule.wakeForSlot`. */
+  wakeForSlot(group: number): void;
   /** Why no group can be opened any more; `null` while the host runs. */
   stopError(): QuorateError | null;
   /**

@@ -239,6 +239,7 @@ class RunningHost implements Host {
    */
   readonly #turn = (): void => {
     this.#schedule.begin();
+    this.#callbacks.beginTurn();
     if (this.#state === "running") {
       const { formation, groups, idleTimes, missingSnapshots, nodeWatch } = this.#parts!;
       const nowMs = this.#sleepGuard.nowMs();
@@ -270,10 +271,12 @@ class RunningHost implements Host {
    */
   #takeTurns(nowMs: number): void {
     const { groups, nodeWatch } = this.#parts!;
-    for (const group of this.#schedule.takeWoken(groups.replicas.keys(), nowMs)) {
-      const replica = groups.replicas.get(group);
+    const { replicas } = groups;
+    const woken = this.#schedule.takeWoken(replicas, nowMs);
+    for (const group of woken.keys()) {
+      const replica = replicas.get(group);
       try {
-        replica?.turn(nowMs);
+        replica?.turn(nowMs, woken.get(group));
       } catch (thrown) {
         if (!(thrown instanceof InvariantError) && !(thrown instanceof QuorateError)) throw thrown;
         const error = thrown instanceof QuorateError ? thrown : assertionFailed(this.#options.id, thrown);
@@ -415,6 +418,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     folder,
     wake: () => schedule.wake(),
     wakeGroup: (group: number) => schedule.wakeGroup(group),
+    wakeForSlot: (group: number) => schedule.wakeForSlot(group),
     wakeAll: () => schedule.wakeAll(),
     replica: (group: number): GroupReplica | undefined => groups.replicas.get(group),
   };

@@ -35,6 +35,7 @@ export interface RouterContext extends SnapshotTransfers {
    */
   wakeGroup(group: number): void;
   wakeAll(): void;
+  wakeForSlot(group: number): void;
 }
 
 /** Passes each message from a peer to the part of the host that handles it. */
@@ -66,6 +67,10 @@ export class MessageRouter {
         return nodeWatch.receive(from, message);
       case "idle-times":
         return this.#context.idleTimes.add(message.times);
+      case "accept":
+      case "accepted":
+        if (this.#receiveForGroup(from, group, message)) this.#context.wakeForSlot(group);
+        return;
       default:
         if (this.#receiveForGroup(from, group, message)) wakeGroup(group);
     }

@@ -1,6 +1,8 @@
 import type { Clock } from "@quorate/machine";
 import { DueTimes } from "./due-times.ts";
 
+const NO_GROUPS: ReadonlyMap<number, boolean> = new Map();
+
 /**
  * Schedules the turns of a host. Each turn visits only the groups that have something to do. So
  * idle groups cost no time.
@@ -12,6 +14,8 @@ import { DueTimes } from "./due-times.ts";
  * - Some events wake all groups: another node falls silent or returns, or a node announces changed
  *   limits or state machines, or that its disk is full.
  *
+ * A group whose only input is a step of a slot (`wakeForSlot`) may take a short turn.
+ *
  * If input failed to wake its group, the group might never handle it.
  * `test/log/host/groups.test.ts` finds such a bug.
  */
@@ -21,7 +25,8 @@ export class TurnSchedule {
   readonly #dueTimes = new DueTimes();
   #isScheduled = false;
   #isTick = false;
-  readonly #wokenGroups = new Set<number>();
+  /** By group: whether only `wakeForSlot` has woken it. */
+  #wokenGroups = new Map<number, boolean>();
   #areAllWoken = false;
   /** How many turns have begun. */
   turns = 0;
@@ -45,7 +50,13 @@ export class TurnSchedule {
 
   /** Makes sure that another turn runs soon and visits `group`, because the group has input. */
   wakeGroup(group: number): void {
-    this.#wokenGroups.add(group);
+    this.#wokenGroups.set(group, false);
+    this.wake();
+  }
+
+  /** Like `wakeGroup`, for a command, an `accept`, a vote, or the end of a write to the log. */
+  wakeForSlot(group: number): void {
+    if (!this.#wokenGroups.has(group)) this.#wokenGroups.set(group, true);
     this.wake();
   }
 
@@ -83,19 +94,20 @@ export class TurnSchedule {
   }
 
   /**
-   * Returns the groups that this turn must visit. Some may have been closed meanwhile. Groups that
-   * are woken from now on are visited in the next turn.
+   * Returns the groups that this turn must visit, and for each whether only `wakeForSlot` has woken it.
+   * Some may have been closed meanwhile. Groups that are woken from now on are visited in the next turn.
    *
    * @param openGroups - all open groups.
    */
-  takeWoken(openGroups: Iterable<number>, nowMs: number): readonly number[] {
+  takeWoken(openGroups: ReadonlyMap<number, unknown>, nowMs: number): ReadonlyMap<number, boolean> {
     if (this.#isTick) this.#wakeDueGroups(nowMs);
-    if (this.#areAllWoken) for (const group of openGroups) this.#wokenGroups.add(group);
-    const woken = [...this.#wokenGroups];
+    if (this.#areAllWoken) for (const group of openGroups.keys()) this.#wokenGroups.set(group, false);
+    const woken = this.#wokenGroups;
     this.#isTick = false;
     this.#areAllWoken = false;
-    this.#wokenGroups.clear();
-    this.visits += woken.length;
+    if (woken.size === 0) return NO_GROUPS;
+    this.#wokenGroups = new Map();
+    this.visits += woken.size;
     return woken;
   }
 
@@ -103,7 +115,7 @@ export class TurnSchedule {
     for (;;) {
       const group = this.#dueTimes.take(nowMs);
       if (group === null) return;
-      this.#wokenGroups.add(group);
+      this.#wokenGroups.set(group, false);
     }
   }
 }

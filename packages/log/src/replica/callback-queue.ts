@@ -15,14 +15,21 @@ export class CallbackQueue {
   #callbacks: Done<unknown>[] = [];
   #errors: (QuorateError | null)[] = [];
   #values: unknown[] = [];
+  /** Whether `flush` follows without another turn. */
+  #isInTurn = false;
 
   /** @param wake - makes sure that the host runs another turn soon. */
   constructor(wake: () => void) {
     this.#wake = wake;
   }
 
+  /** Must be called at the start of a turn that ends with `flush`. */
+  beginTurn(): void {
+    this.#isInTurn = true;
+  }
+
   add<T>(done: Done<T>, error: QuorateError | null, value: T): void {
-    if (this.#callbacks.length === 0) this.#wake();
+    if (this.#callbacks.length === 0 && !this.#isInTurn) this.#wake();
     this.#callbacks.push(done as Done<unknown>);
     this.#errors.push(error);
     this.#values.push(value);
@@ -38,6 +45,7 @@ export class CallbackQueue {
    * turn.
    */
   flush(): void {
+    this.#isInTurn = false;
     if (this.#callbacks.length === 0) return;
     const callbacks = this.#callbacks;
     const errors = this.#errors;

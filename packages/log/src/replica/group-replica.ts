@@ -26,7 +26,7 @@ import type { ReplicaContext, ReplicaStart } from "./replica-context.ts";
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./log-clock.ts";
-import { findNextTurnMs } from "./next-turn.ts";
+import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
 
@@ -42,6 +42,9 @@ export class GroupReplica implements Replica {
   /** The leader at the end of the last turn. */
   #lastLeader = 0;
   #failure: QuorateError | null = null;
+  /** When the engine's timers and the upkeep are next due, as of the last turn. */
+  #engineDueMs = -Infinity;
+  #upkeepDueMs = -Infinity;
 
   constructor(context: ReplicaContext, engine: Engine, durable: DurableState, start: ReplicaStart) {
     this.#context = context;
@@ -90,7 +93,7 @@ export class GroupReplica implements Replica {
       counters.add(`submit-refused-${error.code}`);
       this.#context.callbacks.refuse(done, error);
     }
-    this.#context.wake();
+    this.#context.wakeForSlot();
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {
@@ -267,19 +270,39 @@ export class GroupReplica implements Replica {
    *
    * @param nowMs - the present time. Read the clock after the queued messages have arrived.
    * Otherwise, leases are not safe (see `Engine.tick`).
+   * @param isForSlot - whether the only input is commands, `accept` messages, votes and finished
+   * writes. If nothing is due, the turn is then short: it skips the engine's timers, and also the
+   * upkeep, unless an entry is chosen or the leadership changes.
    */
-  turn(nowMs: number): void {
+  turn(nowMs: number, isForSlot: boolean = false): void {
     if (this.#failure !== null) return;
-    const { view, inbox, batcher, dispatcher, rounds, fullDisk, upgrades, queue, audits, repair } = this.#parts;
-    const { entrySupplier, digestExchange, checkpoints, logClock, nodeReports } = this.#parts;
-    const { retention, heardNodes } = this.#context;
+    const { view, inbox, batcher, dispatcher, rounds, fullDisk, audits, nodeReports, applier } = this.#parts;
+    const { chosenTo } = view;
+    const { appliedTo } = applier;
+    const { openBallot } = batcher;
+    const isShort = isForSlot && nowMs < Math.min(this.#engineDueMs, this.#upkeepDueMs) && this.#engine.advance(nowMs);
     audits.beginTurn(nowMs);
-    this.#engine.tick(nowMs, heardNodes.stalledMs, nodeReports.take());
+    if (!isShort) {
+      this.#engine.tick(nowMs, this.#context.heardNodes.stalledMs, nodeReports.take());
+    }
     const persisted = dispatcher.takePersisted();
     if (persisted !== null) this.#engine.persisted(persisted.seq, persisted.unit);
     inbox.deliver(this.#engine);
-    fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
+    if (!isShort) fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     rounds.run(nowMs);
+    const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
+    if (!isShort || !isSameLeadership || view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo) {
+      this.#keepUp(nowMs);
+      this.#upkeepDueMs = findUpkeepMs(this.#parts, this.#context, nowMs);
+    }
+    this.#engineDueMs = this.#engine.dueMs;
+  }
+
+  /** Runs the parts that follow the state: upgrades, audits, repair, retention, checkpoints and reads. */
+  #keepUp(nowMs: number): void {
+    const { view, batcher, rounds, upgrades, queue, audits, repair } = this.#parts;
+    const { entrySupplier, digestExchange, checkpoints, logClock } = this.#parts;
+    const { retention } = this.#context;
     // Only now `view` has the present members, and all of them must support a new version.
     const activations = queue.failure === null ? upgrades.turn(nowMs) : NO_ACTIVATIONS;
     if (activations.length > 0) {
@@ -325,7 +348,8 @@ export class GroupReplica implements Replica {
    * none. Call it right after `turn`, with the same time.
    */
   nextTurnMs(nowMs: number): number {
-    return this.#failure === null ? findNextTurnMs(this.#engine, this.#parts, this.#context, nowMs) : Infinity;
+    if (this.#failure !== null) return Infinity;
+    return Math.min(this.#engineDueMs, this.#upkeepDueMs, this.#parts.rounds.dueMs(nowMs));
   }
 
   /**

@@ -96,6 +96,8 @@ export interface ReplicaContext {
   onRemoved(): void;
   /** Makes sure that the host soon runs another turn of this replica. */
   wake(): void;
+  /** The same, if the only input is a command or the end of a write. That turn may be short. */
+  wakeForSlot(): void;
   /** Whether new versions of state machines are activated automatically. */
   readonly upgradesAutomatically: boolean;
   /** Observes the replica, for simulators and tests; `null` if there is no observer. */

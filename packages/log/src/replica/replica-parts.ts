@@ -103,7 +103,7 @@ export function createReplicaParts(
     watches.noteMissingSlot(message.slotFrom, context.clock.nowMs());
     intake.sendFetch(context.clock.nowMs(), () => context.send(from, to, message));
   };
-  const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wake);
+  const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const shared = { context, engine, view, inbox, batcher, requests, reads, watches, dispatcher, applier, fail };

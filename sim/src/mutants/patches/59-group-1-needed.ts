@@ -7,8 +7,8 @@ export const mainGroupNeeded: readonly Mutant[] = [
     patches: [
       {
         file: "packages/log/src/host/host.ts",
-        anchor: "        replica?.turn(nowMs);\n",
-        replacement: "        if (group === 1 || groups.replicas.get(1)?.state().leader !== 0) replica?.turn(nowMs);\n",
+        anchor: "        replica?.turn(nowMs, ",
+        replacement: "        if (group === 1 || groups.replicas.get(1)?.state().leader !== 0) replica?.turn(nowMs, ",
       },
     ],
     expects: ["W4", "W2"],
