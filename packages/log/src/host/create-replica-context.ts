@@ -61,6 +61,7 @@ export function createReplicaContext(
     isLeaseValid,
     wake: () => wakeGroup(group),
     wakeForSlot: () => context.wakeForSlot(group),
+    joinWave: () => context.waves.add(group),
     upgradesAutomatically,
     observer: observer ?? null,
     ...groupFields,

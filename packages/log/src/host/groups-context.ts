@@ -8,6 +8,7 @@ import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { HostOptions } from "./host-options.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
+import type { Waves } from "./waves.ts";
 
 /** What the groups of a node need from its host. */
 export interface GroupsContext extends SnapshotTransfers {
@@ -24,6 +25,7 @@ export interface GroupsContext extends SnapshotTransfers {
   wakeGroup(group: number): void;
   /** See `TurnSchedule.wakeForSlot`. */
   wakeForSlot(group: number): void;
+  readonly waves: Waves;
   /** Why no group can be opened any more; `null` while the host runs. */
   stopError(): QuorateError | null;
   /**

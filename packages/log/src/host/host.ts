@@ -25,6 +25,7 @@ import { LogBudget } from "./log-budget.ts";
 import { MessageRouter } from "./message-router.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { createSnapshotTransfers, type SnapshotTransfers } from "./snapshot-transfers.ts";
+import { Waves } from "./waves.ts";
 import { ReplayBudget } from "./replay-budget.ts";
 import type { LogLimits } from "../limits.ts";
 import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
@@ -218,6 +219,7 @@ class RunningHost implements Host {
     this.#scheduleTick();
     this.#parts?.logBudget.requestCheckpoints();
     this.#parts?.replayBudget.requestCheckpoints();
+    this.#parts?.waves.release();
     this.#checkMemory();
     this.#schedule.tick();
   };
@@ -390,6 +392,7 @@ interface HostParts extends SnapshotTransfers {
   readonly nodeWatch: NodeWatch;
   readonly replayBudget: ReplayBudget;
   readonly router: MessageRouter;
+  readonly waves: Waves;
 }
 
 /** What the parts need from their host. */
@@ -413,7 +416,9 @@ interface HostPartsContext {
 /** Creates the parts of a host and connects them. */
 function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostParts {
   const { options, schedule, pendingGroups, stopError } = context;
+  const waves = new Waves(folder.log.wal, (group) => schedule.wakeForSlot(group));
   const shared = {
+    waves,
     ...context,
     folder,
     wake: () => schedule.wake(),
@@ -461,7 +466,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   });
   const logBudget = new LogBudget(options.clock, options.limits, folder, groups.replicas);
   const replayBudget = new ReplayBudget(options.clock, options.limits, folder.snapshots, groups.replicas);
-  return { folder, formation, groups, idleTimes, logBudget, nodeWatch, replayBudget, router, ...transfers };
+  return { folder, formation, groups, idleTimes, logBudget, nodeWatch, replayBudget, router, waves, ...transfers };
 }
 
 /**

@@ -206,7 +206,7 @@ export class Batcher {
       this.waitingCount > 0 &&
       this.#undecided.length < this.#limits.batchesUndecidedMax
     ) {
-      if ((isWriting || hasProposed) && !this.#isBatchFull()) break;
+      if ((isWriting || hasProposed) && !this.isBatchFull) break;
       if (!this.#proposeOne(propose, nowMs)) return hasProposed;
       hasProposed = true;
     }
@@ -240,7 +240,7 @@ export class Batcher {
     for (const pending of requestsToRepeat) this.#waitingBytes += pending.command.length;
   }
 
-  #isBatchFull(): boolean {
+  get isBatchFull(): boolean {
     return this.waitingCount >= this.#limits.batchCommandsMax || this.#waitingBytes >= this.#limits.batchBytesMax;
   }
 

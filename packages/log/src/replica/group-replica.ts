@@ -93,7 +93,8 @@ export class GroupReplica implements Replica {
       counters.add(`submit-refused-${error.code}`);
       this.#context.callbacks.refuse(done, error);
     }
-    this.#context.wakeForSlot();
+    if (batcher.openBallot === 0 || batcher.isBatchFull) this.#context.wakeForSlot();
+    else if (error === null) this.#context.joinWave();
   }
 
   read(level: ReadLevel, minRevision: number, machine: string, query: Uint8Array, done: Done<Reply>): void {

@@ -98,6 +98,8 @@ export interface ReplicaContext {
   wake(): void;
   /** The same, if the only input is a command or the end of a write. That turn may be short. */
   wakeForSlot(): void;
+  /** Like `wakeForSlot`, but only when the node proposes its next wave of batches (see `Waves`). */
+  joinWave(): void;
   /** Whether new versions of state machines are activated automatically. */
   readonly upgradesAutomatically: boolean;
   /** Observes the replica, for simulators and tests; `null` if there is no observer. */

@@ -102,6 +102,7 @@ export class GroupCommit {
   #cancelSeal: () => void = () => undefined;
   /** Callback of the `flush` in progress; `null` if there is none. */
   #onFlushed: (() => void) | null = null;
+  #afterWrite: (() => void) | null = null;
   /** Callbacks of `recordOldestSegment` that wait for the next unit. */
   #onOldestRecorded: (() => void)[] = [];
 
@@ -180,6 +181,12 @@ export class GroupCommit {
     if (this.#waitsForSpace) return this.#options.clock.endOfTurn(flushed);
     this.#onFlushed = flushed;
     this.#schedule();
+  }
+
+  /** See `Wal.afterWrite`. */
+  afterWrite(written: () => void): boolean {
+    if (this.#isWriting) this.#afterWrite = written;
+    return this.#isWriting;
   }
 
   /** Stops all writing. No more callbacks run. */
@@ -332,7 +339,10 @@ export class GroupCommit {
       this.#position = endPosition;
       this.#lastUnit += 1;
       this.#syncedMs = this.#options.clock.nowMs();
+      const afterWrite = this.#afterWrite;
+      this.#afterWrite = null;
       synced();
+      afterWrite?.();
       for (const recorded of onOldestRecorded) recorded();
     };
     write();

@@ -76,6 +76,11 @@ export interface Wal {
    */
   freeOldestSegment(): void;
   /**
+   * Calls `written` when the write in progress is durable, instead of the callback of an earlier call.
+   * Returns false if no write is in progress.
+   */
+  afterWrite(written: () => void): boolean;
+  /**
    * Whether appends wait for disk space. They resume by themselves once a segment can be created.
    */
   readonly isDiskFull: boolean;

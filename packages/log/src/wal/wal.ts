@@ -195,6 +195,10 @@ class SharedWal implements Wal {
     this.#trimmer.freeOldest();
   }
 
+  afterWrite(written: () => void): boolean {
+    return this.#commit.afterWrite(written);
+  }
+
   get isDiskFull(): boolean {
     return this.#supply.isDiskFull || this.#commit.waitsForSpace;
   }
