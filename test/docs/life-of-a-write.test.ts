@@ -7,36 +7,16 @@ import { parseSync, Visitor } from "oxc-parser";
 const root = new URL("../../", import.meta.url);
 const page = readFileSync(new URL("ARCHITECTURE.md", root), "utf8");
 
-/**
- * One numbered line of "Life of a write": a file, and functions in it that call each other in this
- * order.
- */
-interface Step {
-  readonly file: string;
-  readonly functions: readonly string[];
-  /**
-   * True for the first step of a part. Something other than a call leads to it, such as a message
-   * or the end of a turn.
-   */
-  readonly begins: boolean;
-}
+const section = /^## Life of a write\n([\s\S]*?)^## /m.exec(page)?.[1] ?? "";
+const stages = section.split(/^\d+\. /m).slice(1);
 
-function steps(): readonly Step[] {
-  const section = /^## Life of a write\n([\s\S]*?)^## /m.exec(page)?.[1];
-  assert.ok(section !== undefined, "ARCHITECTURE.md has no section on the life of a write");
-  const found: Step[] = [];
-  let begins = true;
-  for (const line of section.split("\n")) {
-    if (line.startsWith("### ")) begins = true;
-    const match = /^\d+\. \[`[^`]+`\]\(([^)]+)\) ((?:`[^`]+`(?: → )?)+):/.exec(line);
-    if (match === null) {
-      assert.ok(!/^\d+\. /.test(line), `no file and functions in: ${line}`);
-      continue;
-    }
-    found.push({ file: match[1]!, functions: [...match[2]!.matchAll(/`([^`]+)`/g)].map((name) => name[1]!), begins });
-    begins = false;
-  }
-  return found;
+/** Returns the functions that a stage links to. `callsNext`: an arrow leads to the next one. */
+function functionsOf(stage: string): { name: string; file: string; callsNext: boolean }[] {
+  return [...stage.matchAll(/\[`([^`]+)`\]\(([^)]+)\)(\s+→)?/g)].map(([, name, file, arrow]) => ({
+    name: name!,
+    file: file!,
+    callsNext: arrow !== undefined,
+  }));
 }
 
 /** Returns the source of each function, method or property with this name in a file. */
@@ -61,19 +41,24 @@ function bodiesOf(file: string, name: string): readonly string[] {
   return bodies;
 }
 
-test("each step of the life of a write names a file, functions that are there, and what they call next", () => {
-  const all = steps();
-  assert.ok(all.length >= 20, `${all.length} steps`);
+test("the life of a write has eight stages, and one diagram that shows each of them", () => {
+  assert.equal(stages.length, 8);
+  const diagrams = [...section.matchAll(/^```mermaid\n([\s\S]*?)^```/gm)];
+  assert.equal(diagrams.length, 1);
+  for (let number = 1; number <= stages.length; number++) assert.ok(diagrams[0]![1]!.includes(` ${number}. `));
+});
+
+test("each stage names functions that are in their files, and that call each other as the arrows say", () => {
   const wrong: string[] = [];
-  for (const [index, { file, functions }] of all.entries()) {
-    const next = all[index + 1];
-    const called = [...functions.slice(1), next === undefined || next.begins ? null : next.functions[0]!];
-    for (const [at, name] of functions.entries()) {
+  for (const [index, functions] of stages.map(functionsOf).entries()) {
+    if (functions.length === 0) wrong.push(`stage ${index + 1} names no function`);
+    for (const [at, { name, file, callsNext }] of functions.entries()) {
       const bodies = bodiesOf(file, name);
-      const callee = called[at];
+      const callee = functions[at + 1]?.name;
+      // Skip the function's own name, which may be that of the callee.
+      const calls = (body: string): boolean => body.slice(body.indexOf("(")).includes(`${callee}(`);
       if (bodies.length === 0) wrong.push(`${file} has no ${name}`);
-      else if (callee !== null && !bodies.some((body) => body.includes(`${callee}(`) || body.includes(`${callee};`)))
-        wrong.push(`${name} of ${file} does not call ${callee}`);
+      else if (callsNext && !bodies.some(calls)) wrong.push(`${name} of ${file} does not call ${callee}`);
     }
   }
   assert.deepEqual(wrong, []);
