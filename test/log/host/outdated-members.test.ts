@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Transport } from "@quorate/log";
+import { LOG_LIMITS, type Transport } from "@quorate/log";
 import { GROUP, SecondGroup, SHORT_LOG } from "./second-group.ts";
 
 /**
@@ -60,6 +60,8 @@ describe("a node that was down while it was removed from a group", () => {
 
   it("If its disk has no space for a snapshot that says so, it asks for one more and more rarely.", () => {
     const moved = new MovedGroup([1, 4, 5]);
+    // Until then, the leader may keep entries for the new members, and could send these instead.
+    moved.group.cluster.time.run(2 * LOG_LIMITS.heldForMs);
     const { disk } = moved.group.cluster.node(3);
     let attempts = 0;
     disk.fault = ({ kind, path }) => {
