@@ -16,7 +16,7 @@ export const SESSIONS: readonly Removal[] = [
       {
         file: LOG_CLOCK,
         anchor: "newest !== null && continuesFrom(newest, applier.lastBatch, members)",
-        replacement: "newest !== null && nowMs < 0 && continuesFrom(newest, applier.lastBatch, members)",
+        replacement: "newest !== null && applier.appliedTo < 0 && continuesFrom(newest, applier.lastBatch, members)",
       },
     ],
     test: LOG_CLOCK_TEST,
