@@ -377,3 +377,21 @@ describe("many keys that exhaust the stack in one entry", () => {
     });
   }
 });
+
+it("one order of the operator skips all keys that have failed in its entry, without a dead voter", () => {
+  const room = fromReducer({
+    name: "words",
+    version: 1,
+    initial: 0,
+    apply: (count: number, _word: string) => [count + 1, count + 1],
+    sessionEnded: overflow,
+  });
+  const scene = new Scene([], { machine: () => compose([keyed(room)]) });
+  const [leaving, staying] = [scene.client(1_000).open(), scene.client().open()];
+  for (const key of ["a", "b", "c"]) leaving.appended("", key as "append");
+  const [dead, other] = scene.followers as [number, number];
+  scene.kill(dead);
+  scene.restart(other, scene.skipOrder(other));
+  scene.time.run(4_000);
+  assert.equal(staying.appended("", "c" as "append"), 2);
+});

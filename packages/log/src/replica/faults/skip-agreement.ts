@@ -65,6 +65,11 @@ export class SkipAgreement {
     if (this.#orders.length > 0) {
       const due = this.#orders.filter((order) => order.slot === slot);
       this.#rule(due.map((order) => ({ ...order, origin, state: "forced", what: "the step that an operator named" })));
+      // Otherwise a step that fails for many keys would need one restart for each of them.
+      const following = this.#rulings.filter(
+        (each) => each.slot === slot && due.some((order) => isBefore(order, each)),
+      );
+      this.#rule(following.map((ruling) => ({ ...ruling, state: "forced" })));
       this.#orders = this.#orders.filter((order) => order.slot > slot);
     }
     if (this.#rulings.length === 0) return undefined;
