@@ -229,6 +229,18 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   return ignoresTheme && allowed.length > 0 ? someOf(seed, 202, allowed) : kinds;
 }
 
+/**
+ * Whether checkpoints are frequent while clients write large values. Each checkpoint copies the
+ * store's history, so a long history would make the run as costly as a hundred others.
+ */
+function copiesLargeValuesOften(
+  load: Pick<RunConfig, "valueBytes" | "checkpointEntries" | "thinkMs" | "kinds">,
+): boolean {
+  // To fill a disk, a client writes large values without a pause.
+  if (load.kinds.includes("disk-full")) return load.checkpointEntries <= 100;
+  return load.valueBytes > 0 && load.checkpointEntries * load.thinkMs < 6000;
+}
+
 /** A new cluster usually serves after this many election timeouts. */
 const FORMING_TIMEOUTS = 3;
 
@@ -244,7 +256,10 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
   const kinds = kindsOf(seed, theme, options.without);
   const sizes = { ...SIZES, ...theme.sizes };
   const valueBytes = pick(seed, 15, sizes.valueBytes);
-  const historyRevisionsMax = pick(seed, 29, [20, 500]);
+  const checkpointEntries = pick(seed, 5, sizes.checkpointEntries);
+  const thinkMs = pick(seed, 7, [20, 150, 150, 400]);
+  const isHistoryCostly = copiesLargeValuesOften({ valueBytes, checkpointEntries, thinkMs, kinds });
+  const historyRevisionsMax = isHistoryCostly ? 20 : pick(seed, 29, [20, 500]);
   // The bandwidth grows with the maximum size of the state. Otherwise a healed cluster would wait
   // too long for snapshots.
   const quorum = pick(seed, 9, ["majority", "majority", "majority", "flexible", "zones"] as const);
@@ -275,15 +290,15 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
     kinds,
     gapMs: Math.min(pick(seed, 4, theme.gapsMs), scale.gapMsMax),
     ...(pick(seed, 94, scale.formsFirst) ? { faultsFromMs: FORMING_TIMEOUTS * electionTimeoutMs } : {}),
-    checkpointEntries: pick(seed, 5, sizes.checkpointEntries),
+    checkpointEntries,
     segmentBytes: pick(seed, 14, sizes.segmentKib) * 1024,
     keys: pick(seed, 6, [1, 3, 8]),
     valueBytes,
-    thinkMs: pick(seed, 7, [20, 150, 150, 400]),
+    thinkMs,
     electionTimeoutMs,
     windowSlots: pick(seed, 12, [4, 16, 256]),
     messageEntriesMax: pick(seed, 13, [1, 4, 64]),
-    chunkBytes: pick(seed, 22, [256, 1024, 4096]),
+    chunkBytes: pick(seed, 22, [256, 1024, 4096]) * (valueBytes > 0 && historyRevisionsMax > 100 ? 4 : 1),
     snapshotBytesPerSecond: kib * 1024 * (valueBytes === 0 ? 1 : 16) * (historyRevisionsMax > 100 ? 4 : 1),
     batchCommandsMax: pick(seed, 25, [1, 4, 256]),
     turnRoundsMax: pick(seed, 26, [1, 8]),

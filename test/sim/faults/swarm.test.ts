@@ -48,3 +48,11 @@ test("durations that the options set hold for every seed", () => {
     assert.equal(configOf(seed, { seconds: 0, calmSeconds: 2, nodes: 0, without: [], plant: "none" }).calmSeconds, 2);
   }
 });
+
+test("no run copies a long history of large values every few entries, but some take snapshots of one", () => {
+  const large = Array.from({ length: 2000 }, (_, seed) =>
+    configOf(seed, { seconds: 0, nodes: 0, without: [], plant: "none" }),
+  ).filter(({ valueBytes, historyRevisionsMax }) => valueBytes > 0 && historyRevisionsMax > 100);
+  assert.ok(large.every(({ checkpointEntries, thinkMs }) => checkpointEntries >= (thinkMs === 20 ? 1000 : 20)));
+  assert.ok(large.some(({ checkpointEntries }) => checkpointEntries <= 40));
+});
