@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { check, readHistory } from "../../packages/check/src/index.ts";
+import { check, checkListAppend, readHistory, readTransactions } from "../../packages/check/src/index.ts";
 
 /** Known histories with their verdicts. They are stored next to this repository, not in it. */
 const folder = fileURLToPath(new URL("../../../shared/histories/", import.meta.url));
@@ -52,5 +52,15 @@ test("the register and mutex histories that Jepsen saved have their known verdic
   for (const [file, verdict] of Object.entries(known)) {
     const { history, model } = readHistory(readFileSync(`${folder}jepsen-files/${file}`, "utf8"));
     assert.equal(check(history, model).verdict, verdict, file);
+  }
+});
+
+test("the list-append histories that Jepsen saved have their known anomalies", { skip: missing }, () => {
+  const known = { "paper-example.edn": "G-single", "paper-example.json": "G-single", "list-append-gh-30.edn": "G2" };
+  for (const [file, type] of Object.entries(known)) {
+    const { verdict, anomalies } = checkListAppend(
+      readTransactions(readFileSync(`${folder}jepsen-files/${file}`, "utf8")),
+    );
+    assert.deepEqual([verdict, anomalies.map((each) => each.type)], ["not-serializable", [type]], file);
   }
 });

@@ -32,7 +32,7 @@ export function checkEvent(fields: EventFields, { text, line }: WrittenEvent): H
     throw badLineError(line, `a "process" of 0 or more`, text);
   const f = nameOf(fields.f);
   if ((f === "" || f === "txn") && Array.isArray(fields.value) && fields.value.some(Array.isArray)) {
-    const why = "this is a history of transactions, and the models know only single operations. Check it with Elle";
+    const why = "this is a history of transactions, which needs --model list-append, or readTransactions in a program";
     throw new CheckError("BAD_MODEL", why, line);
   }
   if (f === "") throw badLineError(line, `the name of a function as "f"`, text);
@@ -65,6 +65,6 @@ function isValue(value: unknown): value is Value {
   return Array.isArray(value) ? value.every(isScalar) : isScalar(value);
 }
 
-function isScalar(value: unknown): value is Scalar {
+export function isScalar(value: unknown): value is Scalar {
   return value === null || typeof value === "string" || typeof value === "number" || typeof value === "boolean";
 }

@@ -55,7 +55,7 @@ export function parseJsonEvents(text: string): WrittenEvent[] {
   throw new CheckError("BAD_FORMAT", "the text ends before the closing ]", startLine);
 }
 
-function parseObject(text: string, line: number): WrittenEvent {
+export function parseObject(text: string, line: number): WrittenEvent {
   let parsed: unknown;
   try {
     parsed = JSON.parse(/\d{16}/.test(text) ? text.replace(STRING_OR_NUMBER, quoteUnsafeInteger) : text);

@@ -48,16 +48,22 @@ export function readHistory(text: string, options: ReadHistoryOptions = { model:
 }
 
 function readAnyFormat(text: string): Omit<ReadHistory, "model"> {
+  const format = syntaxOf(text);
+  if (format === "json-lines") return { format, history: readJsonLines(text) };
+  if (format === "jepsen") return { format, history: readJepsen(text) };
+  if (format === "json-array") return { format, history: recordJepsenEvents(parseJsonEvents(text)) };
+  const history = recordJepsenEvents(parseEdnEvents(text));
+  const isPorcupine = history.operations.length > 0 && history.operations.every(fitsPorcupine);
+  return { format: isPorcupine ? "porcupine-kv" : "edn", history };
+}
+
+export function syntaxOf(text: string): Exclude<HistoryFormat, "porcupine-kv"> {
   const start = text.trimStart();
   // An empty text is a valid history in every format.
-  if (start === "" || /^\{\s*"/.test(start)) return { format: "json-lines", history: readJsonLines(text) };
-  if (looksLikeJepsen(start)) return { format: "jepsen", history: readJepsen(text) };
-  if (/^\[\s*\{\s*"/.test(start)) return { format: "json-array", history: recordJepsenEvents(parseJsonEvents(text)) };
-  if (/^[[({;#]/.test(start)) {
-    const history = recordJepsenEvents(parseEdnEvents(text));
-    const isPorcupine = history.operations.length > 0 && history.operations.every(fitsPorcupine);
-    return { format: isPorcupine ? "porcupine-kv" : "edn", history };
-  }
+  if (start === "" || /^\{\s*"/.test(start)) return "json-lines";
+  if (looksLikeJepsen(start)) return "jepsen";
+  if (/^\[\s*\{\s*"/.test(start)) return "json-array";
+  if (/^[[({;#]/.test(start)) return "edn";
   throw new CheckError(
     "BAD_FORMAT",
     `this is not a history: expected INFO jepsen.util - …, EDN or JSON, found ${start.slice(0, 80).split("\n")[0]}`,
