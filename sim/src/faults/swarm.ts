@@ -229,18 +229,6 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   return ignoresTheme && allowed.length > 0 ? someOf(seed, 202, allowed) : kinds;
 }
 
-/**
- * Whether checkpoints are frequent while clients write large values. Each checkpoint copies the
- * store's history, so a long history would make the run as costly as a hundred others.
- */
-function copiesLargeValuesOften(
-  load: Pick<RunConfig, "valueBytes" | "checkpointEntries" | "thinkMs" | "kinds">,
-): boolean {
-  // To fill a disk, a client writes large values without a pause.
-  if (load.kinds.includes("disk-full")) return load.checkpointEntries <= 100;
-  return load.valueBytes > 0 && load.checkpointEntries * load.thinkMs < 6000;
-}
-
 /** A new cluster usually serves after this many election timeouts. */
 const FORMING_TIMEOUTS = 3;
 
@@ -258,7 +246,9 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
   const valueBytes = pick(seed, 15, sizes.valueBytes);
   const checkpointEntries = pick(seed, 5, sizes.checkpointEntries);
   const thinkMs = pick(seed, 7, [20, 150, 150, 400]);
-  const isHistoryCostly = copiesLargeValuesOften({ valueBytes, checkpointEntries, thinkMs, kinds });
+  // Each checkpoint copies the store's history. With large values and frequent checkpoints, a long
+  // history would make one run as costly as dozens of others.
+  const isHistoryCostly = valueBytes > 0 && checkpointEntries * thinkMs < 6000;
   const historyRevisionsMax = isHistoryCostly ? 20 : pick(seed, 29, [20, 500]);
   // The bandwidth grows with the maximum size of the state. Otherwise a healed cluster would wait
   // too long for snapshots.
