@@ -39,6 +39,7 @@ const UNIT_FOLDERS = [
   "paxos",
   "placement",
   "ranges",
+  "sim",
 ];
 
 export function isUnitTest(file: string): boolean {

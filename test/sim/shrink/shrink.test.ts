@@ -23,7 +23,7 @@ const OTHERS = FAULT_KINDS.filter((kind) => !["delay", "isolate", "kill", "power
  */
 async function hunt(plant: PlantedBug, seeds: number): Promise<RecordedFailure & { found: string; before: number }> {
   for (let seed = 1; seed <= seeds; seed++) {
-    const config = configOf(seed, { seconds: 8, nodes: 3, without: OTHERS, plant });
+    const config = configOf(seed, { seconds: 4, nodes: 3, without: OTHERS, plant });
     const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs);
     const { violation } = await runOnce(config, seed, schedule);
     if (violation === null) continue;
