@@ -41,7 +41,7 @@ const USAGE = `npm run sim:mutants -- [options]
   --jobs N            number of mutants to work on at the same time (default 1)
   --resume FILE       saves each result to this file, and skips steps whose result it already has
   --anew              ignores earlier results of the selected mutants
-  --table FILE        writes the kill table of all results, such as docs/kill-table.md
+  --table FILE        writes the kill table of all results, with runs and CPU times
   --json              prints results as JSON lines`;
 
 /** The function that carries out each step of the work on a mutant. */

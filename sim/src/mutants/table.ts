@@ -135,7 +135,7 @@ This page shows which known bugs the simulator finds. Each row is a bug that sim
 usual campaign, as \`npm run sim\` does, one seed after the other. It has no test that was written for the bug. If a run violates an invariant,
 the bug counts as killed.
 
-This page is generated: \`npm run sim:mutants -- --resume FILE --table docs/kill-table.md\`.
+This page is generated: \`npm run sim:mutants -- --resume FILE --table FILE\`.
 
 **${killed} of ${ROWS} rows are killed**${survivors.length === 0 ? "" : `; not killed: ${survivors.join(", ")}`}. This took ${kills.length} of ${mutants.length} patches. The median kill
 takes ${medianKillSeconds.toFixed(1)} s of one core, the longest ${longestKill.toFixed(0)} s. ${[survivorNote, describeUnmodifiedRuns(results), describeOutdatedResults(currentResults, sources)].filter((each) => each !== "").join(" ")}

@@ -119,11 +119,24 @@ for (const [what, options] of [
 
 test("the time limit of a handshake does not end a reply that takes longer", async () => {
   let reply = (): void => undefined;
+  let arrived = (_hasArrived: boolean): void => undefined;
   const listener = await listening({
     limits: { clientHelloMs: 50 },
-    http: (_request, response) => (reply = (): void => void response.end("late")),
+    http: (_request, response) => {
+      reply = (): void => void response.end("late");
+      arrived(true);
+    },
   });
-  const slow = fetch(`http://127.0.0.1:${listener.port}/`);
+  let slow: Promise<Response>;
+  let hasArrived: boolean;
+  // On a busy machine, the limit may pass before the request is sent.
+  do {
+    slow = fetch(`http://127.0.0.1:${listener.port}/`);
+    hasArrived = await new Promise((resolve) => {
+      arrived = resolve;
+      slow.catch(() => resolve(false));
+    });
+  } while (!hasArrived);
   const [later] = await silent(listener.port, 1);
   later!.resume();
   await once(later!, "close");
