@@ -54,6 +54,12 @@ export class History {
     return this.#lastRevision;
   }
 
+  /** A log time in the past while changes up to `compactedTo` are still stored; else Infinity. */
+  get compactionDueMs(): number {
+    const { oldestRevision } = this.#changes;
+    return oldestRevision !== 0 && oldestRevision <= this.#compactedTo ? this.#changes.oldestLogTimeMs : Infinity;
+  }
+
   /**
    * Deleted keys whose delete is still in the history. The state of each key records the delete.
    */

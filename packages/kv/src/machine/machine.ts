@@ -104,10 +104,17 @@ function checkSizes({ valueBytesMax, keyBytesMax, pageBytesMax }: KvLimits, resu
   );
 }
 
+/**
+ * The first log version in which clock steps complete a compaction. Earlier, only later writes do,
+ * and those may be refused until the compaction has freed memory.
+ */
+const COMPACTS_BY_CLOCK_SINCE = 3;
+
 class KvMachine implements StateMachine<KvShape> {
   readonly #store: Store;
   readonly #history: History;
   readonly #limits: KvLimits;
+  readonly #context: MachineContext;
   readonly #step: Step;
   readonly #watches: Watches;
 
@@ -115,6 +122,7 @@ class KvMachine implements StateMachine<KvShape> {
     this.#store = store;
     this.#history = history;
     this.#limits = limits;
+    this.#context = context;
     this.#step = new Step(store, history, limits, context);
     this.#watches = new Watches(history, limits.progressIntervalRevisions);
   }
@@ -141,10 +149,11 @@ class KvMachine implements StateMachine<KvShape> {
   }
 
   dueMs(): number {
-    return this.#store.expiry.dueMs();
+    return Math.min(this.#store.expiry.dueMs(), this.#compactionDueMs());
   }
 
   advance(at: At): void {
+    if (this.#compactionDueMs() <= at.logTimeMs) this.#history.compact(this.#history.compactedTo, at.logTimeMs);
     this.#deleteAll(this.#store.expiry.readDue(at.logTimeMs, this.#limits.expiriesMax), "expired", at);
   }
 
@@ -179,6 +188,11 @@ class KvMachine implements StateMachine<KvShape> {
 
   image(): Image {
     return new KvImage(this.#store, this.#history);
+  }
+
+  #compactionDueMs(): number {
+    const { logVersion = COMPACTS_BY_CLOCK_SINCE } = this.#context;
+    return logVersion < COMPACTS_BY_CLOCK_SINCE ? Infinity : this.#history.compactionDueMs;
   }
 
   #status(): Answer {

@@ -12,6 +12,7 @@ export const SESSION_MACHINE = "session";
  * - 1: The first version.
  * - 2: The log calls `StateMachine.advanceFor` before a command.
  * - 3: States of reducers keep shared references and cannot change in place. Late timers fire again.
+ *   Clock steps complete a compaction of the key-value store.
  */
 export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 3 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */
