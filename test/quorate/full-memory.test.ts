@@ -1,11 +1,25 @@
 import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { connect, createNode, freePorts, fromReducer, keyed, type NodeEvent, saveSnapshot } from "quorate";
+import {
+  connect,
+  createNode,
+  jobQueue,
+  operation,
+  type QuorateError,
+  type Quorate,
+  freePorts,
+  fromReducer,
+  keyed,
+  type NodeEvent,
+  saveSnapshot,
+} from "quorate";
 import { MemoryGuard } from "../../packages/server/src/memory-guard.ts";
+import { createMemoryMeter } from "../../packages/server/src/memory-meter.ts";
 import { quorate } from "./command.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "quorate-memory-"));
@@ -18,6 +32,12 @@ const text = (name: string) =>
     initial: "",
     apply: (_old: string | undefined, next: string | null) => [next ?? undefined, true],
   });
+
+const isAccepted = (call: Promise<unknown>) =>
+  call.then(
+    () => true,
+    ({ code }) => code !== "MEMORY_FULL" && assert.fail(code),
+  );
 
 test("while one member has no memory, only writes that need none work, until that member is gone", async () => {
   const [rooms, note] = [keyed(text("rooms")), text("note")];
@@ -49,11 +69,6 @@ test("while one member has no memory, only writes that need none work, until tha
   nodes[2] = await start(3, 1_000_000);
 
   const refused = { code: "MEMORY_FULL", outcome: "not-applied", message: /memory of node 3 is full/ };
-  const isAccepted = (call: Promise<unknown>) =>
-    call.then(
-      () => true,
-      ({ code }) => code !== "MEMORY_FULL" && assert.fail(code),
-    );
   // The announcement reaches each leader a moment later.
   for (let count = 0; await isAccepted(q.kv.put(`probe/${count}`, "")); count++);
   for (let length = 5; await isAccepted(room("a").call("x".repeat(length))); length++);
@@ -78,6 +93,86 @@ test("while one member has no memory, only writes that need none work, until tha
   while (!(await isAccepted(q.kv.put("new", "key")))) await nextTurn();
 });
 
+test("while the memory is full, sessions and locks live, and a worker waits and then goes on", async (t) => {
+  const endpoint = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const options = { cluster: "jobs", id: 1, data: join(folder, "jobs"), peers: new Map([[1, endpoint]]) };
+  let node = await createNode(options);
+  const [q, late] = [connect([endpoint]), connect([endpoint])];
+  t.after(() => Promise.all([q.close(), late.close()]).then(() => node.close()));
+  const restart = async (memoryBytesMax: number) => {
+    await node.close();
+    node = await createNode({ ...options, limits: { memoryBytesMax } });
+  };
+  const held = await q.lock.acquire("early");
+  const queue = jobQueue<string>(q, "mail");
+  await queue.add("first");
+  await queue.add("second");
+
+  const events = new EventEmitter();
+  const spy = (transaction: ReturnType<typeof q.kv.transaction>): object => ({
+    when: (...conditions: never[]) => spy(transaction.when(...conditions)),
+    do: (...operations: never[]) => spy(transaction.do(...operations)),
+    commit: (options: never) =>
+      transaction.commit(options).catch((error: QuorateError) => {
+        events.emit(error.code);
+        throw error;
+      }),
+  });
+  const kv = { follow: q.kv.follow.bind(q.kv), transaction: () => spy(q.kv.transaction()) };
+  const stop = new AbortController();
+  t.after(() => stop.abort());
+  const runs: string[] = [];
+  const resumed = once(events, "resume");
+  const started = once(events, "first");
+  const work = () =>
+    jobQueue<string>({ ...q, kv } as unknown as Quorate, "mail").work(
+      async ({ data, attempt }) => {
+        runs.push(`${data} ${attempt}`);
+        events.emit(data);
+        await resumed;
+        return [operation.put(`sent/${data}`, "")];
+      },
+      { signal: stop.signal },
+    );
+  const workers = [work()];
+  const whileWorking = (event: string) =>
+    Promise.race([once(events, event), Promise.race(workers).then(() => assert.fail("a worker has ended"))]);
+  await started;
+  await restart(1_000_000);
+  for (let count = 0; await isAccepted(q.kv.put(`probe/${count}`, "")); count++);
+
+  // First the claim of a second worker is refused, then the result of the running job.
+  workers.push(work());
+  await whileWorking("MEMORY_FULL");
+  events.emit("resume");
+  await whileWorking("MEMORY_FULL");
+  await assert.rejects(queue.add("third"), { code: "MEMORY_FULL", outcome: "not-applied" });
+  assert.equal(await late.lock.tryAcquire("early"), null);
+  assert.equal(await late.lock.withLock("late", async () => "ran"), "ran");
+
+  const second = whileWorking("second");
+  await restart(0);
+  await second;
+  stop.abort();
+  await Promise.all(workers);
+  assert.deepEqual(runs, ["first 1", "second 1"]);
+  assert.equal((await q.kv.range({ prefix: "sent/" })).entries.length, 2);
+  assert.equal(await late.lock.tryAcquire("early"), null);
+  await held.release();
+});
+
+test("a collection that the node requests prints no warning, and leaves those of others alone", async (t) => {
+  const emitWarning = t.mock.method(process, "emitWarning", () => undefined);
+  const meter = createMemoryMeter();
+  meter.requestCollection();
+  meter.close();
+  process.emitWarning("other");
+  assert.deepEqual(
+    emitWarning.mock.calls.map((call) => call.arguments[0]),
+    ["other"],
+  );
+});
+
 function guardWith(memoryBytesMax: number) {
   const memory = { heapBytes: 0, garbageBytes: 0, externalBytes: 0, encodedBytes: 0, collections: 0 };
   const events: string[] = [];
@@ -86,6 +181,7 @@ function guardWith(memoryBytesMax: number) {
     machineBytes: 10_000,
     read: () => ({ live: memory, present: { ...memory, heapBytes: memory.heapBytes + memory.garbageBytes } }),
     requestCollection: () => void memory.collections++,
+    onCollected: () => undefined,
     close: () => undefined,
   };
   const keyMemory = Object.assign(memory, { oversizedKeys: 0, sweep: () => undefined, takeWarnings: () => [] });

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { connect, freePorts, type Quorate } from "quorate";
+import { connect, freePorts, operation, type Quorate } from "quorate";
 import { BIN } from "./command.ts";
 
 const folder = await mkdtemp(join(tmpdir(), "quorate-heap-"));
@@ -49,9 +49,13 @@ const LOADS: Record<string, Load> = {
     clear: (q) => q.machine(plain).call(null),
   },
   "the key-value store": {
-    write: (q, index) => Promise.all(upTo(200).map((each) => q.kv.put(`${index}/${each}/`.padEnd(900, "k"), ""))),
+    write: (q, index) =>
+      q.kv
+        .transaction()
+        .do(...upTo(400).map((each) => operation.put(`k/${index}/${each}/`.padEnd(900, "k"), "")))
+        .commit(),
     async clear(q, count) {
-      for (const index of upTo(count)) await q.kv.deleteRange({ prefix: `${index}/` });
+      for (const index of upTo(count)) await q.kv.deleteRange({ prefix: `k/${index}/` });
       await q.kv.compact((await q.kv.status()).lastRevision);
     },
   },
@@ -59,8 +63,8 @@ const LOADS: Record<string, Load> = {
 
 for (const [name, { write, clear }] of Object.entries(LOADS)) {
   test(
-    `a heap that is filled by ${name}: the node warns, refuses, restarts, and accepts writes once data is deleted`,
-    { timeout: 300_000 },
+    `a heap that is filled by ${name}: the node refuses, restarts, and accepts writes once data is deleted`,
+    { timeout: 120_000 },
     async (t) => {
       const [port] = await freePorts(1);
       const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
@@ -76,19 +80,22 @@ for (const [name, { write, clear }] of Object.entries(LOADS)) {
       const first = await start();
       const q = connect([`127.0.0.1:${port}`]);
       t.after(() => q.close());
-      const isAccepted = (index: number) =>
-        write(q, index).then(
+      const isAccepted = (call: Promise<unknown>) =>
+        call.then(
           () => true,
           (error) => error.code !== "MEMORY_FULL" && assert.fail(`${error.message}\n${log}`),
         );
       let count = 0;
-      while (await isAccepted(count)) count++;
-      assert.match(log, /memory-low.*memory-full/s);
+      while (await isAccepted(write(q, count))) count++;
       first.kill("SIGKILL");
       await once(first, "close");
+      assert.match(log, /memory-full/);
       await start();
       await clear(q, count);
-      while (!(await isAccepted(0)));
+      // A refused probe costs less than a refused write of the load.
+      while (!(await isAccepted(q.kv.put("probe", ""))));
+      while (!(await isAccepted(write(q, 0))));
+      assert.doesNotMatch(log, /Warning/);
     },
   );
 }

@@ -60,6 +60,8 @@ export class MemoryGuard {
     // At once, because the limit for decoded states must hold while the log is replayed.
     this.check(performance.now());
     const timer = setInterval(() => this.check(performance.now()), CHECK_MS);
+    // Fast writes can use up the rest of a small heap between two regular checks.
+    this.#meter.onCollected(() => this.check(performance.now()));
     return () => {
       clearInterval(timer);
       this.#meter.close();

@@ -35,23 +35,31 @@ export interface MemoryMeter {
   read(): { readonly live: MemorySample; readonly present: MemorySample };
   /** Starts an incremental garbage collection, unless the last one was too recent. */
   requestCollection(): void;
+  /** Sets the function that is called after each full garbage collection. */
+  onCollected(listener: () => void): void;
   close(): void;
 }
 
 export function createMemoryMeter(): MemoryMeter {
   let live = takeSample();
   let nextCollectionMs = 0;
+  let collected = (): void => undefined;
   const observer = new PerformanceObserver((list) => {
-    if (list.getEntries().some(isFullCollection)) live = takeSample();
+    if (!list.getEntries().some(isFullCollection)) return;
+    live = takeSample();
+    collected();
   });
   observer.observe({ entryTypes: ["gc"] });
   const collect = async (): Promise<void> => {
     const startMs = performance.now();
+    const startUsage = process.cpuUsage();
     nextCollectionMs = Infinity;
-    // Node has no other way to start a collection that does not stop the process for seconds.
-    await measureMemory({ execution: "eager" });
+    await collectGarbage();
     const endMs = performance.now();
-    nextCollectionMs = endMs + Math.max(COLLECTION_PAUSE_MS_MIN, (endMs - startMs) * COLLECTION_PAUSE_FACTOR);
+    const { user, system } = process.cpuUsage(startUsage);
+    // Time in which the process did not run must not delay the end of the refusals.
+    const tookMs = Math.min(endMs - startMs, (user + system) / 1_000);
+    nextCollectionMs = endMs + Math.max(COLLECTION_PAUSE_MS_MIN, tookMs * COLLECTION_PAUSE_FACTOR);
   };
   return {
     heapBytesMax: findHeapBytesMax(),
@@ -69,8 +77,24 @@ export function createMemoryMeter(): MemoryMeter {
       // A runtime without `measureMemory` is not asked again. Its own collections still count.
       if (performance.now() >= nextCollectionMs) collect().catch(() => (nextCollectionMs = Infinity));
     },
+    onCollected: (listener) => void (collected = listener),
     close: () => observer.disconnect(),
   };
+}
+
+/**
+ * Node has no other way to start a collection that does not stop the process for seconds. Its warning
+ * that `measureMemory` is experimental would mislead an operator, and break a log of JSON lines. It is
+ * emitted synchronously, so no other warning can be lost.
+ */
+function collectGarbage(): Promise<unknown> {
+  const emitWarning: unknown = Reflect.get(process, "emitWarning");
+  Reflect.set(process, "emitWarning", () => undefined);
+  try {
+    return measureMemory({ execution: "eager" });
+  } finally {
+    Reflect.set(process, "emitWarning", emitWarning);
+  }
 }
 
 function isFullCollection(entry: object): boolean {
