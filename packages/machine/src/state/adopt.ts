@@ -1,7 +1,7 @@
 import { cannotEncode, flawOfObject, flawOfPrimitive, flawOfProperty, VALUE_DEPTH_MAX } from "../value/flaws.ts";
 import { unifyNans } from "../value/unify-nans.ts";
 import { ObjectMap } from "./object-map.ts";
-import { isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
+import { type Fields, isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
 import { levelsOf, seal } from "./sealed.ts";
 
 /**
@@ -45,24 +45,41 @@ class Adoption {
     this.#refuse(flawOfObject(object));
     const place = this.#replacements.add(object, null);
     const level = this.#parents.push(object) - 1;
-    if (Object.getPrototypeOf(object) === Object.prototype) {
-      Object.keys(object).forEach((key, index) => {
-        this.#indexes[level] = index;
-        this.#refuse(flawOfProperty(object, key));
-      });
-    }
-    const parts = partsOf(object);
-    for (let index = 0; index < parts.length; index++) {
-      this.#indexes[level] = index;
-      const part = parts[index];
-      if (isObject(part)) parts[index] = this.visit(part);
-      else this.#refuse(flawOfPrimitive(part));
-    }
+    const isPlain = Object.getPrototypeOf(object) === Object.prototype;
+    const copy = isPlain ? this.#copyFields(object as Fields, level) : this.#copyParts(object, level);
     this.#parents.pop();
-    const isFloats = object instanceof Float32Array || object instanceof Float64Array;
-    const copy = seal(withParts(isFloats ? unifyNans(object) : object, parts), parts);
     this.#replacements.values[place] = copy;
     return copy;
+  }
+
+  #copyFields(object: Fields, level: number): object {
+    const keys = Object.keys(object);
+    // First, so that no getter runs.
+    for (let index = 0; index < keys.length; index++) {
+      this.#indexes[level] = index;
+      this.#refuse(flawOfProperty(object, keys[index]!));
+    }
+    const copy: Fields = {};
+    const parts = new Array<unknown>(keys.length);
+    for (let index = 0; index < keys.length; index++) {
+      const key = keys[index]!;
+      copy[key] = parts[index] = this.#visitPart(object[key], level, index);
+    }
+    return seal(copy, parts);
+  }
+
+  #copyParts(object: object, level: number): object {
+    const parts = partsOf(object);
+    for (let index = 0; index < parts.length; index++) parts[index] = this.#visitPart(parts[index], level, index);
+    const isFloats = object instanceof Float32Array || object instanceof Float64Array;
+    return seal(withParts(isFloats ? unifyNans(object) : object, parts), parts);
+  }
+
+  #visitPart(part: unknown, level: number, index: number): unknown {
+    this.#indexes[level] = index;
+    if (isObject(part)) return this.visit(part);
+    this.#refuse(flawOfPrimitive(part));
+    return part;
   }
 
   #refuse(flaw: string | null): void {

@@ -1,13 +1,19 @@
 import { describePath } from "../value/flaws.ts";
 import { isDatePrototype } from "../value/special-value.ts";
 import { ObjectMap } from "./object-map.ts";
-import { isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
+import { type Fields, isObject, keyOfPart, partsOf, withParts } from "./parts.ts";
 import { hasBytes } from "./sealed.ts";
-
-type Fields = Record<string, unknown>;
 
 /** `bytes` copies only the typed arrays and the objects that contain them. */
 export type Copied = "all" | "bytes";
+
+/** The copy of one object, and what it contained when it was handed out. */
+interface Copy {
+  readonly object: object;
+  /** Null unless it is a plain object. */
+  readonly keys: readonly string[] | null;
+  readonly parts: readonly unknown[];
+}
 
 /**
  * A copy of a sealed state that a reducer gets in its place, so that a change can be noticed and does
@@ -18,7 +24,7 @@ export class Decoy<State> {
   readonly state: State;
   /** The sealed original of each copied object. */
   readonly originals: ObjectMap<object | null> = new ObjectMap();
-  readonly #copies = new ObjectMap<object>();
+  readonly #copies = new ObjectMap<Copy>();
   readonly #copied: Copied;
 
   constructor(state: State, copied: Copied) {
@@ -31,7 +37,7 @@ export class Decoy<State> {
     const { keys: originals, values: copies } = this.#copies;
     for (let index = 0; index < copies.length; index++) {
       const original = originals[index]!;
-      if (this.#isUnchanged(copies[index]!, original)) continue;
+      if (isUnchanged(copies[index]!, original)) continue;
       const place = `state${describePath(this.#pathTo(original))}`;
       throw new TypeError(`"${name}" changed ${place} in place. A state is read-only: copy it, and change the copy.`);
     }
@@ -39,43 +45,30 @@ export class Decoy<State> {
 
   #copy(value: unknown): unknown {
     if (!isObject(value) || (this.#copied === "bytes" && !hasBytes(value))) return value;
-    let copy = this.#copies.get(value);
-    if (copy !== undefined) return copy;
-    if (Object.getPrototypeOf(value) === Object.prototype) {
-      const fields: Fields = (copy = { ...value });
-      for (const key of Object.keys(fields)) if (isObject(fields[key])) fields[key] = this.#copy(fields[key]);
-    } else {
-      const parts = partsOf(value);
-      for (let index = 0; index < parts.length; index++) parts[index] = this.#copy(parts[index]);
-      copy = withParts(value, parts);
-    }
+    const known = this.#copies.get(value);
+    if (known !== undefined) return known.object;
+    const isPlain = Object.getPrototypeOf(value) === Object.prototype;
+    const copy = isPlain ? this.#copyFields(value as Fields) : this.#copyParts(value);
     this.#copies.add(value, copy);
-    this.originals.add(copy, value);
-    return copy;
+    this.originals.add(copy.object, value);
+    return copy.object;
   }
 
-  #isUnchanged(copy: object, original: object): boolean {
-    const prototype: unknown = Object.getPrototypeOf(original);
-    if (Object.getPrototypeOf(copy) !== prototype) return false;
-    if (prototype === Object.prototype) return this.#hasSameFields(copy as Fields, original as Fields);
-    if (ArrayBuffer.isView(original)) return hasSameBytes(copy as ArrayBufferView, original);
-    // An assignment such as `map[key] = value` adds a property.
-    if (Object.keys(copy).length !== (Array.isArray(original) ? original.length : 0)) return false;
-    if (isDatePrototype(prototype)) return (copy as Date).getTime() === (original as Date).getTime();
-    const [parts, before] = [partsOf(copy), partsOf(original)];
-    return parts.length === before.length && before.every((part, index) => this.#standsFor(parts[index], part));
-  }
-
-  #hasSameFields(copy: Fields, original: Fields): boolean {
+  #copyFields(original: Fields): Copy {
     const keys = Object.keys(original);
-    let count = 0;
-    for (const key of Object.keys(copy))
-      if (key !== keys[count++] || !this.#standsFor(copy[key], original[key])) return false;
-    return count === keys.length;
+    const object: Fields = {};
+    const parts = new Array<unknown>(keys.length);
+    for (let index = 0; index < keys.length; index++) {
+      const key = keys[index]!;
+      object[key] = parts[index] = this.#copy(original[key]);
+    }
+    return { object, keys, parts };
   }
 
-  #standsFor(part: unknown, original: unknown): boolean {
-    return Object.is(part, isObject(original) ? (this.#copies.get(original) ?? original) : original);
+  #copyParts(original: object): Copy {
+    const parts = partsOf(original);
+    for (let index = 0; index < parts.length; index++) parts[index] = this.#copy(parts[index]);
+    return { object: withParts(original, parts.slice()), keys: null, parts };
   }
 
   #pathTo(original: object): unknown[] {
@@ -90,6 +83,24 @@ export class Decoy<State> {
     }
     return path;
   }
+}
+
+function isUnchanged({ object, keys, parts }: Copy, original: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(original);
+  if (Object.getPrototypeOf(object) !== prototype) return false;
+  if (keys !== null) return isSameList(Object.keys(object), keys) && isSameList(Object.values(object), parts);
+  if (ArrayBuffer.isView(original)) return hasSameBytes(object as ArrayBufferView, original);
+  // An assignment such as `list[key] = value` adds a property. `Object.keys` would make a string of each index.
+  if (Array.isArray(object)) return Object.values(object).length === parts.length && isSameList(object, parts);
+  if (Object.keys(object).length > 0) return false;
+  if (isDatePrototype(prototype)) return (object as Date).getTime() === (original as Date).getTime();
+  return isSameList(partsOf(object), parts);
+}
+
+function isSameList(one: readonly unknown[], other: readonly unknown[]): boolean {
+  if (one.length !== other.length) return false;
+  for (let index = 0; index < one.length; index++) if (!Object.is(one[index], other[index])) return false;
+  return true;
 }
 
 function hasSameBytes(one: ArrayBufferView, other: ArrayBufferView): boolean {

@@ -1,18 +1,27 @@
 /** One view of all encodable objects: each has a list of parts, and can be rebuilt from such a list. */
 import { copyDate } from "../value/special-value.ts";
 
+export type Fields = Record<string, unknown>;
+
 export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;
 }
 
 /** Returns a new list. A `Map` gives key and value in turn; dates and typed arrays have no parts. */
 export function partsOf(object: object): unknown[] {
-  if (Array.isArray(object)) return [...(object as unknown[])];
+  if (Array.isArray(object)) return copyList(object);
   if (Object.getPrototypeOf(object) === Object.prototype) return Object.values(object);
   if (object instanceof Set) return [...(object as Set<unknown>)];
   const parts: unknown[] = [];
   if (object instanceof Map) for (const [key, value] of object) parts.push(key, value);
   return parts;
+}
+
+/** Spreading or slicing a frozen array takes a slow path in V8. */
+function copyList(list: readonly unknown[]): unknown[] {
+  const copy = new Array<unknown>(list.length);
+  for (let index = 0; index < copy.length; index++) copy[index] = list[index];
+  return copy;
 }
 
 /** Returns the key of part `index`, for messages. */
@@ -28,7 +37,7 @@ export function keyOfPart(object: object, index: number): unknown {
 export function withParts(object: object, parts: unknown[]): object {
   if (Array.isArray(object)) return parts;
   if (Object.getPrototypeOf(object) === Object.prototype) {
-    const copy: Record<string, unknown> = {};
+    const copy: Fields = {};
     let index = 0;
     for (const key of Object.keys(object)) copy[key] = parts[index++];
     return copy;

@@ -6,11 +6,32 @@
 import { freezeContainer } from "../value/freeze.ts";
 import { isObject } from "./parts.ts";
 
+/** A subclass adds its fields to the object that this constructor returns. */
+class Given {
+  constructor(object: object) {
+    return object;
+  }
+}
+
 /**
- * For each sealed object: its weight, whether it contains a typed array, and its levels. They are
- * packed into one number, because a state may have millions of objects.
+ * Gives a sealed object a private field, which no other code can see or copy. It holds the weight,
+ * whether the object contains a typed array, and its levels, packed into one number. A `WeakMap` takes
+ * several times as long, and keeps its table after the objects are gone.
  */
-const facts = new WeakMap<object, number>();
+class Facts extends Given {
+  readonly #packed: number;
+
+  constructor(object: object, packed: number) {
+    super(object);
+    this.#packed = packed;
+  }
+
+  /** Returns 0 if `object` is not sealed. */
+  static of(object: object): number {
+    return #packed in object ? object.#packed : 0;
+  }
+}
+
 const HAS_BYTES = 128;
 const WEIGHT_UNIT = 256;
 /** Shared parts count once for each reference, so weights can grow exponentially. */
@@ -28,33 +49,33 @@ export function seal(object: object, parts: readonly unknown[]): object {
     weight += VALUE_WEIGHT;
     if (typeof part === "string") weight += part.length;
     else if (isObject(part)) {
-      const packed = facts.get(part)!;
+      const packed = Facts.of(part);
       weight += Math.floor(packed / WEIGHT_UNIT);
       bytesFlag |= packed & HAS_BYTES;
       levels = Math.max(levels, packed & (HAS_BYTES - 1));
     }
   }
+  new Facts(object, Math.min(weight, WEIGHT_MAX) * WEIGHT_UNIT + bytesFlag + levels + 1);
   if (!isBytes) freezeContainer(object);
-  facts.set(object, Math.min(weight, WEIGHT_MAX) * WEIGHT_UNIT + bytesFlag + levels + 1);
   return object;
 }
 
 export function isSealed(object: object): boolean {
-  return facts.has(object);
+  return Facts.of(object) !== 0;
 }
 
 /** Returns the nesting depth of a sealed object, which is at least 1; 0 for any other object. */
 export function levelsOf(object: object): number {
-  return (facts.get(object) ?? 0) & (HAS_BYTES - 1);
+  return Facts.of(object) & (HAS_BYTES - 1);
 }
 
 /** Whether a sealed object is or contains a typed array, which cannot be frozen. */
 export function hasBytes(object: object): boolean {
-  return (facts.get(object)! & HAS_BYTES) !== 0;
+  return (Facts.of(object) & HAS_BYTES) !== 0;
 }
 
 /** Returns the rough size of a sealed value in bytes. It is the same on every replica. */
 export function weightOf(value: unknown): number {
-  if (isObject(value)) return Math.floor(facts.get(value)! / WEIGHT_UNIT);
+  if (isObject(value)) return Math.floor(Facts.of(value) / WEIGHT_UNIT);
   return VALUE_WEIGHT + (typeof value === "string" ? value.length : 0);
 }
