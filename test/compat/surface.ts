@@ -79,6 +79,13 @@ function* typeFacts(file: string, type: Syntax, path: string): Generator<string>
         kind?.type === "TSLiteralType" ? `${path}{${kind.literal.value}}` : path,
       );
     }
+    case "TSTypeOperator": {
+      // A constant list of names may grow, like a union.
+      const names: Syntax[] = type.typeAnnotation.elementTypes ?? [];
+      if (names.length === 0 || !names.every((each) => typeof each.literal?.value === "string")) break;
+      for (const each of names) yield* typeFacts(file, each, `${path}[]`);
+      return;
+    }
     case "TSTypeReference":
       if (!type.typeArguments) break;
       for (const [index, each] of type.typeArguments.params.entries())

@@ -95,7 +95,7 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "check",
-    summary: "check whether recorded histories are linearizable",
+    summary: "check whether recorded histories are consistent",
     load: async () => (await import("./check.ts")).addCheckCommand,
   },
   {
