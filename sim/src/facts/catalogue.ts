@@ -21,6 +21,7 @@ export const INVARIANTS = {
   D6: "The results and contents of the store and of keyed machines are those of a plain map that applies the same commands.",
   D7: "A group applies commands only for keys that it owns.",
   D8: "No replica skips a step that another one has applied.",
+  D9: "A replica that has computed a wrong state or result is repaired from the majority.",
   E1: "A snapshot has the state at the slot where it was begun, and restoring it yields exactly that state.",
   E2: "The log is trimmed only up to a complete, durable snapshot.",
   E3: "After installing a snapshot, a replica continues with the next slot.",

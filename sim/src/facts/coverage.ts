@@ -70,6 +70,9 @@ export const COVERAGE_EVENTS = [
   "call refused because disks were full",
   "group served while group 1 had no quorum",
   "log time continued by another leader",
+  "step skipped that failed on all replicas",
+  "step failed on some replicas only",
+  "impure replica took a snapshot",
 ] as const;
 
 /** One of the {@link COVERAGE_EVENTS}. */

@@ -64,6 +64,7 @@ export const FAULT_KINDS = [
   "members-return",
   "candidate-removed",
   "short-stack",
+  "impure-machine",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

@@ -1,5 +1,6 @@
-import { DISK_REPLACEMENTS } from "../facts/fault-effects.ts";
-import type { Fault } from "../facts/fault.ts";
+import { DISK_REPLACEMENTS, MEMBERSHIP_CHANGES } from "../facts/fault-effects.ts";
+import type { Fault, FaultKind } from "../facts/fault.ts";
+import type { Deviation } from "../world/impurity.ts";
 import { describeDuration, DO_NOTHING, type FaultDefinition } from "./strike.ts";
 
 /** Makes some commands of the keyed machine exhaust the stack of one node, of all others, or of all. */
@@ -10,9 +11,42 @@ export const shortStack: FaultDefinition = {
     const all = world.nodes.map(({ id }) => id);
     return world.shortStacks.strike([all, [node.id], all.filter((id) => id !== node.id)][choiceOf(fault)]!);
   },
+  durationMs: shortStackMs,
   describe: ({ node }, fault) =>
-    `some commands exhaust the stack of ${["all nodes", node, `all nodes but ${node}`][choiceOf(fault)]} ${describeDuration(fault)}`,
+    `some commands exhaust the stack of ${["all nodes", node, `all nodes but ${node}`][choiceOf(fault)]} ${describeDuration({ forMs: shortStackMs(fault) })}`,
 };
+
+/** Faults that could leave a group without a majority of equal states. */
+const RIVALS_OF_IMPURITY: readonly FaultKind[] = [
+  ...MEMBERSHIP_CHANGES,
+  "members-mistake",
+  "read-error",
+  "short-stack",
+];
+
+/** Makes the keyed machine compute a wrong state or result on one node, once in each of its groups. */
+export const impureMachine: FaultDefinition = {
+  strike: ({ world, node, fault }) => {
+    if (world.placement !== null || world.config.kinds.some((kind) => RIVALS_OF_IMPURITY.includes(kind)))
+      return DO_NOTHING;
+    for (const { id, impurity } of world.groups.slice(1)) {
+      const voters = node.replicaOf(id)?.state().membership.members.voters.length ?? 0;
+      // A snapshot can spread the wrong state, and two equal halves would halt the group.
+      if (voters >= 3 && voters % 2 === 1) impurity.arm(node.id, deviationOf(fault));
+    }
+    return DO_NOTHING;
+  },
+  describe: ({ node }, fault) => `the keyed machine of ${node} computes a wrong ${deviationOf(fault)} once`,
+};
+
+function deviationOf({ randomBits }: Fault): Deviation {
+  return (["state", "result", "second key", "second key"] as const)[randomBits % 4]!;
+}
+
+/** Most faults are too short to meet a command of the keyed machine. */
+function shortStackMs({ forMs }: Fault): number {
+  return 1000 + forMs;
+}
 
 function choiceOf({ randomBits }: Fault): number {
   return randomBits % 3;

@@ -2,7 +2,7 @@ import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
-import { scaleOf } from "./scale.ts";
+import { type Scale, scaleOf } from "./scale.ts";
 
 /**
  * For each setting, the values from which a run picks one. Some themes have their own values, see
@@ -19,6 +19,7 @@ interface Sizes {
   readonly segmentKib: readonly number[];
   readonly leaseMs: readonly number[];
   readonly readClients: readonly number[];
+  readonly keyedClients: readonly number[];
 }
 
 const SIZES: Sizes = {
@@ -28,7 +29,11 @@ const SIZES: Sizes = {
   segmentKib: [16, 64, 256],
   leaseMs: [0, 100, 300, 1000],
   readClients: [0, 1, 1],
+  keyedClients: [1, 2],
 };
+
+/** Faults of the keyed machine act only on its commands, so their themes need many. */
+const BUSY_KEYS: Partial<Sizes> = { keyedClients: [3, 4] };
 
 /**
  * The focus of a run: kinds of fault that are most effective together, and how often they strike.
@@ -46,6 +51,8 @@ interface Theme {
    * values.
    */
   readonly sizes?: Partial<Sizes>;
+  /** Values that replace those of the run's scale, for the same reason. */
+  readonly scale?: Partial<Scale>;
 }
 
 /**
@@ -73,11 +80,20 @@ const THEMES: readonly Theme[] = [
   },
   // Processes end repeatedly and restart from their disks.
   {
-    probability: 0.14,
+    probability: 0.11,
     kinds: ["kill", "power-loss", "blackout", "leader-crash", "file-crash", "disk-error"],
     otherKindsProbability: 0.1,
     gapsMs: [250, 500, 1000],
     sizes: { checkpointEntries: [10, 20, 40, 1000], valueBytes: [0, 1500, 3000], segmentKib: [16, 16, 64] },
+  },
+  // One replica computes a wrong state or result, while nodes restart or are cut off.
+  {
+    probability: 0.03,
+    kinds: ["impure-machine", "power-loss", "isolate"],
+    otherKindsProbability: 0,
+    gapsMs: [400, 800],
+    sizes: { checkpointEntries: [10, 40, 1000], ...BUSY_KEYS },
+    scale: { groups: [2], nodes: [3, 3, 3, 5] },
   },
   // Nodes miss entries that the others have already trimmed from their logs, so they need a
   // snapshot. Leaders change while a snapshot is in transit.
@@ -184,6 +200,8 @@ const THEMES: readonly Theme[] = [
     kinds: ["short-stack", "power-loss", "disk-stall"],
     otherKindsProbability: 0.03,
     gapsMs: [400, 800],
+    sizes: BUSY_KEYS,
+    scale: { groups: [2, 2, 3], nodes: [1, 3, 3, 3, 3, 4, 5] },
   },
   // All kinds.
   { probability: 0.05, kinds: [], otherKindsProbability: 0.5, gapsMs: [250, 600, 1500, 4000] },
@@ -223,6 +241,8 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   const allowed = FAULT_KINDS.filter((kind) => !without.includes(kind));
   const kinds = FAULT_KINDS.filter((kind, index) => {
     if (without.includes(kind)) return false;
+    // This fault turns off some checks of a group, so other themes leave it out.
+    if (kind === "impure-machine") return theme.kinds.includes(kind);
     return theme.kinds.includes(kind) || keyedFraction(seed, Purpose.swarm, 100 + index) < theme.otherKindsProbability;
   });
   const ignoresTheme = allowed.length <= FEW_KINDS || kinds.length === 0;
@@ -239,8 +259,8 @@ const FORMING_TIMEOUTS = 3;
  * and others, "Swarm testing", 2012).
  */
 export function configOf(seed: number, options: ConfigOptions): RunConfig {
-  const scale = scaleOf(seed, options);
   const theme = themeOf(seed);
+  const scale = { ...scaleOf(seed, options), ...theme.scale };
   const kinds = kindsOf(seed, theme, options.without);
   const sizes = { ...SIZES, ...theme.sizes };
   const valueBytes = pick(seed, 15, sizes.valueBytes);
@@ -271,7 +291,7 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
     lockClients: pick(seed, 3, [2, 2, 3]),
     lockOperations: someOf(seed, 201, LOCK_OPERATIONS),
     watchClients: pick(seed, 16, [1, 1, 2]),
-    keyedClients: pick(seed, 38, [1, 2]),
+    keyedClients: pick(seed, 38, sizes.keyedClients),
     keyedSessionTtlMs: pick(seed, 39, [1000, 3000, 300_000]),
     backupClients: pick(seed, 42, [0, 0, 0, 1]),
     oneNodeClients: pick(seed, 36, [false, true]),

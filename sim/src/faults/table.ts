@@ -77,6 +77,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "members-return": members.membersReturn,
   "candidate-removed": members.candidateRemoved,
   "short-stack": machine.shortStack,
+  "impure-machine": machine.impureMachine,
 };
 
 /** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */

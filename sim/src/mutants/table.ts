@@ -6,7 +6,7 @@ import { type Mutant, rowOf } from "./mutant.ts";
 import type { Results } from "./results.ts";
 
 /** Number of rows in the kill table. */
-export const ROWS = 70;
+export const ROWS = 71;
 
 /** The summary that the command prints as its last line. */
 export interface Summary {

@@ -39,6 +39,8 @@ const BUDGET_MS_MAX = 60_000;
  * After a violation, it is always searched.
  */
 const SEARCH_EVERY = 10;
+/** Time between two comparisons of whole states, while an impure replica awaits its repair. */
+const REPAIR_POLL_MS = 250;
 
 /**
  * The phases of one run: load with faults, healing, an optional calm phase, and the final checks.
@@ -80,6 +82,7 @@ export class Phases {
   async run(): Promise<void> {
     await this.#runUntil(this.#world.config.seconds * 1000, () => false);
     this.#heal();
+    await this.#checkRepairs();
     await this.#testPlacement();
     if (this.#world.config.kinds.includes("disk-full")) await this.#fillLeaderDisk();
     if (this.#world.config.calmSeconds > 0) await this.#runAfterHealing();
@@ -88,6 +91,8 @@ export class Phases {
     await this.#runUntil(endMs, () => this.#programs.size === 0 && hasConverged(this.#world, this.#core));
     if (this.#world.violation === null && !(this.#programs.size === 0 && hasConverged(this.#world, this.#core)))
       this.#reportStuck("calls are open");
+    // Wrong answers may have been under way until the last program ended.
+    for (const { impurity } of this.#world.groups) impurity.resolve();
     if (this.#world.violation === null) await this.#readBack(endMs + RECOVERY_MS_MAX);
     if (this.#world.violation === null) await this.#checkRegistrations();
     if (this.#world.violation === null) await this.#checkRetainedState();
@@ -102,6 +107,25 @@ export class Phases {
       for (const { id } of this.#world.groups) this.#world.hash.add(node.checkStateIn(id)?.appliedTo ?? 0);
     this.#world.hash.add(this.#world.history.length);
     this.#world.hash.add(this.#world.time.nowMs);
+  }
+
+  /** Waits until the replicas of each group with an impure one are equal, and none is halted (D9). */
+  async #checkRepairs(): Promise<void> {
+    const { groups, time, report } = this.#world;
+    const endMs = time.nowMs + RECOVERY_MS_MAX;
+    for (const { id, impurity, members } of groups) {
+      if (impurity.node === 0) continue;
+      const findProblem = (): string => {
+        const nodes = this.#core.filter((node) => isMember(node, members));
+        const halted = nodes.find((node) => node.replicaOf(id)?.state().halt !== null);
+        if (halted !== undefined) return describeNode(this.#world, halted);
+        return impurity.explainDifference(nodes.map((node) => node.id));
+      };
+      while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== "")
+        await this.#runUntil(time.nextMs + REPAIR_POLL_MS, () => false);
+      const problem = findProblem();
+      if (problem !== "") report("D9", `in group ${id}, ${RECOVERY_MS_MAX} ms after healing: ${problem}`);
+    }
   }
 
   async #testPlacement(): Promise<void> {

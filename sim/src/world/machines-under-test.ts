@@ -1,7 +1,7 @@
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type MachineDefinition, RANGES_MACHINE, type Shape } from "@quorate/machine";
 import type { RunConfig } from "../facts/config.ts";
-import { withShortStacks } from "./short-stacks.ts";
+import { withApplyHook } from "./apply-hook.ts";
 
 /** The state machines that run in the log of one group. */
 export interface LogMachines {
@@ -55,7 +55,7 @@ export function machinesOfRelease(
   }
   byName.delete(RANGES_MACHINE);
   const [locks, ...machines] = byName.values();
-  return { services: [locks!], machines: machines.map(withShortStacks) };
+  return { services: [locks!], machines: machines.map(withApplyHook) };
 }
 
 function unkeyed(machine: MachineDefinition<Shape>): MachineDefinition<Shape> {

@@ -8,6 +8,7 @@ import type { Observer } from "../facts/observer.ts";
 import { describeMachineFault } from "../ghost/describe-fault.ts";
 import { ObservedComposite } from "../ghost/observed-composite.ts";
 import type { CatalogChecker } from "../invariants/catalog.ts";
+import type { Impurity } from "./impurity.ts";
 import { ObservedReplica } from "./observed-replica.ts";
 import { quorumZoneOf, ruleOf } from "./quorum-rule.ts";
 import type { ShortStacks } from "./short-stacks.ts";
@@ -19,6 +20,7 @@ export interface NodeReplicasWorld {
   readonly report: Report;
   readonly catalog: CatalogChecker;
   readonly shortStacks: ShortStacks;
+  impurityOf(group: number): Impurity;
 }
 
 /** Options of {@link NodeReplicas}. */
@@ -78,6 +80,7 @@ export class NodeReplicas {
         this.#slots.set(group, slot);
         highestSlot = Math.max(highestSlot, slot);
         shortStacks.batchBegins(node, group, slot, bytes);
+        this.#world.impurityOf(group).batchBegins(node, slot);
       },
       settled: (request, settlement, revisionBefore) => {
         // After a failed step, the replica may apply earlier slots again to rebuild its state.

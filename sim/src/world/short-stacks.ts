@@ -1,30 +1,10 @@
-import { decodeBatch, type MachineDefinition, type Shape, type StateMachine } from "@quorate/machine";
+import { decodeBatch } from "@quorate/machine";
 import type { Report } from "../facts/catalogue.ts";
+import type { Coverage } from "../facts/coverage.ts";
+import { hookNextApply } from "./apply-hook.ts";
 
 /** Commands fail in every this many slots. */
 const FAILING_SLOTS = 3;
-
-/** Runs the next `apply` of a keyed machine. It is set right before a replica applies a batch. */
-let runApply: (<T>(apply: () => T) => T) | null = null;
-
-/** Returns a keyed machine whose `apply` fails on the nodes that are short of stack. */
-export function withShortStacks(definition: MachineDefinition<Shape>): MachineDefinition<Shape> {
-  if (definition.positions === undefined) return definition;
-  const wrap = (machine: StateMachine<Shape>): StateMachine<Shape> => {
-    const apply = machine.apply.bind(machine);
-    machine.apply = (command, at) => {
-      const run = runApply;
-      runApply = null;
-      return run === null ? apply(command, at) : run(() => apply(command, at));
-    };
-    return machine;
-  };
-  const restore: MachineDefinition<Shape>["restore"] = (context, version) => {
-    const reader = definition.restore(context, version);
-    return { push: (chunk) => reader.push(chunk), end: () => wrap(reader.end()) };
-  };
-  return Object.create(definition, { restore: { value: restore } }) as MachineDefinition<Shape>;
-}
 
 /**
  * Lets commands of keyed machines exhaust the stack of some nodes, and checks that no command is both
@@ -33,6 +13,7 @@ export function withShortStacks(definition: MachineDefinition<Shape>): MachineDe
  */
 export class ShortStacks {
   readonly #report: Report;
+  readonly #coverage: Coverage;
   /** For each fault in progress: its nodes. */
   readonly #faults = new Set<readonly number[]>();
   /** The steps that have failed somewhere. The maps name a node that has applied or skipped a step. */
@@ -40,7 +21,8 @@ export class ShortStacks {
   readonly #applied = new Map<string, number>();
   readonly #skipped = new Map<string, number>();
 
-  constructor(report: Report) {
+  constructor(report: Report, coverage: Coverage) {
+    this.#coverage = coverage;
     this.#report = report;
   }
 
@@ -52,19 +34,20 @@ export class ShortStacks {
 
   /** Must be called before a node applies a batch. */
   batchBegins(node: number, group: number, slot: number, batch: Uint8Array): void {
-    runApply = null;
+    hookNextApply(null);
     if (slot % FAILING_SLOTS !== 0) return;
-    runApply = (apply) => {
+    hookNextApply((command, apply) => {
       const step = nameOf(group, slot);
       if ([...this.#faults].some((nodes) => nodes.includes(node)) && decodeBatch(batch).commands.length === 1) {
         this.#failed.add(step);
+        this.#check(step);
         throw new RangeError("Maximum call stack size exceeded");
       }
-      const result = apply();
+      const result = apply(command);
       this.#applied.set(step, node);
       this.#check(step);
       return result;
-    };
+    });
   }
 
   /** Notes that a node reports a fault in a slot. Returns whether it has skipped a step that had failed. */
@@ -72,12 +55,14 @@ export class ShortStacks {
     const step = nameOf(group, slot);
     if (!this.#failed.has(step)) return false;
     this.#skipped.set(step, node);
+    this.#coverage.hit("step skipped that failed on all replicas");
     this.#check(step);
     return true;
   }
 
   #check(step: string): void {
     const [applier, skipper] = [this.#applied.get(step), this.#skipped.get(step)];
+    if (applier !== undefined && this.#failed.has(step)) this.#coverage.hit("step failed on some replicas only");
     if (applier !== undefined && skipper !== undefined)
       this.#report("D8", `node ${skipper} skips the command in ${step}, but node ${applier} has applied it`);
   }

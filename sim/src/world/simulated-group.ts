@@ -8,6 +8,7 @@ import { Ghost } from "../ghost/ghost.ts";
 import { type CheckedMachines, Checks } from "../invariants/checks.ts";
 import { ActiveMemberships } from "./active-memberships.ts";
 import { ControlledOperator } from "./controlled-operator.ts";
+import { Impurity } from "./impurity.ts";
 import { MAIN_GROUP, type MachinesUnderTest } from "./machines-under-test.ts";
 import { type OperatedCluster, Operator } from "./operator.ts";
 import { PlacedOperator } from "./placed-operator.ts";
@@ -39,6 +40,7 @@ export class SimulatedGroup {
   /** Checks the invariants at every step. Null if the checks are off. */
   readonly checks: Checks | null;
   readonly operator: Operator;
+  readonly impurity: Impurity;
   /** The operator if placement controllers may change the members of this group; null otherwise. */
   readonly controlledOperator: ControlledOperator | null;
   /** Receives the events of this group. */
@@ -51,11 +53,14 @@ export class SimulatedGroup {
     const Controlled = id === MAIN_GROUP ? ControlledOperator : PlacedOperator;
     this.controlledOperator = placement === null ? null : new Controlled(world, id, this.members, placement);
     this.operator = this.controlledOperator ?? new Operator(world, id, this.members);
-    const report: Report = (invariant, witness) =>
+    this.impurity = new Impurity(world.coverage);
+    const report: Report = (invariant, witness) => {
+      if (this.impurity.excuses(invariant)) return;
       world.report(invariant, id === MAIN_GROUP ? witness : `in group ${id}, ${witness}`);
+    };
     const ghost = segments === null ? null : new Ghost(run, id, new FileReader(CLUSTER, run, id, segments));
     this.checks = ghost === null ? null : new Checks(ghost, checkedMachinesOf(world, id), report, world.coverage);
-    this.observer = combineObservers([this.members, ...observers, ...(this.checks?.observers ?? [])]);
+    this.observer = combineObservers([this.members, this.impurity, ...observers, ...(this.checks?.observers ?? [])]);
   }
 }
 

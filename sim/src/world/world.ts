@@ -15,6 +15,7 @@ import type { Checks } from "../invariants/checks.ts";
 import { Trigger } from "./trigger.ts";
 import { refusalOfPeerFrame } from "./corrupt-frames.ts";
 import type { ActiveMemberships } from "./active-memberships.ts";
+import type { Impurity } from "./impurity.ts";
 import { MAIN_GROUP, type MachinesUnderTest } from "./machines-under-test.ts";
 import { type Arrive, INTACT, RESEND_MS, SimulatedNetwork } from "./network.ts";
 import { combineGroupObservers } from "../facts/group-observers.ts";
@@ -96,7 +97,7 @@ export class World {
   readonly report: Report = (invariant, witness) => {
     this.violation ??= { invariant, witness, atMs: this.time.nowMs };
   };
-  readonly shortStacks: ShortStacks = new ShortStacks(this.report);
+  readonly shortStacks: ShortStacks = new ShortStacks(this.report, this.coverage);
   readonly relays: RelayLedger = new RelayLedger(this.report);
   /** Fires when a node sends a frame. */
   readonly #framesTrigger = new Trigger<{ readonly sender: SimulatedNode; readonly parts: readonly FramePart[] }>();
@@ -265,6 +266,10 @@ export class World {
   /** Reports that the disk of a node begins an operation. */
   diskOperates(node: SimulatedNode, operation: DiskOperation): void {
     if (this.#operationsTrigger.isArmed) this.#operationsTrigger.fire({ node, operation });
+  }
+
+  impurityOf(group: number): Impurity {
+    return this.groups[group - MAIN_GROUP]!.impurity;
   }
 
   /** Returns the number of the next client call, counted over all clients of the run. */

@@ -11,6 +11,7 @@ import { Scene } from "./scene.ts";
  */
 const ELSEWHERE = [
   "D8",
+  "D9",
   "G10",
   "G7",
   "J1",

@@ -2,13 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBatch } from "@quorate/machine";
 import { tallyMachine } from "../../../sim/src/clients/tally-machine.ts";
-import { ShortStacks, withShortStacks } from "../../../sim/src/world/short-stacks.ts";
+import { Coverage } from "../../../sim/src/facts/coverage.ts";
+import { withApplyHook } from "../../../sim/src/world/apply-hook.ts";
+import { ShortStacks } from "../../../sim/src/world/short-stacks.ts";
 
 test("D8 is found if one node skips a command that another one applies", () => {
   const found: string[] = [];
-  const stacks = new ShortStacks((id, witness) => found.push(`${id}: ${witness}`));
+  const stacks = new ShortStacks((id, witness) => found.push(`${id}: ${witness}`), new Coverage());
   const context = { resultBytesMax: 1024, holdsLock: () => false, sessionLives: () => true };
-  const definition = withShortStacks(tallyMachine(1) as never);
+  const definition = withApplyHook(tallyMachine(1) as never);
   const restore = definition.restore(context, 1);
   restore.push(
     definition

@@ -69,6 +69,7 @@ import { reducersChanged } from "./67-reducers-changed.ts";
 import { backupLacksWrites } from "./68-backup-lacks-writes.ts";
 import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
 import { stepSkippedEarly } from "./70-step-skipped-early.ts";
+import { statesNotCompared } from "./71-states-not-compared.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -142,4 +143,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...backupLacksWrites,
   ...tokenNotWithdrawn,
   ...stepSkippedEarly,
+  ...statesNotCompared,
 ];
