@@ -1,19 +1,20 @@
-import type {
-  Activation,
-  BatchPlace,
-  Composite,
-  FrozenMachine,
-  Image,
-  RequestId,
-  Restore,
-  Settlement,
-  SupportedMachine,
-  Watcher,
+import {
+  CallFailure,
+  type Activation,
+  type BatchPlace,
+  type Composite,
+  type FrozenMachine,
+  type Image,
+  type RequestId,
+  type Restore,
+  type Settlement,
+  type SupportedMachine,
+  type Watcher,
 } from "@quorate/machine";
 
 /** Observes the steps of one replica. */
 export interface StepObserver {
-  /** Called before a batch is applied. */
+  /** Called before a batch is applied, and again before a failed step resumes. */
   began(batch: Uint8Array, slot: number): void;
   /** Called with the outcome of each request of a step, before the client receives it. */
   settled(request: RequestId, settlement: Settlement, revisionBefore: number): void;
@@ -66,16 +67,29 @@ export class ObservedComposite implements Composite {
   }
 
   step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void {
-    this.#observer.began(batch, place?.slot ?? 0);
+    const began = (): void => this.#observer.began(batch, place?.slot ?? 0);
+    began();
     const before = this.#inner.revision;
-    this.#inner.step(
-      batch,
-      (request, settlement) => {
-        this.#observer.settled(request, settlement, before);
-        reply(request, settlement);
-      },
-      place,
-    );
+    try {
+      this.#inner.step(
+        batch,
+        (request, settlement) => {
+          this.#observer.settled(request, settlement, before);
+          reply(request, settlement);
+        },
+        place,
+      );
+    } catch (thrown) {
+      if (thrown instanceof CallFailure && thrown.resume !== null) {
+        const { resume } = thrown;
+        // Before the step resumes, the replica may replay earlier slots to rebuild its state.
+        thrown.resume = (skipped) => {
+          began();
+          resume(skipped);
+        };
+      }
+      throw thrown;
+    }
     const totalBefore = this.#versionsTotal;
     this.#versionsTotal = sumOfVersions(this.#inner);
     if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded();
