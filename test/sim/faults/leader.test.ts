@@ -12,6 +12,8 @@ const config: RunConfig = {
   storeClients: 0,
   lockClients: 0,
   thinkMs: 50,
+  // The fault `leader-outrun` needs messages that no socket would deliver.
+  wire: false,
 };
 
 test("in a storm leaders follow each other in one slot, and whoever comes next is promised votes for several values of it", async () => {

@@ -45,7 +45,8 @@ test("a healed leader whose disk fills up hands over, and nothing else breaks", 
 test("a disk that fills up while a snapshot arrives keeps the node from nothing once there is space", async () => {
   const isolated = faultOf("isolate", 0, 2500);
   const receiverIsFull = faultOf("disk-full", 32, 4000);
-  const sizes = { checkpointEntries: 10, thinkMs: 20, chunkBytes: 256, calmSeconds: 3 };
+  // A socket would outlast the cut and deliver the missed entries, so the node would need no snapshot.
+  const sizes = { checkpointEntries: 10, thinkMs: 20, chunkBytes: 256, calmSeconds: 3, wire: false };
   const { violation, coverage } = await runOnce({ ...config, ...sizes, seconds: 7 }, 1, [isolated, receiverIsFull]);
   assert.equal(violation, null, violation?.witness);
   assert.equal(coverage["disk full while a snapshot arrived"], 1);
@@ -61,7 +62,8 @@ test("while all disks are full, calls are refused, and afterwards all are answer
 test("clients, watches and locks go on after a wrong tokens file on all nodes", async () => {
   const denied = { ...faultOf("client-denied", 0, 2500), gapMs: 1500 };
   const load = { lockClients: 2, storeClients: 1, watchClients: 2, calmSeconds: 5 };
-  const { violation, coverage } = await runOnce({ ...config, ...load }, 1, [denied]);
+  // Nodes have a tokens file only in runs with this kind of fault.
+  const { violation, coverage } = await runOnce({ ...config, ...load, kinds: ["client-denied"] }, 1, [denied]);
   assert.equal(violation, null, violation?.witness);
   assert.ok(coverage["call refused because of a wrong tokens file"]! > 0);
 });

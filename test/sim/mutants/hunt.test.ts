@@ -11,9 +11,9 @@ const SLOT_SKIPPED: Mutant = {
   patches: [
     {
       file: "packages/log/src/replica/engine-rounds.ts",
-      anchor: "    for (const entry of chosen) {\n",
+      anchor: "    queue.add(chosen);\n",
       replacement:
-        "    for (const entry of chosen) {\n      if (this.#parts.view.leader !== context.node && entry.slot % 20 === 0) continue;\n",
+        "    queue.add(chosen.filter(({ slot }) => this.#parts.view.leader === context.node || slot % 20 !== 0));\n",
     },
     {
       file: "packages/log/src/replica/applier.ts",
