@@ -55,6 +55,10 @@ export class LivenessChecker extends Checker {
    * snapshot before it can vote.
    */
   #lastLedMs = 0;
+  /** The node of the core that last reported an open ballot, unless it has resigned since. */
+  #leadership: { readonly id: number; readonly members: Members } | null = null;
+  /** Whether all members recognized that leader at the last output of any node. */
+  #wasLed = false;
   #chosenAtHealing = 0;
   readonly #ballots = new Set<number>();
   /** The first ballot that each node outside the core prepared after healing. */
@@ -79,8 +83,14 @@ export class LivenessChecker extends Checker {
   override outputProduced({ id }: GhostNode, { openBallot, membership }: Output): void {
     if (this.#core.length === 0) return;
     const { nowMs } = this.ghost;
-    if (openBallot > 0 && this.#core.includes(id) && this.#isRecognizedByCore(id, membership.members))
-      this.#lastLedMs = nowMs;
+    // The leader of an idle group produces no output, and still leads.
+    if (this.#wasLed) this.#lastLedMs = nowMs;
+    if (openBallot > 0 && this.#core.includes(id)) this.#leadership = { id, members: membership.members };
+    else if (this.#leadership?.id === id) this.#leadership = null;
+    const leader = this.#leadership;
+    this.#wasLed =
+      leader !== null && this.ghost.node(leader.id).isAlive && this.#isRecognizedByCore(leader.id, leader.members);
+    if (this.#wasLed) this.#lastLedMs = nowMs;
     else if (nowMs - this.#lastLedMs > LEADERLESS_MS_MAX) this.#checkLeaderlessTime(nowMs - this.#lastLedMs);
   }
 
