@@ -312,6 +312,27 @@ describe("a step that exhausts the stack", () => {
   });
 });
 
+describe("a member that has joined", () => {
+  it("gets its state back after a crash, although no earlier member is left to confirm the old entries", () => {
+    const scene = new Scene([], { syncMs: 1 });
+    const client = scene.client().open();
+    client.appended("a");
+    const joiner = scene.add(4);
+    scene.start(4, true);
+    scene.time.until("node 4 has joined", () => joiner.replica !== null);
+    const leader = scene.node(scene.leader()).replica!;
+    const { members } = leader.state().membership;
+    const added = { node: 4, incarnation: joiner.host!.status().incarnation, zone: 0 };
+    leader.changeMembers({ ...members, nonVoters: [added] }, (error) => assert.equal(error, null));
+    scene.time.run(1_000);
+    const joinedAt = leader.state().membership.slot;
+    for (const id of [1, 2, 3]) scene.kill(id);
+    scene.restart(4);
+    scene.time.run(1_000);
+    assert.ok(joinedAt > 0 && scene.node(4).replica!.status().appliedTo >= joinedAt);
+  });
+});
+
 describe("many keys that exhaust the stack in one entry", () => {
   const KEYS = Array.from({ length: 40 }, (_none, index) => index);
   type Room = { readonly index: number; readonly dueMs: number | null; readonly ends: number };

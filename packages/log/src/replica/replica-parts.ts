@@ -133,6 +133,7 @@ function createStateKeepers(
     membershipHistory,
     onFailure: (failure) => repair.callFailed(failure),
     onSkipped: (slot) => repair.skipped(slot),
+    onJoined: (slot) => checkpoints.request(slot),
   });
   const checkpoints = new Checkpoints(
     {

@@ -33,6 +33,8 @@ export interface ApplyQueueParts {
   onFailure(failure: CallFailure): void;
   /** Called after an entry was applied with skipped calls. */
   onSkipped(slot: number): void;
+  /** Called after this replica has applied the entry that makes it a member. */
+  onJoined(slot: number): void;
 }
 
 /** Keeps the chosen entries until they may be applied, and applies them. */
@@ -115,6 +117,7 @@ export class ApplyQueue {
       }
       this.#dropApplied();
       if (skipped.length > 0) onSkipped(entry.slot);
+      if (entry.kind === "members") this.#noteMembership(entry);
     }
     return applier.appliedTo > appliedBefore;
   }
@@ -133,7 +136,11 @@ export class ApplyQueue {
 
   /** Whether this replica is a member of the group at the slot of `entry`. */
   isMemberAt(entry: Entry): boolean {
-    const membership = this.#parts.membershipHistory.membershipAt(entry.slot - 1);
+    return this.#isMemberAfter(entry.slot - 1);
+  }
+
+  #isMemberAfter(slot: number): boolean {
+    const membership = this.#parts.membershipHistory.membershipAt(slot);
     if (membership !== this.#membership) {
       const { node, incarnation } = this.#parts.context;
       const { voters, nonVoters } = membership.members;
@@ -153,7 +160,12 @@ export class ApplyQueue {
     const leavesTrace =
       slot <= dispatcher.durableSlot || nodeOf(origin) === context.node || slot <= agreement.startSlot;
     if (leavesTrace && this.isMemberAt(entry)) return true;
-    return (this.#confirmed.from < slot && slot <= this.#confirmed.to) || !this.isTracked;
+    return (this.#confirmed.from < slot && slot <= this.#confirmed.to) || !this.isTracked || context.isTrusted;
+  }
+
+  /** After a restart, the peers that confirmed the entries before its membership may be gone. */
+  #noteMembership(entry: Entry): void {
+    if (this.isTracked && !this.isMemberAt(entry) && this.#isMemberAfter(entry.slot)) this.#parts.onJoined(entry.slot);
   }
 
   #noteFailure(entry: Entry, failure: CallFailure, nowMs: number): void {
