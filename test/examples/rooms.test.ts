@@ -27,13 +27,15 @@ const NO_LIMIT = { timeoutMs: 0 };
 /** Each guest says this many messages after the leader was killed. */
 const LAST_MESSAGES = 5;
 
-/** Code for `rooms.mjs`: server 2 runs out of stack at the message "fail", but only once. */
+/** Code for `rooms.mjs`: the disk of server 2 fails at the message "fail", but only once. */
 const FAIL_ONCE = `
-import { existsSync, writeFileSync } from "node:fs";
+import fs, { existsSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 function failOnce({ say }) {
   if (say !== "fail" || process.argv[2] !== "2" || existsSync("failed")) return;
   writeFileSync("failed", "");
-  throw new RangeError("Maximum call stack size exceeded");
+  fs.write = (...args) => process.nextTick(args.at(-1), Object.assign(new Error("i/o error"), { code: "EIO" }));
+  syncBuiltinESMExports();
 }
 `;
 
@@ -129,6 +131,7 @@ test("a chat server whose node has failed starts again, while the others continu
     void ann.follow();
     await ann.join();
     await ann.say("fail");
+    await ann.say("a write for the disk that has failed");
     await servers.printed("server 2 has stopped");
     await ben.join();
   } finally {
