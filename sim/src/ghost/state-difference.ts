@@ -8,6 +8,7 @@ import {
   SESSION_LIMITS,
   SESSION_MACHINE,
   type Shape,
+  type SupportedMachine,
 } from "@quorate/machine";
 import { isDate, isList, showData, showKey } from "../facts/show-data.ts";
 
@@ -35,10 +36,11 @@ export interface OwnedImage {
 /**
  * Compares the states in two images, and describes the first parts that differ.
  *
+ * @param machines - all machines that the images may contain, including those that the node adds.
  * @param limits - the size limits of the replicas that saved the states.
  */
 export function describeDifference(
-  machines: readonly MachineDefinition<Shape>[],
+  machines: readonly SupportedMachine[],
   limits: Composite["limits"],
   one: OwnedImage,
   other: OwnedImage,
@@ -63,12 +65,14 @@ export function describeDifference(
  * chunks were not kept.
  */
 function statesOf(
-  machines: readonly MachineDefinition<Shape>[],
+  machines: readonly SupportedMachine[],
   limits: Composite["limits"],
   image: readonly Uint8Array[],
 ): ReadonlyMap<string, unknown> | null {
   const states = new Map<string, unknown>();
-  const readers = machines.map((machine) => readerOf(machine, (state) => states.set(machine.name, state)));
+  const readers = machines
+    .filter(({ name }) => name !== SESSION_MACHINE)
+    .map((machine) => readerOf(machine, (state) => states.set(machine.name, state)));
   const sessionLimits = Object.keys(SESSION_LIMITS).flatMap((name) => {
     const limit = limits[`${SESSION_MACHINE}.${name}`];
     return limit === undefined ? [] : [[name, limit] as const];
@@ -89,7 +93,7 @@ function statesOf(
  * to `onRestored`. It does nothing else.
  */
 function readerOf(
-  { name, version, versionMin = version }: MachineDefinition<Shape>,
+  { name, versionMin, versionMax: version }: SupportedMachine,
   onRestored: (state: unknown) => void,
 ): MachineDefinition<Shape> {
   const machine = { apply: () => null, image: () => ({ next: () => null, release: () => undefined }) };

@@ -1,5 +1,5 @@
 import type { SnapshotHead } from "@quorate/log";
-import { type Composite } from "@quorate/machine";
+import type { Composite, SupportedMachine } from "@quorate/machine";
 import type { DurableState, Entry, Member, Output } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
 import { showCommand, showOutcome } from "../facts/show-message.ts";
@@ -60,11 +60,19 @@ export class ApplyChecker extends Checker {
   readonly #keptSlots: number[] = [];
   /** The size limits that all replicas share. They are needed to read a saved state. */
   #limits: Composite["limits"] = {};
+  /** The versions of each machine that any replica has supported, by name. */
+  readonly #machines = new Map<string, SupportedMachine>();
   #nextHashSlot = FIRST_HASH_SLOT;
   #hashDistanceMin = FIRST_HASH_SLOT;
 
   override replicaBegan(id: number, _self: Member, _life: number, durable: DurableState, composite: Composite): void {
     this.#limits = composite.limits;
+    for (const machine of composite.machines) {
+      const known = this.#machines.get(machine.name) ?? machine;
+      const versionMin = Math.min(known.versionMin, machine.versionMin);
+      const versionMax = Math.max(known.versionMax, machine.versionMax);
+      this.#machines.set(machine.name, { name: machine.name, versionMin, versionMax });
+    }
     if (durable.base > 0) this.#checkRestoredState(id, durable.base, composite);
   }
 
@@ -208,8 +216,7 @@ export class ApplyChecker extends Checker {
 
   #checkImagesAreEqual(invariant: "D3" | "E1", slot: number, found: StateImage, first: StateImage): void {
     if (found.hash === first.hash) return;
-    const machines = this.ghost.run.machinesOf(this.ghost.group);
-    const parts = describeDifference(machines, this.#limits, found, first);
+    const parts = describeDifference([...this.#machines.values()], this.#limits, found, first);
     this.report(invariant, `${found.owner} has another state after slot ${slot} than ${first.owner}: ${parts}`);
   }
 }

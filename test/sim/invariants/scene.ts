@@ -82,6 +82,7 @@ export function stateOf(revision: number, changes: Partial<Composite> = {}): Com
     logTimeMs: 0,
     digest: revision,
     limits: {},
+    machines: [],
     versions: new Map(),
     dueMs: () => Infinity,
     image: () => imageOf(Uint8Array.of(revision)),
