@@ -36,7 +36,8 @@ test("a failure that needs four calls is shrunk to four calls", async () => {
   const { failure } = await simulate({ machine: file, clients, faults: ["kill", "delay"], seconds: 10, nodes: 3 });
   assert.equal(failure?.witness, "a closed file was written to");
   const calls = failure.trace.events.filter(({ kind }) => kind === "call").map(({ text }) => text);
-  assert.deepEqual(calls, ['file "close"', 'file "close"', 'file "close"', 'file "write"']);
+  // Clients call concurrently, so the write may be sent before a close that is applied first.
+  assert.deepEqual(calls.toSorted(), ['file "close"', 'file "close"', 'file "close"', 'file "write"']);
   assert.ok(
     failure.shrinkLog.some((line) => /^calls: \d+ → 4$/u.test(line)),
     failure.shrinkLog.join("\n"),
