@@ -21,6 +21,8 @@ const CONFIG: RunConfig = {
   messageEntriesMax: 64,
   keys: 3,
   thinkMs: 50,
+  // A socket delays frames during a short cut, and loses none.
+  wire: false,
 };
 
 const FAULTS: readonly Fault[] = [
