@@ -18,6 +18,7 @@ export { type Operation, type OperationOutcome, type Scalar, showOperation, type
 export type { RevisionedOperation, ObservationKind } from "./revisioned-operation.ts";
 export type { Verdict } from "./verdict.ts";
 export type { Witness } from "./witness.ts";
+export type { CycleType, KeyAnomalyType } from "./list-append/anomaly.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {

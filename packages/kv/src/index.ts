@@ -27,6 +27,7 @@ export { type KvChange, KvWatch, type KvWatchEvent, type WatchOptions } from "./
 export type * from "./machine/command.ts";
 export { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
 export { KV_NAME, kvMachine } from "./machine/machine.ts";
+export type { WithType } from "./client/type-alias.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {

@@ -54,6 +54,17 @@ export {
 export { type WrittenRecords } from "./wal/written-records.ts";
 export { WAL_DEFAULTS, type WalLimits } from "./wal/limits.ts";
 export type { WalFault } from "./wal/recovered.ts";
+export type {
+  AuditReport,
+  Details as AuditDetails,
+  DetailsWanted as AuditDetailsWanted,
+  FaultMessage,
+  Progress as ApplyProgress,
+  Ruling,
+  StateDigest,
+  Step,
+} from "./transport/fault-messages.ts";
+export type { IdleTime, IdleTimesReport } from "./transport/transport.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {

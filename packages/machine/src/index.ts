@@ -77,6 +77,12 @@ export type {
 export { cbor, decodeCbor, encodeCbor } from "./value/cbor.ts";
 export type { Encodable, RequiresEncodable } from "./value/encodable.ts";
 export { machineAddress } from "./versions.ts";
+export type { WatchCallOptions } from "./caller.ts";
+export type { FrozenMachine } from "./composite.ts";
+export type { KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition.ts";
+export type { KeyMemory } from "./keyed/key-memory.ts";
+export type { BatchPlace, CallTracer, MachineCall } from "./machine-calls.ts";
+export type { EnterKey, PostponeFailure } from "./state-machine.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {

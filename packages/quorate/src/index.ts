@@ -29,3 +29,5 @@ export {
   /** @deprecated A restore raises the revision by more than this: read `RestoredCluster.revision`. */
   REVISION_JUMP,
 } from "@quorate/server";
+export type { MemoryUse } from "@quorate/server";
+export type { MemoryLimits } from "@quorate/server";

@@ -16,3 +16,5 @@ export { readSavedFile } from "./snapshot/saved-file.ts";
 export { promiseOf } from "./snapshot/saved-snapshots.ts";
 export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";
 export { REVISION_JUMP } from "./snapshot/restored-revision.ts";
+export type { MemoryUse } from "./memory-meter.ts";
+export type { MemoryLimits } from "./node-limits.ts";

@@ -1,11 +1,4 @@
-import {
-  CallFailure,
-  type Composite,
-  type MachineCall,
-  nameStep,
-  QuorateError,
-  readWholeImage,
-} from "@quorate/machine";
+import { CallFailure, type Composite, nameStep, QuorateError, readWholeImage } from "@quorate/machine";
 import { ENGINE_DEFAULTS, type Entry, MAJORITY, type MembershipEpoch, slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
@@ -20,9 +13,8 @@ import { openSnapshots } from "../snapshot/snapshots.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { recover } from "../wal/recovery.ts";
 import { durableStatesOf } from "../wal/wal.ts";
+import type { Step } from "../transport/fault-messages.ts";
 import { findChosenTo, type GroupCopy, findMergedChosenTo, hasAllChosen, mergeVotes } from "./merge-copies.ts";
-
-type Step = Pick<MachineCall, "slot" | "index">;
 
 /** The data folder of a stopped node, opened for reading. */
 export interface SalvagedFolder {

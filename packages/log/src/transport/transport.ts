@@ -193,7 +193,7 @@ export interface IdleTime {
 }
 
 /** Tells a new process of a peer how far the log time of idle groups has come (rule 8). */
-interface IdleTimesReport {
+export interface IdleTimesReport {
   readonly kind: "idle-times";
   readonly times: readonly IdleTime[];
 }
