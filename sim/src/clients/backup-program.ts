@@ -21,6 +21,8 @@ import { TALLY_MACHINE } from "./tally-machine.ts";
 const FILE = "backup";
 const PAUSE_MS_MAX = 4000;
 const TIMEOUT_MS = 2000;
+/** The default of a call. A node that was just removed holds a read for `readWaitMs` before it refuses it. */
+const HEALED_TIMEOUT_MS = 10_000;
 /** The wall clock at a restore (in the year 2030), from which the new cluster takes its revisions. */
 const RESTORED_AT_MS = 1_900_000_000_000;
 
@@ -55,7 +57,7 @@ export async function saveAndRestore(world: World, client: SimulatedClient, mayF
   const acknowledged = world.groups.map(({ checks }) => checks?.sessions.highestAnswered ?? 0);
   let bytes: Uint8Array;
   try {
-    bytes = await download(client);
+    bytes = await download(client, mayFail ? TIMEOUT_MS : HEALED_TIMEOUT_MS);
   } catch (error) {
     if (mayFail && error instanceof QuorateError) return;
     throw error;
@@ -85,12 +87,12 @@ export async function saveAndRestore(world: World, client: SimulatedClient, mayF
     if (!opened.has(group)) world.report("S2", `the node that was restored from a backup does not open group ${group}`);
 }
 
-async function download(client: SimulatedClient): Promise<Uint8Array> {
+async function download(client: SimulatedClient, timeoutMs: number): Promise<Uint8Array> {
   const quorate = client.connect();
   const parts: { readonly position: number; readonly bytes: Uint8Array }[] = [];
   let content = new Uint8Array(0);
   try {
-    const options = { file: FILE, endpoints: client.endpoints, timeoutMs: TIMEOUT_MS };
+    const options = { file: FILE, endpoints: client.endpoints, timeoutMs };
     await writeSnapshots(
       {
         write: (bytes, offset, length, position) => {
