@@ -63,12 +63,18 @@ process.on("exit", () => rmSync(folder, { recursive: true }));
 const execArgv = [...(needsBuild ? [] : ["--conditions=quorate-source"]), "--import", "tsx"];
 const hasSourceMap = names.length > 0 && !flags.times;
 /** The first test file of each program. */
-const programs = new Map<string, string>();
-for (const shared of flags.times ? files.map((file) => [file]) : shareProcesses(files))
-  programs.set(await bundle(shared, { folder, execArgv, hasSourceMap }), relative(ROOT, shared[0]!));
+const programs = new Map(
+  await Promise.all(
+    (flags.times ? files.map((file) => [file]) : shareProcesses(files)).map(
+      async (shared) => [await bundle(shared, { folder, execArgv, hasSourceMap }), relative(ROOT, shared[0]!)] as const,
+    ),
+  ),
+);
 
 process.execArgv = hasSourceMap ? ["--enable-source-maps"] : [];
-const tests = run({ files: [...programs.keys()], concurrency: 2, timeout: FILE_TIMEOUT_MS });
+// Tests wait for much of their time, the slow ones more so.
+const concurrency = flags.times ? 2 : flags.slow ? 4 : 3;
+const tests = run({ files: [...programs.keys()], concurrency, timeout: FILE_TIMEOUT_MS });
 let passed = 0;
 const skipped: string[] = [];
 const times: [seconds: number, file: string][] = [];

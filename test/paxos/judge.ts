@@ -134,5 +134,5 @@ export class Judge implements DiskReader {
 /** Returns a state machine that the checkers can compare. */
 export function compositeOf({ revision, digest }: Pick<MachineState, "revision" | "digest">): Composite {
   const image = { next: () => null, release: () => undefined };
-  return { revision, digest, logTimeMs: 0, limits: {}, image: () => image } as unknown as Composite;
+  return { revision, digest, logTimeMs: 0, limits: {}, machines: [], image: () => image } as unknown as Composite;
 }

@@ -2,7 +2,7 @@
  * Compiles test files into one program for each process. Loading the sources module by module with
  * tsx takes two seconds of CPU time per process, which is more than most test files need.
  */
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build, type Plugin } from "esbuild";
@@ -28,12 +28,26 @@ export function shareProcesses(files: readonly string[]): string[][] {
   return processes;
 }
 
+/** Matches the files that use `import.meta`. Passing all files through the plugin would double the time. */
+function matchLocatedFiles(): RegExp {
+  const files = ["bench", "bin", "examples", "packages", "release", "sim", "test"]
+    .flatMap((folder) =>
+      readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => join(ROOT, folder, name)),
+    )
+    .filter(
+      (path) => /\.(?:ts|mjs)$/u.test(path) && !/(?:^|[/\\])(?:dist|node_modules)[/\\]/u.test(relative(ROOT, path)),
+    )
+    .filter((path) => readFileSync(path, "utf8").includes("import.meta"));
+  return new RegExp(`^(?:${files.map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&")).join("|")})$`);
+}
+const LOCATED_FILES = matchLocatedFiles();
+
 /** Bundles the workspace packages, and leaves out libraries and `quorate`, the build that users get. */
 const workspace: Plugin = {
   name: "workspace",
   setup(bundler) {
-    bundler.onResolve({ filter: /^[^./]/ }, ({ path }) => (path.startsWith("@quorate/") ? null : { external: true }));
-    bundler.onLoad({ filter: /\.(?:ts|mjs)$/ }, ({ path }) => {
+    bundler.onResolve({ filter: /^(?:[^./@]|@[^q])/ }, () => ({ external: true }));
+    bundler.onLoad({ filter: LOCATED_FILES }, ({ path }) => {
       const url = JSON.stringify(pathToFileURL(path).href);
       const contents = readFileSync(path, "utf8")
         .replaceAll("import.meta.url", () => url)
