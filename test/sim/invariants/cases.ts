@@ -1218,11 +1218,15 @@ export const CASES: readonly Case[] = [
       scene.nowMs = 4000;
       scene.outputs(2, { leader: 1 });
       scene.outputs(1, { openBallot: B1, leader: 1 });
-      scene.nowMs = 14_000;
+      // The group is idle, and its leader produces no output.
+      scene.nowMs = 24_000;
+      scene.outputs(2, { leader: 1 });
+      scene.outputs(1, { openBallot: 0, leader: 0 });
+      scene.nowMs = 34_000;
       scene.outputs(1, { openBallot: 0, leader: 0 });
     },
     broken: (scene) => {
-      scene.nowMs = 14_001 + LEASE_MS;
+      scene.nowMs = 34_001 + LEASE_MS;
       scene.outputs(2);
     },
     witness:
