@@ -815,6 +815,29 @@ test("a follower that is full does not keep calls from the leader that it names"
   );
 });
 
+test("a node that is full and knows no leader does not keep calls from the leader", async () => {
+  const { clock, cluster, client } = world(2);
+  await Promise.all([client.session(), clock.settle()]);
+  const before = cluster.leader;
+  cluster.leader = 3 - before;
+  // Of the calls that are sent together, the first is refused because the node is full.
+  let refusedMs = -Infinity;
+  cluster.intercept = (frame, connection) => {
+    if (frame.kind !== "call" || connection.node !== before) return false;
+    const isFirst = refusedMs !== clock.nowMs();
+    refusedMs = clock.nowMs();
+    cluster.refuse(connection, frame.id, { code: isFirst ? "OVERLOADED" : "NO_LEADER", leader: 0 });
+    return true;
+  };
+  const calls = ["a", "b"].map((text) => outcomeOf(client.call("kv", words(text))));
+  await clock.settle();
+  await clock.pass(1000);
+  assert.deepEqual(
+    calls.map(({ value }) => said(value)),
+    ["done a", "done b"],
+  );
+});
+
 test("a number that the log burnt because it was full is replaced by a fresh one", async () => {
   const { clock, cluster, client } = world(1);
   await Promise.all([client.session(), clock.settle()]);

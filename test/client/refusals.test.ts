@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLIENT_LIMITS, type ErrorFrame } from "@quorate/client";
 import { Refusals } from "../../packages/client/src/requests/refusals.ts";
+import { ReportedLeader } from "../../packages/client/src/routing/reported-leader.ts";
 import { TestTime } from "../log/test-time.ts";
 
 /** Returns the times of the attempts of a client whose calls are refused for `outageMs`. */
@@ -30,4 +31,18 @@ test("during a long outage, a client tries at most four times a second", () => {
 
 test("a client tries at most nine times in the first second if the leader is overloaded", () => {
   assert.ok(findAttemptsMs("OVERLOADED", 1_000, 1).filter((atMs) => atMs < 1_000).length <= 9);
+});
+
+test("calls to a keyed group leave a node that is full and knows no leader", () => {
+  const time = new TestTime();
+  const clock = time.clock();
+  const refusals = new Refusals(clock, 1, CLIENT_LIMITS);
+  const links = [1, 2].map((node) => ({ node, leaders: new Map(), isBypassed: false }));
+  const endpoints = { links, current: links[0] } as never;
+  const calls = new ReportedLeader({ group: 2, clock, endpoints, refusals, hedgeMs: 100, staysAtOneNode: false });
+  const first = calls.choose()!;
+  calls.pauseAfterRefusal(first, { code: "OVERLOADED" } as ErrorFrame);
+  calls.handleRefusal(first, { code: "NO_LEADER", leader: 0 } as ErrorFrame);
+  time.run(CLIENT_LIMITS.retryMsMax);
+  assert.deepEqual([first.node, calls.choose()?.node], [1, 2]);
 });

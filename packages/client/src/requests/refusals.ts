@@ -48,6 +48,15 @@ export class Refusals {
     return this.#clock.nowMs() < this.pausedToMs;
   }
 
+  /**
+   * Whether the client has already reacted to a replica that cannot serve it, and now pauses. False
+   * in a pause after `OVERLOADED`, because the client stays at that replica. A full replica without a
+   * leader may start such a pause at every attempt, so its other refusals must still count.
+   */
+  get isPausedAfterFailure(): boolean {
+    return this.isPaused && this.lastCode !== "OVERLOADED";
+  }
+
   /** The milliseconds since the first refusal after the last reply; 0 if there was none. */
   get lastedMs(): number {
     return this.count === 0 ? 0 : this.#clock.nowMs() - this.#firstMs;

@@ -80,7 +80,7 @@ export class LeaderSearch implements CallLinks {
     // example, an overloaded follower may refuse one call with `OVERLOADED`, which starts a pause.
     // It may refuse the next call with the id of the leader. If the client ignored this id, it
     // might keep sending calls to the follower.
-    if (untriedLeader === null && refusals.isPaused) return;
+    if (untriedLeader === null && refusals.isPausedAfterFailure) return;
     refusals.add(refusal);
     this.#tried.add(link);
     if (untriedLeader !== null) {

@@ -72,7 +72,7 @@ export class ReportedLeader implements CallLinks {
     const { endpoints, refusals, clock, staysAtOneNode } = this.#options;
     refusals.setReason(link, describeRefusal(refusal));
     this.#refusedMs.set(link, clock.nowMs());
-    if (refusals.isPaused) return;
+    if (refusals.isPausedAfterFailure) return;
     refusals.add(refusal);
     refusals.pause();
     if (refusals.lastedMs < TRY_OTHERS_AFTER_MS) {
