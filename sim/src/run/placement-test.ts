@@ -1,6 +1,6 @@
 import { SESSION_MACHINE } from "@quorate/machine";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import { type Placement, REPAIR_AFTER_MS } from "../world/placement.ts";
+import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../world/placement.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
 import type { World } from "../world/world.ts";
@@ -74,6 +74,7 @@ export async function testPlacement(
     return world.report(isActive ? "P4" : "P5", `${PLACED_MS_MAX} ms after healing, ${what}`);
   }
   placement.isSettled = true;
+  placement.settledSizes = describeSizes(world);
 }
 
 /**

@@ -5,7 +5,7 @@ import { startStep, type Step } from "@quorate/placement";
 import type { ActiveMemberships } from "./active-memberships.ts";
 import { MAIN_GROUP } from "./machines-under-test.ts";
 import { type OperatedCluster, Operator, type Role } from "./operator.ts";
-import type { Placement } from "./placement.ts";
+import { describeSizes, type Placement } from "./placement.ts";
 
 /**
  * Simulates the operator of a group whose members the placement controllers may change too. The operator
@@ -68,6 +68,9 @@ export class ControlledOperator extends Operator {
     if (isReplacement) coverage.hit("replica replaced by the controller");
     if (isReplacement && this.placement.countZones(target.voters) > this.placement.countZones(voters))
       coverage.hit("group spread over more zones");
+    // Clients still write, so a later checkpoint may really unbalance the data.
+    if (why.includes("has more data") && describeSizes(this.#world) !== this.placement.settledSizes)
+      this.placement.isSettled = false;
     if (this.placement.isSettled)
       report("P4", `group ${this.group} had its replicas on the right nodes, but a controller moves one: ${why}`);
   }

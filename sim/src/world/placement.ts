@@ -1,6 +1,7 @@
 import { type CatalogCommand, catalogMachine, type NodeState } from "@quorate/catalog";
 import type { Dial } from "@quorate/client";
 import type { AssembledNode } from "@quorate/cluster";
+import type { Replica } from "@quorate/log";
 import { QuorateError } from "@quorate/machine";
 import type { Member } from "@quorate/paxos";
 import type { Report } from "../facts/catalogue.ts";
@@ -84,6 +85,8 @@ export class Placement {
   lastLossMs: number = -Infinity;
   /** Whether all replicas are where they should be, so that no more changes are needed (P4). */
   isSettled = false;
+  /** The sizes of the groups at that time (`describeSizes`). */
+  settledSizes = "";
   /** Whether the simulator loses all further steps of the controllers. */
   areStepsLost = false;
   /** Returns the name of a node's zone; empty if it has none. */
@@ -176,4 +179,17 @@ export class Placement {
     node.rejoin();
     operator.setRole(id, "non-voter");
   }
+}
+
+/** Lists the size of each replica's checkpoint, by which the controllers balance the data. */
+export function describeSizes({
+  groups,
+  nodes,
+}: {
+  readonly groups: readonly unknown[];
+  readonly nodes: readonly { replicaOf(group: number): Replica | null }[];
+}): string {
+  return groups
+    .flatMap((_group, index) => nodes.map((node) => node.replicaOf(index + 1)?.state().snapshotBytes))
+    .join();
 }
