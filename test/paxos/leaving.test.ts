@@ -158,6 +158,26 @@ test("a node that came back and is removed once more asks the next set as it ask
   );
 });
 
+test("a non-voter that is removed asks the voters again, and then reports its removal once (rule 13)", () => {
+  const withNonVoter = { ...two, nonVoters: three.voters.slice(2) };
+  const nonVoter = new LoneEngine(3, withNonVoter);
+  const hearAnswers = (chosenTo: number): void => {
+    nonVoter.passTo(nonVoter.nowMs + 1_000);
+    for (const peer of [1, 2]) nonVoter.hear(peer, { ...answer, chosenTo });
+    nonVoter.passTo(nonVoter.nowMs + 10_000);
+  };
+  const countRemovals = (): number => nonVoter.events.filter(({ kind }) => kind === "removed").length;
+  hearAnswers(0);
+  nonVoter.hear(2, learned);
+  hearAnswers(2);
+  assert.equal(countRemovals(), 0, "the voters lack the change");
+  hearAnswers(3);
+  assert.equal(countRemovals(), 1);
+  nonVoter.hear(2, { kind: "learn", entries: [entry(4, "members")], floors: [ballot], chosenTo: 4 });
+  hearAnswers(4);
+  assert.equal(countRemovals(), 1);
+});
+
 test("after a restart everything to the last change is known chosen (rule 17)", () => {
   const { chosen, engine } = new LoneEngine(2, three, changed);
   assert.deepEqual(chosen, log);

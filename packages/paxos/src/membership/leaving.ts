@@ -48,6 +48,8 @@ export class RemovalNotifier {
    * chosen.
    */
   private isChangeKnown = false;
+  /** Whether this node has reported its removal, and has not been a member since. */
+  private hasReportedRemoval = false;
   /** When to ask the new voters again. */
   private nextAskMs = 0;
   /** When a leader last sent this node entries or a heartbeat. */
@@ -91,8 +93,10 @@ export class RemovalNotifier {
     if (this.isMember) {
       this.hasKnownItself = true;
       // If this node is removed again later, it must ask the voters of the later membership too.
-      this.isChangeKnown = false;
+      this.hasReportedRemoval = false;
     }
+    // A non-voter has asked the voters only about an earlier change, not about its removal.
+    if (!this.hasReportedRemoval) this.isChangeKnown = false;
     this.informedVoters = 0;
     this.informedTo = 0;
     if (this.core.learner.membership.slot >= this.newerMembersSlot) this.forgetNewerLeader();
@@ -158,6 +162,7 @@ export class RemovalNotifier {
     if (core.learner.quorum.isAcceptQuorum(this.informedVoters)) {
       if (this.isMember || !this.mayBeMember()) {
         this.isChangeKnown = true;
+        this.hasReportedRemoval = !this.isMember;
         if (!this.isMember) core.events.push({ kind: "removed", slot: core.learner.membership.slot });
         return;
       }
