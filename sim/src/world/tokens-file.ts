@@ -1,5 +1,6 @@
 import type { Clock } from "@quorate/machine";
 import { guardClient, NET_LIMITS, type Socket, type SocketEvents } from "@quorate/net";
+import { decodeClientHello } from "@quorate/net/codec";
 import { ClientAccess, hashOf, type StoredToken } from "@quorate/server/portable";
 import type { Report } from "../facts/catalogue.ts";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
@@ -77,6 +78,8 @@ export class TokensFile {
     };
     // The guard may delay a call. If it arrived before the token was removed, it may still pass.
     let isReceiving = false;
+    // The guard passes on a first message that is no hello, so that the port refuses it with a reason.
+    let hasHello = false;
     const guarded = guardClient(openChecked, {
       access: this.#access,
       owner: null,
@@ -88,7 +91,8 @@ export class TokensFile {
       guarded({
         ...events,
         message: (bytes) => {
-          if (isReceiving) check("accepts a request of");
+          hasHello ||= isHello(bytes);
+          if (isReceiving && hasHello) check("accepts a request of");
           events.message(bytes);
         },
       });
@@ -98,5 +102,14 @@ export class TokensFile {
     const grants = { read: [""], write: [""], lock: [""], machines: this.#machines, metrics: false };
     const tokens: readonly Token[] = this.#denials > 0 ? [] : ["admin", "limited"];
     return tokens.map((name) => ({ ...grants, name, sha256: hashOf(name), admin: name === "admin" }));
+  }
+}
+
+function isHello(bytes: Uint8Array): boolean {
+  try {
+    decodeClientHello(bytes);
+    return true;
+  } catch {
+    return false;
   }
 }
