@@ -69,7 +69,8 @@ export class ControlledOperator extends Operator {
     if (isReplacement && this.placement.countZones(target.voters) > this.placement.countZones(voters))
       coverage.hit("group spread over more zones");
     // Clients still write, so a later checkpoint may really unbalance the data.
-    if (why.includes("has more data") && describeSizes(this.#world) !== this.placement.settledSizes)
+    const { settledSizes } = this.placement;
+    if (why.includes("has more data") && settledSizes !== null && describeSizes(this.#world) !== settledSizes)
       this.placement.isSettled = false;
     if (this.placement.isSettled)
       report("P4", `group ${this.group} had its replicas on the right nodes, but a controller moves one: ${why}`);

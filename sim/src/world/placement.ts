@@ -86,7 +86,7 @@ export class Placement {
   /** Whether all replicas are where they should be, so that no more changes are needed (P4). */
   isSettled = false;
   /** The sizes of the groups at that time (`describeSizes`). */
-  settledSizes = "";
+  settledSizes: string | null = null;
   /** Whether the simulator loses all further steps of the controllers. */
   areStepsLost = false;
   /** Returns the name of a node's zone; empty if it has none. */

@@ -147,6 +147,9 @@ test("P4 is violated if a controller moves a replica after all replicas were on 
   assert.deepEqual(violations, [
     "P4: group 2 had its replicas on the right nodes, but a controller moves one: node 3 has more data",
   ]);
+  placement.settledSizes = "other sizes than the present ones";
+  operator.startStep(1, step, replica, (error) => assert.equal(error, null));
+  assert.equal(violations.length, 1);
 });
 
 test("controllers replace the replicas of a leaving node, and other controllers continue when they die", async () => {
