@@ -11,6 +11,7 @@ import {
 } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
 import type { CatalogGroup, CatalogNode, NodeDisk, NodeState } from "./catalog-state.ts";
+import { type ExtensionCommand, type ExtensionResult, findExtension } from "./extensions.ts";
 
 /** Maximum length of the name of a zone, in UTF-16 code units. */
 export const ZONE_LENGTH_MAX = 64;
@@ -20,6 +21,7 @@ const MACHINES_MAX = 1_000;
 
 /** A command to the catalog. */
 export type CatalogCommand =
+  | ExtensionCommand
   /** Sent by each node when it starts. Result: the state of the node. */
   | { readonly kind: "register"; readonly node: Omit<CatalogNode, "state"> }
   /**
@@ -50,6 +52,7 @@ export type CatalogCommand =
 
 /** The result of a command to the catalog. */
 export type CatalogResult =
+  | ExtensionResult
   | { readonly kind: "node"; readonly state: NodeState | null }
   | { readonly kind: "groups"; readonly groups: readonly CatalogGroup[] };
 
@@ -89,8 +92,11 @@ export const checkCatalogCommand: Check<CatalogCommand> = (value) => {
         life: checkNatural(command["life"]),
         state: checkState(command["state"]),
       };
-    default:
-      throw new TypeError("expected a command of the catalog");
+    default: {
+      const extension = findExtension(command["kind"]);
+      if (extension === undefined) throw new TypeError("expected a command of the catalog");
+      return extension.check(command);
+    }
   }
 };
 

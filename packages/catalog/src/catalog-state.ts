@@ -1,3 +1,5 @@
+import type { RangeCatalog } from "./range-state.ts";
+
 /** Identifies a node and the disk that it uses. A node that has lost its disk gets a new one. */
 export interface NodeDisk {
   readonly node: number;
@@ -34,7 +36,7 @@ export interface CatalogGroup {
   readonly firstMembers: readonly NodeDisk[];
 }
 
-/** The state of the catalog. */
+/** The state of the catalog. Properties from version 2 are optional, so an upgrade changes nothing. */
 export interface CatalogState {
   /**
    * One entry for each present node. Removed disks keep their entries, so that they cannot register
@@ -42,8 +44,8 @@ export interface CatalogState {
    */
   readonly nodes: readonly CatalogNode[];
   /**
-   * The keyed groups, from `FIRST_KEYED_GROUP` on. Empty until they are created. All of them are
-   * created together, and none is added or deleted later.
+   * The keyed groups, from `FIRST_KEYED_GROUP` on. Empty until they are created. Groups can be
+   * added, but none is ever deleted.
    */
   readonly groups: readonly CatalogGroup[];
   /**
@@ -51,4 +53,6 @@ export interface CatalogState {
    * stay there.
    */
   readonly inMainGroup: readonly string[];
+  /** Read it with `rangesOf`. */
+  readonly ranges?: RangeCatalog;
 }

@@ -1,8 +1,10 @@
-import { fromReducer, type ReducerMachineDefinition } from "@quorate/machine";
+import { type At, fromReducer, type ReducerMachineDefinition } from "@quorate/machine";
 import { initialGroupMap, type GroupMap } from "@quorate/ranges";
 import { type CatalogCommand, type CatalogResult, checkCatalogCommand } from "./catalog-command.ts";
 import type { CatalogNode, CatalogState, NodeDisk, NodeState } from "./catalog-state.ts";
+import { findExtension } from "./extensions.ts";
 import { chooseFirstMembers } from "./first-members.ts";
+import { rangesOf } from "./range-state.ts";
 
 /** The catalog keeps the entries of this many removed disks, and deletes the oldest ones. */
 export const REMOVED_MAX = 1_000;
@@ -16,8 +18,7 @@ const NEXT_STATES: Readonly<Record<NodeState, readonly NodeState[]>> = {
 };
 
 /**
- * `null` reads the whole catalog. `"without-groups"` leaves `groups` empty, because that list is long
- * and never changes.
+ * `null` reads the whole catalog. `"without-groups"` leaves `groups` empty, because that list is long.
  */
 export type CatalogQuery = null | "without-groups";
 
@@ -33,17 +34,21 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
   ...fromReducer({
     // Applications may have machines of their own, so no short name such as "catalog" is used here.
     name: "quorate.catalog",
-    version: 1,
+    version: 2,
+    versionMin: 1,
+    versionFor: ({ kind }: CatalogCommand) => (findExtension(kind) === undefined ? 1 : 2),
     initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
     checkCommand: checkCatalogCommand,
-    apply(state: CatalogState, command: CatalogCommand): readonly [CatalogState, CatalogResult] {
+    apply(state: CatalogState, command: CatalogCommand, at: At): readonly [CatalogState, CatalogResult] {
       switch (command.kind) {
         case "register":
           return register(state, command.node);
         case "create-groups":
-          return createGroups(state, command);
+          return createGroups(state, command, at);
         case "change-state":
           return changeState(state, command);
+        default:
+          return findExtension(command.kind)!.apply(state, command, at);
       }
     },
     query: (state: CatalogState, query: CatalogQuery) =>
@@ -56,8 +61,8 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
  *
  * @param version - the revision at which `state` was read.
  */
-export function mapOfCatalog({ groups, inMainGroup }: CatalogState, version: number): GroupMap | null {
-  return groups.length === 0 ? null : initialGroupMap(version, groups.length, inMainGroup);
+export function mapOfCatalog(state: CatalogState, version: number): GroupMap | null {
+  return state.groups.length === 0 ? null : initialGroupMap(version, rangesOf(state).initialCount, state.inMainGroup);
 }
 
 function register(state: CatalogState, node: Omit<CatalogNode, "state">): readonly [CatalogState, CatalogResult] {
@@ -76,6 +81,7 @@ function register(state: CatalogState, node: Omit<CatalogNode, "state">): readon
 function createGroups(
   state: CatalogState,
   { count, candidates, inMainGroup }: Extract<CatalogCommand, { kind: "create-groups" }>,
+  at: At,
 ): readonly [CatalogState, CatalogResult] {
   if (state.groups.length > 0) return [state, { kind: "groups", groups: state.groups }];
   const nodes = state.nodes.filter(
@@ -83,8 +89,9 @@ function createGroups(
   );
   if (nodes.length < candidates.length) return [state, { kind: "groups", groups: [] }];
   const groups = chooseFirstMembers(nodes, count);
+  const created = { ...state, groups, inMainGroup };
   return [
-    { ...state, groups, inMainGroup },
+    at.version < 2 ? created : { ...created, ranges: { ...rangesOf(created), mayMoveAll: true } },
     { kind: "groups", groups },
   ];
 }

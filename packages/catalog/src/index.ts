@@ -2,3 +2,4 @@ export { catalogMachine, type CatalogQuery, mapOfCatalog, REMOVED_MAX } from "./
 export { type CatalogCommand, type CatalogResult, ZONE_LENGTH_MAX } from "./catalog-command.ts";
 export type { CatalogNode, CatalogState, NodeDisk, CatalogGroup, NodeState } from "./catalog-state.ts";
 export { chooseFirstMembers, FIRST_MEMBER_COUNT } from "./first-members.ts";
+export { type RangeCatalog, rangesOf } from "./range-state.ts";
