@@ -31,6 +31,7 @@ const UNIT_FOLDERS = [
   "catalog",
   "check",
   "client",
+  "cluster",
   "kv",
   "lock",
   "log",

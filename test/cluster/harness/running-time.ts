@@ -1,0 +1,61 @@
+import { setImmediate } from "node:timers/promises";
+import { drain, PromiseWatch } from "../../../sim/src/run/drain.ts";
+import { VirtualTime } from "../../../sim/src/world/virtual-time.ts";
+
+/** The event loop gets a turn after this many steps, so that the test runner can report. */
+const STEPS_PER_TASK = 2000;
+
+/** Virtual time that advances whenever no promise callback is pending. */
+export class RunningTime extends VirtualTime {
+  readonly #limitMs: number;
+  /** Each is called after every step, and returns whether it is done. */
+  readonly #checks = new Set<() => boolean>();
+  #freezes = 0;
+  #isRunning = false;
+
+  constructor(limitMs: number) {
+    super();
+    this.#limitMs = limitMs;
+  }
+
+  override at(atMs: number, run: () => void): void {
+    super.at(atMs, run);
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** Stops time until the returned function is called. */
+  freeze(): () => void {
+    this.#freezes += 1;
+    return () => {
+      this.#freezes -= 1;
+      this.after(0, () => undefined);
+    };
+  }
+
+  afterEachStep(check: () => boolean): void {
+    this.#checks.add(check);
+  }
+
+  /** An error of a step becomes an unhandled rejection, which fails the test. */
+  async #run(): Promise<void> {
+    if (this.#freezes > 0) return;
+    this.#isRunning = true;
+    // `drain` waits for all promise callbacks only if one of them calls it.
+    await Promise.resolve();
+    await drain();
+    const promises = new PromiseWatch();
+    try {
+      for (let steps = 1; this.#freezes === 0 && this.nextMs < Infinity; steps++) {
+        if (this.nextMs > this.#limitMs) throw new Error(`the test still waits after ${this.#limitMs} virtual ms`);
+        this.step();
+        for (const check of this.#checks) if (check()) this.#checks.delete(check);
+        if (steps % STEPS_PER_TASK === 0) await setImmediate();
+        if (promises.mayHaveCallbacks) await drain();
+        promises.reset();
+      }
+      this.#isRunning = false;
+    } finally {
+      promises.stop();
+    }
+  }
+}
