@@ -12,6 +12,7 @@ import {
 import { GROUPS_MAX } from "@quorate/ranges";
 import type { CatalogGroup, CatalogNode, NodeDisk, NodeState } from "./catalog-state.ts";
 import { type ExtensionCommand, type ExtensionResult, findExtension } from "./extensions.ts";
+import { checkSiteName } from "./sites.ts";
 
 /** Maximum length of the name of a zone, in UTF-16 code units. */
 export const ZONE_LENGTH_MAX = 64;
@@ -74,6 +75,7 @@ export const checkCatalogCommand: Check<CatalogCommand> = (value) => {
           ...checkMember(node),
           life: checkNatural(node["life"]),
           zone: expectText(node["zone"], ZONE_LENGTH_MAX),
+          ...(node["site"] === undefined ? {} : { site: checkSiteName(node["site"]) }),
           keyed: checkMachines(node["keyed"]),
         },
       };

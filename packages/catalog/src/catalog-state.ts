@@ -1,4 +1,5 @@
 import type { RangeCatalog } from "./range-state.ts";
+import type { SiteSettings } from "./sites.ts";
 
 /** Identifies a node and the disk that it uses. A node that has lost its disk gets a new one. */
 export interface NodeDisk {
@@ -23,6 +24,8 @@ export interface CatalogNode extends NodeDisk {
    * empty string if it is not set.
    */
   readonly zone: string;
+  /** The data centre of the node; missing if it is not set. Needs version 2. */
+  readonly site?: string;
   /** The names of the keyed machines that the node runs. */
   readonly keyed: readonly string[];
   readonly state: NodeState;
@@ -55,4 +58,6 @@ export interface CatalogState {
   readonly inMainGroup: readonly string[];
   /** Read it with `rangesOf`. */
   readonly ranges?: RangeCatalog;
+  /** Missing until an operator has changed a setting. */
+  readonly sites?: SiteSettings;
 }

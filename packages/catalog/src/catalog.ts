@@ -36,7 +36,10 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
     name: "quorate.catalog",
     version: 2,
     versionMin: 1,
-    versionFor: ({ kind }: CatalogCommand) => (findExtension(kind) === undefined ? 1 : 2),
+    versionFor: (command: CatalogCommand) =>
+      findExtension(command.kind) !== undefined || (command.kind === "register" && command.node.site !== undefined)
+        ? 2
+        : 1,
     initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
     checkCommand: checkCatalogCommand,
     apply(state: CatalogState, command: CatalogCommand, at: At): readonly [CatalogState, CatalogResult] {

@@ -1,11 +1,12 @@
 import type { CatalogExtension } from "./extension.ts";
 import { type RangeCommand, rangeCommands, type RangeResult } from "./range-commands.ts";
+import { type SetSites, siteCommands, type SitesResult } from "./sites.ts";
 
-export type ExtensionCommand = RangeCommand;
-export type ExtensionResult = RangeResult;
+export type ExtensionCommand = RangeCommand | SetSites;
+export type ExtensionResult = RangeResult | SitesResult;
 type AnyExtension = CatalogExtension<ExtensionCommand, ExtensionResult>;
 
-const EXTENSIONS: readonly AnyExtension[] = [rangeCommands];
+const EXTENSIONS: readonly AnyExtension[] = [rangeCommands, siteCommands];
 
 /** Returns the family of the commands of this kind; undefined for those of version 1. */
 export function findExtension(kind: unknown): AnyExtension | undefined {

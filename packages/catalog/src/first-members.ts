@@ -4,30 +4,38 @@ import type { CatalogGroup, CatalogNode, NodeDisk } from "./catalog-state.ts";
 export const FIRST_MEMBER_COUNT = 3;
 
 /**
- * Chooses the first members of `count` groups. The members of a group are in different zones if
- * there are enough zones. All nodes get about the same number of groups.
+ * Chooses the first members of `count` groups. The members of a group are in different sites, and then
+ * in different zones, if there are enough. All nodes get about the same number of groups.
  *
  * @param nodes - one or more, with different node ids.
  */
 export function chooseFirstMembers(
-  nodes: readonly Pick<CatalogNode, "node" | "incarnation" | "zone">[],
+  nodes: readonly Pick<CatalogNode, "node" | "incarnation" | "zone" | "site">[],
   count: number,
 ): readonly CatalogGroup[] {
-  const candidates = [...nodes].sort(byNode).map((node) => ({ ...node, groups: 0 }));
+  const candidates = [...nodes].sort(byNode).map((node) => ({ ...node, zone: zoneWithSite(node), groups: 0 }));
   return Array.from({ length: count }, () => {
     const members: typeof candidates = [];
     while (members.length < Math.min(FIRST_MEMBER_COUNT, candidates.length)) {
       const countInZone = (zone: string): number => members.filter((member) => member.zone === zone).length;
+      const countInSite = ({ site }: (typeof members)[number]): number =>
+        members.filter((member) => member.site === site).length;
       const next = candidates
         .filter((node) => !members.includes(node))
-        .reduce((best, node) =>
-          (countInZone(node.zone) - countInZone(best.zone) || node.groups - best.groups) < 0 ? node : best,
-        );
+        .reduce((best, node) => {
+          const otherwise = countInZone(node.zone) - countInZone(best.zone) || node.groups - best.groups;
+          return (countInSite(node) - countInSite(best) || otherwise) < 0 ? node : best;
+        });
       next.groups++;
       members.push(next);
     }
     return { firstMembers: members.sort(byNode).map(({ node, incarnation }) => ({ node, incarnation })) };
   });
+}
+
+/** Returns a name for the zone of a node that is unique in the cluster: two sites may each have a "rack1". */
+export function zoneWithSite({ zone, site }: Pick<CatalogNode, "zone" | "site">): string {
+  return site === undefined ? zone : `${site}/${zone}`;
 }
 
 function byNode(one: NodeDisk, other: NodeDisk): number {

@@ -9,15 +9,19 @@ import { printMessage } from "./output.ts";
  */
 const LEADER_TIMEOUT_MS = 2_000;
 
+/** Returns the state of the cluster for a command that only shows it (see `readAvailableCatalog`). */
+export async function readAvailableView(quorate: Quorate, limit: { readonly timeoutMs: number }): Promise<ClusterView> {
+  return addReports(quorate, await readAvailableCatalog(quorate, limit));
+}
+
 /**
- * Returns the state of the cluster for a command that only shows it. While the main group has no
- * leader, reads the catalog of any node, and warns that it may be out of date. The keyed groups may
- * still work then, and their reports are always new.
+ * Returns the catalog. While the main group has no leader, reads that of any node, and warns that it may
+ * be out of date. The keyed groups may still work then, and their reports are always new.
  */
-export async function readAvailableView(
+export async function readAvailableCatalog(
   quorate: Quorate,
   { timeoutMs }: { readonly timeoutMs: number },
-): Promise<ClusterView> {
+): Promise<CatalogState> {
   const catalog = quorate.machine(catalogMachine);
   let state: CatalogState;
   try {
@@ -29,5 +33,5 @@ export async function readAvailableView(
       "the main group does not answer, so the list of nodes and their states may be out of date. To see why, run: quorate status",
     );
   }
-  return addReports(quorate, state);
+  return state;
 }

@@ -52,6 +52,11 @@ const COMMANDS: readonly CommandEntry[] = [
     summary: "explain which nodes have and lead the data of keyed state machines",
     load: async () => (await import("./placement.ts")).addPlacement,
   },
+  {
+    name: "site",
+    summary: "spread a cluster over data centres, and show which failures it survives",
+    load: async () => (await import("./site.ts")).addSite,
+  },
   { name: "kv", summary: "read, write and watch keys", load: async () => (await import("./kv.ts")).addKv },
   {
     name: "lock",

@@ -14,6 +14,7 @@ import { groupsOption, loadMachines, machineOption } from "./load-machines.ts";
 import { durationWithWarning, parseDurationMs, parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
+import { parseSite } from "./site-options.ts";
 import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
 
 interface ServeOptions {
@@ -36,6 +37,7 @@ interface ServeOptions {
   readonly machine: readonly string[];
   readonly groups?: number;
   readonly zone?: string;
+  readonly site?: string;
   readonly skipStep?: SkippedSteps;
   readonly trustState?: readonly number[];
   readonly json: boolean;
@@ -148,7 +150,8 @@ export function addServe(program: Command): void {
       "if these groups are halted with DIVERGED, the state of this node counts",
       parseGroups,
     )
-    .option("--zone <name>", "name of the rack or building of this node; copies of data are put into different zones")
+    .option("--site <name>", "name of the data centre of this node; copies are spread over sites first", parseSite)
+    .option("--zone <name>", "name of the rack of this node; copies of data are put into different zones")
     .addOption(
       new Option("--log-level <level>", "write events of this level and above to stderr")
         .choices(LOG_LEVELS)
@@ -250,7 +253,7 @@ function surviveRejections(log: (event: NodeEvent) => void): void {
 /** Converts the options of the command line to those of `createNode`. */
 function nodeOptions(options: ServeOptions): NodeOptions {
   const { cluster, id, data, peers, join, insecure, manualUpgrades, limit } = options;
-  const { listen, lease, electionTimeout, repairAfter, origins, tls, tokens, groups, zone } = options;
+  const { listen, lease, electionTimeout, repairAfter, origins, tls, tokens, groups, zone, site } = options;
   return {
     cluster,
     id,
@@ -269,6 +272,7 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     ...(origins === undefined ? {} : { origins }),
     ...(groups === undefined ? {} : { groups }),
     ...(zone === undefined ? {} : { zone }),
+    ...(site === undefined ? {} : { site }),
     ...(electionTimeout === undefined ? {} : { electionTimeoutMs: electionTimeout }),
     ...(repairAfter === undefined ? {} : { repairAfterMs: repairAfter }),
   };

@@ -200,12 +200,13 @@ export class AssembledNode {
   }
 
   #createKeyedGroups(): KeyedGroups {
-    const { id, disk, clock, zone, upgradesAutomatically, groups = null, hooks } = this.#options;
+    const { id, disk, clock, zone, site, upgradesAutomatically, groups = null, hooks } = this.#options;
     return new KeyedGroups({
       node: id,
       disk,
       clock,
       zone,
+      site,
       groupCount: groups,
       machines: this.machines,
       upgradesAutomatically,

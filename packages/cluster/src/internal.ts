@@ -14,4 +14,5 @@ export type { GroupCounts } from "./groups/group-replicas.ts";
 export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
+export { changeSiteSettings } from "./site-settings.ts";
 export { delay } from "./timers.ts";

@@ -23,6 +23,7 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly join: boolean;
   /** Empty if it is not set. */
   readonly zone: string;
+  readonly site?: string | undefined;
   readonly groups?: number | undefined;
   readonly leaseMs?: number | undefined;
   readonly repairAfterMs?: number | undefined;

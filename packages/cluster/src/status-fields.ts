@@ -15,7 +15,7 @@ import { roundOf, showBallot } from "@quorate/paxos";
  * @param keyedReplicas - the replicas of all other groups.
  */
 export function statusFields(
-  { id: node, pid, cluster }: Pick<AssembleNodeOptions, "id" | "pid" | "cluster">,
+  { id: node, pid, cluster, site }: Pick<AssembleNodeOptions, "id" | "pid" | "cluster" | "site">,
   host: Host | null,
   replica: Replica | null,
   otherFields: StatusFields,
@@ -28,6 +28,7 @@ export function statusFields(
     node,
     pid,
     cluster,
+    ...(site === undefined ? {} : { site }),
     version: RELEASE,
     state: hostStatus?.state ?? "starting",
     logBytes: hostStatus?.walBytesWritten ?? 0,

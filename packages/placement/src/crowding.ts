@@ -1,3 +1,4 @@
+import { VOTERS_MAX } from "@quorate/paxos";
 import type { GroupState } from "./groups.ts";
 import type { Nodes } from "./nodes.ts";
 
@@ -20,14 +21,35 @@ export function leastCrowding(voters: number, zones: number): number {
 
 /**
  * Returns by how much the crowding of a group rises if the voter on node `from` is replaced by one
- * on node `to`.
+ * on node `to`. Sites count before zones.
  */
 export function crowdingRise(nodes: Nodes, { voters }: GroupState, from: number, to: number): number {
-  return othersInZone(nodes, voters, from, to) - othersInZone(nodes, voters, from, from);
+  return crowdingAt(nodes, voters, from, to) - crowdingAt(nodes, voters, from, from);
+}
+
+/** Like `crowdingRise`, but ignores zones. */
+export function siteCrowdingRise(nodes: Nodes, { voters }: GroupState, from: number, to: number): number {
+  return siteCrowdingAt(nodes, voters, from, to) - siteCrowdingAt(nodes, voters, from, from);
+}
+
+/** Returns how bad a place `node` is for one more voter; lower is better. Ignores the voter on node `except`. */
+export function crowdingAt(nodes: Nodes, voters: GroupState["voters"], except: number, node: number): number {
+  return VOTERS_MAX * siteCrowdingAt(nodes, voters, except, node) + othersInZone(nodes, voters, except, node);
+}
+
+/**
+ * Among sites with the same number of voters, a site of leaders is better: it needs a voter to lead, and
+ * with more voters, fewer answers must come from far away.
+ */
+function siteCrowdingAt(nodes: Nodes, voters: GroupState["voters"], except: number, node: number): number {
+  const site = nodes.find(node)?.site;
+  if (site === undefined) return 0;
+  const others = voters.filter(({ member }) => member.node !== except && nodes.find(member.node)?.site === site);
+  return 2 * others.length - (nodes.isInLeaderSite(node) ? 1 : 0);
 }
 
 /** Returns how many voters are in the zone of `node`. Does not count the voter on node `except`. */
-export function othersInZone(nodes: Nodes, voters: GroupState["voters"], except: number, node: number): number {
+function othersInZone(nodes: Nodes, voters: GroupState["voters"], except: number, node: number): number {
   const zone = nodes.zoneOf(node);
   let count = 0;
   for (const { member } of voters) if (member.node !== except && nodes.zoneOf(member.node) === zone) count++;

@@ -5,10 +5,13 @@ export {
   PlacementController,
 } from "./controller/controller.ts";
 export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller/read-cluster.ts";
+export { readSiteStatus } from "./controller/read-sites.ts";
+export { RoundTripMeter } from "./controller/round-trip-meter.ts";
 export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
-export { LAG_SLOTS_MAX } from "./limits.ts";
+export { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
 export { forwardedRequestCodec } from "./messages/forwarded-request.ts";
 export { nodeReportCodec } from "./messages/node-report.ts";
+export { roundTripCodecs } from "./messages/round-trips.ts";
 export { type StepStatus, explainedGroupCodec, type PlacementStatus, placementStatusCodec } from "./messages/status.ts";
 export { stepCodec } from "./messages/step.ts";
 export { findGroupsLackingVoters } from "./node/missing-copies.ts";
@@ -17,6 +20,9 @@ export { NodeReporter, type NodeReporterOptions } from "./node/node-reporter.ts"
 export { showNote } from "./notes.ts";
 export { plan } from "./plan.ts";
 export { findRemovalObstacle } from "./removal.ts";
+export { describeLoss, describeSurvival } from "./sites/describe-sites.ts";
+export { Links } from "./sites/links.ts";
+export { type SiteLink, type SiteState, type SiteStatus, siteStatusOf } from "./sites/site-status.ts";
 export {
   type GroupReport,
   NO_MEMBERSHIP,

@@ -1,4 +1,4 @@
-/** The number of voters that each keyed group should have, if the cluster has that many nodes. */
+/** The number of voters that each keyed group should have, unless `SiteSettings.replicas` is set. */
 export const REPLICAS = 3;
 /** Default of `View.repairAfterMs`. */
 export const REPAIR_AFTER_MS = 300_000;

@@ -1,4 +1,4 @@
-import type { NodeDisk, NodeState } from "@quorate/catalog";
+import { type NodeDisk, type NodeState, type SiteSettings, zoneWithSite } from "@quorate/catalog";
 import { REPAIR_AFTER_MS, SILENT_AFTER_MS, stableAfterMsOf } from "./limits.ts";
 import type { NodeReport, View, ViewedNode } from "./view.ts";
 
@@ -11,6 +11,10 @@ export class Nodes {
    * after the other. So until all nodes have one, no replica moves because of its zone.
    */
   readonly withoutZone: readonly number[];
+  /** The ids of the present nodes that have no site. The same holds as for `withoutZone`. */
+  readonly withoutSite: readonly number[];
+  /** See `View.sites`. */
+  readonly sites: SiteSettings;
   /** The reports of all nodes, including removed ones, which may still have replicas. */
   readonly reports: readonly NodeReport[];
   /** See `View.repairAfterMs`. */
@@ -22,13 +26,15 @@ export class Nodes {
   readonly #all: readonly ViewedNode[];
   readonly #byId: ReadonlyMap<number, ViewedNode>;
 
-  constructor({ nodes, replicas, repairAfterMs = REPAIR_AFTER_MS }: View) {
+  constructor({ nodes, replicas, sites = {}, repairAfterMs = REPAIR_AFTER_MS }: View) {
     this.replicas = replicas;
     this.repairAfterMs = repairAfterMs;
     this.stableAfterMs = stableAfterMsOf(repairAfterMs);
     this.#all = nodes;
     this.present = nodes.filter(({ state }) => state !== "removed").sort((one, other) => one.node - other.node);
     this.withoutZone = this.present.filter(({ zone }) => zone === "").map(({ node }) => node);
+    this.withoutSite = this.present.filter(({ site }) => site === undefined).map(({ node }) => node);
+    this.sites = sites;
     this.reports = nodes.flatMap(({ report }) => report ?? []).sort((one, other) => one.node - other.node);
     const removed = nodes.filter(({ state, report }) => state === "removed" && report !== null);
     this.#byId = new Map([...removed, ...this.present].map((node) => [node.node, node]));
@@ -84,8 +90,24 @@ export class Nodes {
 
   /** Returns the zone of a node. A node without a zone counts as a zone of its own. */
   zoneOf(node: number): string | number {
-    const zone = this.find(node)?.zone ?? "";
-    return zone === "" ? node : zone;
+    const found = this.find(node);
+    return found === undefined || found.zone === "" ? node : zoneWithSite(found);
+  }
+
+  /** Whether any node has a site. */
+  get hasSites(): boolean {
+    return this.withoutSite.length < this.present.length;
+  }
+
+  /** Whether an operator has chosen sites for the leaders. */
+  get hasLeaderSites(): boolean {
+    return (this.sites.leaders?.length ?? 0) > 0;
+  }
+
+  /** Returns whether a node is in one of `SiteSettings.leaders`. */
+  isInLeaderSite(node: number): boolean {
+    const site = this.find(node)?.site;
+    return site !== undefined && this.sites.leaders?.includes(site) === true;
   }
 
   /** Returns whether a node can get more replicas, and can become the leader of more groups. */

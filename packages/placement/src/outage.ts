@@ -1,8 +1,9 @@
 import { MAIN_GROUP } from "./groups.ts";
 import type { Nodes } from "./nodes.ts";
+import type { ViewedNode } from "./view.ts";
 
 /**
- * Returns null unless a third of the nodes or a whole zone has failed: they are silent, or crash again
+ * Returns null unless a third of the nodes or a whole site or zone has failed: they are silent, or crash again
  * and again. Then they probably have the same problem, such as a power failure or too little memory.
  * Copying their replicas would only add load. In this case, the function returns which nodes have
  * failed, as a part of a sentence for people.
@@ -23,10 +24,16 @@ export function findOutage(nodes: Nodes): string | null {
     const nodes = silent.map(({ node }) => node).join(", ");
     return `${silent.length} of ${counted.length} nodes ${silent.length === 1 ? "is silent or crashes" : "are silent or crash"} (${nodes})`;
   }
-  for (const zone of new Set(silent.map((node) => node.zone))) {
-    const inZone = counted.filter((node) => node.zone === zone);
-    // If a zone has only one node, a dead machine looks like a dead zone, and is more likely.
-    if (zone !== "" && inZone.length > 1 && inZone.every((node) => silent.includes(node)))
+  const haveAllFailed = (isThere: (node: ViewedNode) => boolean): boolean => {
+    const there = counted.filter(isThere);
+    // If a site or zone has only one node, a dead machine looks the same, and is more likely.
+    return there.length > 1 && there.every((node) => silent.includes(node));
+  };
+  for (const { node, site } of silent) {
+    const zone = nodes.zoneOf(node);
+    if (site !== undefined && haveAllFailed((other) => other.site === site))
+      return `all nodes in site "${site}" are silent or crash`;
+    if (haveAllFailed((other) => nodes.zoneOf(other.node) === zone))
       return `all nodes in zone "${zone}" are silent or crash`;
   }
   return null;

@@ -4,6 +4,7 @@ import { finishMoves } from "./rules/finish-moves.ts";
 import { balanceLeaders, moveLeadersAway } from "./rules/leaders.ts";
 import { emptyLeavingNodes } from "./rules/leaving.ts";
 import { repair } from "./rules/repair.ts";
+import { moveLeadersToSites, spreadOverSites } from "./rules/sites.ts";
 import { addMissingVoters, removeSurplusVoters } from "./rules/voter-count.ts";
 import { spreadOverZones } from "./rules/zones.ts";
 import type { Plan, View } from "./view.ts";
@@ -28,6 +29,7 @@ export function plan(view: View): Plan {
     repair(draft);
     emptyLeavingNodes(draft);
     addMissingVoters(draft);
+    spreadOverSites(draft);
     spreadOverZones(draft);
   } else {
     draft.notes.add(
@@ -35,6 +37,7 @@ export function plan(view: View): Plan {
     );
   }
   moveLeadersAway(draft);
+  moveLeadersToSites(draft);
   balanceLeaders(draft);
   // Copies that only balance the load must not delay more important ones.
   if (draft.outage === null && !draft.isQueueing) balanceBytes(draft);

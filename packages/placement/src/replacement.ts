@@ -1,15 +1,16 @@
-import { crowdingRise } from "./crowding.ts";
+import { crowdingRise, siteCrowdingRise } from "./crowding.ts";
 import { type GroupState, MAIN_GROUP, type MemberState } from "./groups.ts";
 import { type PlanDraft, sizeOf } from "./plan-draft.ts";
-import { compareRanks } from "./targets.ts";
+import { compareRanks, findTarget } from "./targets.ts";
 
 /** The reasons to replace a voter, the most urgent one first. */
-const REASONS = ["lost", "leaving", "crowded", "full"] as const;
+const REASONS = ["lost", "leaving", "site", "crowded", "full"] as const;
 type Reason = (typeof REASONS)[number];
 
 const WORDS: Readonly<Record<Reason, string>> = {
   lost: "whose replica is lost",
   leaving: "which is leaving",
+  site: "whose site has more voters than it should",
   crowded: "which is in the same zone as another voter",
   full: "which has more data",
 };
@@ -47,6 +48,16 @@ export function findVoterToReplace(draft: PlanDraft, group: GroupState, by: numb
   return best?.replacement ?? null;
 }
 
+/** Plans a copy that will replace a voter for this reason, if a node is a better place. */
+export function copyFor(draft: PlanDraft, group: GroupState, reason: "site" | "crowded"): void {
+  if (!group.voters.every(({ hasCaughtUp }) => hasCaughtUp)) return;
+  for (const target of group.voters.flatMap((voter) => findTarget(draft, group, voter) ?? [])) {
+    const replaced = findVoterToReplace(draft, group, target.node);
+    if (replaced?.reason === reason)
+      return draft.copyTo(group, target, replaced.voter, `node ${target.node} will replace ${replaced.words}`);
+  }
+}
+
 /** @param rise - by how much the crowding of the group would rise. */
 function reasonToReplace(
   { available, bytes, nodes }: PlanDraft,
@@ -58,12 +69,14 @@ function reasonToReplace(
   if (health === "lost") return "lost";
   if (isLeaving) return "leaving";
   if (rise > 0) return null;
+  const isForSite = siteCrowdingRise(nodes, group, member.node, by) < 0;
   if (group.group === MAIN_GROUP) {
     // Nearly all nodes are members of the main group, also those that are drained or have just started.
     const canVote = available.some(({ node }) => node === by);
-    return rise < 0 && canVote && nodes.withoutZone.length === 0 ? "crowded" : null;
+    if (rise === 0 || !canVote || (nodes.hasSites && nodes.withoutSite.length > 0)) return null;
+    return isForSite ? "site" : nodes.withoutZone.length === 0 ? "crowded" : null;
   }
-  if (rise < 0) return "crowded";
+  if (rise < 0) return isForSite ? "site" : "crowded";
   // Both sums include the size of the group. So the new node will have less data after the move
   // than the old one had before it.
   return bytes.of(by) < bytes.of(member.node) ? "full" : null;

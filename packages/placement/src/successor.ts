@@ -4,7 +4,7 @@ import { compareRanks } from "./targets.ts";
 
 /**
  * Returns the node that should lead the group instead of the present leader; null if no other voter
- * has caught up. Prefers nodes that are neither drained nor leaving, then nodes that are available
+ * has caught up. Prefers nodes that are neither drained nor leaving, then sites of leaders, then nodes that are available
  * (see `Nodes.isAvailable`), then nodes that have less load as leaders.
  */
 export function findSuccessor(draft: PlanDraft, group: GroupState): number | null {
@@ -13,7 +13,8 @@ export function findSuccessor(draft: PlanDraft, group: GroupState): number | nul
     .map(({ member: { node }, isLeaving }) => {
       const isAvailable = draft.available.some((other) => other.node === node);
       const isUp = !isLeaving && draft.nodes.find(node)?.state === "up";
-      return { node, rank: [isUp ? 0 : 1, isAvailable ? 0 : 1, draft.leading.of(node), node] };
+      const isInLeaderSite = draft.nodes.isInLeaderSite(node);
+      return { node, rank: [isUp ? 0 : 1, isInLeaderSite ? 0 : 1, isAvailable ? 0 : 1, draft.leading.of(node), node] };
     })
     .sort((one, other) => compareRanks(one.rank, other.rank));
   return candidates[0]?.node ?? null;

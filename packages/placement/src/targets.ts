@@ -1,4 +1,4 @@
-import { othersInZone } from "./crowding.ts";
+import { crowdingAt } from "./crowding.ts";
 import { type GroupState, lacksVoters, type MemberState } from "./groups.ts";
 import type { PlanDraft } from "./plan-draft.ts";
 import type { ViewedNode } from "./view.ts";
@@ -26,14 +26,14 @@ export function possibleTargets(draft: PlanDraft, group: GroupState): readonly V
 /**
  * Returns the best node for a new replica of the group; null if no node can get it.
  *
- * It is more important that the node is in the right zone than that it is not busy. Otherwise, the
- * replica might have to move to another zone later.
+ * It is more important that the node is in the right site and zone than that it is not busy. Otherwise, the
+ * replica might have to move again later.
  *
  * @param replaced - the voter that the new replica will replace; null for one more voter.
  */
 export function findTarget(draft: PlanDraft, group: GroupState, replaced: MemberState | null): ViewedNode | null {
   const rank = ({ node }: ViewedNode): readonly number[] => [
-    othersInZone(draft.nodes, group.voters, replaced?.member.node ?? 0, node),
+    crowdingAt(draft.nodes, group.voters, replaced?.member.node ?? 0, node),
     draft.isBusy(node) ? 1 : 0,
     draft.bytes.of(node),
   ];

@@ -1,4 +1,4 @@
-import type { CatalogNode } from "@quorate/catalog";
+import type { CatalogNode, SiteSettings } from "@quorate/catalog";
 import type { SupportedMachine } from "@quorate/machine";
 import { MAJORITY, type Members, type MembershipEpoch } from "@quorate/paxos";
 
@@ -87,6 +87,8 @@ export interface View {
   /** The number of voters that each keyed group should have: 1, 3, 5 or 7. */
   readonly replicas: number;
   readonly nodes: readonly ViewedNode[];
+  /** See `CatalogState.sites`. */
+  readonly sites?: SiteSettings;
   /**
    * If a node is silent for this many milliseconds, its replicas are replaced by copies on other
    * nodes. Must be longer than a restart. The default is 300,000.

@@ -1,4 +1,4 @@
-import { ZONE_LENGTH_MAX } from "@quorate/catalog";
+import { isSiteName, SITE_NAME_RULE, ZONE_LENGTH_MAX } from "@quorate/catalog";
 import { argument, type Signature } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
 import { clusterNameRule, endpointRule, type Rules } from "@quorate/sdk";
@@ -28,6 +28,7 @@ const nodeRules: Rules<NodeOptions> = {
   machines: machinesRule,
   groups: optional(wholeNumber(1, GROUPS_MAX)),
   zone: optional(text(0, ZONE_LENGTH_MAX)),
+  site: optional((value) => (isSiteName(value) ? "" : `a name of ${SITE_NAME_RULE}`)),
   repairAfterMs: optional(wholeNumber(1_000)),
   insecure: optional(flag),
   tls: optional(text(1)),

@@ -49,6 +49,12 @@ export interface NodeOptions {
    */
   readonly zone?: string;
   /**
+   * Data centre of this node: 1 … 64 letters, digits, dots, hyphens and underscores. Copies of the same
+   * data are spread over sites first, and then over the zones of each site. Give all nodes a site, or
+   * none. The default is none.
+   */
+  readonly site?: string;
+  /**
    * If a node is silent for this many milliseconds, the cluster copies its data to other nodes.
    * Must be at least 1,000, and longer than a restart. The default is 300,000. Use the same value
    * on every node.
@@ -88,7 +94,7 @@ export interface NodeOptions {
    * Milliseconds without a message from the leader after which the other nodes elect a new one, 100
    * … 60,000. While messages from other nodes arrive late, a node raises its timeout by itself, up
    * to eightfold, and lowers it again later. Set a higher value for links with a round trip above
-   * 50 ms. A leader whose process ends is replaced immediately, without this timeout. The default
+   * 150 ms. A leader whose process ends is replaced immediately, without this timeout. The default
    * is 300.
    */
   readonly electionTimeoutMs?: number;

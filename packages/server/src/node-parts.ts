@@ -168,7 +168,7 @@ export class NodeParts {
 
   #assemble(): AssembledNode {
     const { cluster, id, join = false, machines = [], skippedRequests = [], upgrades } = this.#options;
-    const { groups, leaseMs, repairAfterMs, skippedSteps, trustedGroups } = this.#options;
+    const { site, groups, leaseMs, repairAfterMs, skippedSteps, trustedGroups } = this.#options;
     const { initialNodes, zone, limits, electionTimeoutMs } = this.#settings;
     const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT };
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
@@ -185,6 +185,7 @@ export class NodeParts {
       initialNodes,
       join,
       zone,
+      site,
       machines,
       skippedRequests,
       skippedSteps,

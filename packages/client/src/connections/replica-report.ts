@@ -4,6 +4,8 @@ export interface ReplicaReport {
   /** Process id. */
   readonly pid: number;
   readonly cluster: string;
+  /** The data centre of the node; missing if it is not set. */
+  readonly site?: string;
   /** The release that the node runs, such as `0.2.0`. Earlier releases do not report it. */
   readonly version?: string;
   /**

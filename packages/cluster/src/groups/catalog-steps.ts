@@ -82,7 +82,8 @@ function findEntry({ nodes }: CatalogState, { node, incarnation }: NodeDisk): Ca
 }
 
 function isUpToDate(entry: CatalogNode, self: OwnEntry): boolean {
-  return entry.life === self.life && entry.zone === self.zone && areSameNames(entry.keyed, self.keyed);
+  const isSamePlace = entry.zone === self.zone && entry.site === self.site;
+  return entry.life === self.life && isSamePlace && areSameNames(entry.keyed, self.keyed);
 }
 
 function areSameNames(some: readonly string[], others: readonly string[]): boolean {

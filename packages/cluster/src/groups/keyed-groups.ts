@@ -16,6 +16,7 @@ export interface KeyedGroupsContext extends GroupReplicasContext {
   readonly disk: Disk;
   /** The failure domain of this node; empty if it is not set. */
   readonly zone: string;
+  readonly site: string | undefined;
   /** The option `NodeOptions.groups`; null if it is not set. */
   readonly groupCount: number | null;
   /** Called with a sentence about an option that has no effect. */
@@ -295,9 +296,11 @@ export class KeyedGroups {
 
   /** Returns the entry that this node must have in the catalog; null if it must not register yet. */
   #ownEntry(catalog: CatalogState, isLeader: boolean): OwnEntry | null {
-    const { node, zone, machines } = this.#context;
+    const { node, zone, site, machines } = this.#context;
     const { incarnation, life } = this.#host!.status();
-    const entry = { node, incarnation, life, zone, keyed: machines.keyedNames };
+    // Version 1 of the catalog would refuse the whole entry.
+    const hasSite = site !== undefined && (this.#main!.state().versions.get(catalogMachine.name) ?? 0) >= 2;
+    const entry = { node, incarnation, life, zone, ...(hasSite ? { site } : {}), keyed: machines.keyedNames };
     return this.#mayAddMachines ? entry : entryBeforeActivation(catalog, entry, isLeader);
   }
 

@@ -10,6 +10,8 @@ import {
   PlacementController,
   placementStatusCodec,
   readView,
+  roundTripCodecs,
+  RoundTripMeter,
   type Step,
   stepCodec,
   TOPICS,
@@ -60,6 +62,7 @@ export class NodePlacement {
   /** Null until the node serves. */
   #reporter: NodeReporter | null = null;
   readonly #catchUp: CatchUp;
+  readonly #roundTrips: RoundTripMeter;
   #hasCaughtUp = false;
   /** Null until the node serves. */
   #host: Host | null = null;
@@ -68,6 +71,7 @@ export class NodePlacement {
     const { node, clock, repairAfterMs, connect } = context;
     this.#context = context;
     this.#catchUp = new CatchUp(node);
+    this.#roundTrips = new RoundTripMeter(clock, (to, topic, content) => this.#ask(to, topic, content));
     this.#controller = new PlacementController({
       node,
       clock,
@@ -127,6 +131,9 @@ export class NodePlacement {
     [TOPICS.step]: (content) => this.#startStep(stepCodec.decode(content)),
     [TOPICS.placement]: (content) =>
       placementStatusCodec.encode(this.#controller.status(explainedGroupCodec.decode(content))),
+    [TOPICS.roundTrips]: async (content) =>
+      roundTripCodecs.answer.encode(await this.#roundTrips.measure(roundTripCodecs.request.decode(content))),
+    [TOPICS.echo]: () => new Uint8Array(0),
     [TOPICS.forward]: (bytes) => {
       const { node, topic, content } = forwardedRequestCodec.decode(bytes);
       return this.#ask(node, topic, content);

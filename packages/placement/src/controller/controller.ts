@@ -184,15 +184,13 @@ export class PlacementController {
 
   async #runRound({ client: { catalog: catalogClient }, requests, pause }: Control): Promise<void> {
     const { clock, repairAfterMs } = this.#options;
-    const readNodes = async (): Promise<CatalogState["nodes"]> =>
-      (await catalogClient.read("without-groups", STALE_READ)).nodes;
-    if (await pause.lasts(clock.nowMs(), readNodes)) return;
+    if (await pause.lasts(clock.nowMs(), () => catalogClient.read("without-groups", STALE_READ))) return;
     const catalog = await catalogClient.read(null, TIME_LIMIT);
     const view = requests.addTo(await readView(catalog, requests.ask, repairAfterMs));
     const { steps: plannedSteps, notes } = plan(view);
     const nowMs = clock.nowMs();
     const steps = plannedSteps.map((step): SentStep => ({ step, sentMs: nowMs, refusal: NO_ANSWER }));
-    pause.afterPlan(nowMs, catalog.nodes, view, steps.length > 0);
+    pause.afterPlan(nowMs, catalog, view, steps.length > 0);
     this.#lastPlan = { madeMs: nowMs, steps, notes };
     for (const sent of steps) this.#lastSteps.set(sent.step.group, sent);
     await Promise.all(steps.map((sent, index) => this.#sendAfter(index * STEP_INTERVAL_MS, sent, requests)));
@@ -227,8 +225,9 @@ export class PlacementController {
 }
 
 /** Returns whether replicas or leaders may have to move in this cluster. */
-function needsControl({ groups, nodes }: CatalogState): boolean {
-  return groups.length > 0 || nodes.some(({ state }) => state === "drained" || state === "leaving");
+function needsControl({ groups, nodes, sites }: CatalogState): boolean {
+  if (groups.length > 0 || sites !== undefined) return true;
+  return nodes.some(({ state, site }) => state === "drained" || state === "leaving" || site !== undefined);
 }
 
 function messageOf(error: unknown): string {

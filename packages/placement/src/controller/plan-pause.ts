@@ -1,4 +1,4 @@
-import type { CatalogNode } from "@quorate/catalog";
+import type { CatalogState } from "@quorate/catalog";
 import { REPAIR_AFTER_MS } from "../limits.ts";
 import type { View } from "../view.ts";
 
@@ -14,11 +14,11 @@ const REPAIR_DELAY_MAX = 0.1;
 export class PlanPause {
   #endMs = -Infinity;
   #lastStepMs = -Infinity;
-  /** The nodes of the catalog when the last plan was made, as JSON. */
-  #nodes = "";
+  /** The catalog when the last plan was made (see `textOf`). */
+  #catalog = "";
 
   /** Must be called after each plan. Begins a pause, unless a step was planned recently. */
-  afterPlan(nowMs: number, nodes: readonly CatalogNode[], view: View, hasSteps: boolean): void {
+  afterPlan(nowMs: number, catalog: CatalogState, view: View, hasSteps: boolean): void {
     const replicas = view.nodes.reduce((sum, { report }) => sum + (report?.groups.length ?? 0), 0);
     const pauseMs = Math.min(
       replicas * PAUSE_MS_PER_REPLICA,
@@ -26,16 +26,20 @@ export class PlanPause {
     );
     if (hasSteps) this.#lastStepMs = nowMs;
     this.#endMs = nowMs - this.#lastStepMs > pauseMs ? nowMs + pauseMs : nowMs;
-    this.#nodes = JSON.stringify(nodes);
+    this.#catalog = textOf(catalog);
   }
 
   /**
-   * Returns whether the pause continues. It ends early if a node has joined or restarted, or if an
-   * operator drains or removes one.
+   * Returns whether the pause continues. It ends early if the catalog changes: a node has joined or
+   * restarted, or an operator drains or removes one, or changes a setting.
    *
-   * @param readNodes - returns the present nodes of the catalog.
+   * @param readCatalog - returns the present catalog, with or without its groups.
    */
-  async lasts(nowMs: number, readNodes: () => Promise<readonly CatalogNode[]>): Promise<boolean> {
-    return nowMs < this.#endMs && JSON.stringify(await readNodes()) === this.#nodes;
+  async lasts(nowMs: number, readCatalog: () => Promise<CatalogState>): Promise<boolean> {
+    return nowMs < this.#endMs && textOf(await readCatalog()) === this.#catalog;
   }
+}
+
+function textOf(catalog: CatalogState): string {
+  return JSON.stringify({ ...catalog, groups: [] });
 }

@@ -14,8 +14,17 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  * - `placement`: returns the status of the node's controller (`placementStatusCodec`).
  * - `forward`: sends a request to another node, and returns its answer (`forwardedRequestCodec`). So
  *   a controller can reach a node although their link is broken.
+ * - `round-trips`: lets the node measure its links to others (`roundTripCodecs`), by requests of the
+ *   topic `echo`, whose answer is empty.
  */
-export const TOPICS = { report: "report", step: "step", placement: "placement", forward: "forward" } as const;
+export const TOPICS = {
+  report: "report",
+  step: "step",
+  placement: "placement",
+  forward: "forward",
+  roundTrips: "round-trips",
+  echo: "echo",
+} as const;
 
 /** The client of the catalog. A `MachineClient` of `catalogMachine` implements it. */
 export interface CatalogClient {
@@ -34,7 +43,7 @@ export type AskNode = (node: number, topic: string, content: Uint8Array) => Prom
  * or if this release cannot decode its report, the report in the view is null.
  */
 export async function readView(
-  { nodes }: Pick<CatalogState, "nodes">,
+  { nodes, sites }: Pick<CatalogState, "nodes" | "sites">,
   ask: AskNode,
   repairAfterMs?: number,
 ): Promise<View> {
@@ -43,8 +52,9 @@ export async function readView(
     report: node.state === "removed" ? null : await askReport(ask, node.node),
   });
   return {
-    replicas: REPLICAS,
+    replicas: sites?.replicas ?? REPLICAS,
     nodes: await Promise.all(nodes.map(readNode)),
+    ...(sites === undefined ? {} : { sites }),
     ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
   };
 }

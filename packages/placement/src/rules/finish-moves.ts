@@ -1,4 +1,4 @@
-import { othersInZone } from "../crowding.ts";
+import { crowdingAt } from "../crowding.ts";
 import { type GroupState, MAIN_GROUP, type MemberState } from "../groups.ts";
 import { type PlanDraft, sizeOf } from "../plan-draft.ts";
 import { findVoterToReplace, type Replacement } from "../replacement.ts";
@@ -40,13 +40,13 @@ function finishGroup(draft: PlanDraft, group: GroupState): void {
 
 /**
  * Returns the non-voters of a group, the best new voter first, because only one of them is used. It
- * has caught up, and the fewest of the voters that stay are in its zone.
+ * has caught up, and the fewest of the voters that stay are in its site and zone.
  */
 function sortNonVoters({ nodes }: PlanDraft, { voters, nonVoters }: GroupState): readonly MemberState[] {
   const staying = voters.filter(({ health, isLeaving }) => health !== "lost" && !isLeaving);
   const rank = ({ member: { node }, hasCaughtUp }: MemberState): readonly number[] => [
     hasCaughtUp ? 0 : 1,
-    othersInZone(nodes, staying, 0, node),
+    crowdingAt(nodes, staying, 0, node),
   ];
   return nonVoters.toSorted((one, other) => compareRanks(rank(one), rank(other)));
 }

@@ -17,30 +17,34 @@ export function moveLeadersAway(draft: PlanDraft): void {
   }
 }
 
-/** Plans hand-overs, so that all nodes have about the same load as leaders. */
+/** Plans hand-overs, so that all nodes have about the same load as leaders. No group leaves a site of leaders. */
 export function balanceLeaders(draft: PlanDraft): void {
+  const nodes = draft.nodes.present
+    .filter(({ state, report }) => state === "up" && report !== null)
+    .map(({ node }) => node);
+  const preferred = nodes.filter((node) => draft.nodes.isInLeaderSite(node));
+  const others = nodes.filter((node) => !preferred.includes(node));
+  for (const some of [preferred, others]) balanceAmong(draft, some);
+}
+
+function balanceAmong(draft: PlanDraft, nodes: readonly number[]): void {
   const byLeader = groupsByNode(
     draft.groups.filter(({ group, leadingMs }) => group !== MAIN_GROUP && leadingMs >= draft.nodes.stableAfterMs),
     ({ leader }) => [leader],
   );
-  const nodes = draft.nodes.present.filter(({ state, report }) => state === "up" && report !== null);
-  balance(
-    draft.leading,
-    nodes.map(({ node }) => node),
-    (from, to, gap) => {
-      if (!draft.available.some(({ node }) => node === to)) return false;
-      const groups = (byLeader.get(from) ?? []).filter(
-        (group) =>
-          !draft.hasStep(group) &&
-          fitsGap(leaderLoadOf(group), gap) &&
-          group.voters.some((voter) => voter.member.node === to && voter.hasCaughtUp),
-      );
-      if (groups.length === 0) return false;
-      // Choose the group that makes the loads of both nodes most similar.
-      const distance = (group: GroupState): number => Math.abs(gap / 2 - leaderLoadOf(group));
-      const group = groups.reduce((best, other) => (distance(other) < distance(best) ? other : best));
-      draft.handOver(group, to, `node ${from} has more to do than node ${to}`);
-      return true;
-    },
-  );
+  balance(draft.leading, nodes, (from, to, gap) => {
+    if (!draft.available.some(({ node }) => node === to)) return false;
+    const groups = (byLeader.get(from) ?? []).filter(
+      (group) =>
+        !draft.hasStep(group) &&
+        fitsGap(leaderLoadOf(group), gap) &&
+        group.voters.some((voter) => voter.member.node === to && voter.hasCaughtUp),
+    );
+    if (groups.length === 0) return false;
+    // Choose the group that makes the loads of both nodes most similar.
+    const distance = (group: GroupState): number => Math.abs(gap / 2 - leaderLoadOf(group));
+    const group = groups.reduce((best, other) => (distance(other) < distance(best) ? other : best));
+    draft.handOver(group, to, `node ${from} has more to do than node ${to}`);
+    return true;
+  });
 }

@@ -1,4 +1,5 @@
-import { othersInZone } from "../crowding.ts";
+import { nodesBySite } from "@quorate/catalog";
+import { crowdingAt } from "../crowding.ts";
 import { countWantedVoters, type GroupState, lacksVoters, MAIN_GROUP, type MemberState } from "../groups.ts";
 import type { PlanDraft } from "../plan-draft.ts";
 import { removeVoter } from "../remove-voter.ts";
@@ -22,17 +23,31 @@ export function addMissingVoters(draft: PlanDraft): void {
   }
 }
 
-export function hasTooManyVoters({ replicas }: PlanDraft, { group, voters }: GroupState): boolean {
-  return group !== MAIN_GROUP && voters.length > replicas;
+/**
+ * The main group keeps the voters that operators gave it. But if they have set `SiteSettings.replicas`,
+ * it gives up those beyond that number while the loss of one site would stop it.
+ */
+export function hasTooManyVoters({ replicas, nodes }: PlanDraft, { group, voters }: GroupState): boolean {
+  if (voters.length <= replicas) return false;
+  if (group !== MAIN_GROUP) return true;
+  const bySite = nodesBySite(voters.flatMap(({ member }) => nodes.find(member.node) ?? []));
+  return nodes.sites.replicas !== undefined && [...bySite.values()].some(({ length }) => 2 * length >= voters.length);
 }
 
 /** Returns whether the group needs more voters, and there are nodes for them. */
 export function hasTooFewVoters(draft: PlanDraft, group: GroupState): boolean {
   const { length } = group.voters;
-  if (group.group === MAIN_GROUP) return isReplacementInterrupted(draft, group);
+  if (group.group === MAIN_GROUP) return isReplacementInterrupted(draft, group) || lacksChosenVoters(draft, group);
   if (length >= draft.replicas) return false;
   const possible = length + group.nonVoters.length + possibleTargets(draft, group).length;
   return length < countWantedVoters(possible, draft.replicas);
+}
+
+/** Returns whether the main group has fewer voters than `SiteSettings.replicas`, and non-voters for the rest. */
+function lacksChosenVoters({ nodes }: PlanDraft, { voters, nonVoters }: GroupState): boolean {
+  const { replicas } = nodes.sites;
+  const usable = nonVoters.filter(({ hasCaughtUp, isLeaving }) => hasCaughtUp && !isLeaving);
+  return replicas !== undefined && voters.length < countWantedVoters(voters.length + usable.length, replicas);
 }
 
 /**
@@ -60,7 +75,7 @@ function removeSurplusVoter(draft: PlanDraft, group: GroupState): void {
   const rank = ({ member: { node }, hasCaughtUp, isLeaving }: MemberState): readonly number[] => [
     hasCaughtUp ? 1 : 0,
     isLeaving ? 0 : 1,
-    -othersInZone(draft.nodes, group.voters, node, node),
+    -crowdingAt(draft.nodes, group.voters, node, node),
     node === group.leader ? 1 : 0,
     -draft.bytes.of(node),
   ];

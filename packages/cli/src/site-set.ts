@@ -1,0 +1,43 @@
+import type { Command } from "commander";
+
+import type { SiteSettings } from "@quorate/catalog";
+import { changeSiteSettings } from "@quorate/cluster";
+import { REPLICAS } from "@quorate/placement";
+import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { print, printJson } from "./output.ts";
+import { leadersOption, replicasOption } from "./site-options.ts";
+
+type SiteSetOptions = CommonOptions & SiteSettings;
+
+const HELP = `
+Give each node its site first: quorate serve --site <name>. Settings that you leave out stay as they are.
+The cluster then moves replicas and leaders by itself. To follow it, run: quorate site status
+
+With --replicas, the cluster also chooses the voters of the main group: it gives votes to non-voters
+until there are that many, and takes away further votes while one site has half of them.`;
+
+/** Makes `command` the command `quorate site set`. */
+export function addSiteSet(command: Command): void {
+  command
+    .description("choose how many replicas each group has, and in which sites the leaders are")
+    .addOption(replicasOption())
+    .addOption(leadersOption())
+    .addHelpText("after", HELP)
+    .action(async (options: SiteSetOptions) => {
+      const change = changeOf(options);
+      if (Object.keys(change).length === 0) command.error("error: no setting given");
+      const settings = await withCluster(options, (quorate) => changeSiteSettings(quorate, change, timeoutOf(options)));
+      if (options.json) return printJson(settings);
+      print(describeSettings(settings));
+      print("The cluster moves replicas and leaders by itself. To see what it survives, run: quorate site status");
+    });
+}
+
+/** Returns the settings as a sentence. */
+export function describeSettings({ replicas = REPLICAS, leaders = [] }: SiteSettings): string {
+  return `Groups should have ${replicas} voters, and their leaders in ${leaders.join(" or ") || "any site"}.`;
+}
+
+function changeOf({ replicas, leaders }: SiteSetOptions): SiteSettings {
+  return { ...(replicas === undefined ? {} : { replicas }), ...(leaders === undefined ? {} : { leaders }) };
+}
