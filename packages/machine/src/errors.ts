@@ -25,6 +25,7 @@ export type Code =
   | "COMPACTED"
   | "TOO_STALE"
   | "BURNT"
+  | "REFUSED"
   // The request was applied, and the state machine threw. This result is final.
   | "MACHINE_FAULT"
   // Locks: stop the work that the lock protects.
@@ -181,6 +182,10 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   BURNT: [
     "The request was settled as not applied, and can never be applied later.",
     "If the command is still wanted, send it as a new request.",
+  ],
+  REFUSED: [
+    "The state machine refused the command, and changed nothing.",
+    "Read the reason in the message, or in detail.reason.",
   ],
   MACHINE_FAULT: [
     "The state machine threw an error or did not understand the command. This result is final.",

@@ -83,6 +83,17 @@ export type { KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition
 export type { KeyMemory } from "./keyed/key-memory.ts";
 export type { BatchPlace, CallTracer, MachineCall } from "./machine-calls.ts";
 export type { EnterKey, PostponeFailure } from "./state-machine.ts";
+export type { Span } from "@quorate/ranges";
+export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable, Sharding } from "./ranges/shardable.ts";
+export {
+  PARTICIPANT,
+  type Participant,
+  type PlannedCommand,
+  type ReadCheck,
+  type Transactional,
+  type TransactionScope,
+} from "./ranges/participant.ts";
+export { refuse } from "./refuse.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {

@@ -61,3 +61,39 @@ export type { WatchCallOptions } from "./caller.ts";
 export { reasonOf } from "./describe-thrown.ts";
 export { readWholeImage } from "./record-image.ts";
 export { RELEASE } from "./release.ts";
+export {
+  type Abort,
+  type AbortCause,
+  type Attempt,
+  ATTEMPTS_SINCE,
+  type Claimant,
+  COMMIT_ADDRESS,
+  type CommitRequest,
+  commitRequests,
+  type GroupParts,
+  type MachineSpan,
+  type Part,
+  type PartResult,
+  PARTS_MAX,
+  PATIENCE_MS_MAX,
+  PATIENCE_MS_MIN,
+  RANGES_ADDRESS,
+  type RangesCommand,
+  rangesCommands,
+  type RangesResult,
+  rangesResults,
+  READ_KEYS_MAX,
+  TRANSACTION_BYTES_MAX,
+  type Vote,
+} from "./ranges/commands.ts";
+export { boundField, nullableField, spanField } from "./ranges/fields.ts";
+export {
+  decodeReport,
+  type KeptOutcome,
+  type OpenIntent,
+  type Place,
+  rangesQueries,
+  type RangesQuery,
+  type RangesReport,
+} from "./ranges/queries.ts";
+export { clipReason, reasonInMessage } from "./refuse.ts";

@@ -1,4 +1,5 @@
 import type { Codec } from "./codec.ts";
+import type { OwnedRanges, Sharding } from "./ranges/shardable.ts";
 
 /** The six message types of a state machine. */
 export interface Shape {
@@ -24,7 +25,7 @@ export interface At {
    * than real time (`DRIFT_DEFAULT`).
    */
   readonly logTimeMs: number;
-  /** The session that sent the command; 0 if the step has no session, for instance in `advance`. */
+  /** The session that sent the command; 0 if the step has no session, for instance in `advance` or a transaction. */
   readonly session: number;
   /**
    * The version of the machine that is in force at this step. It decides what the step does,
@@ -32,6 +33,8 @@ export interface At {
    * support it, and never goes back.
    */
   readonly version: number;
+  /** Set only in `sessionEnded` of a room that has moved away from the group of the session. */
+  readonly isMove?: boolean;
 }
 
 /**
@@ -191,6 +194,10 @@ export interface MachineContext {
    * two steps. If it is absent, the newest rules apply.
    */
   readonly logVersion?: number;
+  /** The group that has this log. The default is 1. */
+  readonly group?: number;
+  /** Absent or null while the log owns all keys, and has no transactions. */
+  readonly ranges?: OwnedRanges | null;
   /**
    * Returns whether the lock named `lock` is held with the fencing token `token`. Always false if
    * no machine of the log keeps locks.
@@ -280,6 +287,8 @@ export interface MachineDefinition<S extends Shape> {
    * accepts all messages.
    */
   readonly positions?: MessagePositions<S>;
+  /** For the machines of `keyed` and of keyspaces. Default: the keys join no transactions, and never move. */
+  readonly sharding?: Sharding<S>;
   /**
    * Returns the object that says which keys the log owns. At most one definition of a log may have
    * this method. Default: the log owns all keys.

@@ -13,3 +13,23 @@ export {
 } from "./group-map.ts";
 export { groupMapField, RANGES_MAX } from "./group-map-codec.ts";
 export { positionOf, POSITIONS } from "./position.ts";
+export { type Interval, IntervalMap, type Join } from "./interval-map.ts";
+export {
+  ALL_KEYS,
+  covers,
+  hasKey,
+  intersect,
+  isOneKey,
+  overlaps,
+  positionBound,
+  positionPrefix,
+  positionsOfSpan,
+  roomOfRoutingKey,
+  ROUTING_END,
+  routingKeyOfRoom,
+  type Span,
+  spanOfKey,
+  spanOfPositions,
+  spanOfPrefix,
+  tenantPrefix,
+} from "./span.ts";

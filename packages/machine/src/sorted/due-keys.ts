@@ -22,16 +22,18 @@ export class DueKeys {
   }
 
   /** Returns the earliest log time at which a key is due, or Infinity if none is. */
-  dueMs(): number {
-    return this.#due.minKey()?.[0] ?? Infinity;
+  dueMs(isSkipped?: (key: string) => boolean): number {
+    if (isSkipped === undefined) return this.#due.minKey()?.[0] ?? Infinity;
+    for (const [atMs, key] of this.#due.keys()) if (!isSkipped(key)) return atMs;
+    return Infinity;
   }
 
   /** Returns at most `max` keys that are due at `nowMs`, earliest first. */
-  readDue(nowMs: number, max: number): string[] {
+  readDue(nowMs: number, max: number, isSkipped?: (key: string) => boolean): string[] {
     const keys: string[] = [];
     for (const [atMs, key] of this.#due.keys()) {
       if (atMs > nowMs || keys.length === max) break;
-      keys.push(key);
+      if (isSkipped?.(key) !== true) keys.push(key);
     }
     return keys;
   }

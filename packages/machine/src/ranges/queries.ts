@@ -1,0 +1,170 @@
+/** The queries of `quorate.ranges`. None of them waits for an intent. */
+import { POSITIONS, type Span } from "@quorate/ranges";
+import { checkBoolean, checkInt, checkList, checkTuple } from "../check.ts";
+import type { Codec } from "../codec.ts";
+import { type Conversion, listField, messageCodec, nameField, objectField, unionField } from "../message-codec.ts";
+import { type Attempt, attemptField, type MachineSpan, machineSpanField } from "./commands.ts";
+import {
+  boundField,
+  checkAddress,
+  checkAnyBytes,
+  checkGroup,
+  checkId,
+  checkNatural,
+  nullableField,
+  spanField,
+} from "./fields.ts";
+import type { Measured } from "./shardable.ts";
+
+/** Ranges of positions in ascending order. `end` does not belong to the range. */
+export type OwnedPositions = readonly (readonly [from: number, end: number])[];
+
+/** What a group knows about a span. */
+export interface Place {
+  readonly span: Span;
+  /** `leaving`: reserved for a move, so another group may own it already. */
+  readonly state: "owned" | "leaving" | "forwarded";
+  /** This group, the target of the move, or the receiver. */
+  readonly group: number;
+  /** The present revision, that of `reserve-slice`, or that of the receiver's import. */
+  readonly revision: number;
+}
+
+export interface OpenIntent {
+  readonly attempt: Attempt;
+  readonly revision: number;
+  /** Null for a transaction. */
+  readonly slice: MachineSpan | null;
+}
+
+/** A commit that a participant may not have resolved yet. */
+export interface KeptOutcome {
+  readonly id: string;
+  readonly revision: number;
+  readonly participants: readonly number[];
+}
+
+export interface MachineSize {
+  readonly machine: string;
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** Null asks for the positions with which the log began. */
+export type RangesQuery =
+  | null
+  /** The places that overlap `span`, uncut and in ascending order. Keys that the group never had have none. */
+  | { readonly kind: "places"; readonly machine: string; readonly span: Span }
+  /** See `Shardable.measure`. The span must be owned. */
+  | {
+      readonly kind: "measure";
+      readonly machine: string;
+      readonly span: Span;
+      readonly keysMax: number;
+      readonly bytesMax: number;
+    }
+  | { readonly kind: "status" }
+  /** The oldest `limit` intents, and as many outcomes. */
+  | { readonly kind: "unfinished"; readonly limit: number }
+  | { readonly kind: "export"; readonly id: string; readonly offset: number; readonly bytesMax: number };
+
+export type RangesReport =
+  | { readonly kind: "places"; readonly places: readonly Place[] }
+  /** `pinned`: see `Shardable.findPinned`, for the measured part. */
+  | (Measured & { readonly kind: "measure"; readonly pinned: Span | null })
+  | {
+      readonly kind: "status";
+      readonly sizes: readonly MachineSize[];
+      readonly intents: number;
+      readonly outcomes: number;
+      readonly claims: number;
+      readonly uploads: number;
+      readonly pauses: number;
+      /** Whether the group waits for a repair. */
+      readonly isClosed: boolean;
+      /** Whether the group was ever part of an attempt over groups. */
+      readonly isEntangled: boolean;
+    }
+  | { readonly kind: "unfinished"; readonly intents: readonly OpenIntent[]; readonly outcomes: readonly KeptOutcome[] }
+  /** `total` and `checksum` concern the whole export. */
+  | { readonly kind: "export"; readonly bytes: Uint8Array; readonly total: number; readonly checksum: number };
+
+export const checkOwnedPositions: (value: unknown) => OwnedPositions = checkList(
+  checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)),
+  POSITIONS,
+);
+export const outcomeField: Conversion<KeptOutcome> = objectField<KeptOutcome>({
+  id: checkId,
+  revision: checkNatural,
+  participants: checkList(checkGroup, Infinity),
+});
+const placeField = objectField<Place>({
+  span: spanField,
+  state: nameField({ owned: 1, leaving: 2, forwarded: 3 }),
+  group: checkGroup,
+  revision: checkNatural,
+});
+const intentField = objectField<OpenIntent>({
+  attempt: attemptField,
+  revision: checkNatural,
+  slice: nullableField(machineSpanField),
+});
+const sizeField = objectField<MachineSize>({ machine: checkAddress, keys: checkNatural, bytes: checkNatural });
+const checkPositive = checkInt(1, Number.MAX_SAFE_INTEGER);
+
+export const rangesQueries: Codec<RangesQuery> = messageCodec(
+  nullableField(
+    unionField<NonNullable<RangesQuery>>({
+      places: [1, { machine: checkAddress, span: spanField }],
+      measure: [2, { machine: checkAddress, span: spanField, keysMax: checkPositive, bytesMax: checkPositive }],
+      status: [3, {}],
+      unfinished: [4, { limit: checkPositive }],
+      export: [5, { id: checkId, offset: checkNatural, bytesMax: checkPositive }],
+    }),
+  ),
+);
+
+const reportField = unionField<RangesReport>({
+  places: [1, { places: listField(placeField, Infinity) }],
+  measure: [
+    2,
+    {
+      keys: checkNatural,
+      bytes: checkNatural,
+      revision: checkNatural,
+      end: boundField,
+      pinned: nullableField(spanField),
+    },
+  ],
+  status: [
+    3,
+    {
+      sizes: listField(sizeField, Infinity),
+      intents: checkNatural,
+      outcomes: checkNatural,
+      claims: checkNatural,
+      uploads: checkNatural,
+      pauses: checkNatural,
+      isClosed: checkBoolean,
+      isEntangled: checkBoolean,
+    },
+  ],
+  unfinished: [4, { intents: listField(intentField, Infinity), outcomes: listField(outcomeField, Infinity) }],
+  export: [5, { bytes: checkAnyBytes, total: checkNatural, checksum: checkNatural }],
+});
+
+export const rangesAnswers: Codec<OwnedPositions | RangesReport> = messageCodec<OwnedPositions | RangesReport>({
+  encode: (answer) => ("kind" in answer ? reportField.encode(answer) : answer),
+  decode: (item) =>
+    Array.isArray(item) && typeof item[0] === "number" ? reportField.decode(item) : checkOwnedPositions(item),
+});
+
+/** Decodes the answer to a query of this kind. */
+export function decodeReport<K extends RangesReport["kind"]>(
+  kind: K,
+  bytes: Uint8Array,
+): Extract<RangesReport, { kind: K }> {
+  const answer = rangesAnswers.decode(bytes);
+  if (!("kind" in answer) || answer.kind !== kind) throw new TypeError(`expected an answer of kind "${kind}"`);
+  return answer as Extract<RangesReport, { kind: K }>;
+}

@@ -1,0 +1,39 @@
+/** A machine's file may import another copy of this package, so a class cannot identify refusals. */
+const REASON = Symbol.for("quorate.refusal");
+const REASON_LENGTH_MAX = 1_000;
+/** In the message of a `REFUSED` error, the reason follows these words. Error frames carry no `detail`. */
+export const REFUSAL_MARK = "the machine refused it: ";
+
+/**
+ * Ends `apply` without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
+ *
+ * @param reason - for the caller, who gets up to 1,000 characters. Like a result, it must be the same on
+ * all replicas.
+ * @example
+ * if (account.balance < amount) refuse("not enough money");
+ */
+export function refuse(reason: string): never {
+  if (typeof reason !== "string") throw new TypeError(`refuse: the reason must be a string, not ${typeof reason}.`);
+  throw Object.assign(new Error(`refused: ${reason}`), { [REASON]: clipReason(reason) });
+}
+
+/** Returns the reason if `refuse` has thrown `thrown`; otherwise null. */
+export function findRefusal(thrown: unknown): string | null {
+  try {
+    const reason = (thrown as { readonly [REASON]?: unknown } | null | undefined)?.[REASON];
+    return typeof reason === "string" ? reason : null;
+  } catch {
+    // A machine can throw anything, also a proxy that throws.
+    return null;
+  }
+}
+
+/** Returns the reason in the message of a `REFUSED` error. */
+export function reasonInMessage(message: string): string {
+  return message.slice(message.indexOf(REFUSAL_MARK) + REFUSAL_MARK.length);
+}
+
+/** Shortens a text, and replaces what UTF-8 cannot represent. */
+export function clipReason(reason: string): string {
+  return reason.slice(0, REASON_LENGTH_MAX).replace(/[\uD800-\uDFFF]/gu, "\uFFFD");
+}
