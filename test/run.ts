@@ -71,7 +71,8 @@ const programs = new Map(
   ),
 );
 
-process.execArgv = hasSourceMap ? ["--enable-source-maps"] : [];
+// A process with tests ends before inlining has paid for its time in the compiler.
+process.execArgv = ["--no-turbo-inlining", ...(hasSourceMap ? ["--enable-source-maps"] : [])];
 // Tests wait for much of their time, the slow ones more so.
 const concurrency = flags.times ? 2 : flags.slow ? 4 : 3;
 const tests = run({ files: [...programs.keys()], concurrency, timeout: FILE_TIMEOUT_MS });

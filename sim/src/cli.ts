@@ -10,6 +10,7 @@
  */
 import { parseArgs } from "node:util";
 import { type CampaignOptions, type CampaignResult, runCampaign, type Share } from "./campaign/campaign.ts";
+import { missedByScenario, runScenarioCampaign } from "./campaign/scenario-campaign.ts";
 import { endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
@@ -17,6 +18,8 @@ import { replayRepro } from "./report/replay-repro.ts";
 import type { Repro } from "./report/repro.ts";
 import { writeFailure } from "./report/write-failure.ts";
 import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
+import { SCENARIOS, sentenceOf } from "./scenarios/index.ts";
+import type { ScenarioFailure } from "./scenarios/shrink.ts";
 
 const USAGE = `npm run sim -- [options]
   --seeds N         number of runs (default 20)
@@ -26,6 +29,8 @@ const USAGE = `npm run sim -- [options]
   --for 60s         wall time limit (s, m or h), instead of a number of runs
   --jobs N          number of processes that share the runs (default 1)
   --share I/N       only every N-th run, beginning with the I-th
+  --scenario NAME   runs a scenario instead of the default run: ${SCENARIOS.map(({ name }) => name).join(", ")}
+  --faults 3,7      with --scenario: only these faults strike; "none" for none
   --nodes N         number of voters, 1 to 9 (default: drawn from the seed)
   --without FAULT   excludes a kind of fault; can be repeated. Kinds: ${FAULT_KINDS.join(", ")}
   --plant NAME      plants a bug that the simulator must find: sync-does-nothing, reads-are-stale
@@ -33,6 +38,29 @@ const USAGE = `npm run sim -- [options]
   --out FOLDER      folder for repro-….json, trace-….txt, trace-….html and shiviz-….log (default: the current one)
   --json            prints the result as JSON in the last line
   --replay FILE     replays a saved run, which must end as before`;
+
+const FLAGS = {
+  seeds: { type: "string" },
+  seed: { type: "string", default: "1" },
+  seconds: { type: "string" },
+  calm: { type: "string" },
+  for: { type: "string" },
+  jobs: { type: "string", default: "1" },
+  share: { type: "string" },
+  nodes: { type: "string" },
+  without: { type: "string", multiple: true, default: [] as string[] },
+  plant: { type: "string", default: "none" },
+  shrink: { type: "string", default: "400" },
+  out: { type: "string", default: "." },
+  json: { type: "boolean", default: false },
+  replay: { type: "string" },
+  help: { type: "boolean", default: false },
+  scenario: { type: "string" },
+  faults: { type: "string" },
+} as const;
+
+/** The flags that a scenario does not have. */
+const DEFAULT_RUN_FLAGS = /^--(?:seconds|calm|nodes|without|plant|out)\b/u;
 
 /** Wrong usage of the command line. The message is shown with the usage text. */
 class UsageError extends Error {}
@@ -90,6 +118,30 @@ function showRepro({ invariant, sentence, witness, seed, faultList }: Repro): st
   return `seed ${seed}: ${invariant}: ${sentence}\n  ${witness}\nFaults:\n${faults}`;
 }
 
+function showScenarioFailure({ scenario, seed, invariant, witness, faults, minimal }: ScenarioFailure): string {
+  const numbers = faults.map(({ number }) => number).join(",") || "none";
+  return [
+    `seed ${seed}: ${invariant}: ${sentenceOf(invariant, scenario.name)}`,
+    `  ${witness}`,
+    `Faults${minimal ? ", each of them necessary" : ""}:`,
+    ...faults.map(({ description }) => `  ${description}`),
+    `Replay: npm run sim -- --scenario ${scenario.name} --seed ${seed} --seeds 1 --faults ${numbers} --shrink 0\n`,
+  ].join("\n");
+}
+
+/** Returns the function that runs the campaign which the command line names. */
+function campaignOf(words: readonly string[], name?: string, faults?: string): typeof runCampaign {
+  if (name === undefined && faults !== undefined) throw new UsageError("--faults needs --scenario");
+  if (name === undefined) return runCampaign;
+  const scenario = SCENARIOS.find((each) => each.name === name);
+  if (scenario === undefined) throw new UsageError(`--scenario ${name}: there is no such scenario`);
+  const unused = words.find((word) => DEFAULT_RUN_FLAGS.test(word));
+  if (unused !== undefined) throw new UsageError(`${unused} does not apply to a scenario`);
+  const onlyFaults = faults === "none" ? [] : faults?.split(",").map((text) => parseNumber("faults", text, 1, 1e6));
+  const failed = (failure: ScenarioFailure): void => console.log(showScenarioFailure(failure));
+  return ({ violationFound: _unused, ...options }) => runScenarioCampaign(scenario, { ...options, onlyFaults, failed });
+}
+
 async function replay(file: string): Promise<number> {
   const repro = readRepro(file);
   const { failure, hash, isSame } = await replayRepro(repro);
@@ -111,27 +163,7 @@ function describe(result: CampaignResult): string {
 }
 
 async function main(words: readonly string[]): Promise<number> {
-  const { values, positionals } = parseArgs({
-    args: [...words],
-    allowPositionals: true,
-    options: {
-      seeds: { type: "string" },
-      seed: { type: "string", default: "1" },
-      seconds: { type: "string" },
-      calm: { type: "string" },
-      for: { type: "string" },
-      jobs: { type: "string", default: "1" },
-      share: { type: "string" },
-      nodes: { type: "string" },
-      without: { type: "string", multiple: true, default: [] },
-      plant: { type: "string", default: "none" },
-      shrink: { type: "string", default: "400" },
-      out: { type: "string", default: "." },
-      json: { type: "boolean", default: false },
-      replay: { type: "string" },
-      help: { type: "boolean", default: false },
-    },
-  });
+  const { values, positionals } = parseArgs({ args: [...words], allowPositionals: true, options: FLAGS });
   if (values.help) {
     console.log(USAGE);
     return 0;
@@ -162,17 +194,19 @@ async function main(words: readonly string[]): Promise<number> {
       console.log(`Shrunk ${how}. Saved as\n${files.join("\n")}\n`);
     },
   };
+  const run = campaignOf(words, values.scenario, values.faults);
   if (values.share !== undefined && process.send !== undefined) {
     endWithParent();
     const progress: CampaignOptions["progress"] = (...progress) => sendToParent({ progress });
-    sendToParent({ result: await runCampaign({ ...options, share: parseShare(values.share), progress }) });
+    sendToParent({ result: await run({ ...options, share: parseShare(values.share), progress }) });
     return 0;
   }
   const jobs = parseNumber("jobs", values.jobs, 1, 64);
-  const result =
+  let result =
     jobs > 1
       ? await runShares(words, jobs, options)
-      : await runCampaign(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
+      : await run(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
+  if (values.scenario !== undefined) result = { ...result, missed: missedByScenario(result) };
   if (process.stderr.isTTY) process.stderr.write("\n");
   console.log(values.json ? JSON.stringify(result) : describe(result));
   return result.violations + result.divergedRuns + result.missed.length === 0 ? 0 : 1;

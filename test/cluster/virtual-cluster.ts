@@ -1,25 +1,11 @@
-/**
- * Whole clusters in virtual time: nodes from `assembleNode`, the production transport and real clients, on the
- * simulator's disks, sockets and clocks. Time advances while the test awaits. `virtual-cluster.test.ts` has examples.
- */
-import assert from "node:assert/strict";
-import type { ConnectOptions } from "@quorate/sdk";
-import { MAIN_GROUP } from "@quorate/ranges";
-import { type NodeOptions, type NodeOptionsSource, VirtualNode } from "./harness/virtual-node.ts";
-import { type VirtualClient, VirtualWorld, type WorldOptions } from "./harness/virtual-world.ts";
+/** Whole clusters in virtual time, which advances while a test awaits. `virtual-cluster.test.ts` has examples. */
+import { type ClusterOptions, VirtualCluster } from "../../sim/src/virtual/virtual-cluster.ts";
+import { VirtualWorld } from "../../sim/src/virtual/virtual-world.ts";
 
-export type { End, Interception, Packet } from "./harness/traffic.ts";
-export type { NodeOptions, VirtualClient, VirtualNode, VirtualWorld };
-
-/** The options of `NodeOptions` apply to all nodes. `groups` is 2 by default. */
-export interface ClusterOptions extends Omit<NodeOptions, "seed">, WorldOptions {
-  /** The number of initial nodes; 3 by default. */
-  readonly nodes?: number;
-  /** More options for one node. Called at each of its starts. */
-  readonly perNode?: NodeOptionsSource;
-  /** The world of another cluster, whose time and network this one shares. It then needs its own name, `cluster`. */
-  readonly world?: VirtualWorld;
-}
+export type { End, Interception, Packet } from "../../sim/src/virtual/traffic.ts";
+export type { NodeOptions, VirtualNode } from "../../sim/src/virtual/virtual-node.ts";
+export type { VirtualClient } from "../../sim/src/virtual/virtual-world.ts";
+export { type ClusterOptions, VirtualCluster, VirtualWorld };
 
 /** The context of a test, or `{ after }` of `node:test`. */
 interface Scope {
@@ -27,11 +13,8 @@ interface Scope {
 }
 
 /** Starts a cluster, and resolves once all nodes serve and the main group has a leader. It ends with `scope`. */
-export async function startCluster(scope: Scope, options: ClusterOptions = {}): Promise<VirtualCluster> {
-  const cluster = createCluster(scope, options);
-  await Promise.all(cluster.nodes.map((node) => node.start()));
-  await cluster.leader();
-  return cluster;
+export function startCluster(scope: Scope, options: ClusterOptions = {}): Promise<VirtualCluster> {
+  return createCluster(scope, options).start();
 }
 
 /** Creates the machines of a cluster, but starts no node. */
@@ -39,86 +22,4 @@ export function createCluster(scope: Scope, options: ClusterOptions = {}): Virtu
   const world = options.world ?? new VirtualWorld(options);
   scope.after(() => world.close());
   return new VirtualCluster(world, options);
-}
-
-export class VirtualCluster {
-  /** Time and network: `sleep`, `until`, `cut`, `isolate`, `delay`, `drop`, `hold`, `record`. */
-  readonly world: VirtualWorld;
-  readonly name: string;
-  /** All machines, also those that are down. */
-  readonly nodes: VirtualNode[] = [];
-  readonly #sources: readonly NodeOptionsSource[];
-
-  constructor(world: VirtualWorld, options: ClusterOptions) {
-    const {
-      nodes = 3,
-      perNode = {},
-      cluster = "test",
-      seed: _seed,
-      limitMs: _limitMs,
-      world: _world,
-      ...all
-    } = options;
-    this.world = world;
-    this.name = cluster;
-    this.#sources = [
-      { initialNodes: Array.from({ length: nodes }, (_, index) => index + 1), groups: 2, ...all },
-      perNode,
-    ];
-    for (let count = 0; count < nodes; count++) this.addMachine();
-  }
-
-  get endpoints(): string[] {
-    return this.nodes.map(({ endpoint }) => endpoint);
-  }
-
-  node(id: number): VirtualNode {
-    return this.nodes[id - 1] ?? assert.fail(`there is no node ${id}`);
-  }
-
-  /** Starts a client on a new machine. */
-  connect(options: Partial<ConnectOptions> = {}): VirtualClient {
-    return this.world.connect({ endpoints: this.endpoints, ...options });
-  }
-
-  /** Waits until one of `among` leads the group. If several believe so, returns the one with the highest ballot. */
-  leader(group: number = MAIN_GROUP, among: readonly VirtualNode[] = this.nodes): Promise<VirtualNode> {
-    const ballotOf = (node: VirtualNode): number => node.replica(group)!.state().ballot;
-    return this.world.until(() => {
-      const leaders = among.filter((node) => node.replica(group)?.state().role === "leader");
-      return leaders.sort((one, other) => ballotOf(other) - ballotOf(one))[0];
-    });
-  }
-
-  /** Returns all nodes but these. */
-  others(...nodes: readonly VirtualNode[]): VirtualNode[] {
-    return this.nodes.filter((node) => !nodes.includes(node));
-  }
-
-  /** Adds a machine with the next id, and does not start it. */
-  addMachine(options: NodeOptionsSource = {}): VirtualNode {
-    const node = new VirtualNode(this.world, this.name, this.nodes.length + 1, [...this.#sources, options]);
-    this.nodes.push(node);
-    return node;
-  }
-
-  /** Starts a new or wiped node with `join`, and makes it a voter of the main group. */
-  async join(node: VirtualNode = this.addMachine()): Promise<VirtualNode> {
-    await Promise.all([node.start({ join: true }), this.changeMembers("add", node)]);
-    await this.world.until(() => node.replica()?.state().role === "follower");
-    return node;
-  }
-
-  /** Asks the leader of the main group for a change, again and again for up to 10 s, until it has begun. */
-  async changeMembers(action: "add" | "remove" | "transfer", { id }: VirtualNode): Promise<void> {
-    const operator = this.connect();
-    for (const endMs = this.world.nowMs + 10_000; ; await this.world.sleep(100)) {
-      try {
-        await operator.client.changeMembers((await this.leader()).endpoint, { action, node: id, force: false });
-        return await operator.close();
-      } catch (error) {
-        if (this.world.nowMs > endMs) throw error;
-      }
-    }
-  }
 }

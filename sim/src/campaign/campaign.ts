@@ -1,9 +1,10 @@
 import type { Verdict } from "@quorate/check";
-import { uncoveredEvents, COVERAGE_EVENTS } from "../facts/coverage.ts";
+import { Coverage, uncoveredEvents } from "../facts/coverage.ts";
 import { scheduleOf } from "../faults/schedule.ts";
 import type { Violation } from "../facts/catalogue.ts";
 import type { ShrinkBudget } from "../shrink/attempts.ts";
 import { type RecordedFailure, recordFailure } from "../report/record-failure.ts";
+import type { FailingCase } from "../shrink/shrink.ts";
 import { configOf } from "../faults/swarm.ts";
 import type { ConfigOptions } from "../facts/config.ts";
 import { type RunResult, runOnce } from "../run/run.ts";
@@ -77,7 +78,40 @@ export interface CampaignResult {
 
 /** Simulates seed after seed until a limit of the options is reached, and shrinks each failure. */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
-  const coverage = new Map<string, number>(COVERAGE_EVENTS.map((name) => [name, 0]));
+  const caseOf = (seed: number): FailingCase => {
+    const config = configOf(seed, options);
+    return {
+      config,
+      seed,
+      schedule: scheduleOf(seed, config.kinds, config.seconds, config.gapMs, config.faultsFromMs),
+    };
+  };
+  const result = await runSeeds(
+    options,
+    (seed) => {
+      const { config, schedule } = caseOf(seed);
+      return runOnce(config, seed, schedule);
+    },
+    async (seed, { violation }) => {
+      options.violationFound?.(violation!, seed - options.seed);
+      options.failed(await recordFailure(caseOf(seed), violation!, budgetOf(options.shrink)));
+    },
+  );
+  const coverage = { ...new Coverage().all(), ...result.coverage };
+  const missed = uncoveredEvents(new Map(Object.entries(coverage)), result.simulatedSeconds, options);
+  return { ...result, coverage, missed };
+}
+
+/** What a campaign needs to know about a run. */
+type CountedRun = Omit<RunResult, "violation" | "calls"> & { readonly violation: object | null };
+
+/** Runs seed after seed until a limit of the options is reached, and sums up the results. Leaves `missed` empty. */
+export async function runSeeds<Result extends CountedRun>(
+  options: Pick<CampaignOptions, "seed" | "seeds" | "share" | "forMs" | "cpuMsMax" | "failuresMax" | "progress">,
+  run: (seed: number) => Promise<Result>,
+  handleFailure: (seed: number, result: Result) => Promise<void>,
+): Promise<CampaignResult> {
+  const coverage = new Map<string, number>();
   const beganMs = performance.now();
   const searched: Record<Verdict, number> = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
   let runs = 0;
@@ -96,12 +130,10 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
     cpuMs() < cpuMsMax
   ) {
     const seed = options.seed + index;
-    const config = configOf(seed, options);
-    const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs, config.faultsFromMs);
-    const result: RunResult = await runOnce(config, seed, schedule);
+    const result = await run(seed);
     if (index % REPEAT_EVERY === 0) {
       repeatedRuns += 1;
-      if ((await runOnce(config, seed, schedule)).hash !== result.hash) divergedRuns += 1;
+      if ((await run(seed)).hash !== result.hash) divergedRuns += 1;
     }
     if (result.searchVerdict !== null) searched[result.searchVerdict] += 1;
     runs += 1;
@@ -110,11 +142,10 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
     simulatedMs += Math.round(result.simulatedMs);
     events += result.events;
     operations += result.operations;
-    for (const [name, count] of Object.entries(result.coverage)) coverage.set(name, coverage.get(name)! + count);
+    for (const [name, count] of Object.entries(result.coverage)) coverage.set(name, (coverage.get(name) ?? 0) + count);
     if (result.violation !== null) {
       violations += 1;
-      options.violationFound?.(result.violation, index);
-      options.failed(await recordFailure({ config, seed, schedule }, result.violation, budgetOf(options.shrink)));
+      await handleFailure(seed, result);
     }
     index += share.shareCount;
     options.progress(runs, simulatedMs / 1000, violations);
@@ -131,11 +162,11 @@ export async function runCampaign(options: CampaignOptions): Promise<CampaignRes
     divergedRuns,
     searched,
     coverage: Object.fromEntries(coverage),
-    missed: uncoveredEvents(coverage, simulatedSeconds, options),
+    missed: [],
   };
 }
 
-function budgetOf(shrink: CampaignShrink): ShrinkBudget {
+export function budgetOf(shrink: CampaignShrink): ShrinkBudget {
   const { runsMax, cpuMsMax = Infinity, simplify = true, progress = () => undefined } = shrink;
   const beganMs = cpuMs();
   return { runsMax, simplify, progress, isOver: () => cpuMs() - beganMs >= cpuMsMax };

@@ -79,7 +79,7 @@ export const COVERAGE_EVENTS = [
 export type CoverageEvent = (typeof COVERAGE_EVENTS)[number];
 
 /** A campaign that simulates at least this many seconds must reach all {@link COVERAGE_EVENTS}. */
-const LONG_CAMPAIGN_SECONDS = 5000;
+export const LONG_CAMPAIGN_SECONDS = 5000;
 
 /**
  * Returns the events that a campaign should have covered but did not. The result is empty for a

@@ -4,13 +4,15 @@
  * as JSON, and its output is a `ChildResult` as JSON.
  */
 import { runCampaign } from "../campaign/campaign.ts";
+import { runScenarioCampaign } from "../campaign/scenario-campaign.ts";
 import type { FaultKind } from "../facts/fault.ts";
-import type { InvariantId } from "../facts/catalogue.ts";
+import { SCENARIOS } from "../scenarios/index.ts";
 
 /** The campaign to run, that is, a series of runs with consecutive seeds. */
 export interface ChildTask {
   readonly seed: number;
   readonly seeds: number;
+  readonly scenario?: string | undefined;
   readonly seconds: number;
   readonly without: readonly FaultKind[];
   readonly cpuSecondsMax: number;
@@ -28,13 +30,13 @@ export interface Kill {
    */
   readonly cpuSeconds: number;
   readonly wallSeconds: number;
-  readonly invariant: InvariantId;
+  readonly invariant: string;
   readonly witness: string;
   readonly seed: number;
   /** Descriptions of the faults that remain after shrinking. */
   readonly faults: readonly string[];
   /** The kinds of the remaining faults, without duplicates. */
-  readonly kinds: readonly FaultKind[];
+  readonly kinds: readonly string[];
   readonly shrinkRuns: number;
   readonly shrinkCpuSeconds: number;
   /** Number of faults in the original run. */
@@ -61,7 +63,7 @@ async function run(task: ChildTask): Promise<ChildResult> {
   let firstViolation: Pick<Kill, "seeds" | "cpuSeconds" | "wallSeconds"> | null = null;
   let kill: Kill | null = null;
   const { seed: first, seeds, seconds, without, cpuSecondsMax, shrinkCpuSecondsMax } = task;
-  const { runs } = await runCampaign({
+  const options = {
     seed: first,
     seeds,
     seconds,
@@ -79,26 +81,35 @@ async function run(task: ChildTask): Promise<ChildResult> {
     },
     failuresMax: 1,
     progress: () => undefined,
-    violationFound: (_, before) => {
+    violationFound: (_: unknown, before: number) => {
       const wallSeconds = Math.round(performance.now() / 10) / 100;
       firstViolation = { seeds: before + 1, cpuSeconds: cpuSeconds(), wallSeconds };
     },
-    failed: ({ failure: { invariant, witness, seed, faultList, schedule }, faultsBefore, shrinkRuns, minimal }) => {
-      kill = {
-        ...firstViolation!,
-        invariant,
-        witness,
-        seed,
-        faults: faultList,
-        kinds: [...new Set(schedule.map(({ kind }) => kind))],
-        faultsBefore,
-        shrinkRuns,
-        shrinkCpuSeconds: Math.round((cpuSeconds() - firstViolation!.cpuSeconds) * 100) / 100,
-        isSmall: shrinkCpuSecondsMax > 0,
-        minimal,
-      };
-    },
-  });
+  } as const;
+  const record = (found: Omit<Kill, "seeds" | "cpuSeconds" | "wallSeconds" | "shrinkCpuSeconds" | "isSmall">): void => {
+    const shrinkCpuSeconds = Math.round((cpuSeconds() - firstViolation!.cpuSeconds) * 100) / 100;
+    const kinds = [...new Set(found.kinds)];
+    kill = { ...firstViolation!, ...found, kinds, shrinkCpuSeconds, isSmall: shrinkCpuSecondsMax > 0 };
+  };
+  const scenario = SCENARIOS.find(({ name }) => name === task.scenario);
+  if (scenario?.name !== task.scenario) throw new Error(`there is no scenario ${task.scenario}`);
+  const { runs } = await (scenario === undefined
+    ? runCampaign({
+        ...options,
+        failed: ({ failure: { invariant, witness, seed, faultList, schedule }, faultsBefore, shrinkRuns, minimal }) => {
+          const kinds = schedule.map(({ kind }) => kind);
+          record({ invariant, witness, seed, faults: faultList, kinds, faultsBefore, shrinkRuns, minimal });
+        },
+      })
+    : runScenarioCampaign(scenario, {
+        ...options,
+        failed: ({ scenario: _scenario, atMs: _atMs, faults, ...found }) =>
+          record({
+            ...found,
+            faults: faults.map(({ description }) => description),
+            kinds: faults.map(({ kind }) => kind),
+          }),
+      }));
   return { runs, cpuSeconds: cpuSeconds(), kill };
 }
 

@@ -70,6 +70,9 @@ const CONTROL_SEEDS_MIN = 50;
  */
 const WALL_TO_CPU_TIME_MAX = 8;
 
+/** Most hunts end within a minute. Inlining would cost more in the compiler than it saves in that time. */
+const V8_FLAGS = ["--no-turbo-inlining", "--single-threaded-gc", "--min-semi-space-size=32"];
+
 /** Returns a checksum of a mutant's patches. */
 export function checksumOf({ patches }: Pick<Mutant, "patches">): number {
   return crc32c(new TextEncoder().encode(JSON.stringify(patches)));
@@ -84,7 +87,7 @@ export function faultsOmittedInControl({ revealedBy }: Pick<Mutant, "revealedBy"
 export async function hunt(mutant: Mutant, options: HuntOptions): Promise<HuntResult> {
   const { seed, seconds, shrinkCpuSecondsMax } = options;
   const task = { seed, seeds: 1e9, seconds, without: [], cpuSecondsMax: options.cpuMinutes * 60, shrinkCpuSecondsMax };
-  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, task);
+  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, scenario: mutant.scenario });
   const sources = digestOfSources();
   return { id: mutant.id, patches: checksumOf(mutant), sources, seconds, runs, cpuSeconds, kill, control: null };
 }
@@ -101,7 +104,7 @@ export async function shrinkKill(mutant: Mutant, result: HuntResult, options: Hu
     cpuSecondsMax: cpuMinutes * 60,
     shrinkCpuSecondsMax,
   };
-  const { kill } = await runChild(mutant.patches, task);
+  const { kill } = await runChild(mutant.patches, { ...task, scenario: mutant.scenario });
   if (kill === null)
     throw new Error(`run ${knownKill.seeds} holds now: the sources are other ones than those of the hunt`);
   const { seeds, cpuSeconds, wallSeconds } = knownKill;
@@ -137,7 +140,8 @@ async function runSeeds(
 
 function runChild(patches: readonly Patch[], task: ChildTask): Promise<ChildResult> {
   return withPlanted(patches, async (folder) => {
-    const child = spawn(process.execPath, [await bundle(folder, "sim/src/mutants/child.ts"), JSON.stringify(task)], {
+    const program = await bundle(folder, "sim/src/mutants/child.ts");
+    const child = spawn(process.execPath, [...V8_FLAGS, program, JSON.stringify(task)], {
       cwd: folder,
       stdio: ["ignore", "pipe", "pipe"],
       timeout: ((task.cpuSecondsMax + task.shrinkCpuSecondsMax) * WALL_TO_CPU_TIME_MAX + 60) * 1000,

@@ -17,6 +17,8 @@ export interface Mutant {
    * only a similar bug. The text names the excluded bug, and says why it cannot occur.
    */
   readonly originalBug?: string;
+  /** The scenario whose runs find the bug. By default, the default run does. A scenario has no control run. */
+  readonly scenario?: string;
   readonly patches: readonly Patch[];
   /** Ids of the invariants that should detect the bug. The kill table shows which one did. */
   readonly expects: readonly string[];

@@ -1,12 +1,13 @@
 import { FAULT_KINDS } from "../facts/fault.ts";
-import { INVARIANTS } from "../facts/catalogue.ts";
+import { sentenceOf } from "../scenarios/index.ts";
 import type { Kill } from "./child.ts";
 import { checksumOf, HUNT_SECONDS, type HuntResult } from "./hunt.ts";
 import { type Mutant, rowOf } from "./mutant.ts";
+import { MUTANTS } from "./patches/index.ts";
 import type { Results } from "./results.ts";
 
 /** Number of rows in the kill table. */
-export const ROWS = 71;
+export const ROWS: number = new Set(MUTANTS.map(({ id }) => rowOf(id))).size;
 
 /** The summary that the command prints as its last line. */
 export interface Summary {
@@ -31,7 +32,7 @@ export function missingOf(mutants: readonly Mutant[], results: Results): readonl
   return mutants.map(({ id }) => id).filter((id) => !currentResults.has(id));
 }
 
-const ALL_ROWS = Array.from({ length: ROWS }, (_, index) => index + 1);
+const ALL_ROWS = [...new Set(MUTANTS.map(({ id }) => rowOf(id)))];
 
 /** Summarizes how many of `rows` were killed. The default is all rows of the table. */
 export function summaryOf(mutants: readonly Mutant[], results: Results, rows: readonly number[] = ALL_ROWS): Summary {
@@ -121,7 +122,10 @@ export function tableOf(mutants: readonly Mutant[], results: Results, sources: s
   const currentResults = resultsOf(mutants, results);
   const { killed, survivors } = summaryOf(mutants, results);
   const kills = [...currentResults.values()].flatMap(({ kill }) => (kill === null ? [] : [kill]));
-  const violatedInvariants = [...new Set(kills.map(({ invariant }) => invariant))].sort();
+  const violatedInvariants = mutants.flatMap(({ id, scenario }) => {
+    const invariant = currentResults.get(id)?.kill?.invariant;
+    return invariant === undefined ? [] : [`- **${invariant}**: ${sentenceOf(invariant, scenario)}`];
+  });
   const medianKillSeconds = medianOf(kills.map(({ cpuSeconds }) => cpuSeconds));
   const longestKill = Math.max(0, ...kills.map(({ cpuSeconds }) => cpuSeconds));
   const survived = [...currentResults.values()].filter(({ kill }) => kill === null);
@@ -156,6 +160,6 @@ ${mutants.map((mutant) => lineOf(mutant, currentResults.get(mutant.id))).join("\
 
 ## Violated invariants
 
-${violatedInvariants.map((id) => `- **${id}**: ${INVARIANTS[id]}`).join("\n")}
+${[...new Set(violatedInvariants)].sort().join("\n")}
 `;
 }

@@ -132,7 +132,7 @@ export class NodeReplicas {
  *
  * @param readsAreStale - adds a known bug: the replica answers all reads from its local state.
  */
-function servedOf(replica: Replica, readsAreStale: boolean): ServedReplica {
+export function servedOf(replica: Replica, readsAreStale: boolean): ServedReplica {
   return {
     submit: (...request) => replica.submit(...request),
     read: (level, ...query) => replica.read(readsAreStale ? "stale" : level, ...query),

@@ -1,6 +1,8 @@
 import type { ClientFrame, Dial, ServerFrame } from "@quorate/client";
 import type { PeerMessage, Transport } from "@quorate/log";
-import type { Process } from "../../../sim/src/world/process.ts";
+import type { Process } from "../world/process.ts";
+
+declare function structuredClone<T>(value: T): T;
 
 /** The machine of a node or of a client. */
 export interface End {

@@ -1,12 +1,19 @@
-import { setImmediate } from "node:timers/promises";
-import { drain, PromiseWatch } from "../../../sim/src/run/drain.ts";
-import { VirtualTime } from "../../../sim/src/world/virtual-time.ts";
+import { drain, PromiseWatch } from "../run/drain.ts";
+import { VirtualTime } from "../world/virtual-time.ts";
 
 /** The event loop gets a turn after this many steps, so that the test runner can report. */
 const STEPS_PER_TASK = 2000;
 
+/** Taken before the traps of a run replace it. */
+const { setImmediate } = globalThis as unknown as { setImmediate(this: void, run: () => void): void };
+
+/** Thrown when time reaches its limit. */
+export class TimeLimitError extends Error {}
+
 /** Virtual time that advances whenever no promise callback is pending. */
 export class RunningTime extends VirtualTime {
+  /** Called if a step throws, or at the limit. Time then stands still. A rejection that nobody handles fails a test. */
+  onError: (error: unknown) => void = (error) => void Promise.reject(error as Error);
   readonly #limitMs: number;
   /** Each is called after every step, and returns whether it is done. */
   readonly #checks = new Set<() => boolean>();
@@ -20,7 +27,7 @@ export class RunningTime extends VirtualTime {
 
   override at(atMs: number, run: () => void): void {
     super.at(atMs, run);
-    if (!this.#isRunning) void this.#run();
+    if (!this.#isRunning) this.#run().catch((error: unknown) => this.onError(error));
   }
 
   /** Stops time until the returned function is called. */
@@ -36,7 +43,6 @@ export class RunningTime extends VirtualTime {
     this.#checks.add(check);
   }
 
-  /** An error of a step becomes an unhandled rejection, which fails the test. */
   async #run(): Promise<void> {
     if (this.#freezes > 0) return;
     this.#isRunning = true;
@@ -46,10 +52,10 @@ export class RunningTime extends VirtualTime {
     const promises = new PromiseWatch();
     try {
       for (let steps = 1; this.#freezes === 0 && this.nextMs < Infinity; steps++) {
-        if (this.nextMs > this.#limitMs) throw new Error(`the test still waits after ${this.#limitMs} virtual ms`);
+        if (this.nextMs > this.#limitMs) throw new TimeLimitError(`still waiting after ${this.#limitMs} virtual ms`);
         this.step();
         for (const check of this.#checks) if (check()) this.#checks.delete(check);
-        if (steps % STEPS_PER_TASK === 0) await setImmediate();
+        if (steps % STEPS_PER_TASK === 0) await new Promise<void>((resolve) => setImmediate(resolve));
         if (promises.mayHaveCallbacks) await drain();
         promises.reset();
       }

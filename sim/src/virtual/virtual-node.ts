@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import type { Dial } from "@quorate/client";
 import {
   LOG_LIMITS,
@@ -13,18 +12,20 @@ import {
   type WalLimits,
 } from "@quorate/log";
 import type { Clock, QuorateError } from "@quorate/machine";
-import { createPeerTransportOver, type PeerTransport, type ServedReplica } from "@quorate/net";
+import { createPeerTransportOver, type OpenSocket, type PeerTransport } from "@quorate/net";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { type AssembledNode, assembleNode } from "../../../packages/cluster/src/assemble-node.ts";
-import type { AssembleNodeOptions, NodeHooks } from "../../../packages/cluster/src/node-options.ts";
-import { keyedSeed, Purpose } from "../../../sim/src/facts/keyed-random.ts";
-import { FaultyDisk } from "../../../sim/src/world/faulty-disk.ts";
-import { MachineClocks } from "../../../sim/src/world/machine-clocks.ts";
-import { Process } from "../../../sim/src/world/process.ts";
-import type { ListeningSide } from "../../../sim/src/world/socket-pair.ts";
-import type { End } from "./traffic.ts";
-import type { VirtualWorld } from "./virtual-world.ts";
+import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
+import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
+import { type DiskWorld, FaultyDisk } from "../world/faulty-disk.ts";
+import { MachineClocks } from "../world/machine-clocks.ts";
+import { servedOf } from "../world/node-replicas.ts";
+import type { SimulatedNetwork } from "../world/network.ts";
+import { Process } from "../world/process.ts";
+import type { ListeningSide } from "../world/socket-pair.ts";
+import type { End, Traffic } from "./traffic.ts";
+
+type AssembleNodeOptions = Parameters<typeof assembleNode>[0];
 
 /** Filling files of the default size with zeros would take most of a test's time. */
 const SMALL_FILES = {
@@ -34,6 +35,16 @@ const SMALL_FILES = {
   commandBytesMax: 64 * 1024,
   batchCommandsMax: 512,
 };
+
+/** The parts of `VirtualWorld` that a node uses. */
+interface NodeWorld extends DiskWorld {
+  readonly network: SimulatedNetwork;
+  readonly traffic: Traffic;
+  readonly nodes: Map<string, VirtualNode>;
+  nextAddress(): number;
+  createDial(from: End, process: Process, cluster: string): Dial;
+  createSocketOpener(from: End, process: Process): OpenSocket;
+}
 
 /** Any options of `assembleNode`, and two shorthands for `hostLimits`. */
 export interface NodeOptions extends Partial<Omit<AssembleNodeOptions, "hooks">> {
@@ -76,13 +87,13 @@ export class VirtualNode implements End {
   /** `stop()` and `resume()` pause it. Null while the node is down. */
   process: Process | null = null;
   #running: { readonly node: AssembledNode; readonly transport: PeerTransport } | null = null;
-  readonly #world: VirtualWorld;
+  readonly #world: NodeWorld;
   readonly #cluster: string;
   readonly #sources: NodeOptionsSource[];
   #savedAddresses: readonly NodeAddress[] = [];
   #starts = 0;
 
-  constructor(world: VirtualWorld, cluster: string, id: number, sources: readonly NodeOptionsSource[]) {
+  constructor(world: NodeWorld, cluster: string, id: number, sources: readonly NodeOptionsSource[]) {
     this.#world = world;
     this.#cluster = cluster;
     this.#sources = [...sources];
@@ -99,7 +110,7 @@ export class VirtualNode implements End {
   }
 
   get assembled(): AssembledNode {
-    assert.ok(this.#running !== null, `node ${this.id} is down`);
+    if (this.#running === null) throw new Error(`node ${this.id} is down`);
     return this.#running.node;
   }
 
@@ -112,7 +123,7 @@ export class VirtualNode implements End {
 
   /** Starts a process, and resolves once it serves. `changes` apply to later starts too. */
   start(changes: NodeOptionsSource = {}): Promise<void> {
-    assert.ok(!this.isUp, `node ${this.id} is up already`);
+    if (this.isUp) throw new Error(`node ${this.id} is up already`);
     this.#sources.push(changes);
     this.#starts += 1;
     this.#world.network.setPowerLost(this.address, false);
@@ -230,7 +241,7 @@ export class VirtualNode implements End {
       ...options,
       hooks: {
         beforeOpen: (replicaOptions) => replicaOptions,
-        serve: servedOf,
+        serve: (replica) => servedOf(replica, false),
         onFailed: (error) => this.failures.push(error),
         onGroupFailed: (error) => this.failures.push(error),
         onError: (error) => this.errors.push(error),
@@ -241,17 +252,4 @@ export class VirtualNode implements End {
     });
     return { node, transport };
   }
-}
-
-/** The node copies the fields of the result, which would lose the methods of a class. */
-function servedOf(replica: Replica): ServedReplica {
-  return {
-    submit: replica.submit.bind(replica),
-    read: replica.read.bind(replica),
-    watch: replica.watch.bind(replica),
-    snapshot: replica.snapshot.bind(replica),
-    activate: replica.activate.bind(replica),
-    status: replica.state.bind(replica),
-    followLeader: replica.followLeader.bind(replica),
-  };
 }

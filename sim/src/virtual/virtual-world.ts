@@ -1,17 +1,15 @@
-import assert from "node:assert/strict";
 import type { Dial } from "@quorate/client";
 import { dialOver, NET_LIMITS, type OpenSocket } from "@quorate/net";
 import { connectFrom, type ConnectOptions, type Quorate } from "@quorate/sdk";
-import { PEER_PATH } from "../../../packages/net/src/peers/peer-transport.ts";
-import { Coverage } from "../../../sim/src/facts/coverage.ts";
-import { keyedSeed, Purpose } from "../../../sim/src/facts/keyed-random.ts";
-import { IgnoringObserver } from "../../../sim/src/facts/observer.ts";
-import { MachineClocks } from "../../../sim/src/world/machine-clocks.ts";
-import { SimulatedNetwork } from "../../../sim/src/world/network.ts";
-import { Process } from "../../../sim/src/world/process.ts";
-import { RollingHash } from "../../../sim/src/world/rolling-hash.ts";
-import { dialSimulated } from "../../../sim/src/world/socket-pair.ts";
-import { RunningTime } from "./running-time.ts";
+import { Coverage } from "../facts/coverage.ts";
+import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
+import { IgnoringObserver } from "../facts/observer.ts";
+import { MachineClocks } from "../world/machine-clocks.ts";
+import { SimulatedNetwork } from "../world/network.ts";
+import { Process } from "../world/process.ts";
+import { RollingHash } from "../world/rolling-hash.ts";
+import { dialSimulated } from "../world/socket-pair.ts";
+import { RunningTime, TimeLimitError } from "./running-time.ts";
 import { type End, type Interception, type Packet, Traffic } from "./traffic.ts";
 import type { VirtualNode } from "./virtual-node.ts";
 
@@ -30,6 +28,10 @@ export interface VirtualClient extends Quorate, End {
   readonly process: Process;
 }
 
+interface LinkOptions {
+  readonly isOneWay?: boolean;
+}
+
 type Ends = End | readonly End[];
 
 /** The time and the network that clusters and clients share. */
@@ -37,12 +39,12 @@ export class VirtualWorld {
   readonly seed: number;
   readonly time: RunningTime;
   readonly network: SimulatedNetwork;
-  readonly traffic = new Traffic();
-  readonly hash = new RollingHash();
-  readonly observer = new IgnoringObserver();
-  readonly coverage = new Coverage();
+  readonly traffic: Traffic = new Traffic();
+  readonly hash: RollingHash = new RollingHash();
+  readonly observer: IgnoringObserver = new IgnoringObserver();
+  readonly coverage: Coverage = new Coverage();
   /** The nodes of all clusters, by endpoint. */
-  readonly nodes = new Map<string, VirtualNode>();
+  readonly nodes: Map<string, VirtualNode> = new Map();
   readonly #clients: End[] = [];
   #lastAddress = 0;
 
@@ -67,7 +69,7 @@ export class VirtualWorld {
   async until<T>(condition: () => T | Promise<T>, timeoutMs = 60_000): Promise<NonNullable<Exclude<T, false>>> {
     const endMs = this.nowMs + timeoutMs;
     const first = condition();
-    let result = first instanceof Promise ? await first : first;
+    let result: T = first instanceof Promise ? await first : first;
     if (first instanceof Promise) {
       while (!result && this.nowMs < endMs) result = await this.sleep(20).then(condition);
     } else if (!result) {
@@ -80,7 +82,7 @@ export class VirtualWorld {
         }),
       );
     }
-    assert.ok(result, `not true within ${timeoutMs} virtual ms: ${String(condition)}`);
+    if (!result) throw new TimeLimitError(`not true within ${timeoutMs} virtual ms: ${String(condition)}`);
     return result as NonNullable<Exclude<T, false>>;
   }
 
@@ -95,7 +97,7 @@ export class VirtualWorld {
   }
 
   /** Cuts the links between two sets of machines until the returned function is called. */
-  cut(one: Ends, other: Ends, { isOneWay = false } = {}): () => void {
+  cut(one: Ends, other: Ends, { isOneWay = false }: LinkOptions = {}): () => void {
     return changeLinks(one, other, isOneWay, (from, to) => this.network.cut(from, to));
   }
 
@@ -107,7 +109,7 @@ export class VirtualWorld {
   }
 
   /** Adds `ms` to each direction of the links between two sets of machines. A link takes 0.1 to 1 ms by itself. */
-  delay(one: Ends, other: Ends, ms: number, { isOneWay = false } = {}): () => void {
+  delay(one: Ends, other: Ends, ms: number, { isOneWay = false }: LinkOptions = {}): () => void {
     return changeLinks(one, other, isOneWay, (from, to) => this.network.addLatency(from, to, ms));
   }
 
@@ -153,7 +155,7 @@ export class VirtualWorld {
     return (url, events) => {
       const node = this.nodes.get(url.slice(0, url.lastIndexOf("/")));
       const to = node?.address ?? 0;
-      const isPeer = url.endsWith(PEER_PATH);
+      const isPeer = url.endsWith("/peer");
       const frameBytesMax = isPeer ? NET_LIMITS.peerFrameBytesMax : NET_LIMITS.clientFrameBytesMax;
       return dialSimulated(
         {
@@ -177,12 +179,17 @@ export class VirtualWorld {
   /** Stops time for good. Throws if a node has a failure that the test has not taken. */
   close(): void {
     this.time.freeze();
-    const failures = [...this.nodes.values()].flatMap((node) => node.failures.splice(0));
-    assert.ifError(failures[0]);
+    const [failure] = [...this.nodes.values()].flatMap((node) => node.failures.splice(0));
+    if (failure !== undefined) throw failure;
   }
 }
 
-function changeLinks(one: Ends, other: Ends, isOneWay: boolean, change: (from: number, to: number) => () => void) {
+function changeLinks(
+  one: Ends,
+  other: Ends,
+  isOneWay: boolean,
+  change: (from: number, to: number) => () => void,
+): () => void {
   const undos = [one]
     .flat()
     .flatMap(({ address: from }) =>

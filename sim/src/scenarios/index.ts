@@ -1,0 +1,11 @@
+import { INVARIANTS } from "../facts/catalogue.ts";
+import { counters } from "./counters/scenario.ts";
+import type { Scenario } from "./scenario.ts";
+
+export const SCENARIOS: readonly Scenario[] = [counters];
+
+/** Returns the sentence of an invariant of the default run, or of a scenario. */
+export function sentenceOf(invariant: string, scenario?: string): string | undefined {
+  const own = SCENARIOS.find(({ name }) => name === scenario)?.invariants ?? {};
+  return own[invariant] ?? (INVARIANTS as Readonly<Record<string, string>>)[invariant];
+}
