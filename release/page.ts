@@ -19,7 +19,12 @@ export async function buildPage(): Promise<void> {
     minify: true,
     legalComments: "none",
   });
-  const style = read(join(root, "node_modules/uplot/dist/uPlot.min.css")) + read(join(source, "style.css"));
+  const sheets = [
+    join(root, "node_modules/uplot/dist/uPlot.min.css"),
+    join(source, "style.css"),
+    join(source, "sites.css"),
+  ];
+  const style = sheets.map(read).join("");
   const { code } = await transform(style, { loader: "css", minify: true });
   const licence = read(join(root, "node_modules/uplot/LICENSE"));
   const parts: Readonly<Record<string, string>> = {

@@ -1,6 +1,7 @@
 import { type Command, Option } from "commander";
 
 import { describeThrown, QuorateError } from "@quorate/machine";
+import { type LinkShapes, shapeLinks } from "@quorate/net/node";
 import {
   createEventLog,
   createNode,
@@ -48,6 +49,9 @@ interface ServeOptions {
  * that the parent prints their errors and stops them.
  */
 export const STOPPED_BY_PARENT_VARIABLE = "QUORATE_STOPPED_BY_PARENT";
+
+/** Environment variable in which `quorate up` passes the first `LinkShapes` of a replica, as JSON. */
+export const LINKS_VARIABLE = "QUORATE_UP_LINKS";
 
 /**
  * Whether a parent process prints the errors of this replica and stops it. An IPC channel alone
@@ -199,7 +203,9 @@ async function serve(options: ServeOptions): Promise<void> {
   if (isStoppedByParent) {
     // Ignore Ctrl-C: at a terminal, the parent gets it too, and then stops its replicas.
     process.on("SIGINT", () => {});
+    shapeLinks(JSON.parse(process.env[LINKS_VARIABLE] ?? "{}") as LinkShapes);
     process.on("message", (message) => {
+      if (typeof message === "object") shapeLinks(message as LinkShapes);
       if (message === "stop") void stop(0);
       if (message === "cut-off" || message === "reconnect") node?.cutOff(message === "cut-off");
     });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { isNodeOrigin } from "@quorate/net/node";
-import type { ReplicaState } from "./up-replica.ts";
+import type { UpCluster } from "./up-cluster.ts";
 
 /** Options of {@link serveControl}. */
 export interface ControlOptions {
@@ -12,17 +12,14 @@ export interface ControlOptions {
    * send requests.
    */
   readonly endpoints: readonly string[];
-  /** Returns the state of each replica, by node id. */
-  readonly states: () => Readonly<Record<number, ReplicaState>>;
-  /** Performs an action on a replica. Returns why the action failed; empty if it succeeded. */
-  readonly act: (action: string, node: number) => string;
+  readonly cluster: () => Pick<UpCluster, "replicas" | "sites" | "act">;
 }
 
 /**
  * Starts the HTTP server behind the buttons of the live page that kill, freeze, cut off or restart
  * a replica. Returns the URL of this server, which listens on a free port of the loopback
- * interface. A GET request returns the states of all replicas. A POST request to `URL/ACTION/NODE`
- * performs an action.
+ * interface. A GET request returns the states of all replicas, or at `URL/sites` the `LiveSites`. A
+ * POST request to `URL/ACTION/TARGET` performs an action (see `UpCluster.act`).
  *
  * Two things keep other web sites out. The URL contains a secret, which the nodes send only to
  * clients that may do everything. And the `Origin` header must name the live page of a replica.
@@ -46,10 +43,14 @@ function reply(options: ControlOptions, base: string, request: IncomingMessage, 
     return send(403, { error: "only the live page of these replicas may do this" });
   }
   response.setHeader("access-control-allow-origin", origin);
+  const cluster = options.cluster();
+  const [, action = "", target = ""] = path.slice(base.length).split("/");
   if (request.method === "POST") {
-    const [, action = "", node = ""] = path.slice(base.length).split("/");
-    const error = options.act(action, Number(node));
+    const error = cluster.act(action, target);
     if (error !== "") return send(400, { error });
   }
-  send(200, options.states());
+  send(
+    200,
+    action === "sites" ? cluster.sites : Object.fromEntries(cluster.replicas.map(({ id, state }) => [id, state])),
+  );
 }

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import type { LinkShapes } from "@quorate/net/node";
 import { packageFile } from "@quorate/server/package-file";
-import { STOPPED_BY_PARENT_VARIABLE } from "./serve.ts";
+import { LINKS_VARIABLE, STOPPED_BY_PARENT_VARIABLE } from "./serve.ts";
 
 const COMMAND_FILE = packageFile("bin/quorate.js");
 /** Milliseconds after which a replica that does not stop is killed. */
@@ -14,10 +15,13 @@ export interface UpReplicaOptions {
   readonly id: number;
   /** Where the replica listens, as `host:port`. */
   readonly address: string;
+  readonly site: string | undefined;
   readonly data: string;
   /** The arguments of `quorate serve`. */
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
+  /** Returns the present links to the nodes of other sites. */
+  readonly links: () => LinkShapes;
   /** Called when the process has ended, for whatever reason. */
   onEnded(replica: UpReplica, code: number | null, signal: string | null): void;
 }
@@ -26,6 +30,7 @@ export interface UpReplicaOptions {
 export class UpReplica {
   readonly id: number;
   readonly endpoint: string;
+  readonly site: string | undefined;
   readonly data: string;
   readonly args: readonly string[];
   readonly #options: UpReplicaOptions;
@@ -42,6 +47,7 @@ export class UpReplica {
   constructor(options: UpReplicaOptions) {
     this.id = options.id;
     this.endpoint = `ws://${options.address}`;
+    this.site = options.site;
     this.data = options.data;
     this.args = options.args;
     this.#options = options;
@@ -49,10 +55,10 @@ export class UpReplica {
   }
 
   #spawn(): ChildProcess {
-    const { args, env, onEnded } = this.#options;
+    const { args, env, links, onEnded } = this.#options;
     const child = spawn(process.execPath, [...process.execArgv, COMMAND_FILE, "serve", ...args], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
-      env: { ...process.env, ...env, [STOPPED_BY_PARENT_VARIABLE]: "1" },
+      env: { ...process.env, ...env, [STOPPED_BY_PARENT_VARIABLE]: "1", [LINKS_VARIABLE]: JSON.stringify(links()) },
     });
     child.on("exit", (code, signal) => {
       this.state = "ended";
@@ -80,6 +86,12 @@ export class UpReplica {
     else if (action === "reconnect" && state === "cut-off" && child.send(action)) this.state = "runs";
     else return `node ${this.id} ${state === "runs" ? "runs" : `is ${state}`}: "${action}" is not possible`;
     return "";
+  }
+
+  /** Tells the process that a link was cut or mended. */
+  updateLinks(): void {
+    // If the process has just ended, the message fails, and the next process gets the links at its start.
+    if (this.process.connected) this.process.send(this.#options.links(), () => undefined);
   }
 
   /** Asks the process to stop, and kills it if it still runs after `STOP_TIMEOUT_MS`. */

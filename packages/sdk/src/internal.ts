@@ -14,6 +14,7 @@ export {
   type LiveLock,
   type LiveReplica,
   type LiveSession,
+  type LiveSites,
   type LiveSlot,
   type LiveTables,
 } from "./live-data.ts";

@@ -22,6 +22,15 @@ export interface LiveData {
   readonly replicas: readonly LiveReplica[];
 }
 
+/** What `quorate up --sites` tells the live page, at the path `/sites` below `LiveData.control`. */
+export interface LiveSites {
+  readonly rttMs: number;
+  /** The state of the arbiter's process; null if there is no arbiter. */
+  readonly arbiter: string | null;
+  /** The two sites of each link that is cut. The arbiter counts as the site `arbiter`. */
+  readonly cuts: readonly (readonly string[])[];
+}
+
 /** A replica on one node. */
 export interface LiveReplica {
   readonly group: number;

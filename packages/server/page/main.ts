@@ -6,6 +6,9 @@ import { NodesPanel } from "./nodes-panel.ts";
 import { ObservedCluster, readNode } from "./observed.ts";
 import { Plot } from "./plot.ts";
 import { Rates } from "./rates.ts";
+import { SiteReader } from "./site-reader.ts";
+import { SitesPanel } from "./sites-panel.ts";
+import { judgeSites } from "./sites-verdict.ts";
 import { judge } from "./verdict.ts";
 
 /** Milliseconds between two updates of the page. */
@@ -77,7 +80,7 @@ async function connectToNode(): Promise<{ readonly quorate: Quorate; readonly cl
 }
 
 function showVerdict(cluster: ObservedCluster): void {
-  const { mood, sentence, advice, problems } = judge(cluster);
+  const { mood, sentence, advice, problems } = judgeSites(judge(cluster), cluster, siteReader.status);
   byId("verdict").parentElement!.dataset["mood"] = mood;
   setText(byId("verdict"), sentence);
   setText(byId("advice"), advice);
@@ -137,6 +140,8 @@ const nodesPanel = new NodesPanel((action, node) => {
     await quorate.client.changeMembers(leader.endpoint, { action: "transfer", node, force: false });
   });
 });
+const siteReader = new SiteReader(quorate, cluster);
+const sitesPanel = new SitesPanel((action, target) => void attempt(() => cluster.control(action, target)));
 const groupsPanel = new GroupsPanel();
 const rates = new Rates(
   new Plot("rate-plot", "", ["--accent"]),
@@ -148,7 +153,9 @@ for (let update = 0; ; update++) {
   if (document.hidden) cluster.pause();
   else {
     cluster.refresh();
+    siteReader.refresh();
     showVerdict(cluster);
+    sitesPanel.show(cluster, siteReader.status);
     nodesPanel.show(cluster);
     groupsPanel.show(cluster);
     showData(cluster);

@@ -1,4 +1,11 @@
-import { LIVE_PATH, type LiveData, type LiveReplica, type LiveSlot, type LiveTables } from "@quorate/sdk";
+import {
+  LIVE_PATH,
+  type LiveData,
+  type LiveReplica,
+  type LiveSites,
+  type LiveSlot,
+  type LiveTables,
+} from "@quorate/sdk";
 import type { ReplicaReport } from "@quorate/sdk/browser";
 
 /** What this page knows about one node. */
@@ -51,6 +58,9 @@ export class ObservedCluster {
    * control the processes.
    */
   processes: Readonly<Record<number, ProcessState>> | null = null;
+  /** Null unless `quorate up --sites` started the cluster. */
+  upSites: LiveSites | null = null;
+  #hasSites = false;
   #controlUrl = "";
   /**
    * When the next request to each node is due, by node id. Infinity while a request is under way.
@@ -73,6 +83,11 @@ export class ObservedCluster {
     // yet. The successor has the higher round.
     leaders.sort((one, other) => Number(other.report!.round) - Number(one.report!.round));
     return leaders[0] ?? null;
+  }
+
+  /** Whether a node has ever reported a site. */
+  get hasSites(): boolean {
+    return this.#hasSites;
   }
 
   /**
@@ -122,6 +137,7 @@ export class ObservedCluster {
     if (control !== "") this.#controlUrl = control;
     const node = this.#findOrAddNode(report.node, endpoint);
     node.report = report;
+    this.#hasSites ||= report.site !== undefined;
     node.heardMs = performance.now();
     node.slots = new Map(slots.map((slot) => [slot.slot, slot]));
     node.slotLast = slots.at(-1)?.slot ?? 0;
@@ -147,16 +163,19 @@ export class ObservedCluster {
     // `quorate up` serves this URL. The request fails if `quorate up` has ended, even if its nodes
     // still run.
     try {
-      const response = await fetch(this.#controlUrl, { signal: AbortSignal.timeout(SILENT_AFTER_MS) });
-      this.processes = (await response.json()) as Readonly<Record<number, ProcessState>>;
+      const read = async (path: string): Promise<unknown> =>
+        (await fetch(this.#controlUrl + path, { signal: AbortSignal.timeout(SILENT_AFTER_MS) })).json();
+      this.processes = (await read("")) as Readonly<Record<number, ProcessState>>;
+      if (this.hasSites) this.upSites = (await read("/sites")) as LiveSites;
     } catch {
       this.processes = null;
+      this.upSites = null;
     }
   }
 
-  /** Asks `quorate up` to perform an action, such as `kill` or `restart`, on a node's process. */
-  async control(action: string, node: number): Promise<void> {
-    const response = await fetch(`${this.#controlUrl}/${action}/${node}`, { method: "POST" });
+  /** Asks `quorate up` to perform an action, such as `kill` or `restart`, on a node, a site or a link. */
+  async control(action: string, target: number | string): Promise<void> {
+    const response = await fetch(`${this.#controlUrl}/${action}/${target}`, { method: "POST" });
     if (!response.ok) throw new Error(((await response.json()) as { error: string }).error);
   }
 }

@@ -1,5 +1,6 @@
 import type { Dial } from "@quorate/client";
 import { dialOver, type DialWebSocketOptions } from "../dial-websocket.ts";
+import { withShapes } from "./shaped-links.ts";
 import { nodeSocket } from "./socket.ts";
 import type { NodeTls } from "./tls.ts";
 
@@ -23,6 +24,8 @@ export function dialWebSocket(options: DialNodeOptions): Dial {
   // No time limit for connecting: `dialOver` limits the whole time until the hello.
   return dialOver({
     ...rest,
-    openSocket: nodeSocket({ frameBytesMax, connectMs: 0, skipsMasking: false, tls, certificateProves: "address" }),
+    openSocket: withShapes(
+      nodeSocket({ frameBytesMax, connectMs: 0, skipsMasking: false, tls, certificateProves: "address" }),
+    ),
   });
 }

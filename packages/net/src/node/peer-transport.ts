@@ -2,6 +2,7 @@ import { NET_LIMITS } from "../limits.ts";
 import { createPeerTransportOver, type PeerTransport, type PeerTransportOptions } from "../peers/peer-transport.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
 import { NameLookups } from "./name-lookups.ts";
+import { withShapes } from "./shaped-links.ts";
 import { nodeSocket } from "./socket.ts";
 import type { NodeTls } from "./tls.ts";
 
@@ -33,14 +34,16 @@ export interface NodePeerTransport extends PeerTransport {
 export function createPeerTransport({ tls, ...options }: NodePeerTransportOptions): NodePeerTransport {
   const { peerFrameBytesMax, helloMs } = { ...NET_LIMITS, ...options.limits };
   const names = new NameLookups(options.clock);
-  const openSocket = nodeSocket({
-    lookup: names.lookup,
-    frameBytesMax: peerFrameBytesMax,
-    connectMs: helloMs,
-    skipsMasking: true,
-    tls: tls ?? null,
-    certificateProves: tls === undefined ? "address" : "node",
-  });
+  const openSocket = withShapes(
+    nodeSocket({
+      lookup: names.lookup,
+      frameBytesMax: peerFrameBytesMax,
+      connectMs: helloMs,
+      skipsMasking: true,
+      tls: tls ?? null,
+      certificateProves: tls === undefined ? "address" : "node",
+    }),
+  );
   const sockets = new Set<Socket>();
   let isCutOff = false;
   const openTracked = (events: SocketEvents, make: (events: SocketEvents) => Socket): Socket => {

@@ -1,0 +1,75 @@
+import { setTimeout as delay } from "node:timers/promises";
+
+import { type Command, InvalidArgumentError } from "commander";
+
+import { catalogMachine, type SiteSettings } from "@quorate/catalog";
+import { changeSiteSettings } from "@quorate/cluster";
+import { nameNodes, QuorateError } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import { parseDurationMs } from "./options.ts";
+import { leadersOption, replicasOption } from "./site-options.ts";
+import type { UpCluster } from "./up-cluster.ts";
+import { parseSiteSizes, type SiteSizes } from "./up-layout.ts";
+import { STALL_TIMEOUT_MS } from "./up-ready.ts";
+
+/** The options of `quorate up` for sites. */
+export interface UpSiteOptions extends SiteSettings {
+  readonly sites?: SiteSizes | undefined;
+  readonly rtt?: number | undefined;
+}
+
+/** With the default of five minutes, nothing would move during the first minute after each restart. */
+export const SITE_ARGUMENTS: readonly string[] = ["--repair-after", "30s"];
+
+/** The default election timeout does not suit longer round trips. */
+const RTT_MS_MAX = 200;
+const POLL_MS = 100;
+const LIMIT = { timeoutMs: STALL_TIMEOUT_MS };
+
+/** Adds the options in {@link UpSiteOptions}. */
+export function addSiteOptions(command: Command): Command {
+  return command
+    .option("--sites <list>", "run these sites instead of three nodes, such as east=2,west=2,north=1", parseSiteSizes)
+    .option("--rtt <duration>", "delay the links between sites to this round-trip time, such as 80ms", parseRtt)
+    .addOption(replicasOption())
+    .addOption(leadersOption());
+}
+
+function parseRtt(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms > RTT_MS_MAX) throw new InvalidArgumentError(`it must be at most ${RTT_MS_MAX}ms`);
+  return ms;
+}
+
+/** @throws QuorateError `BAD_OPTION` for options that do not fit together. */
+export function checkSiteOptions(options: UpSiteOptions): void {
+  const { sites, leaders = [] } = options;
+  const refuse = (why: string): never => {
+    throw new QuorateError("BAD_OPTION", "not-applied", why);
+  };
+  for (const name of ["rtt", "replicas", "leaders"] as const)
+    if (sites === undefined && options[name] !== undefined)
+      refuse(`--${name} needs --sites, as in --sites east=2,west=2,north=1`);
+  for (const site of leaders) if (!sites!.has(site)) refuse(`--sites has no site ${site}`);
+}
+
+/** Returns the name of a folder that no other layout uses; empty without sites. */
+export function folderOfSites({ sites = new Map() }: UpSiteOptions): string {
+  return [...sites].map(([site, size]) => `${site}=${size}`).join(",");
+}
+
+/** Waits until all nodes have registered their sites, and then stores the settings in the options. */
+export async function setUpSites(quorate: Quorate, cluster: UpCluster, options: UpSiteOptions): Promise<void> {
+  for (const endMs = performance.now() + STALL_TIMEOUT_MS; ; await delay(POLL_MS)) {
+    const { nodes } = await quorate.machine(catalogMachine).read("without-groups", LIMIT);
+    const missing = cluster.replicas.filter(
+      ({ id, site }) => !nodes.some((each) => each.node === id && each.site === site),
+    );
+    if (missing.length === 0) break;
+    if (performance.now() > endMs)
+      throw new QuorateError("DEADLINE", "not-applied", `${nameNodes(missing.map(({ id }) => id))} registered no site`);
+  }
+  const { replicas, leaders } = options;
+  const change = { ...(replicas === undefined ? {} : { replicas }), ...(leaders === undefined ? {} : { leaders }) };
+  if (Object.keys(change).length > 0) await changeSiteSettings(quorate, change, LIMIT);
+}

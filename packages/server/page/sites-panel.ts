@@ -1,0 +1,179 @@
+import { describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
+import { byId, element, setChildren, setText } from "./dom.ts";
+import type { ObservedCluster } from "./observed.ts";
+import { isLost, isWorking } from "./sites-verdict.ts";
+
+/** The name by which `quorate up` knows the arbiter. */
+const ARBITER = "arbiter";
+
+/** Lets `quorate up` perform an action on a site, or on the link between two. */
+type Control = (action: string, target: string) => void;
+
+/** What a card or a link shows. Its element stays the same, so that buttons keep the focus. */
+interface Shown {
+  readonly mood: "" | "good" | "bad";
+  readonly state: string;
+  /** Null if the page cannot control the processes. */
+  readonly button: readonly [action: string, label: string] | null;
+}
+
+interface Card extends Shown {
+  readonly name: string;
+  readonly nodes: readonly (readonly [node: number, state: "leads" | "works" | "down"])[];
+  readonly facts: readonly string[];
+}
+
+interface Link extends Shown {
+  /** The indexes of the two cards. */
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Shows a card for each site, and below them a line for each link. */
+export class SitesPanel {
+  readonly #control: Control;
+
+  constructor(control: Control) {
+    this.#control = control;
+  }
+
+  show(cluster: ObservedCluster, status: SiteStatus | null): void {
+    byId("sites-section").hidden = status === null || status.sites.length === 0;
+    if (status === null) return;
+    // `quorate up` numbers the nodes in the order in which the user has named the sites.
+    const sites = status.sites.toSorted((one, other) => one.nodes[0]! - other.nodes[0]!);
+    const cards = [...sites.map((site) => cardOf(cluster, status, site)), ...arbiterCards(cluster)];
+    const names = cards.map(({ name }) => name);
+    const links = linksOf(cluster, status, names);
+    const grid = byId("sites");
+    grid.style.setProperty("--sites", `${names.length}`);
+    setChildren(grid, names, () => [
+      ...names.map((name) => this.#createCard(name)),
+      ...placeLinks(links).map(([link, row]) => this.#createLink(link, row, names)),
+    ]);
+    for (const [index, shown] of [...cards, ...links].entries()) update(grid.children[index] as HTMLElement, shown);
+    for (const [index, card] of cards.entries()) showCard(grid.children[index] as HTMLElement, card);
+    setText(byId("sites-settings"), describeSettings(status));
+  }
+
+  #createCard(name: string): HTMLElement {
+    const heading = element("div", { class: "who" }, element("h3", {}, name), element("span", { class: "state" }));
+    const footer = element("div", { class: "line" }, element("span", { class: "chips" }), this.#createButton(name));
+    return element("article", { class: "site", "data-site": name }, heading, element("ul"), footer);
+  }
+
+  #createLink({ from, to }: Link, row: number, names: readonly string[]): HTMLElement {
+    const target = `${names[from]},${names[to]}`;
+    const ends = element("span", { class: "ends" }, `${names[from]} – ${names[to]}`);
+    const label = element(
+      "div",
+      { class: "actions" },
+      ends,
+      element("span", { class: "state" }),
+      this.#createButton(target),
+    );
+    const link = element("div", { class: "link", "data-link": target }, label);
+    for (const [name, value] of Object.entries({ from, to, row })) link.style.setProperty(`--${name}`, `${value}`);
+    return link;
+  }
+
+  #createButton(target: string): HTMLElement {
+    const button = element("button", { "data-target": target.replace(",", " to ") });
+    button.addEventListener("click", () => this.#control(button.dataset["action"]!, target));
+    return button;
+  }
+}
+
+function update(target: HTMLElement, { mood, state, button: wanted }: Shown): void {
+  target.dataset["mood"] = mood;
+  setText(target.querySelector(".state")!, state);
+  const button = target.querySelector("button")!;
+  button.hidden = wanted === null;
+  if (wanted === null) return;
+  button.dataset["action"] = wanted[0];
+  button.ariaLabel = `${wanted[1]}: ${button.dataset["target"]}`;
+  setText(button, wanted[1]);
+}
+
+function showCard(target: HTMLElement, { nodes, facts }: Card): void {
+  setChildren(target.querySelector("ul")!, facts, () => facts.map((fact) => element("li", {}, fact)));
+  setChildren(target.querySelector(".chips")!, nodes, () =>
+    nodes.map(([node, state]) => {
+      const title = `Node ${node} ${state === "down" ? "is down" : state}`;
+      return element("span", { class: `chip ${state}`, "data-leader": `${((node - 1) % 5) + 1}`, title }, `${node}`);
+    }),
+  );
+}
+
+function cardOf(cluster: ObservedCluster, status: SiteStatus, site: SiteState): Card {
+  const { name, nodes, leads, ifLost } = site;
+  const { processes, leader } = cluster;
+  const isDown = isLost(cluster, site);
+  const isKilled = nodes.every((node) => processes?.[node] === "ended");
+  const leadsMain = !isDown && nodes.includes(leader?.id ?? 0);
+  const groups = status.groups > 1 ? [`Leads ${leads} of ${status.groups} groups.`] : [];
+  return {
+    name,
+    mood: isDown ? "bad" : leadsMain ? "good" : "",
+    state: isDown ? "is lost" : leadsMain ? "leads" : "works",
+    nodes: nodes.map((node) => [
+      node,
+      !isWorking(cluster, site, node) ? "down" : node === leader?.id ? "leads" : "works",
+    ]),
+    facts: isDown ? ["No node answers."] : [...groups, `If it is lost, ${describeLoss(ifLost, status.groups)}.`],
+    button: processes === null ? null : isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill the site"],
+  };
+}
+
+function arbiterCards({ upSites }: ObservedCluster): readonly Card[] {
+  if (upSites === null || upSites.arbiter === null) return [];
+  const isKilled = upSites.arbiter === "ended";
+  return [
+    {
+      name: ARBITER,
+      mood: isKilled ? "bad" : "",
+      state: isKilled ? "is dead" : "works",
+      nodes: [],
+      facts: ["Keeps no data. It decides which site may go on alone."],
+      button: isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill"],
+    },
+  ];
+}
+
+/** Returns a link for each pair of cards, those between neighbours first. */
+function linksOf({ upSites }: ObservedCluster, status: SiteStatus, names: readonly string[]): readonly Link[] {
+  const pairs = names.flatMap((_, from) => names.slice(from + 1).map((__, step) => ({ from, to: from + step + 1 })));
+  return pairs
+    .sort((one, other) => one.to - one.from - (other.to - other.from))
+    .map(({ from, to }) => {
+      const joins = (sites: readonly string[]): boolean => sites.includes(names[from]!) && sites.includes(names[to]!);
+      const isCut = upSites?.cuts.some(joins) ?? false;
+      // No node measures its link to the arbiter.
+      const { rttMs } = status.links.find(({ sites }) => joins(sites)) ?? { rttMs: upSites?.rttMs ?? null };
+      return {
+        from,
+        to,
+        mood: isCut || rttMs === null ? "bad" : "",
+        state: isCut ? "is cut" : rttMs === null ? "no answer" : `${Math.round(rttMs)} ms`,
+        button: upSites === null ? null : isCut ? ["mend", "Mend"] : ["cut", "Cut"],
+      };
+    });
+}
+
+/** Gives each link the first row in which it overlaps no other. */
+function placeLinks(links: readonly Link[]): readonly (readonly [Link, number])[] {
+  const placed: [Link, number][] = [];
+  for (const link of links) {
+    const overlapping = placed.filter(([other]) => other.from < link.to && link.from < other.to);
+    placed.push([link, Math.max(-1, ...overlapping.map(([, row]) => row)) + 1]);
+  }
+  return placed;
+}
+
+function describeSettings({ settings: { replicas, leaders }, groups }: SiteStatus): string {
+  const parts = [
+    groups > 1 ? `${replicas} replicas` : "",
+    leaders.length > 0 ? `leaders in ${leaders.join(" or ")}` : "",
+  ];
+  return parts.filter((part) => part !== "").join(" · ");
+}
