@@ -48,7 +48,7 @@ export class Judge implements DiskReader {
   /** The records of the sync that is being reported. */
   #synced: readonly RecordOnDisk[] = [];
 
-  constructor(nodes: readonly JudgedNode[], clock: { readonly nowMs: number }, more: readonly Observer[]) {
+  constructor(nodes: readonly JudgedNode[], clock: { readonly nowMs: number }, more: readonly Observer[], isOn = true) {
     this.#nodes = nodes;
     const run: ObservedRun = {
       seed: 0,
@@ -76,7 +76,7 @@ export class Judge implements DiskReader {
       new LivenessChecker(this.ghost, report, coverage),
     ];
     this.ghost.setListeners(checkers, Checker.prototype);
-    this.observer = combineObservers([this.ghost, ...checkers, ...more]);
+    this.observer = combineObservers(isOn ? [this.ghost, ...checkers, ...more] : more);
   }
 
   /** Reports that records became durable. */

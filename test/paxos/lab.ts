@@ -38,6 +38,8 @@ export interface LabOptions {
   readonly clockRateOf?: (node: number) => number;
   /** Whether removed replicas leave their group, and delete their data. The default is false. */
   readonly leaves?: boolean;
+  /** Whether the judge checks each step. It knows only one timeline. The default is true. */
+  readonly isJudged?: boolean;
   /** Observers besides the judge. */
   readonly observers?: readonly Observer[];
 }
@@ -90,7 +92,7 @@ export class Lab {
     this.nodes = [...ids, ...spare]
       .sort((one, other) => one - other)
       .map((id) => newNode(id, members, config, clockRateOf(id)));
-    this.judge = new Judge(this.nodes, this, observers);
+    this.judge = new Judge(this.nodes, this, observers, options.isJudged);
     this.observer = this.judge.observer;
     this.client = new LabClient(this.observer);
     for (const node of this.nodes) this.began(node);

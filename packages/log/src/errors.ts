@@ -265,3 +265,15 @@ export function assertionFailed(node: number, thrown: Error): QuorateError {
     thrown,
   );
 }
+
+/** Creates the error for a node that a failover has left behind. `peer` has said so; 0 if the folder does. */
+export function superseded(node: number, peer: number, timeline: number): QuorateError {
+  const source = peer === 0 ? "its data folder says so" : `node ${peer} is in timeline ${timeline}`;
+  return new QuorateError(
+    "SUPERSEDED",
+    "not-applied",
+    `node ${node} must not serve, because a failover has left it behind: ${source}. Keep its folder if you need ` +
+      `writes that the failover has lost (quorate snapshot save --data). Start the node with an empty folder and --join`,
+    { node },
+  );
+}

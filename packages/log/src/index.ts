@@ -66,6 +66,9 @@ export type {
 } from "./transport/fault-messages.ts";
 export type { IdleTime, IdleTimesReport } from "./transport/transport.ts";
 
+export type { ReplicaHoldings, Timeline, Timelines } from "./host/timeline.ts";
+export type { TimelineName } from "./transport/transport.ts";
+
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {
   /** @deprecated Internal. */

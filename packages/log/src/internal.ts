@@ -15,3 +15,4 @@ export { type SegmentKey } from "./wal/format.ts";
 export { readWholeFile, replaceFile } from "./disk/whole-file.ts";
 export { random48Bits } from "./host/keyed-random.ts";
 export { type Ruling, RULING_STATES } from "./transport/fault-messages.ts";
+export { FIRST_TIMELINE, isSameTimeline } from "./host/timeline.ts";

@@ -53,6 +53,9 @@ export class ActiveMachines implements MachineContext {
   /** The machines, in the order in which they handle clock steps and ended sessions. */
   readonly all: ActiveMachine[] = [];
   readonly table: SessionTable;
+  /** See `Composite.timeline`. */
+  timeline = 0;
+  locksFromMs = 0;
   readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
   readonly #byName = new Map<string, ActiveMachine>();
   #lockKeeper: LockKeeper | null = null;

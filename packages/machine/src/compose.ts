@@ -23,6 +23,7 @@ import { sessionLimits } from "./session/limits.ts";
 import { type Session, SessionTable } from "./session/table.ts";
 import type { At, Image, MachineDefinition, Restore, Shape, Watcher } from "./state-machine.ts";
 import { ignoreRejection } from "./synchronous.ts";
+import { readTimelineStart, TIMELINE_ACTIVATION } from "./timeline.ts";
 import { machineNameOf, machineVersionOf } from "./versions.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -103,6 +104,10 @@ class ComposedMachine implements Composite {
 
   get machines(): readonly SupportedMachine[] {
     return this.#activeMachines.supported;
+  }
+
+  get timeline(): number {
+    return this.#activeMachines.timeline;
   }
 
   get onlyIfPresent(): readonly string[] {
@@ -200,7 +205,8 @@ class ComposedMachine implements Composite {
         parts: active.machine.parts?.() ?? null,
       }));
     if (!all) return machines;
-    const sessions = { table: this.#table, versions: this.#activeMachines.versions, all: [] };
+    const { versions, timeline, locksFromMs } = this.#activeMachines;
+    const sessions = { table: this.#table, versions, all: [], timeline, locksFromMs };
     const image = compositeImage(this, sessions, this.#noteImageFault);
     return [...machines, { name: SESSION_MACHINE, image, parts: null }];
   }
@@ -301,6 +307,7 @@ class ComposedMachine implements Composite {
    * leaders may activate the same version.
    */
   #activate({ machine, version, image }: Activation): void {
+    if (machine === TIMELINE_ACTIVATION) return this.#beginTimeline({ machine, version, image });
     const versionInForce = this.versions.get(machine);
     if (versionInForce === undefined) {
       const restore = this.#activeMachines.restore(machine, version);
@@ -314,6 +321,30 @@ class ComposedMachine implements Composite {
       // If the upgrade is skipped, the older version stays in force.
       if (!this.#begin(machine, "upgrade")) return this.#noteFault(machine, "upgrade", skippedCall());
       this.#upgrade(machine, next, hasInput && next === version ? image.slice() : undefined);
+    }
+  }
+
+  /** The first step after a failover (standby rule 10). */
+  #beginTimeline(activation: Activation): void {
+    const machines = this.#activeMachines;
+    if (activation.version <= machines.timeline) return;
+    const survivingRevision = this.revision;
+    const { revision, isLossy, lockPauseMs } = readTimelineStart(activation, survivingRevision);
+    machines.timeline = activation.version;
+    this.revision = revision;
+    this.digest = digestStep(this.digest, revision);
+    if (!isLossy) return;
+    // Without its latest results, a session would let a repeated request be applied twice.
+    const sessions = [...this.#table.living()];
+    const pauseMs = lockPauseMs ?? sessions.reduce((longest, { ttlMs }) => Math.max(longest, ttlMs), 0);
+    if (pauseMs > 0) machines.locksFromMs = Math.max(machines.locksFromMs, this.logTimeMs + pauseMs);
+    for (const { id } of sessions) this.#table.end(id);
+    this.#notifyOfEndedSessions(sessions.map(({ id }) => id));
+    for (const active of machines.all) {
+      if (active.machine.entriesLost === undefined) continue;
+      this.#runCatching(active, "advance", () =>
+        active.machine.entriesLost!(this.#currentAt(0, active), survivingRevision),
+      );
     }
   }
 
@@ -343,6 +374,7 @@ class ComposedMachine implements Composite {
         active.machine.advance?.(this.#currentAt(0, active), this.#calls.enterKey, this.#calls.postponeFailure),
       );
     }
+    if (this.#activeMachines.locksFromMs <= this.logTimeMs) this.#activeMachines.locksFromMs = 0;
     this.digest = digestStep(this.digest, this.revision);
   }
 

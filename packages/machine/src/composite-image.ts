@@ -37,6 +37,8 @@ import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "./versions.ts";
 
 /** Format version: the first item of the head. */
 const IMAGE_FORMAT = 1;
+/** The format of a log that has seen a failover. Its head has two more items. */
+const FORMAT_WITH_TIMELINE = 2;
 /**
  * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
  * So the size must be constant, or equal states would not give equal bytes.
@@ -66,18 +68,31 @@ type Head = readonly [
   /** The versions in force. */
   machines: readonly (readonly [name: string, version: number])[],
 ];
-/** The codec of the head, which is the first record of every image. */
-export const headCodec: Codec<Head> = tupleCodec(
-  checkTuple(
-    checkOneOf(IMAGE_FORMAT),
-    checkNatural,
-    checkTimeMs,
-    checkInt(0, 0xffffffff),
-    checkList(checkNatural, 16),
-    checkNatural,
-    checkList(checkTuple(checkText(MACHINE_NAME_LENGTH_MAX), checkInt(1, VERSION_MAX)), MACHINES_MAX),
-  ),
+type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number];
+const headChecks = [
+  checkNatural,
+  checkTimeMs,
+  checkInt(0, 0xffffffff),
+  checkList(checkNatural, 16),
+  checkNatural,
+  checkList(checkTuple(checkText(MACHINE_NAME_LENGTH_MAX), checkInt(1, VERSION_MAX)), MACHINES_MAX),
+] as const;
+const headCodec: Codec<Head> = tupleCodec(checkTuple(checkOneOf(IMAGE_FORMAT), ...headChecks));
+const timelineHeadCodec: Codec<TimelineHead> = tupleCodec(
+  checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...headChecks, checkNatural, checkTimeMs),
 );
+
+/** Decodes the head, which is the first record of every image. */
+function decodeHead(bytes: Uint8Array): TimelineHead {
+  if (readFormat(bytes) === FORMAT_WITH_TIMELINE) return decodeRecord(timelineHeadCodec, bytes);
+  return [...decodeRecord(headCodec, bytes), 0, 0];
+}
+
+/** Returns the head for a restored cluster, which begins with `revision` and in timeline 0. */
+export function restoredHeadRecord(bytes: Uint8Array, revision: number): Uint8Array {
+  const [, , logTimeMs, digest, limits, sessionCount, machines] = decodeHead(bytes);
+  return headCodec.encode([IMAGE_FORMAT, revision, logTimeMs, digest, limits, sessionCount, machines]);
+}
 
 type SessionTuple = readonly [
   id: number,
@@ -116,21 +131,19 @@ const settlementCodec: Codec<SettlementTuple> = tupleCodec(
  */
 export function compositeImage(
   position: LogPosition,
-  { table, versions, all }: Pick<ActiveMachines, "table" | "versions" | "all">,
+  machines: Pick<ActiveMachines, "table" | "versions" | "all"> &
+    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs">>,
   onFault: (machine: string, error: unknown) => void,
 ): Image {
   const { revision, logTimeMs, digest } = position;
+  const { table, versions, all, timeline = 0, locksFromMs = 0 } = machines;
   const sessions = table.freeze();
   const images = all.map((active) => createFaultReportingImage(active, onFault));
-  const headRecord = headCodec.encode([
-    IMAGE_FORMAT,
-    revision,
-    logTimeMs,
-    digest,
-    limitsList(table.limits),
-    sessions.length,
-    [...versions],
-  ]);
+  const items = [revision, logTimeMs, digest, limitsList(table.limits), sessions.length, [...versions]] as const;
+  const headRecord =
+    timeline === 0
+      ? headCodec.encode([IMAGE_FORMAT, ...items])
+      : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs]);
   return recordImage(encodeRecords(headRecord, sessions, images), () => {
     for (const image of images) image.release();
   });
@@ -241,8 +254,9 @@ class ImageReader {
   }
 
   #readHead(bytes: Uint8Array): void {
-    refuseNewerFormat(bytes);
-    const [, revision, logTimeMs, digest, limits, sessionCount, machines] = decodeRecord(headCodec, bytes);
+    const [, revision, logTimeMs, digest, limits, sessionCount, machines, timeline, locksFromMs] = decodeHead(bytes);
+    this.#machines.timeline = timeline;
+    this.#machines.locksFromMs = locksFromMs;
     // The first release had no machine "session", and no limit for the size of one result.
     const isOldLog = machines.length > 0 && machines.every(([name]) => name !== SESSION_MACHINE);
     const isOldFormat = isOldLog && limits.length === LIMIT_NAMES.length - 1;
@@ -309,7 +323,7 @@ class ImageReader {
  * Throws `LOG_NEWER` for an image of a newer format. Call this function before you decode the head,
  * which may have another shape in a newer format.
  */
-export function refuseNewerFormat(bytes: Uint8Array): void {
+function readFormat(bytes: Uint8Array): unknown {
   let value: unknown;
   try {
     value = decodeTuple(bytes);
@@ -317,14 +331,15 @@ export function refuseNewerFormat(bytes: Uint8Array): void {
     throw corruptImage("its head cannot be decoded", cause);
   }
   const format: unknown = Array.isArray(value) ? value[0] : undefined;
-  if (typeof format === "number" && format > IMAGE_FORMAT) {
+  if (typeof format === "number" && format > FORMAT_WITH_TIMELINE) {
     throw new QuorateError(
       "LOG_NEWER",
       "not-applied",
-      `Restoring an image: it is of format ${format}, this node knows formats up to ${IMAGE_FORMAT}. Start the newer program.`,
-      { format, formatMax: IMAGE_FORMAT },
+      `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_TIMELINE}. Start the newer program.`,
+      { format, formatMax: FORMAT_WITH_TIMELINE },
     );
   }
+  return format;
 }
 
 /** Decodes one record. Throws `LOG_CORRUPT` if it is invalid. */

@@ -131,6 +131,8 @@ export interface Composite {
   /** The revision of the last step; 0 before the first one. */
   readonly revision: number;
   readonly logTimeMs: number;
+  /** The number of the last failover that this state has seen; 0 if there was none. */
+  readonly timeline?: number;
   /** A 32-bit digest over all results so far, to compare replicas. It is part of the image. */
   readonly digest: number;
 }

@@ -40,6 +40,7 @@ export type Code =
   | "FOLDER_IN_USE"
   | "NOT_FORMED"
   | "WIPED"
+  | "SUPERSEDED"
   | "DIVERGED"
   | "ASSERTION"
   | "OUT_OF_RESOURCES"
@@ -230,6 +231,10 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   WIPED: [
     "The data folder is empty or an old copy, although the cluster exists. The node may have forgotten votes.",
     "Let the node join as a new member without a vote, and remove the old member.",
+  ],
+  SUPERSEDED: [
+    "A failover has made another site the primary without this node. Its log may differ from the cluster's.",
+    "Keep the data folder if you need writes that were lost. Let the node join with an empty one.",
   ],
   DIVERGED: [
     "Two replicas applied the same entries with different results.",

@@ -95,6 +95,8 @@ export {
 } from "./ranges/participant.ts";
 export { refuse } from "./refuse.ts";
 
+export type { TimelineStart } from "./timeline.ts";
+
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {
   /** @deprecated Internal. */

@@ -97,3 +97,4 @@ export {
   type RangesReport,
 } from "./ranges/queries.ts";
 export { clipReason, reasonInMessage } from "./refuse.ts";
+export { encodeTimelineBatch } from "./timeline.ts";

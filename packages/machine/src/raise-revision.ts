@@ -1,4 +1,4 @@
-import { decodeRecord, headCodec, refuseNewerFormat } from "./composite-image.ts";
+import { restoredHeadRecord } from "./composite-image.ts";
 import { concatenate } from "./concatenate.ts";
 import { corruptImage } from "./record-image.ts";
 
@@ -29,9 +29,7 @@ export function raiseRevision(chunks: readonly Uint8Array[], revision: number): 
     chunksRead += 1;
   }
   const record = beginning.slice(LENGTH_BYTES, headEnd());
-  refuseNewerFormat(record);
-  const [format, , ...rest] = decodeRecord(headCodec, record);
-  const raised = headCodec.encode([format, revision, ...rest]);
+  const raised = restoredHeadRecord(record, revision);
   const length = new Uint8Array(LENGTH_BYTES);
   new DataView(length.buffer).setUint32(0, raised.length, true);
   const first = concatenate([length, raised, beginning.subarray(headEnd())]);

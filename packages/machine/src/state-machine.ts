@@ -91,6 +91,12 @@ export interface StateMachine<S extends Shape> {
    */
   sessionEnded?(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void;
   /**
+   * Called in the first step after a failover that may have lost entries, once all sessions have
+   * ended. Clients may have seen revisions between `survivingRevision` and `at.revision` that no
+   * longer exist.
+   */
+  entriesLost?(at: At, survivingRevision: number): void;
+  /**
    * Converts the state from the previous version to `at.version`, which comes into force with this
    * step. It is called for each version in order, without gaps. If it throws, the replica stops,
    * since it cannot apply any later step. By default, the state stays as it is.
@@ -194,6 +200,11 @@ export interface MachineContext {
    * two steps. If it is absent, the newest rules apply.
    */
   readonly logVersion?: number;
+  /**
+   * After a failover that may have lost entries: the log time before which no lock must be granted. It
+   * returns to 0 after the first clock step at or after that time.
+   */
+  readonly locksFromMs?: number;
   /** The group that has this log. The default is 1. */
   readonly group?: number;
   /** Absent or null while the log owns all keys, and has no transactions. */

@@ -18,6 +18,9 @@ import type { EngineActions } from "./engine-actions.ts";
 import type { DurableState } from "./acceptor/record.ts";
 import { measureVoterLag } from "./membership/settled-members.ts";
 import { isWellFormed } from "./well-formed.ts";
+import { decodeMembers } from "./membership/members-codec.ts";
+import type { StandbyProgress, SyncMark } from "./standby/standby-wait.ts";
+import type { KnownMembers, Takeover } from "./standby/takeover.ts";
 
 /**
  * Creates an engine from the state that recovery read from disk. Throws `InvariantError` if that
@@ -39,6 +42,7 @@ class PaxosEngine implements Engine, EngineActions {
   private readonly election: Election;
   private readonly follower: Follower;
   private started = false;
+  private isPaused = false;
   /** Until this time, `advance` may replace `tick`. */
   private advancesUntilMs = -Infinity;
   /** The engine has already recorded that every slot up to here is chosen. */
@@ -89,6 +93,7 @@ class PaxosEngine implements Engine, EngineActions {
       this.election.start(nowMs);
     }
     this.hearNodes(reports);
+    if (this.isPaused) return;
     forgetLongLeases(core);
     this.leadership?.tick(wasStalled);
     this.election.tick(this.leadership !== null);
@@ -122,6 +127,7 @@ class PaxosEngine implements Engine, EngineActions {
 
   get dueMs(): number {
     const { core } = this;
+    if (this.isPaused) return Infinity;
     if (core.usesLeases) return core.nowMs;
     if (this.leadership !== null) return this.leadership.dueMs;
     // `tick` refuses forwarded reads that the leader does not answer.
@@ -130,6 +136,7 @@ class PaxosEngine implements Engine, EngineActions {
   }
 
   receive(from: Sender, message: Message): void {
+    if (this.isPaused) return;
     this.dispatch(from, message);
     this.deliverLoopback();
   }
@@ -172,7 +179,7 @@ class PaxosEngine implements Engine, EngineActions {
     this.core.learner.forgetMembershipsBelow(slot);
   }
 
-  installed(slot: number, membership: MembershipEpoch): void {
+  installed(slot: number, membership: MembershipEpoch, origin: Ballot = 0): void {
     const { core } = this;
     // An open leader computes log time from the state that it had when it opened. The snapshot has
     // replaced that state, so the leader must resign (rule 8).
@@ -181,6 +188,7 @@ class PaxosEngine implements Engine, EngineActions {
     if (slot <= core.learner.chosenTo) return;
     const membershipBefore = core.learner.membership;
     core.learner.onSnapshotInstalled(slot, membership);
+    core.learner.lastOrigin = origin;
     core.acceptor.onSnapshotInstalled(slot);
     this.recordedChosenTo = Math.max(this.recordedChosenTo, slot);
     if (core.learner.membership !== membershipBefore) this.onMembershipChange(false);
@@ -222,6 +230,45 @@ class PaxosEngine implements Engine, EngineActions {
   campaignNow(): void {
     this.campaign(this.election.nextBallot());
     this.deliverLoopback();
+  }
+
+  // ── the standby site ──
+
+  get standby(): StandbyProgress | null {
+    return this.leadership?.standbyProgress ?? null;
+  }
+
+  fallBack(mark: SyncMark): void {
+    this.leadership?.fallBack(mark);
+    this.deliverLoopback();
+  }
+
+  pause(): void {
+    this.leaveTimeline();
+    this.isPaused = true;
+  }
+
+  takeOver(takeover: Takeover): void {
+    this.leaveTimeline();
+    this.isPaused = false;
+    this.core.learner.takeOver(takeover);
+    this.removalNotifier.onMembershipChange();
+  }
+
+  private leaveTimeline(): void {
+    this.resign("a failover has begun", 0);
+    this.election.leaveTimeline();
+    this.core.reads.refuseForwarded(Infinity);
+  }
+
+  get knownMembers(): KnownMembers {
+    const { learner, votes, durability } = this.core;
+    const undecided: Members[] = [];
+    for (let slot = learner.chosenTo + 1; slot <= votes.lastSlot; slot++) {
+      const vote = votes.get(slot);
+      if (vote?.kind === "members") undecided.push(decodeMembers(vote.bytes)!);
+    }
+    return { chosen: learner.chosenMembership, undecided, isDurable: durability.isAllDurable };
   }
 
   // ── output ──
@@ -320,6 +367,7 @@ class PaxosEngine implements Engine, EngineActions {
     const { core } = this;
     if (core.acceptor.abstains || !core.isVoter || ballot <= core.acceptor.promised) return;
     if (this.catchUp.lacksRecovered) return;
+    if (this.isPaused) return;
     if (this.leadership !== null) this.resign("campaigns in a higher ballot", 0);
     if (core.grants.forbids(ballot, core.nowMs)) return;
     core.events.push({ kind: "ballot-raised", ballot });
@@ -352,7 +400,7 @@ class PaxosEngine implements Engine, EngineActions {
 
   onMembershipChange(hasCountedVotes: boolean): void {
     const { core } = this;
-    const { membership } = core.learner;
+    const membership = core.learner.chosenMembership;
     // Promise the floor of the change, that is, the ballot in which it was counted as chosen. This
     // must be recorded before the membership. Otherwise, after a crash, this node could know the
     // change without having promised its floor (rule 12).

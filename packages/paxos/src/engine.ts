@@ -3,6 +3,8 @@ import type { Members } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
 import type { NodeReport } from "./node-report.ts";
 import type { Output } from "./output/output.ts";
+import type { StandbyProgress, SyncMark } from "./standby/standby-wait.ts";
+import type { KnownMembers, Takeover } from "./standby/takeover.ts";
 
 /**
  * The outcome of `propose`. `taken`: the batch was proposed. Every other outcome means that nothing
@@ -112,9 +114,9 @@ export interface Engine {
   checkpointed(slot: number): void;
   /**
    * Reports that a snapshot which covers every slot up to `slot` is durably installed. `membership`
-   * comes from the snapshot.
+   * comes from the snapshot, and so does `origin`, that of the entry in `slot`. Only a takeover needs it.
    */
-  installed(slot: number, membership: Output["membership"]): void;
+  installed(slot: number, membership: Output["membership"], origin?: Ballot): void;
   /**
    * Reports that the process of `node` is gone, because a new connection to it was refused. If that
    * node led, the election starts earlier (rule 22).
@@ -147,6 +149,24 @@ export interface Engine {
    * full.
    */
   avoidLeading(avoids: boolean): void;
+  /** How far the standby replicas have come; `null` if this node does not lead, or the group has none. */
+  readonly standby: StandbyProgress | null;
+  /**
+   * Lets the leader continue without its standby replicas. The arbiter, if there is one, must have
+   * stored `mark`. Does nothing unless that is still the leader's latest request (standby rule 2).
+   */
+  fallBack(mark: SyncMark): void;
+  /**
+   * Resigns, ignores all messages and starts no election until `takeOver` is called (standby rule 7).
+   * After a restart, the host must repeat the last of these two calls before any other input.
+   */
+  pause(): void;
+  /**
+   * Continues the group in a new timeline (standby rule 9). From now on, the host must pass on only
+   * messages of nodes in this timeline.
+   */
+  takeOver(takeover: Takeover): void;
+  readonly knownMembers: KnownMembers;
   /** Returns the work that was queued since the last call, and the current state. */
   output(): Output;
   /**

@@ -7,3 +7,5 @@ export { PROBE_TIMEOUTS } from "./leader/idle-leader.ts";
 export { sameMembers } from "./membership/members-codec.ts";
 export { CLOCK_PAUSE_MS_MAX } from "./reads/lease.ts";
 export { SLOT_MAX } from "./message.ts";
+export { ARBITER_LENGTH_MAX, STANDBY_MODES } from "./standby/standby-codec.ts";
+export { isSynchronous, plainMember, standbyReplicasOf } from "./standby/standby-replicas.ts";

@@ -15,6 +15,14 @@ export function isFree(table: ClaimTable, wants: readonly Want[]): boolean {
 }
 
 /**
+ * Whether these locks must wait after a failover that has lost entries: a holder that the log does
+ * not know may still rely on them. The cluster's own locks guard nothing that two holders could harm.
+ */
+export function isPaused({ locksFromMs = 0 }: MachineContext, wants: readonly Want[], at: At): boolean {
+  return at.logTimeMs < locksFromMs && wants.some(({ lock }) => !lock.startsWith("quorate/"));
+}
+
+/**
  * Grants all waiting claims that can be granted now, after the holders or queues of `locks` have
  * changed.
  *
@@ -36,7 +44,7 @@ export function grantWaiting(table: ClaimTable, locks: readonly string[], contex
     for (let claim = findFirstWaiting(table, name); claim !== null; claim = findFirstWaiting(table, name)) {
       if (!context.sessionLives(claim.session)) {
         table.remove(claim);
-      } else if (isFirstAndFits(table, claim)) {
+      } else if (isFirstAndFits(table, claim) && !isPaused(context, claim.wants, at)) {
         table.replace({ ...claim, state: "held", token: at.revision, grantedAtMs: at.logTimeMs });
       } else {
         break;

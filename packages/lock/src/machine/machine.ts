@@ -22,7 +22,7 @@ import {
 import { asLost, asRevoked } from "./delay.ts";
 import { describeLock, listLocks } from "./describe.ts";
 import { findLeader } from "./election.ts";
-import { grantWaiting, isFree } from "./grant.ts";
+import { grantWaiting, isFree, isPaused } from "./grant.ts";
 import { lockImage, lockRestore, type LockMachineState } from "./image.ts";
 import {
   AUDIT_ENTRIES_MAX,
@@ -164,11 +164,11 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
   }
 
   dueMs(): number {
-    return this.#table.endTimes.dueMs();
+    return Math.min(this.#table.endTimes.dueMs(), this.#context.locksFromMs || Infinity);
   }
 
   advance(at: At): void {
-    const changedLocks: string[] = [];
+    const changedLocks = (this.#context.locksFromMs || Infinity) <= at.logTimeMs ? [...this.#table.locks.keys()] : [];
     for (const sequence of this.#table.endTimes.findEnded(at.logTimeMs)) {
       const claim = this.#table.getClaim(sequence);
       if (claim.state === "lost") this.#removeClaim(claim, changedLocks);
@@ -232,7 +232,9 @@ class LockMachine implements StateMachine<LockShape>, LockKeeper {
     const reason = existing === null ? this.#findRefusal(wants, at) : "claim-in-use";
     if (reason !== null) return { kind: "refused", reason };
 
-    const isGrantable = isFree(table, wants);
+    const mustWait = isPaused(this.#context, wants, at);
+    if (mustWait && !wait) return { kind: "busy", delayedUntilMs: this.#context.locksFromMs! };
+    const isGrantable = !mustWait && isFree(table, wants);
     if (!isGrantable && !wait) return { kind: "busy", delayedUntilMs: findDelayEndMs(table, wants, Infinity) };
     if (!isGrantable && wants.some(({ lock }) => (table.locks.get(lock)?.waiting.size ?? 0) >= WAITERS_MAX)) {
       return { kind: "refused", reason: "waiters-max" };

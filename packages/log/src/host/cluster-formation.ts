@@ -44,6 +44,11 @@ export class ClusterFormation {
     return this.#state.identity;
   }
 
+  /** Replaces the identity of a settled node. The caller must have written it to disk. */
+  adopt(identity: Identity): void {
+    this.#state.adopt(identity);
+  }
+
   /** Whether this node belongs to a cluster. */
   get isSettled(): boolean {
     return this.#state.isSettled;

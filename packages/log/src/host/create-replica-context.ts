@@ -19,6 +19,7 @@ export function createReplicaContext(
     skippedSteps = [],
     isTrusted = false,
     onProblem,
+    onMarkRequested,
   } = replicaOptions;
   const { options, callbacks, folder, sender, isLeaseValid, wakeGroup } = context;
   const { directory, heardNodes, idleTimes } = context;
@@ -48,6 +49,7 @@ export function createReplicaContext(
     skippedSteps,
     isTrusted,
     report: (error) => callbacks.add(() => onProblem?.(error), null, undefined),
+    onMarkRequested: () => callbacks.add(() => onMarkRequested?.(), null, undefined),
     messageEntriesMax: protocol.limits.messageEntriesMax,
     send: (from, to, message) => transport.send(group, from, to, message),
     sender,

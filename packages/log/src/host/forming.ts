@@ -1,5 +1,5 @@
 import type { QuorateError } from "@quorate/machine";
-import { notFormed, oldCopy, wiped } from "../errors.ts";
+import { notFormed, oldCopy, superseded, wiped } from "../errors.ts";
 import type { FormedMember, Forming } from "../transport/transport.ts";
 import type { Identity } from "./identity.ts";
 
@@ -77,7 +77,7 @@ export class FormingState {
   /** The message to send. It states only what is durable on this node's disk. */
   createMessage(): Forming {
     const { cluster, state, incarnation, members } = this.#identity;
-    const announced = state === "joined" || state === "old-copy" ? "formed" : state;
+    const announced = state === "new" || state === "agreed" ? state : "formed";
     return { kind: "forming", cluster, state: announced, incarnation, members };
   }
 
@@ -118,6 +118,8 @@ export class FormingState {
           nextIdentity: null,
           error: oldCopy(this.#identity.node, "its file `identity` says so since a peer told it"),
         };
+      case "superseded":
+        return { nextIdentity: null, error: superseded(this.#identity.node, 0, 0) };
       case "new":
         return this.#config.join ? this.#stepWhileJoining() : this.#stepWhileNew();
     }

@@ -8,6 +8,7 @@ import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { HostOptions } from "./host-options.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
+import type { Timeline } from "./timeline.ts";
 import type { Waves } from "./waves.ts";
 
 /** What the groups of a node need from its host. */
@@ -20,6 +21,7 @@ export interface GroupsContext extends SnapshotTransfers {
   readonly heardNodes: HeardNodes;
   readonly idleTimes: KnownIdleTimes;
   sender(): Sender;
+  timeline(): Timeline;
   isLeaseValid(validUntilMs: number): boolean;
   /** Makes sure that the host soon runs a turn of `group`. */
   wakeGroup(group: number): void;

@@ -29,6 +29,7 @@ import type { GroupsContext } from "./groups-context.ts";
 import type { Identity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
 import { LeavingGroups } from "./leaving-groups.ts";
+import { obey } from "./timeline.ts";
 
 /** A group that is being opened. */
 interface GroupOpening {
@@ -112,6 +113,8 @@ export class Groups {
     for (const [group, options] of this.#removed) {
       const replica = this.#replicas.get(group);
       if (replica?.failure === null && !replica.mayLeave) continue;
+      // A failover counts on the replicas that it was told of.
+      if (!this.#context.timeline().isOpen) continue;
       this.#removed.delete(group);
       // The node may have become a member again in the same turn.
       if (replica === undefined || replica.failure !== null || replica.state().role !== "removed") continue;
@@ -265,7 +268,10 @@ export class Groups {
       const seed = random48Bits(options.seed, `engine ${group}`);
       const { incarnation } = identity;
       const protocol = { ...options.protocol, priority, isPresumedMember: leavesWhenRemoved };
-      engine = createEngine({ ...protocol, self: options.id, incarnation, life, seed }, durable);
+      const config = { ...protocol, self: options.id, incarnation, life, seed };
+      engine = createEngine(config, { ...durable, baseOrigin: start.orderState.origin });
+      const timeline = this.#context.timeline();
+      if (timeline.number > 0) obey(engine, group, timeline);
     } catch (thrown) {
       if (thrown instanceof QuorateError) return this.#refuse(opening, thrown);
       if (thrown instanceof InvariantError) return this.#refuse(opening, assertionFailed(options.id, thrown));

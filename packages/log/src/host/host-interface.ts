@@ -6,6 +6,7 @@ import type { Relay } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { NodeSilence } from "./node-watch.ts";
+import type { Timelines } from "./timeline.ts";
 
 /** A group whose replica could not be opened, or has stopped. */
 export interface FailedGroup {
@@ -117,6 +118,8 @@ export interface Host {
    */
   storedGroups(): readonly StoredGroup[];
   status(): HostStatus;
+  /** `null` until the data folder was read. */
+  readonly timelines: Timelines | null;
   /**
    * Sends a message of a relayed client connection (see {@link Relay}) to another node. The message
    * may be lost.

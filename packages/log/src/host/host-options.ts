@@ -126,6 +126,8 @@ export interface ReplicaOptions {
   readonly isTrusted?: boolean;
   /** Called if a step fails on this replica, or if the replica halts. By default, nothing is called. */
   readonly onProblem?: (error: QuorateError) => void;
+  /** Called when this replica leads, and has a new request for the arbiter (`ReplicaState.standby`). */
+  readonly onMarkRequested?: () => void;
   /** Observes everything that the replica does. The default is none. */
   readonly observer?: ReplicaObserver;
 }

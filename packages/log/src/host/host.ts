@@ -25,6 +25,8 @@ import { LogBudget } from "./log-budget.ts";
 import { MessageRouter } from "./message-router.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { createSnapshotTransfers, type SnapshotTransfers } from "./snapshot-transfers.ts";
+import type { Timelines } from "./timeline.ts";
+import { TimelineFence } from "./timeline-fence.ts";
 import { Waves } from "./waves.ts";
 import { ReplayBudget } from "./replay-budget.ts";
 import type { LogLimits } from "../limits.ts";
@@ -128,12 +130,16 @@ class RunningHost implements Host {
       noSpaceAgeMs: parts?.snapshotReceiver.noSpaceAgeMs() ?? Infinity,
       groups: [...(parts?.groups.replicas.keys() ?? [])],
       failedGroups: parts?.groups.failures ?? [],
-      differences: this.#directory.describeDifferences(),
+      differences: [...(parts?.fence.describeRivals() ?? []), ...this.#directory.describeDifferences()],
       silences: parts?.nodeWatch.silences() ?? [],
       turns: this.#schedule.turns,
       groupVisits: this.#schedule.visits,
       counters: this.#counters.all(),
     };
+  }
+
+  get timelines(): Timelines | null {
+    return this.#parts?.fence ?? null;
   }
 
   storedGroups(): readonly StoredGroup[] {
@@ -204,6 +210,11 @@ class RunningHost implements Host {
       sender: () => this.#sender(),
       isLeaseValid: (validUntilMs) => this.#sleepGuard.isLeaseValid(validUntilMs),
       receiveOldCopy: (message) => this.#receiveOldCopy(message),
+      announce: () => {
+        this.#announce();
+        this.#schedule.wake();
+      },
+      retire: (error) => this.#retire("superseded", () => error),
       stopError: () => (this.#isEnded() ? this.#endError() : null),
       fail: (error) => this.#fail(error),
     });
@@ -246,6 +257,7 @@ class RunningHost implements Host {
       const { formation, groups, idleTimes, missingSnapshots, nodeWatch } = this.#parts!;
       const nowMs = this.#sleepGuard.nowMs();
       formation.turn(nowMs);
+      this.#parts!.fence.turn();
       if (this.#mustAnnounce || this.#isDiskFull() !== this.#directory.ownAnnouncement.diskFull) this.#announce();
       if (formation.isSettled && idleTimes.isLoaded && !this.#isEnded())
         for (const { options, done } of this.#pendingGroups.takeAll()) groups.open(formation.identity, options, done);
@@ -299,9 +311,11 @@ class RunningHost implements Host {
   #announce(): void {
     this.#mustAnnounce = false;
     const { limits, walLimits, transport } = this.#options;
-    const hasChanged = this.#directory.setOwnAnnouncement(
-      createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
-    );
+    const { number, id, isOpen } = this.#parts!.fence.current;
+    const hasChanged = this.#directory.setOwnAnnouncement({
+      ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
+      ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
+    });
     if (!hasChanged) return;
     transport.announce(this.#sender(), this.#directory.ownAnnouncement);
     // Limits and upgrades of all groups depend on what this node has announced.
@@ -335,11 +349,17 @@ class RunningHost implements Host {
     const { incarnation } = identity;
     const why = explainOldCopy(message, { incarnation, life: this.#life, unitAtStart: folder.unitAtStart });
     if (why === null || !isSettled) return this.#counters.add("old-copy-not-meant");
-    const { disk, id, onFailed } = this.#options;
-    this.#stopWithError(oldCopy(id, why));
-    writeIdentity(disk, { ...identity, state: "old-copy" }, (error) => {
+    this.#retire("old-copy", (addition) => oldCopy(this.#options.id, why + addition));
+  }
+
+  /** Stops this node, and marks its folder so that no later process uses it. */
+  #retire(state: "old-copy" | "superseded", createError: (addition: string) => QuorateError): void {
+    const { disk, onFailed } = this.#options;
+    const { identity } = this.#parts!.formation;
+    this.#stopWithError(createError(""));
+    writeIdentity(disk, { ...identity, state }, (error) => {
       if (this.#state === "closed") return;
-      if (error !== null) this.#error = oldCopy(id, `${why}. It cannot be written down: ${error.message}`);
+      if (error !== null) this.#error = createError(`. It cannot be written down: ${error.message}`);
       onFailed(this.#error!);
     });
   }
@@ -386,6 +406,7 @@ class RunningHost implements Host {
 interface HostParts extends SnapshotTransfers {
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
+  readonly fence: TimelineFence;
   readonly groups: Groups;
   readonly idleTimes: IdleTimes;
   readonly logBudget: LogBudget;
@@ -407,6 +428,8 @@ interface HostPartsContext {
   sender(): Sender;
   isLeaseValid(validUntilMs: number): boolean;
   receiveOldCopy(message: OldCopy): void;
+  announce(): void;
+  retire(error: QuorateError): void;
   /** Why the host has stopped; `null` while it runs. */
   stopError(): QuorateError | null;
   /** Stops the node. */
@@ -449,15 +472,18 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     ...transfers,
     heardNodes: nodeWatch,
     idleTimes,
+    timeline: () => fence.current,
     onLeft: (group, claim) => {
       pendingGroups.remove(group);
       if (claim !== null) nodeWatch.setOwnClaim(claim);
     },
   });
   const formation = new ClusterFormation(folder.identity, { ...shared, isEnded: () => stopError() !== null });
+  const fence: TimelineFence = new TimelineFence({ ...shared, ...transfers, formation, groups });
   const router = new MessageRouter({
     ...shared,
     ...transfers,
+    fence,
     formation,
     groups,
     idleTimes,
@@ -466,7 +492,8 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   });
   const logBudget = new LogBudget(options.clock, options.limits, folder, groups.replicas);
   const replayBudget = new ReplayBudget(options.clock, options.limits, folder.snapshots, groups.replicas);
-  return { folder, formation, groups, idleTimes, logBudget, nodeWatch, replayBudget, router, waves, ...transfers };
+  const budgets = { logBudget, replayBudget };
+  return { folder, formation, fence, groups, idleTimes, nodeWatch, router, waves, ...budgets, ...transfers };
 }
 
 /**

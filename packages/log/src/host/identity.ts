@@ -5,6 +5,7 @@ import { readWholeFile, replaceFile } from "../disk/whole-file.ts";
 import { logCorrupt, logNewer, wiped, wrongCluster } from "../errors.ts";
 import type { FormedMember } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
+import type { Timeline } from "./timeline.ts";
 
 /**
  * The cluster and the node to which a data folder belongs, stored in the file `identity`. The
@@ -21,14 +22,18 @@ import type { WalFault } from "../wal/recovered.ts";
  * - `old-copy`: the folder is an old copy. A peer noticed this, because it had heard of later
  *   writes than the folder contained. Promises and votes may be missing, so the node never votes
  *   again with this folder (rule 14).
+ * - `superseded`: a failover has left this node behind. Its log may differ from that of the new
+ *   timeline, so the node never starts again with this folder (standby rule 11).
  */
 export interface Identity {
   readonly cluster: string;
   readonly node: number;
   readonly incarnation: number;
-  readonly state: "new" | "agreed" | "formed" | "joined" | "old-copy";
+  readonly state: "new" | "agreed" | "formed" | "joined" | "old-copy" | "superseded";
   /** The members that formed the cluster, ascending by node; empty while `new`. */
   readonly members: readonly FormedMember[];
+  /** Absent before the first failover. */
+  readonly timeline?: Timeline;
 }
 
 /** The path of the identity inside the data folder. */
@@ -36,25 +41,29 @@ export const IDENTITY_FILE = "identity";
 /** A second copy, so that the node keeps its identity if one of the files is damaged. */
 const COPY_FILE = "identity.copy";
 const FORMAT_VERSION = 1;
+/** The format of a folder that knows of a failover. Releases without timelines must refuse it. */
+const FORMAT_WITH_TIMELINE = 2;
 const FIRST_LINE_START = "quorate identity ";
-/** Longer files are rejected. An identity with 1,023 members is shorter. */
-const IDENTITY_BYTES_MAX = 64 * 1024;
-const STATES: readonly Identity["state"][] = ["new", "agreed", "formed", "joined", "old-copy"];
+/** Longer files are rejected. An identity with the timeline of thousands of groups is shorter. */
+const IDENTITY_BYTES_MAX = 16 * 1024 * 1024;
+const STATES: readonly Identity["state"][] = ["new", "agreed", "formed", "joined", "old-copy", "superseded"];
 
 /**
  * Encodes an identity as three lines of text: `quorate identity 1`, the fields as JSON, and the
  * CRC-32C of the first two lines in hexadecimal.
  */
 export function encodeIdentity(identity: Identity): Uint8Array {
-  const { cluster, node, incarnation, state, members } = identity;
+  const { cluster, node, incarnation, state, members, timeline } = identity;
   const fields = JSON.stringify({
     cluster,
     node,
     incarnation,
     state,
     members: members.map((m) => [m.node, m.incarnation]),
+    timeline,
   });
-  const body = `${FIRST_LINE_START}${FORMAT_VERSION}\n${fields}\n`;
+  const version = timeline === undefined && state !== "superseded" ? FORMAT_VERSION : FORMAT_WITH_TIMELINE;
+  const body = `${FIRST_LINE_START}${version}\n${fields}\n`;
   const encoder = new TextEncoder();
   const checksum = crc32c(encoder.encode(body)).toString(16).padStart(8, "0");
   return encoder.encode(`${body}${checksum}\n`);
@@ -88,7 +97,8 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
     throw logCorrupt(IDENTITY_FILE, body.length, "the checksum does not match");
   }
   const version = Number(firstLine.slice(FIRST_LINE_START.length));
-  if (version !== FORMAT_VERSION) throw logNewer(IDENTITY_FILE, version, FORMAT_VERSION);
+  if (version !== FORMAT_VERSION && version !== FORMAT_WITH_TIMELINE)
+    throw logNewer(IDENTITY_FILE, version, FORMAT_WITH_TIMELINE);
   return checkIdentity(JSON.parse(fields));
 }
 
@@ -108,7 +118,7 @@ export function incarnationOf(bytes: Uint8Array): number | null {
 function checkIdentity(value: unknown): Identity {
   const createError = (why: string): QuorateError => logCorrupt(IDENTITY_FILE, FIRST_LINE_START.length + 2, why);
   if (typeof value !== "object" || value === null) throw createError("the fields are not an object");
-  const { cluster, node, incarnation, state, members } = value as Record<string, unknown>;
+  const { cluster, node, incarnation, state, members, timeline } = value as Record<string, unknown>;
   if (typeof cluster !== "string" || typeof node !== "number" || typeof incarnation !== "number") {
     throw createError("cluster, node or incarnation is missing");
   }
@@ -120,7 +130,11 @@ function checkIdentity(value: unknown): Identity {
     }
     return { node: member[0], incarnation: member[1] };
   });
-  return { cluster, node, incarnation, state, members: checked };
+  const identity = { cluster, node, incarnation, state, members: checked };
+  if (timeline === undefined) return identity;
+  if (!Number.isSafeInteger((timeline as Partial<Timeline> | null)?.number))
+    throw createError("the timeline is invalid");
+  return { ...identity, timeline: timeline as Timeline };
 }
 
 function isState(value: unknown): value is Identity["state"] {

@@ -9,6 +9,7 @@ import type { HostOptions } from "./host-options.ts";
 import type { IdleTimes } from "./idle-times.ts";
 import type { NodeWatch } from "./node-watch.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
+import type { TimelineFence } from "./timeline-fence.ts";
 import { UnknownGroups } from "./unknown-groups.ts";
 
 /** A message for one group. */
@@ -21,6 +22,7 @@ type GroupMessage = Exclude<
 export interface RouterContext extends SnapshotTransfers {
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
+  readonly fence: TimelineFence;
   readonly groups: Groups;
   readonly idleTimes: IdleTimes;
   readonly nodeWatch: NodeWatch;
@@ -52,6 +54,8 @@ export class MessageRouter {
   /** @param group - 0 for messages that concern the whole node. */
   receive(from: Sender, group: number, message: PeerMessage): void {
     const { formation, options, directory, nodeWatch, receiveOldCopy, wakeGroup, wakeAll } = this.#context;
+    const { fence } = this.#context;
+    if (!fence.isIdle && !fence.admits(from, group, message)) return this.#context.counters.add("other-timeline");
     switch (message.kind) {
       case "old-copy":
         return receiveOldCopy(message);
@@ -62,6 +66,7 @@ export class MessageRouter {
         return wakeAll();
       case "announcement":
         directory.receive(from, message);
+        fence.hear(from, message);
         return wakeAll();
       case "node-heartbeat":
         return nodeWatch.receive(from, message);

@@ -140,6 +140,7 @@ export class EngineRounds {
     for (const event of events) {
       counters.add(event.kind === "ignored" ? `ignored-${event.message}-${event.why}` : event.kind);
       if (event.kind === "removed") context.onRemoved();
+      if (event.kind === "mark-requested") context.onMarkRequested();
       if (event.kind !== "old-copy" || notified.has(event.heard.life)) continue;
       const { node, incarnation, life, unit } = event.heard;
       notified.add(life);
@@ -173,7 +174,9 @@ export class EngineRounds {
     const { context, view, batcher, requests, applier, logClock, upgrades } = this.#parts;
     const isLeader = output.leader === context.node;
     if (output.openBallot === openBallotBefore) {
-      if (openBallotBefore === 0 && !isLeader) this.#refuseWaiting();
+      // A leader that waits for its standby may not open for a long time.
+      if (openBallotBefore === 0 && (!isLeader || this.#parts.engine.standby?.state === "waiting"))
+        this.#refuseWaiting();
       return false;
     }
     if (openBallotBefore !== 0)

@@ -9,12 +9,14 @@ import {
 import type {
   DurableState,
   Engine,
+  KnownMembers,
   MemberChangeOptions,
   Members,
   Message,
   OrderOptions,
   Refusal,
   Sender,
+  SyncMark,
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, noLeader, requestRefused } from "../errors.ts";
@@ -42,6 +44,8 @@ export class GroupReplica implements Replica {
   /** The leader at the end of the last turn. */
   #lastLeader = 0;
   #failure: QuorateError | null = null;
+  /** How many calls of `steer` wait for the next turn. */
+  #steeringCount = 0;
   /** When the engine's timers and the upkeep are next due, as of the last turn. */
   #engineDueMs = -Infinity;
   #upkeepDueMs = -Infinity;
@@ -142,6 +146,10 @@ export class GroupReplica implements Replica {
     this.#parts.inbox.add(() => this.#engine.stepDown());
   }
 
+  fallBack(mark: SyncMark): void {
+    this.#parts.inbox.add(() => this.#engine.fallBack(mark));
+  }
+
   followLeader(changed: (leader: number) => void): void {
     this.#leaderListeners.push(changed);
   }
@@ -183,6 +191,23 @@ export class GroupReplica implements Replica {
 
   receiveFaultMessage(from: Sender, message: FaultMessage): void {
     this.#parts.inbox.add(() => this.#parts.repair.receive(from, message));
+  }
+
+  /** Passes the engine to `call` in the next turn, before any message that has arrived by then. */
+  steer(call: (engine: Engine) => void): void {
+    this.#steeringCount += 1;
+    this.#parts.inbox.add(() => {
+      this.#steeringCount -= 1;
+      call(this.#engine);
+    });
+  }
+
+  /** See `ReplicaHoldings`. */
+  get holdings(): Omit<KnownMembers, "isDurable"> & { revision: number; timeline: number; isSettled: boolean } {
+    const { isDurable, ...members } = this.#engine.knownMembers;
+    const { revision, timeline = 0 } = this.#parts.applier.composite;
+    const isSettled = isDurable && this.#steeringCount === 0 && !this.isInstalling && !this.#engine.hasOutput;
+    return { ...members, revision, timeline, isSettled };
   }
 
   /** Whether the state differs from that of the peers, so that they must not get a snapshot of it. */

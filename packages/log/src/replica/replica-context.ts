@@ -94,6 +94,8 @@ export interface ReplicaContext {
   mainMembers(): Members | null;
   /** Called when the engine reports that this replica was removed from its group. */
   onRemoved(): void;
+  /** See `ReplicaOptions`. */
+  onMarkRequested(): void;
   /** Makes sure that the host soon runs another turn of this replica. */
   wake(): void;
   /** The same, if the only input is a command or the end of a write. That turn may be short. */

@@ -32,6 +32,7 @@ export function replicaState(
     membershipMs: nowMs - view.membershipSinceMs,
     leadingMs: view.leader === context.node ? nowMs - view.leaderSinceMs : 0,
     voterLag: batcher.openBallot === 0 ? 0 : engine.voterLag,
+    standby: error === null ? engine.standby : null,
     commandsApplied: applier.commandsApplied,
     slotFirst: context.log.slotFirst,
     checkpointTo: checkpoints.savedTo,

@@ -1,5 +1,13 @@
 import type { QuorateError, ReadLevel, Reply, RequestId, SupportedMachine, Watcher } from "@quorate/machine";
-import type { Damage, MemberChangeOptions, Members, MembershipEpoch, OrderOptions } from "@quorate/paxos";
+import type {
+  Damage,
+  MemberChangeOptions,
+  Members,
+  MembershipEpoch,
+  OrderOptions,
+  StandbyProgress,
+  SyncMark,
+} from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { SnapshotChunk } from "../transport/transport.ts";
 import type { PendingUpgrade } from "./upgrades.ts";
@@ -40,6 +48,8 @@ export interface ReplicaState {
    * now, for example because its node is down. 0 if this node does not lead.
    */
   readonly voterLag: number;
+  /** How far the standby replicas have come; null if this node does not lead, or the group has none. */
+  readonly standby?: StandbyProgress | null;
   /** Number of commands that this replica has applied since it started. */
   readonly commandsApplied: number;
   /** The first slot that is still readable in the log. */
@@ -176,6 +186,8 @@ export interface Replica {
   activate(force: boolean, done: Done): void;
   /** Gives up leadership if this node leads. */
   stepDown(): void;
+  /** Continues without the standby replicas, if `mark` is still the latest request (see `Engine.fallBack`). */
+  fallBack(mark: SyncMark): void;
   /**
    * Calls `changed` at the end of each turn in which this node heard of another leader, or lost its
    * leader.

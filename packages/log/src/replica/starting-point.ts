@@ -22,11 +22,14 @@ export function findStartingPoint(
     throw logCorrupt(`snapshot of group ${group}`, 0, why);
   }
   const first = head?.membership ?? initialMembership;
+  // A replica that had left may remember members that a failover has lost.
+  const isLater = ({ slot, members }: MembershipEpoch): boolean =>
+    slot > first.slot && (members.timeline ?? 0) >= (first.members.timeline ?? 0);
   return {
     ...recovered,
     promised: Math.max(recovered.promised, first.floor),
     base,
-    memberships: [first, ...recovered.memberships.filter((membership) => membership.slot > first.slot)],
+    memberships: [first, ...recovered.memberships.filter(isLater)],
     accepted: recovered.accepted.filter((entry) => entry.slot > base),
     chosenTo: Math.max(recovered.chosenTo, base),
     faulty: recovered.faulty.filter((slot) => slot > base),

@@ -53,6 +53,8 @@ export interface SnapshotReceiver {
    * `giveUpMs`. It then continues only if a peer offers a snapshot again.
    */
   isReceiving(group: number): boolean;
+  /** Whether a snapshot may still be completed without another chunk from a peer. */
+  readonly isWriting: boolean;
   /**
    * Aborts the transfer for a group, and deletes what has arrived. `done` runs once no file of the
    * group is used any more. A snapshot that was just completed stays.
@@ -148,6 +150,10 @@ class Receiver implements SnapshotReceiver {
     const incoming = this.#incoming.get(group);
     const { clock, limits } = this.#options;
     return incoming !== undefined && (incoming.isBusy || clock.nowMs() - incoming.progressMs <= limits.giveUpMs);
+  }
+
+  get isWriting(): boolean {
+    return [...this.#incoming.values()].some(({ isBusy }) => isBusy);
   }
 
   abort(group: number, done: () => void): void {

@@ -105,6 +105,16 @@ export interface NodeAddress {
   readonly endpoint: string;
 }
 
+/** Identifies a timeline: the history of a cluster since one failover. */
+export interface TimelineName {
+  /** Each failover raises it; 0 before the first one. */
+  readonly number: number;
+  /** Tells two failovers with the same number apart. */
+  readonly id: number;
+  /** False while the replicas pause for the failover. */
+  readonly isOpen: boolean;
+}
+
 /**
  * Describes a process to its peers. It is the first message on each new link, and is sent again
  * when its content changes. Receivers ignore fields that they do not know, so later releases can
@@ -129,6 +139,8 @@ export interface Announcement {
   readonly diskFull: boolean;
   /** Present while the node has no memory for more state. */
   readonly memoryFull?: true;
+  /** Absent before the first failover. */
+  readonly timeline?: TimelineName;
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */

@@ -16,6 +16,7 @@ export function encodeAnnouncement({
   addresses,
   diskFull,
   memoryFull,
+  timeline,
 }: Announcement): readonly Tuple[] {
   return [
     ["machines", machines.map(({ name, versionMin, versionMax }) => [name, versionMin, versionMax])],
@@ -24,6 +25,7 @@ export function encodeAnnouncement({
     ["addresses", addresses.map(({ node, version, endpoint }) => [node, version, endpoint])],
     ["diskFull", diskFull],
     ...(memoryFull === true ? [["memoryFull", true]] : []),
+    ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
   ];
 }
 
@@ -58,5 +60,11 @@ export function decodeAnnouncement(value: unknown): Announcement {
     })),
     diskFull: fields.get("diskFull") === true,
     ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
+    ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
   };
+}
+
+function readTimeline(value: unknown): NonNullable<Announcement["timeline"]> {
+  const [number, id, isOpen] = expectTuple(value, 3);
+  return { number: readNatural(number), id: readNatural(id), isOpen: isOpen === true };
 }

@@ -210,6 +210,13 @@ export class Election {
     this.nextPreVoteMs = this.core.nowMs + this.randomBelow(QUICK_RETRY_MS);
   }
 
+  /** Forgets the leader of an older timeline. The participants of the failover elect one at once. */
+  leaveTimeline(): void {
+    this.forgetLeader();
+    this.ballotsSinceLeader = 0;
+    this.nextPreVoteMs = this.core.nowMs + this.randomBelow(this.core.config.electionTimeoutMs / 2);
+  }
+
   /**
    * When `tick` next has something to do. Infinity while this node relies on the claim of its
    * leader, and if it never campaigns.

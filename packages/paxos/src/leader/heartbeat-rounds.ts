@@ -7,6 +7,7 @@ import type { Member } from "../membership/members.ts";
 import type { HeartbeatAnswer } from "../message.ts";
 import type { Peer } from "../peers.ts";
 import type { WaitingRead } from "../reads/read-index.ts";
+import type { StandbyWait } from "../standby/standby-wait.ts";
 
 /**
  * Sends the heartbeats of one ballot in numbered rounds, and evaluates the replies. The replies
@@ -30,9 +31,11 @@ export class HeartbeatRounds {
    */
   private grantsVoidUntilMs = -Infinity;
   private readonly core: Core;
+  private readonly standby: StandbyWait;
 
-  constructor(core: Core) {
+  constructor(core: Core, standby: StandbyWait) {
     this.core = core;
+    this.standby = standby;
   }
 
   /** Makes a round due now. */
@@ -199,7 +202,8 @@ export class HeartbeatRounds {
    * a peer, and `ownValue` is that of this node.
    *
    * No other node can become leader without a promise from one of these voters, because every
-   * prepare quorum contains at least one of them.
+   * prepare quorum contains at least one of them. A majority of the standby replicas rules out a
+   * failover in the same way (standby rule 1).
    */
   private highestReachedByQuorum(reachedBy: (peer: Peer) => number, ownValue: number): number {
     const { core } = this;
@@ -215,7 +219,7 @@ export class HeartbeatRounds {
         if (reachedValues[index]! >= value) votersWithValue |= 1 << index;
       if (quorum.isAcceptQuorum(votersWithValue)) best = value;
     }
-    return best;
+    return this.standby.isRequired ? Math.min(best, this.standby.reached(reachedBy, ownValue)) : best;
   }
 
   private isSelf({ node, incarnation }: Member): boolean {

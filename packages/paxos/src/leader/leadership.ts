@@ -16,6 +16,8 @@ import type { Peer } from "../peers.ts";
 import { PreparePhase } from "../election/prepare-phase.ts";
 import { PrepareRequests } from "../election/prepare-requests.ts";
 import { QuorumDeadline } from "./quorum-deadline.ts";
+import { type StandbyProgress, StandbyWait, type SyncMark } from "../standby/standby-wait.ts";
+import { firstMembers, followsLostEntry, type Takeover } from "../standby/takeover.ts";
 
 /**
  * One ballot of this node, from `prepare` until the node resigns. First, the node again proposes
@@ -39,6 +41,8 @@ export class Leadership {
   private readonly handover: Handover;
   private readonly deadline: QuorumDeadline;
   private readonly idle: IdleLeader;
+  private readonly standby: StandbyWait;
+  private hasProposedFirstBatch = false;
   /**
    * Whether a prepare quorum of the membership in force has promised, and its promises cover every
    * slot from nextSlot on. Until then, this node must not propose anything. A new membership sets
@@ -53,7 +57,8 @@ export class Leadership {
     this.actions = actions;
     this.prepare = new PreparePhase(ballot, core.learner.chosenTo);
     this.prepareRequests = new PrepareRequests(core, ballot, this.prepare);
-    this.heartbeatRounds = new HeartbeatRounds(core);
+    this.standby = new StandbyWait(core, ballot);
+    this.heartbeatRounds = new HeartbeatRounds(core, this.standby);
     this.memberChange = new MemberChange(core);
     this.handover = new Handover(core, actions);
     this.deadline = new QuorumDeadline(core, patienceMs);
@@ -131,6 +136,7 @@ export class Leadership {
     core.peers.resetProgress(this.accepts.startSlot - 1);
     this.deadline.onQuorumResponse();
     this.heartbeatRounds.start();
+    this.standby.restartTimers();
     core.events.push({ kind: "leader-changed", leader: core.config.self, ballot });
   }
 
@@ -145,6 +151,10 @@ export class Leadership {
     while (accepts.nextSlot <= prepare.highestReportedSlot && this.mayPropose()) {
       const slot = accepts.nextSlot;
       const reportedEntry = prepare.valueAt(slot);
+      if (reportedEntry !== null && followsLostEntry(core, reportedEntry)) {
+        prepare.forgetTo(slot);
+        continue;
+      }
       if (!accepts.hasRoom(reportedEntry?.bytes.length ?? 0)) return;
       if (reportedEntry === null) this.proposeAt("noop", NO_BYTES);
       else this.proposeEntry({ ...reportedEntry, ballot: this.ballot });
@@ -185,9 +195,18 @@ export class Leadership {
     // slots in another ballot. So the leader must not serve reads before a quorum of them has
     // promised this ballot (rules 11 and 18).
     if (!this.mayPropose()) return;
+    if (learner.pendingTakeover !== null) return this.proposeTakeover(learner.pendingTakeover);
     must(accepts.ackFrom <= accepts.openSlot, "a leader opens when its own ballot has chosen something (rule 8)");
     this.isOpen = true;
     this.core.events.push({ kind: "opened", ballot: this.ballot, slot: accepts.openSlot });
+  }
+
+  /** Proposes the first batch of a new timeline, and then its members. The leader opens after both. */
+  private proposeTakeover(takeover: Takeover): void {
+    this.accepts!.openSlot = this.accepts!.nextSlot;
+    if (!this.hasProposedFirstBatch) this.proposeAt("batch", takeover.firstBatch);
+    else this.proposeAt("members", encodeMembers(firstMembers(takeover, this.core.learner.membership.members)));
+    this.hasProposedFirstBatch = true;
   }
 
   // ── phase 2 ──
@@ -249,6 +268,7 @@ export class Leadership {
         )
       )
         break;
+      if (this.standby.isRequired && this.standby.acceptedTo(accepts) < slot) break;
       const entry = core.votes.get(slot);
       must(entry !== null && entry.ballot === ballot, "a leader counts votes only for its own entries");
       accepts.recordChosen(entry);
@@ -281,6 +301,7 @@ export class Leadership {
     this.hasPromises = false;
     this.prepareRequests.askMissing();
     this.handover.onMembershipChange();
+    this.standby.onMembershipChange();
   }
 
   /**
@@ -318,7 +339,14 @@ export class Leadership {
       return;
     }
     if (this.handover.checkDeadlines()) return this.actions.resign("no longer a member", 0);
-    if (this.idle.tick(this.readyAccepts)) return;
+    const isResting = this.idle.tick(this.readyAccepts);
+    if (this.standby.hasReplicas) {
+      if (wasStalled) this.standby.restartTimers();
+      this.standby.tick(this.accepts, this.isOpen, isResting);
+      // The next leader cannot open either, so log time stops, and no session expires.
+      if (this.isOpen && this.standby.isOverdue) return this.actions.resign("the standby does not answer", 0);
+    }
+    if (isResting) return;
     if (this.accepts.changeSlot !== 0 || this.mayPropose()) {
       if (this.heartbeatRounds.isQuorumResponding()) this.deadline.onQuorumResponse();
     } else if (core.isVoter && this.prepareRequests.isDue) this.prepareRequests.askMissing();
@@ -360,6 +388,17 @@ export class Leadership {
 
   suspended(): void {
     this.heartbeatRounds.voidGrants();
+  }
+
+  get standbyProgress(): StandbyProgress | null {
+    return this.leads && this.standby.hasReplicas ? this.standby.progress : null;
+  }
+
+  fallBack(mark: SyncMark): void {
+    if (!this.standby.fallBack(mark)) return;
+    this.core.events.push({ kind: "fell-back" });
+    this.heartbeatRounds.confirmReads();
+    this.countVotes();
   }
 
   // ── output ──

@@ -6,6 +6,7 @@ import { decodeMembers, sameMembers } from "../membership/members-codec.ts";
 import type { MembershipEpoch } from "../membership/members.ts";
 import { type Quorum, quorumOf } from "../quorum/quorum.ts";
 import type { SlotWindow } from "../acceptor/slot-window.ts";
+import { provisionalMembers, type Takeover } from "../standby/takeover.ts";
 
 /** Called when a membership change is known to be chosen. */
 export type OnMembershipChange = (membership: MembershipEpoch) => void;
@@ -22,7 +23,12 @@ export class Learner {
   appliedTo: number;
   /** Chosen entries that the host has not received yet, in slot order. */
   readonly chosen: OutputQueue<Entry> = new OutputQueue();
+  /** The origin of the entry at `chosenTo`. */
+  lastOrigin: Ballot = 0;
   private readonly votes: SlotWindow;
+  private takeover: Takeover | null = null;
+  /** Replaces the newest membership while that is of an older timeline than `takeover`. */
+  private provisional: { readonly membership: MembershipEpoch; readonly quorum: Quorum } | null = null;
   private memberships: MembershipEpoch[];
   private quorums: Quorum[];
 
@@ -37,12 +43,36 @@ export class Learner {
 
   /** The membership in force for all slots above chosenTo. */
   get membership(): MembershipEpoch {
+    return this.provisional === null ? this.chosenMembership : this.provisional.membership;
+  }
+
+  /** The newest membership as the log has it. It differs from `membership` only during a takeover. */
+  get chosenMembership(): MembershipEpoch {
     return this.memberships[this.memberships.length - 1]!;
+  }
+
+  /** The takeover that this replica has not seen completed yet. */
+  get pendingTakeover(): Takeover | null {
+    return this.provisional === null ? null : this.takeover;
+  }
+
+  /** From now on, reads each membership of an older timeline as the voters of `takeover` (standby rule 9). */
+  takeOver(takeover: Takeover): void {
+    this.takeover = takeover;
+    this.updateProvisional();
+  }
+
+  private updateProvisional(): void {
+    const { takeover, chosenMembership } = this;
+    this.provisional = null;
+    if (takeover === null || (chosenMembership.members.timeline ?? 0) >= takeover.timeline) return;
+    const members = provisionalMembers(takeover, chosenMembership.members);
+    this.provisional = { membership: { ...chosenMembership, members }, quorum: quorumOf(members) };
   }
 
   /** The quorums of `membership`. */
   get quorum(): Quorum {
-    return this.quorums[this.quorums.length - 1]!;
+    return this.provisional === null ? this.quorums[this.quorums.length - 1]! : this.provisional.quorum;
   }
 
   /** All memberships still known, ascending by slot. */
@@ -70,6 +100,7 @@ export class Learner {
     must(entry !== null, "a node marks a slot as chosen only if it has the entry");
     must(this.appliedTo < slot, "only chosen slots are applied");
     this.chosenTo = slot;
+    this.lastOrigin = entry.origin;
     this.chosen.push(entry);
     if (entry.kind === "members" && slot > this.membership.slot) {
       const members = decodeMembers(entry.bytes);
@@ -85,11 +116,12 @@ export class Learner {
    * with other members than the rest of its group.
    */
   adoptMembership(membership: MembershipEpoch): void {
-    const { slot, members } = this.membership;
+    const { slot, members } = this.chosenMembership;
     if (membership.slot <= slot && (slot > 0 || sameMembers(membership.members, members))) return;
     must(membership.slot <= this.chosenTo, "a membership comes into force only once it is chosen (rule 11)");
     this.memberships.push(membership);
     this.quorums.push(quorumOf(membership.members));
+    this.updateProvisional();
   }
 
   /** Forgets the memberships that apply only to slots up to `slot`. */

@@ -82,6 +82,8 @@ export class MemberChange {
     if (!open) return { why: "this node does not lead, or is not open yet" };
     const outdated = refuseOutdated(this.core, options);
     if (outdated !== null) return outdated;
+    if (target.timeline !== this.core.learner.membership.members.timeline)
+      return { why: "only a failover changes the timeline of a group. Plan the change on the present members" };
     const refusal = this.refuseSecond(target, isStepProposed);
     if (refusal !== null) return refusal;
     const missingForStep = step.kind === "propose" ? this.findMissingQuorum(step.members) : null;

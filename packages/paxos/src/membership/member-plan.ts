@@ -1,5 +1,6 @@
 import { type Member, type Members, MAJORITY } from "./members.ts";
 import { sameMembers } from "./members-codec.ts";
+import { plainMember } from "../standby/standby-replicas.ts";
 
 /** The next step of a membership change. */
 export type PlanStep =
@@ -31,17 +32,16 @@ export function nextStep(
   if (missingMembers.length > 0) {
     const joiningNodes = new Set(missingMembers.map((member) => member.node));
     const remainingVoters = current.voters.filter((member) => !joiningNodes.has(member.node));
-    const nonVoters = [...current.nonVoters.filter((member) => !joiningNodes.has(member.node)), ...missingMembers].sort(
-      byNode,
-    );
+    const remainingNonVoters = current.nonVoters.filter((member) => !joiningNodes.has(member.node));
+    const nonVoters = [...remainingNonVoters, ...missingMembers.map(plainMember)].sort(byNode);
     const hasFewerVoters = remainingVoters.length !== current.voters.length;
     return {
       kind: "propose",
       members: {
+        ...current,
         voters: remainingVoters,
         nonVoters,
         quorum: hasFewerVoters && current.quorum.kind === "flexible" ? MAJORITY : current.quorum,
-        leaseMs: current.leaseMs,
       },
     };
   }

@@ -1,8 +1,11 @@
 import { NODE_MAX } from "../ballot.ts";
 import type { Member, Members, QuorumRule } from "./members.ts";
+import { checkStandby, decodeStandby, encodeStandby } from "../standby/standby-codec.ts";
 import { VOTERS_MAX } from "../quorum/quorum.ts";
 
 const FORMAT_VERSION = 1;
+/** The format of members with a standby or a timeline. All others keep the format that older releases read. */
+const FORMAT_WITH_STANDBY = 2;
 const QUORUM_KINDS: readonly QuorumRule["kind"][] = ["majority", "flexible", "zones"];
 const HEAD_BYTES = 1 + 1 + 2 + 2 + 8 + 2 + 2;
 const MEMBER_BYTES = 2 + 8 + 4;
@@ -14,13 +17,15 @@ const INCARNATION_MAX = 2 ** 48 - 1;
  *
  * The fields are: format version, quorum rule (kind, prepare, accept), leaseMs, number of voters,
  * number of non-voters. Then follow node, incarnation and zone of each voter, and of each
- * non-voter. All numbers are big-endian.
+ * non-voter. All numbers are big-endian. In format 2, the result of `encodeStandby` follows.
  */
 export function encodeMembers(members: Members): Uint8Array {
   const all = [...members.voters, ...members.nonVoters];
-  const bytes = new Uint8Array(HEAD_BYTES + all.length * MEMBER_BYTES);
+  const tail = encodeStandby(members);
+  const bytes = new Uint8Array(HEAD_BYTES + all.length * MEMBER_BYTES + tail.length);
+  bytes.set(tail, bytes.length - tail.length);
   const view = new DataView(bytes.buffer);
-  view.setUint8(0, FORMAT_VERSION);
+  view.setUint8(0, tail.length === 0 ? FORMAT_VERSION : FORMAT_WITH_STANDBY);
   view.setUint8(1, QUORUM_KINDS.indexOf(members.quorum.kind));
   view.setUint16(2, members.quorum.prepare);
   view.setUint16(4, members.quorum.accept);
@@ -41,24 +46,27 @@ export function encodeMembers(members: Members): Uint8Array {
  * produced them, or if the membership is invalid.
  */
 export function decodeMembers(bytes: Uint8Array): Members | null {
-  if (bytes.length < HEAD_BYTES || bytes[0] !== FORMAT_VERSION) return null;
+  const hasTail = bytes[0] === FORMAT_WITH_STANDBY;
+  if (bytes.length < HEAD_BYTES || (bytes[0] !== FORMAT_VERSION && !hasTail)) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const kind = QUORUM_KINDS[view.getUint8(1)];
   const voterCount = view.getUint16(14);
   const count = voterCount + view.getUint16(16);
-  if (kind === undefined || bytes.length !== HEAD_BYTES + count * MEMBER_BYTES) return null;
+  const tailFrom = HEAD_BYTES + count * MEMBER_BYTES;
+  if (kind === undefined || (hasTail ? bytes.length <= tailFrom : bytes.length !== tailFrom)) return null;
   const all: Member[] = [];
   for (let index = 0; index < count; index++) {
     const at = HEAD_BYTES + index * MEMBER_BYTES;
     all.push({ node: view.getUint16(at), incarnation: view.getFloat64(at + 2), zone: view.getUint32(at + 10) });
   }
-  const members: Members = {
+  const plain: Members = {
     voters: all.slice(0, voterCount),
     nonVoters: all.slice(voterCount),
     quorum: { kind, prepare: view.getUint16(2), accept: view.getUint16(4) },
     leaseMs: view.getFloat64(6),
   };
-  return checkMembers(members) === null ? members : null;
+  const members = hasTail ? decodeStandby(plain, bytes.subarray(tailFrom)) : plain;
+  return members !== null && checkMembers(members) === null ? members : null;
 }
 
 /** Returns why a membership is invalid, as a sentence for people; `null` if it is valid. */
@@ -85,6 +93,8 @@ export function checkMembers(members: Members): string | null {
   }
   if (!(members.leaseMs >= 0 && members.leaseMs <= 3_600_000))
     return `leaseMs ${members.leaseMs} is not in 0 … 3,600,000`;
+  const standbyReason = checkStandby(members);
+  if (standbyReason !== null) return standbyReason;
   const { prepare, accept } = quorum;
   if (quorum.kind !== "flexible") {
     return prepare === 0 && accept === 0 ? null : `quorum sizes belong to flexible quorums, not to ${quorum.kind}`;

@@ -14,6 +14,21 @@ export interface Member {
    * used.
    */
   readonly zone: number;
+  /** Present on a non-voter that is a standby replica of the group (see `Members.standby`). */
+  readonly isStandby?: true;
+}
+
+/**
+ * Whether a write waits for the standby site. `protection` and `availability` are synchronous: the
+ * engine treats them alike, and its host decides when a leader may fall back. `performance` never waits.
+ */
+export type StandbyMode = "protection" | "availability" | "performance";
+
+/** How a group uses its standby replicas (docs/protocol-standby.md). */
+export interface StandbyTerms {
+  readonly mode: StandbyMode;
+  /** The addresses of the cluster that stores the marks, separated by commas; empty if there is none. */
+  readonly arbiter: string;
 }
 
 /**
@@ -48,6 +63,10 @@ export interface Members {
    * Length of the leader lease in milliseconds (L in rule 19). 0 means that no leases are granted.
    */
   readonly leaseMs: number;
+  /** Present if the cluster has a standby site. */
+  readonly standby?: StandbyTerms;
+  /** The number of the last failover that this group has completed; absent before the first one. */
+  readonly timeline?: number;
 }
 
 /** The quorum rule by which more than half of the voters are a quorum. */

@@ -28,6 +28,9 @@ export type EngineEvent =
   | { readonly kind: "read-confirmed"; readonly token: number; readonly bound: number }
   | { readonly kind: "change-given-up"; readonly node: number; readonly why: string }
   | { readonly kind: "removed"; readonly slot: number }
+  /** The leader has a new request for the arbiter (see `StandbyProgress.mark`). */
+  | { readonly kind: "mark-requested"; readonly isInSync: boolean }
+  | { readonly kind: "fell-back" }
   /**
    * A message came from a process whose disk is an old copy. This node had heard of write unit
    * number `heard.unit` on this disk. But when the process started, the last write unit on its disk

@@ -1,0 +1,65 @@
+import { encodeTimelineBatch, type TimelineStart } from "@quorate/machine";
+import type { Engine, KnownMembers } from "@quorate/paxos";
+import type { Done } from "../disk/disk.ts";
+import type { FormedMember, TimelineName } from "../transport/transport.ts";
+
+/** The timeline of a data folder, as its identity stores it (docs/protocol-standby.md). */
+export interface Timeline extends TimelineName {
+  /** How the groups begin in this timeline; null while it is not open, and on nodes that joined later. */
+  readonly takeover: {
+    readonly start: TimelineStart;
+    /** See `Takeover`. */
+    readonly groups: readonly {
+      readonly group: number;
+      readonly voters: readonly FormedMember[];
+      readonly isComplete: boolean;
+    }[];
+  } | null;
+  /** What the program needs to continue the failover after a restart. The host does not read it. */
+  readonly notes: string;
+}
+
+/** The timeline of a cluster that has had no failover. */
+export const FIRST_TIMELINE: Timeline = { number: 0, id: 0, isOpen: true, takeover: null, notes: "" };
+
+/** What a replica has, for the verdict on a failover. */
+export interface ReplicaHoldings extends Omit<KnownMembers, "isDurable"> {
+  readonly group: number;
+  /** The last revision that the replica has applied, and the timeline of that state. */
+  readonly revision: number;
+  readonly timeline: number;
+  /** Whether all this is on disk, and can change only by a message of a peer. */
+  readonly isSettled: boolean;
+}
+
+/** The part of a host that a failover needs. */
+export interface Timelines {
+  /** Changes only once the new value is durable. */
+  readonly current: Timeline;
+  /** The same on all nodes that belong to one cluster. A restored cluster has another one. */
+  readonly clusterId: number;
+  /**
+   * Stores `timeline`, and then obeys it. The node ignores the nodes of all other timelines. Its
+   * replicas pause until the timeline is open, and then elect leaders. Only one call may run at a time.
+   */
+  enter(timeline: Timeline, done: Done): void;
+  /** Returns what each replica has; or why this node cannot take part in a failover now, for people. */
+  describeReplicas(): readonly ReplicaHoldings[] | string;
+}
+
+export function isSameTimeline(one: Pick<TimelineName, "number" | "id">, other: typeof one): boolean {
+  return one.number === other.number && one.id === other.id;
+}
+
+/** Pauses the engine of `group`, or lets it continue, as `timeline` demands. */
+export function obey(engine: Engine, group: number, { number, isOpen, takeover }: Timeline): void {
+  if (!isOpen) return engine.pause();
+  const plan = takeover?.groups.find((each) => each.group === group);
+  engine.takeOver({
+    // If the failover did not know this group, all of its members are of the new timeline.
+    timeline: plan === undefined ? 0 : number,
+    voters: plan?.voters.map(({ node, incarnation }) => ({ node, incarnation, zone: 0 })) ?? [],
+    isComplete: plan?.isComplete ?? true,
+    firstBatch: takeover === null ? new Uint8Array(0) : encodeTimelineBatch(number, takeover.start),
+  });
+}

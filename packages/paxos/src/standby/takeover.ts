@@ -1,0 +1,52 @@
+import type { Core } from "../core.ts";
+import type { Entry } from "../entry.ts";
+import { MAJORITY, type Member, type Members, type MembershipEpoch } from "../membership/members.ts";
+
+/** How the replicas at a standby site take over a group in a failover (standby rule 9). */
+export interface Takeover {
+  readonly timeline: number;
+  /** All participants that have a replica of the group, the same at each of them, ascending by node. */
+  readonly voters: readonly Member[];
+  /** Whether these voters have every entry that was chosen. The same at each of them. */
+  readonly isComplete: boolean;
+  /**
+   * A batch that takes effect before any leader of this timeline opens (standby rule 10). It may be
+   * chosen more than once.
+   */
+  readonly firstBatch: Uint8Array;
+}
+
+/** What a replica knows about the members of its group, for the verdict on a failover (standby rule 8). */
+export interface KnownMembers {
+  /** The newest membership that is known to be chosen. */
+  readonly chosen: MembershipEpoch;
+  /** The memberships in higher slots for which the replica has voted. */
+  readonly undecided: readonly Members[];
+  /** Whether all that the replica knows is on its disk. */
+  readonly isDurable: boolean;
+}
+
+/**
+ * Returns how a membership of an older timeline is read. Any participant may be the only one with a
+ * chosen entry, so a leader needs the promises of all.
+ */
+export function provisionalMembers({ voters }: Takeover, { leaseMs, timeline }: Members): Members {
+  const quorum = { kind: "flexible", prepare: voters.length, accept: (voters.length >> 1) + 1 } as const;
+  return { voters, nonVoters: [], quorum, leaseMs, ...(timeline === undefined ? {} : { timeline }) };
+}
+
+/** Returns the first membership of the new timeline. */
+export function firstMembers({ voters, timeline }: Takeover, { leaseMs }: Members): Members {
+  return { voters, nonVoters: [], quorum: MAJORITY, leaseMs, timeline };
+}
+
+/**
+ * Whether the reported `entry` was anchored on an entry that a failover has lost, and so must give
+ * way to a no-op: the log ends at the first lost entry. A leader anchors on entries of its own ballot
+ * or earlier ones, but the no-op in a lost slot has a later origin. The result depends only on the
+ * slot below, so all leaders of the new timeline agree on it.
+ */
+export function followsLostEntry({ learner, votes }: Core, { slot, anchored, origin }: Entry): boolean {
+  if (learner.pendingTakeover?.isComplete !== false) return false;
+  return anchored && origin < (votes.get(slot - 1)?.origin ?? learner.lastOrigin);
+}
