@@ -47,64 +47,76 @@ export interface TurnWriterOptions<F> {
 
 /** Creates a writer that sends one message per turn of the event loop. */
 export function createTurnWriter<F>(options: TurnWriterOptions<F>): TurnWriter<F> {
-  const { clock, socket, encode, messageBytesMax, queueBytesMax, queueOverflowed, encodingFailed } = options;
-  let frames: F[] = [];
-  let frameBytes = 0;
-  let isScheduled = false;
-  let isClosed = false;
+  return new SocketWriter(options);
+}
 
-  function flush(): void {
-    if (isClosed || frames.length === 0) return;
+/** A class, because V8 stores an object literal that has a getter as a hash table. */
+class SocketWriter<F> implements TurnWriter<F> {
+  readonly #options: TurnWriterOptions<F>;
+  #frames: F[] = [];
+  #frameBytes = 0;
+  #isScheduled = false;
+  #isClosed = false;
+
+  constructor(options: TurnWriterOptions<F>) {
+    this.#options = options;
+  }
+
+  get queuedBytes(): number {
+    return this.#options.socket.queuedBytes + this.#frameBytes;
+  }
+
+  write(frame: F, bytes: number = 0): void {
+    if (this.#isClosed) return;
+    this.#frames.push(frame);
+    this.#frameBytes += bytes;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#options.clock.endOfTurn(this.#turnEnded);
+  }
+
+  flush(): void {
+    if (this.#isClosed || this.#frames.length === 0) return;
+    const { socket, queueBytesMax, queueOverflowed, encodingFailed } = this.#options;
     let messages: readonly Uint8Array[];
     try {
-      messages = encodeMessages(frames);
+      messages = this.#encodeMessages(this.#frames);
     } catch (error) {
       // The frames contain data of others, so an error here must end only this connection, not the
       // process. This is safe: `encode` changes no state, and calls neither the log nor the engine.
       // Their errors must still stop the node.
-      isClosed = true;
+      this.#isClosed = true;
       return encodingFailed(error);
     }
-    frames = [];
-    frameBytes = 0;
+    this.#frames = [];
+    this.#frameBytes = 0;
     // Check only the bytes that earlier turns left on the socket. A single turn is allowed to send
     // more than the limit, because this does not mean that the other side receives too slowly.
     const queuedBytes = socket.queuedBytes;
     if (queuedBytes > queueBytesMax) {
-      isClosed = true;
+      this.#isClosed = true;
       queueOverflowed(queuedBytes);
       return;
     }
     for (const message of messages) socket.send(message);
-    options.flushed?.();
+    this.#options.flushed?.();
   }
 
-  function encodeMessages(someFrames: readonly F[]): readonly Uint8Array[] {
-    const message = encode(someFrames);
-    if (message.length <= messageBytesMax || someFrames.length === 1) return [message];
-    const half = someFrames.length >> 1;
-    return [...encodeMessages(someFrames.slice(0, half)), ...encodeMessages(someFrames.slice(half))];
+  close(): void {
+    this.#isClosed = true;
+    this.#frames = [];
   }
 
-  return {
-    get queuedBytes() {
-      return socket.queuedBytes + frameBytes;
-    },
-    write(frame, bytes = 0) {
-      if (isClosed) return;
-      frames.push(frame);
-      frameBytes += bytes;
-      if (isScheduled) return;
-      isScheduled = true;
-      clock.endOfTurn(() => {
-        isScheduled = false;
-        flush();
-      });
-    },
-    flush,
-    close() {
-      isClosed = true;
-      frames = [];
-    },
+  readonly #turnEnded = (): void => {
+    this.#isScheduled = false;
+    this.flush();
   };
+
+  #encodeMessages(frames: readonly F[]): readonly Uint8Array[] {
+    const { encode, messageBytesMax } = this.#options;
+    const message = encode(frames);
+    if (message.length <= messageBytesMax || frames.length === 1) return [message];
+    const half = frames.length >> 1;
+    return [...this.#encodeMessages(frames.slice(0, half)), ...this.#encodeMessages(frames.slice(half))];
+  }
 }

@@ -1,5 +1,6 @@
 import type { QuorateError } from "@quorate/machine";
 import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxos";
+import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./admission.ts";
 import { Applier } from "./applier.ts";
 import { Batcher } from "./batcher.ts";
@@ -111,9 +112,9 @@ export function createReplicaParts(
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });
-  const rounds = new EngineRounds({ ...shared, queue, logClock, entrySupplier, upgrades, counters });
+  const rounds = new EngineRounds(withSharedShape({ ...shared, queue, logClock, entrySupplier, upgrades, counters }));
   const serving = { admission, rounds, entrySupplier, fullDisk, upgrades };
-  return { ...stateParts, ...serving, logClock, nodeReports, checkpoints, queue, repair };
+  return withSharedShape({ ...stateParts, ...serving, logClock, nodeReports, checkpoints, queue, repair });
 }
 
 /** Creates the parts that apply entries to the state, save it and repair it. */
@@ -136,7 +137,7 @@ function createStateKeepers(
     onJoined: (slot) => checkpoints.request(slot),
   });
   const checkpoints = new Checkpoints(
-    {
+    withSharedShape<CheckpointParts>({
       ...parts,
       isSuspect: () => queue.isTorn || queue.isDiverged || audits.isSuspect,
       onSaved: (slot) => {
@@ -144,10 +145,10 @@ function createStateKeepers(
         if (view.leader === context.node) audits.plan.auditAll();
       },
       onInstalled: () => repair.snapshotInstalled(),
-    },
+    }),
     durable,
   );
-  const repair: Repair = new Repair({ ...parts, queue, agreement, checkpoints });
+  const repair: Repair = new Repair(withSharedShape({ ...parts, queue, agreement, checkpoints }));
   return { checkpoints, queue, repair };
 }
 

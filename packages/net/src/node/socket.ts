@@ -100,11 +100,6 @@ function isRefused(error: SystemError | null): boolean {
 /** Wraps a socket of the `ws` package, dialled or accepted, as a {@link Socket}. */
 export function wrapNodeSocket(socket: WebSocket, events: SocketEvents): Socket {
   let failure: SystemError | null = null;
-  let unsentMessages = 0;
-  const handleSent = (): void => {
-    unsentMessages -= 1;
-    if (unsentMessages === 0 && socket.readyState === WebSocket.OPEN) events.drained();
-  };
   socket.binaryType = "nodebuffer";
   socket.on("open", () => events.opened());
   socket.on("pong", () => events.alive());
@@ -127,19 +122,44 @@ export function wrapNodeSocket(socket: WebSocket, events: SocketEvents): Socket 
       refused: isRefused(failure),
     });
   });
-  return {
-    send(message) {
-      if (socket.readyState !== WebSocket.OPEN) return;
-      unsentMessages += 1;
-      socket.send(message, handleSent);
-    },
-    get queuedBytes() {
-      return socket.bufferedAmount;
-    },
-    ping() {
-      if (socket.readyState === WebSocket.OPEN) socket.ping();
-    },
-    close: (code, reason) => socket.close(code, fitReason(reason)),
-    terminate: () => socket.terminate(),
+  return new NodeSocket(socket, events);
+}
+
+/** A class, because V8 stores an object literal that has a getter as a hash table. */
+class NodeSocket implements Socket {
+  readonly #socket: WebSocket;
+  readonly #events: SocketEvents;
+  #unsentMessages = 0;
+
+  constructor(socket: WebSocket, events: SocketEvents) {
+    this.#socket = socket;
+    this.#events = events;
+  }
+
+  get queuedBytes(): number {
+    return this.#socket.bufferedAmount;
+  }
+
+  send(message: Uint8Array): void {
+    if (this.#socket.readyState !== WebSocket.OPEN) return;
+    this.#unsentMessages += 1;
+    this.#socket.send(message, this.#handleSent);
+  }
+
+  ping(): void {
+    if (this.#socket.readyState === WebSocket.OPEN) this.#socket.ping();
+  }
+
+  close(code: number, reason: string): void {
+    this.#socket.close(code, fitReason(reason));
+  }
+
+  terminate(): void {
+    this.#socket.terminate();
+  }
+
+  readonly #handleSent = (): void => {
+    this.#unsentMessages -= 1;
+    if (this.#unsentMessages === 0 && this.#socket.readyState === WebSocket.OPEN) this.#events.drained();
   };
 }
