@@ -196,3 +196,22 @@ test("a long text with a byte that is not UTF-8 is refused, wherever the byte is
   const encoded = encodeCbor("x".repeat(203));
   for (let at = 2; at < encoded.length; at++) assert.throws(() => decodeCbor(encoded.with(at, 0x80)), TypeError);
 });
+
+test("a value is decoded from its own bytes alone, whatever was decoded before it", () => {
+  for (const length of [0, 30, 4_070, 4_080, 4_090, 5_000]) {
+    const value = [new Uint8Array([1, 2]), new Uint16Array([3]), { text: "x".repeat(length) }];
+    const bytes = encodeCbor(value);
+    const first = decodeCbor(bytes);
+    for (const end of [0, 1, 10, bytes.length - 1])
+      assert.throws(() => decodeCbor(bytes.subarray(0, end)), /it ends too early/);
+    decodeCbor(encodeCbor(new Uint8Array(100).fill(9)));
+    assert.deepEqual(first, value);
+  }
+});
+
+test("null, undefined and booleans have the same bytes alone and in a list", () => {
+  for (const value of [null, undefined, true, false]) {
+    assert.deepEqual(encodeCbor(value), encodeCbor([value]).slice(1));
+    assert.throws(() => encodeCbor(value, 0), SizeExceeded);
+  }
+});

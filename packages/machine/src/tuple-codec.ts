@@ -215,7 +215,17 @@ class Reader {
     const bytes = this.#bytes;
     const end = position - from > LOOP_TEXT_MAX ? from : position;
     let text = "";
-    for (let index = from; index < end && bytes[index]! < 0x80; index++) text += String.fromCharCode(bytes[index]!);
+    let index = from;
+    // Each step allocates a longer text, so take four characters at a time.
+    for (; index + 4 <= end; index += 4) {
+      const first = bytes[index]!;
+      const second = bytes[index + 1]!;
+      const third = bytes[index + 2]!;
+      const fourth = bytes[index + 3]!;
+      if ((first | second | third | fourth) >= 0x80) break;
+      text += String.fromCharCode(first, second, third, fourth);
+    }
+    for (; index < end && bytes[index]! < 0x80; index++) text += String.fromCharCode(bytes[index]!);
     return text.length === position - from ? text : utf8Decoder.decode(bytes.subarray(from, position));
   }
 }

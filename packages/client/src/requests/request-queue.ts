@@ -37,7 +37,9 @@ export class RequestQueue {
   #handleRemoval(): void {
     this.#size -= 1;
     const requests = this.#requests;
-    if (this.#size === 0) requests.length = 0;
+    // Usually the only request is removed at once. Setting the length would call into the runtime.
+    if (requests.length === 1) requests.pop();
+    else if (this.#size === 0) requests.length = 0;
     else if (this.#size * 2 < requests.length) this.#requests = requests.filter(isWaiting);
     else {
       while (this.#head < requests.length && !isWaiting(requests[this.#head])) this.#head += 1;

@@ -34,6 +34,19 @@ const CBOR_X_OPTIONS = {
 const encoder = new Encoder(CBOR_X_OPTIONS);
 const losesMarks = encoder.decode(encoder.encode("\uFEFF".repeat(100))).length < 100;
 
+/** The most common results have one byte each, from this one on (RFC 8949, section 3.3). */
+const FIRST_SIMPLE_BYTE = 0xf4;
+const SIMPLE_VALUES = [false, true, null, undefined];
+
+/**
+ * Short inputs are decoded from a copy in this buffer. cbor-x and the scan each need a `DataView` of
+ * their input, and creating one takes longer than the copy.
+ */
+const shortInput = new Uint8Array(4096);
+const shortInputView = new DataView(shortInput.buffer);
+/** The types of cbor-x lack the second parameter. */
+const decoder = encoder as { decode(bytes: Uint8Array, end?: number): unknown };
+
 /**
  * Encodes a value as CBOR (RFC 8949). Equal values give equal bytes. Objects, maps and sets count
  * as equal only if their entries are in the same order.
@@ -50,7 +63,12 @@ const losesMarks = encoder.decode(encoder.encode("\uFEFF".repeat(100))).length <
  * key `__proto__`.
  */
 export function encodeCbor(value: unknown, bytesMax: number = Infinity): Uint8Array {
-  return encodePrepared(prepareValue(value, bytesMax), bytesMax);
+  const simple =
+    value === null || value === undefined || typeof value === "boolean" ? SIMPLE_VALUES.indexOf(value) : -1;
+  if (simple < 0 || bytesMax < 1) return encodePrepared(prepareValue(value, bytesMax), bytesMax);
+  const bytes = new Uint8Array(1);
+  bytes[0] = FIRST_SIMPLE_BYTE + simple;
+  return bytes;
 }
 
 /** Encodes a value that `prepareValue` returned. */
@@ -78,11 +96,19 @@ export function encodePreparedAsView(prepared: unknown): Uint8Array {
  * does not use.
  */
 export function decodeCbor(bytes: Uint8Array): unknown {
+  const { length } = bytes;
+  const isShort = length <= shortInput.length;
+  if (isShort) shortInput.set(bytes);
   // Make a new view, because cbor-x adds a property to the object that it reads from.
-  const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const marked = scanValue(plain);
+  const plain = isShort ? shortInput : new Uint8Array(bytes.buffer, bytes.byteOffset, length);
+  const marked = scanValue(
+    plain,
+    isShort ? shortInputView : new DataView(plain.buffer, plain.byteOffset, length),
+    length,
+  );
   try {
-    return encoder.decode(losesMarks ? doubleLostMarks(plain, marked) : plain) as unknown;
+    if (losesMarks && marked.length > 0) return decoder.decode(doubleLostMarks(plain.subarray(0, length), marked));
+    return decoder.decode(plain, length);
   } catch (cause) {
     throw new TypeError(`Cannot decode a value: ${cause instanceof Error ? cause.message : String(cause)}.`, { cause });
   }

@@ -40,13 +40,14 @@ export interface TextPlace {
  * Checks encoded bytes before cbor-x decodes them. Hostile input can then neither exhaust the stack
  * nor use features of CBOR that `encodeCbor` does not use.
  *
+ * @param view - a view of `bytes`, of which the value takes the first `length`.
  * @returns the texts that begin with a byte order mark.
  * @throws TypeError that says what is wrong.
  */
-export function scanValue(bytes: Uint8Array): readonly TextPlace[] {
-  const scan = new Scan(bytes);
+export function scanValue(bytes: Uint8Array, view: DataView, length: number): readonly TextPlace[] {
+  const scan = new Scan(bytes, view, length);
   const end = scan.checkItem(0, 0);
-  if (end !== bytes.length) throw malformedValueError(`${bytes.length - end} bytes follow the value`);
+  if (end !== length) throw malformedValueError(`${length - end} bytes follow the value`);
   return scan.markedTexts;
 }
 
@@ -56,6 +57,8 @@ const utf8Decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 class Scan {
   readonly markedTexts: TextPlace[] = [];
   readonly #bytes: Uint8Array;
+  readonly #view: DataView;
+  readonly #length: number;
   /**
    * The results of `#readHead`. `#argument` is the number in the head of the current CBOR item, for
    * example the length of a text. `#position` is the position of the first byte after the head.
@@ -63,8 +66,10 @@ class Scan {
   #argument = 0;
   #position = 0;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, view: DataView, length: number) {
     this.#bytes = bytes;
+    this.#view = view;
+    this.#length = length;
   }
 
   /**
@@ -80,18 +85,18 @@ class Scan {
       case TEXT:
         if ((tag === POSITIVE_BIGINT_TAG || tag === NEGATIVE_BIGINT_TAG) && argument > BIGINT_BITS_MAX / 8 + 1)
           throw malformedValueError("a bigint that is too long");
-        if (argument > this.#bytes.length - position) throw malformedValueError("it ends too early");
-        if (major === TEXT && !isAscii(this.#bytes, position, position + argument))
+        if (argument > this.#length - position) throw malformedValueError("it ends too early");
+        if (major === TEXT && !isAscii(this.#view, position, position + argument))
           this.#checkText({ head: from, start: position, length: argument });
         return position + argument;
       case ARRAY:
       case MAP: {
         const itemCount = major === MAP ? argument * 2 : argument;
         if (depth >= VALUE_DEPTH_MAX) throw malformedValueError(`more than ${VALUE_DEPTH_MAX} levels`);
-        if (itemCount > this.#bytes.length - position) throw malformedValueError("it ends too early");
+        if (itemCount > this.#length - position) throw malformedValueError("it ends too early");
         const isObject = major === MAP && tag !== EXPLICIT_MAP_TAG;
         for (let index = 0; index < itemCount; index++) {
-          if (isObject && index % 2 === 0 && this.#bytes[position]! >>> 5 !== TEXT)
+          if (isObject && index % 2 === 0 && position < this.#length && this.#bytes[position]! >>> 5 !== TEXT)
             throw malformedValueError("an object with a key that is not a string");
           position = this.checkItem(position, depth + 1);
         }
@@ -116,14 +121,14 @@ class Scan {
 
   /** Reads the head at `from` into `#argument` and `#position`, and returns the major type. */
   #readHead(from: number): number {
-    const first = this.#bytes[from];
-    if (first === undefined) throw malformedValueError("it ends too early");
+    if (from >= this.#length) throw malformedValueError("it ends too early");
+    const first = this.#bytes[from]!;
     const major = first >>> 5;
     const info = first & 0x1f;
     const size = info < 24 ? 0 : 1 << (info - 24);
     if (info > 27 || (major === SIMPLE && info !== 27 && (info < 20 || info > 23)))
       throw malformedValueError(`byte ${first}`);
-    if (from + 1 + size > this.#bytes.length) throw malformedValueError("it ends too early");
+    if (from + 1 + size > this.#length) throw malformedValueError("it ends too early");
     let argument = info < 24 ? info : 0;
     for (let index = 1; index <= size; index++) argument = argument * 0x100 + this.#bytes[from + index]!;
     this.#argument = argument;
@@ -132,17 +137,11 @@ class Scan {
   }
 }
 
-/** From this length on, a `DataView` saves more time than its creation takes. */
-const DATA_VIEW_BYTES_MIN = 128;
-
-function isAscii(bytes: Uint8Array, from: number, end: number): boolean {
+function isAscii(view: DataView, from: number, end: number): boolean {
   let bits = 0;
   let at = from;
-  if (end - from >= DATA_VIEW_BYTES_MIN) {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, end);
-    for (; at + 8 <= end; at += 8) bits |= view.getInt32(at, true) | view.getInt32(at + 4, true);
-  }
-  for (; at < end; at++) bits |= bytes[at]!;
+  for (; at + 8 <= end; at += 8) bits |= view.getInt32(at, true) | view.getInt32(at + 4, true);
+  for (; at < end; at++) bits |= view.getUint8(at);
   return (bits & 0x80808080) === 0;
 }
 
