@@ -325,3 +325,17 @@ test("a session that lives longer than an hour gets no lock, and the error names
   assert.deepEqual(tooLong.commands, []);
   assert.equal((await lock(new TestCaller(log, clock, 4, 3_600_000), clock).acquire("a")).state, "held");
 });
+
+test("the signal and the time limit of an acquisition that has ended do not end a later one", async () => {
+  const { clock, first, second } = setUp();
+  const controller = new AbortController();
+  const held = await lock(first, clock).acquire("a", { signal: controller.signal, timeoutMs: 100 });
+  const waiting = lock(second, clock).acquire("a");
+  await settled();
+  controller.abort();
+  await passRenewed(clock, 200, first, second);
+  await held.release();
+  assert.equal((await waiting).state, "held");
+  await assert.rejects(lock(first, clock).acquire("a", { signal: controller.signal }), { code: "ABORTED" });
+  assert.equal((await lock(first, clock).acquire("b")).state, "held");
+});

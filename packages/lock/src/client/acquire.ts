@@ -4,6 +4,7 @@ import {
   forwardAbort,
   type LeaseTime,
   LocalLease,
+  onAbort,
   QuorateError,
   type SessionLease,
 } from "@quorate/machine";
@@ -58,7 +59,11 @@ export async function acquireClaim(acquisition: Acquisition): Promise<HeldLock |
   const cancellation = new Cancellation(acquisition);
   try {
     const created = await createClaim(acquisition, cancellation.signal);
-    return created === null ? null : await waitUntilHeld(acquisition, created, cancellation.signal);
+    if (created === null) return null;
+    const { confirmer, status, sentAt } = created;
+    if (status.state === "held" && confirmer.lease.remainingMs() > 0 && isRecent(acquisition, confirmer, sentAt))
+      return holdClaim(acquisition, confirmer, { token: status.token, sentAt });
+    return await waitUntilHeld(acquisition, created, cancellation.signal);
   } catch (error) {
     throw cancellation.errorToThrow(error);
   } finally {
@@ -153,7 +158,6 @@ async function waitUntilHeld(
   { confirmer, status, sentAt }: CreatedClaim,
   signal: AbortSignal,
 ): Promise<HeldLock> {
-  const { claim, wants, delayMs, drift } = acquisition;
   const { lease } = confirmer;
   const stopController = new AbortController();
   const stopForwarding = forwardAbort([signal, lease.ended], stopController);
@@ -167,19 +171,27 @@ async function waitUntilHeld(
     // log may then have granted the lock to another session, so ask again.
     for (;;) {
       await confirmer.waitUntilAlive(stopSignal);
-      if (new LocalLease(lease.clock, grant.sentAt, lease.ttlMs, drift).remainingMs() > 0) break;
+      if (isRecent(acquisition, confirmer, grant.sentAt)) return holdClaim(acquisition, confirmer, grant);
       grant =
         (await askForGrant(acquisition, confirmer, stopSignal)) ??
         (await waitForGrant(acquisition, confirmer, stopSignal));
     }
-    const names = wants.map(({ lock }) => lock);
-    return new HeldLock(confirmer, { names, claim, ...grant, delayMs, drift });
   } catch (error) {
-    confirmer.withdraw(claim);
+    confirmer.withdraw(acquisition.claim);
     throw lease.ended.aborted ? sessionEndedError(joinNames(acquisition), error) : error;
   } finally {
     stopForwarding();
   }
+}
+
+/** Whether the client may still rely on a confirmation that it asked for at `sentAt`. */
+function isRecent({ drift }: Acquisition, { lease }: ClaimConfirmer, sentAt: LeaseTime): boolean {
+  return new LocalLease(lease.clock, sentAt, lease.ttlMs, drift).remainingMs() > 0;
+}
+
+function holdClaim(acquisition: Acquisition, confirmer: ClaimConfirmer, { token, sentAt }: Grant): HeldLock {
+  const { claim, wants, delayMs, drift } = acquisition;
+  return new HeldLock(confirmer, { names: wants.map(({ lock }) => lock), claim, token, sentAt, delayMs, drift });
 }
 
 /**
@@ -253,18 +265,34 @@ function sessionEndedError(names: string, cause?: unknown): QuorateError {
   );
 }
 
+/**
+ * Controllers that have not aborted, for the next acquisitions. In Node, a new signal and its first
+ * listener cost a third of what the client spends on a lock.
+ */
+const spareControllers: AbortController[] = [];
+const SPARE_CONTROLLERS_MAX = 256;
+
+function createController(): AbortController {
+  const controller = new AbortController();
+  // This callback keeps the listener of the signal in place.
+  onAbort(controller.signal, () => undefined);
+  return controller;
+}
+
 /** Combines the timeout and the caller's signal into one signal. */
 class Cancellation {
   readonly signal: AbortSignal;
   readonly #acquisition: Acquisition;
+  readonly #controller: AbortController;
   readonly #stopTimer: () => void;
   readonly #stopForwarding: () => void;
   #isTimedOut = false;
 
   constructor(acquisition: Acquisition) {
     const { clock, timeoutMs, signal } = acquisition;
-    const controller = new AbortController();
+    const controller = spareControllers.pop() ?? createController();
     this.#acquisition = acquisition;
+    this.#controller = controller;
     this.signal = controller.signal;
     this.#stopForwarding = forwardAbort(signal === undefined ? [] : [signal], controller);
     this.#stopTimer =
@@ -279,6 +307,8 @@ class Cancellation {
   end(): void {
     this.#stopTimer();
     this.#stopForwarding();
+    if (!this.signal.aborted && spareControllers.length < SPARE_CONTROLLERS_MAX)
+      spareControllers.push(this.#controller);
   }
 
   /**
