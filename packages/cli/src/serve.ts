@@ -17,6 +17,7 @@ import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
 import { parseSite } from "./site-options.ts";
 import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
+import { tuneV8UnderLoad } from "./tune-v8.ts";
 
 interface ServeOptions {
   readonly cluster: string;
@@ -232,6 +233,7 @@ async function serve(options: ServeOptions): Promise<void> {
     return;
   }
   notifyParent({ kind: "ready", endpoint: node.endpoint });
+  tuneV8UnderLoad();
   // Standard output may be a file on a full disk, and the node must keep running then.
   process.stdout.removeAllListeners("error").on("error", () => undefined);
   const { id, data } = options;

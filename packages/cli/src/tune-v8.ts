@@ -1,0 +1,87 @@
+import { totalmem } from "node:os";
+import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
+
+const PERIOD_MS = 500;
+/** A process is under load once it has used this share of a core in each of `LOADED_PERIODS` periods in a row. */
+const LOADED_SHARE = 0.15;
+const LOADED_PERIODS = 2;
+/** The bytes of bytecode that a function runs between two checks whether to optimize it: an eighth of V8's default. */
+const INTERRUPT_BUDGET = 8_000;
+/** A small heap may grow by about this much between two full collections. */
+const GARBAGE_BYTES = 96 << 20;
+/** Below this growth, V8's own choice is as good. */
+const GROWING_PERCENT_MIN = 150;
+/** With less memory, the garbage could make the kernel kill the node. */
+const MACHINE_BYTES_MIN = 2 ** 31;
+
+/** What {@link tuneV8UnderLoad} reads and changes. */
+export interface Runtime {
+  readonly v8Version: string;
+  /** The options with which the process was started. */
+  readonly options: readonly string[];
+  /** The memory of the container, or else of the machine. */
+  readonly machineBytes: number;
+  cpuMs(): number;
+  oldGenerationBytes(): number;
+  /** Calls `run` periodically, without keeping the process alive. */
+  every(ms: number, run: () => void): void;
+  setFlag(flag: string): void;
+}
+
+/**
+ * Adapts V8 to a node, once the process is under load. Until then, an idle or short-lived node pays
+ * nothing. Only a process that runs nothing but a node may call this.
+ *
+ * - V8 optimizes functions sooner. A write passes hundreds of small functions once each, so by
+ *   default they need some 10,000 slots to get hot.
+ * - A small heap may grow more. Log entries are buffers, which count towards the limit of the heap.
+ *   By default, every 8 MB of them would cause a full collection.
+ *
+ * Flags that the operator has set stay. Other versions of V8 than that of Node 20 have other flags and
+ * heuristics, and are left alone.
+ */
+export function tuneV8UnderLoad(runtime: Runtime = describeThisProcess()): void {
+  if (!runtime.v8Version.startsWith("11.3.")) return;
+  const values = new Map<string, number>();
+  const set = (name: string, value: number): void => {
+    if (value === (values.get(name) ?? 0)) return;
+    values.set(name, value);
+    const isChosen = runtime.options.some((option) => option.replaceAll("_", "-").startsWith(`${name}=`));
+    if (!isChosen) runtime.setFlag(`${name}=${value}`);
+  };
+  let usedMs = runtime.cpuMs();
+  let loadedPeriods = 0;
+  runtime.every(PERIOD_MS, () => {
+    const beforeMs = usedMs;
+    usedMs = runtime.cpuMs();
+    loadedPeriods = usedMs - beforeMs >= LOADED_SHARE * PERIOD_MS ? loadedPeriods + 1 : 0;
+    const isLoaded = loadedPeriods >= LOADED_PERIODS;
+    if (isLoaded) set("--interrupt-budget", INTERRUPT_BUDGET);
+    set("--heap-growing-percent", isLoaded ? chooseGrowingPercent(runtime) : 0);
+  });
+}
+
+/** 0 leaves the choice to V8. */
+function chooseGrowingPercent(runtime: Runtime): number {
+  if (runtime.machineBytes < MACHINE_BYTES_MIN) return 0;
+  const percent = 50 * Math.floor((2 * GARBAGE_BYTES) / runtime.oldGenerationBytes());
+  return percent < GROWING_PERCENT_MIN ? 0 : percent;
+}
+
+function describeThisProcess(): Runtime {
+  return {
+    v8Version: process.versions.v8,
+    options: process.execArgv,
+    machineBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+    cpuMs() {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1_000;
+    },
+    oldGenerationBytes: () =>
+      getHeapSpaceStatistics()
+        .filter((space) => !space.space_name.startsWith("new_"))
+        .reduce((sum, space) => sum + space.space_used_size, 0),
+    every: (ms, run) => void setInterval(run, ms).unref(),
+    setFlag: setFlagsFromString,
+  };
+}
