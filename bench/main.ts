@@ -6,12 +6,14 @@
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- idle [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- rooms [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- idle-groups [--groups N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- busy-groups [--groups N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- timers [--seconds N] [--folder PATH] [--json]
 // npm run bench -- log-size [--groups N] [--keys N] [--writes N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- killed-leader [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
 // npm run bench -- recover [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
@@ -19,10 +21,12 @@
 // npm run bench -- snapshot [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- start [--folder PATH] [--json]
 // npm run bench -- page [--seconds N] [--folder PATH] [--json]
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { applyCost } from "./apply.ts";
 import { measureBusyGroups } from "./busy-groups.ts";
+import { THIS_CHECKOUT } from "./checkout.ts";
 import { runLoad } from "./cluster-load.ts";
 import { measureDrains } from "./drain.ts";
 import { engineRates } from "./engine.ts";
@@ -31,6 +35,7 @@ import { measureIdleGroups } from "./idle-groups.ts";
 import { measureIdleKeys } from "./idle-keys.ts";
 import { measureJoins } from "./join.ts";
 import { runKeyedLoad } from "./keyed-load.ts";
+import { measureKilledLeader } from "./killed-leader.ts";
 import { measureKills } from "./kills.ts";
 import { measureLogSize } from "./log-size.ts";
 import { memoryUse } from "./memory.ts";
@@ -38,6 +43,7 @@ import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { recoverTimes } from "./recover.ts";
 import { measureRepair } from "./repair.ts";
+import { measureRooms } from "./rooms.ts";
 import { measureSilentLeader } from "./silent-leader.ts";
 import { simRates } from "./sim.ts";
 import { snapshotStall } from "./snapshot.ts";
@@ -64,6 +70,7 @@ const { values, positionals } = parseArgs({
     "repair-after": { type: "string" },
     only: { type: "string" },
     against: { type: "string" },
+    checkout: { type: "string", default: THIS_CHECKOUT },
     plot: { type: "string" },
     kill: { type: "boolean", default: false },
     folder: { type: "string", default: "." },
@@ -112,6 +119,16 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   lock: () => runLoad({ name: "lock", ...loadSizes(), oneNode }),
   call: () => runKeyedLoad({ ...loadSizes(), groups, keys: numberOr("keys", 10_000), killsNode: kill }),
   idle: () => measureIdleKeys(folder, groups, numberOr("keys", 100_000), valueBytes, restSeconds, seconds),
+  rooms: () =>
+    measureRooms({
+      checkout: resolve(values.checkout),
+      folder,
+      groups,
+      keys: numberOr("keys", MEBI),
+      valueBytes: largeValueBytes,
+      seconds: numberOr("seconds", 5),
+      restSeconds,
+    }),
   "idle-groups": () =>
     measureIdleGroups(folder, numberOr("groups", 1_000), numberOr("rest", 60), numberOr("seconds", 60)),
   "busy-groups": () => measureBusyGroups(folder, groups, valueBytes, seconds),
@@ -126,6 +143,10 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     measureDrains(folder, groups, numberOr("keys", 100_000), largeValueBytes, loadShare, repairAfter(), seconds),
   join: () =>
     measureJoins(folder, groups, numberOr("keys", 500_000), largeValueBytes, repairAfter(), numberOr("seconds", 120)),
+  "killed-leader": async () => {
+    const checkouts = values.against === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, resolve(values.against)];
+    return { gaps: await measureKilledLeader(checkouts, folder, numberOr("rounds", 7)) };
+  },
   "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
   wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
   recover: async () => ({

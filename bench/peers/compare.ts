@@ -1,7 +1,7 @@
 /** Runs Quorate, the bare program and etcd in turn, and compares them cold and warm. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { THIS_CHECKOUT } from "../checkout.ts";
 import { plotOf } from "./plot.ts";
 import { bare, findEtcd, type Load, measure, quorateOf, type StepResult, type System } from "./systems.ts";
 
@@ -50,7 +50,7 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
   if (unknown !== undefined) throw new Error(`--only ${unknown}: the loads are ${Object.keys(CASES).join(", ")}`);
   const folder = mkdtempSync(join(resolve(options.folder), "quorate-test-peers-"));
   try {
-    const systems = new Map([["Quorate", quorateOf(fileURLToPath(new URL("../..", import.meta.url)))]]);
+    const systems = new Map([["Quorate", quorateOf(THIS_CHECKOUT)]]);
     if (options.against === undefined) {
       systems.set("bare", bare);
       const etcd = findEtcd(folder);

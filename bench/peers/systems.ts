@@ -1,12 +1,12 @@
 /** Starts three nodes of each system that the benchmark compares, and runs a load on them. */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import * as quorate from "quorate";
 import { pause } from "../../packages/cli/src/load.ts";
+import { loadCheckout } from "../checkout.ts";
 import { cpuMicros } from "../cpu-time.ts";
 
 export interface Load {
@@ -53,7 +53,7 @@ const NODE_LOAD = [process.execPath, here("node-load.mjs")] as const;
 const ETCD_START_MS = 30_000;
 
 export function quorateOf(checkout: string): System {
-  const { startTestCluster, connect } = createRequire(join(checkout, "package.json"))("quorate") as typeof quorate;
+  const { startTestCluster, connect } = loadCheckout(checkout);
   return {
     loadCommand: NODE_LOAD,
     checkout,
