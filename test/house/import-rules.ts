@@ -38,7 +38,7 @@ export const rooms: Readonly<Record<string, Room>> = {
     nodePlaces: [],
   },
   check: { folder: "packages/check", arrows: [], ...pure },
-  kv: { folder: "packages/kv", arrows: ["@quorate/machine"], ...pure },
+  kv: { folder: "packages/kv", arrows: ["@quorate/machine", "@quorate/ranges"], ...pure },
   lock: { folder: "packages/lock", arrows: ["@quorate/machine"], ...pure },
   catalog: { folder: "packages/catalog", arrows: ["@quorate/machine", "@quorate/ranges"], ...pure },
   placement: {

@@ -13,6 +13,8 @@ interface FileOptions {
 interface AddOptions extends FileOptions {
   readonly read: readonly string[];
   readonly write: readonly string[];
+  readonly readKeyspace: readonly string[];
+  readonly writeKeyspace: readonly string[];
   readonly lock: readonly string[];
   readonly machine: readonly string[];
   readonly metrics: boolean;
@@ -31,6 +33,8 @@ export function addToken(program: Command): void {
     .description("make a token and print it")
     .option("--read <prefix>", "allow reading the keys with this prefix", collect, [])
     .option("--write <prefix>", "allow reading and writing the keys with this prefix", collect, [])
+    .option("--read-keyspace <prefix>", "allow reading keyspaces, by a prefix of NAME/TENANT/KEY", collect, [])
+    .option("--write-keyspace <prefix>", "allow reading and writing keyspaces, by such a prefix", collect, [])
     .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
     .option("--machine <name>", "allow using this state machine of your own", collect, [])
     .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
@@ -62,13 +66,22 @@ function collect(value: string, earlierValues: readonly string[]): readonly stri
 
 async function add(
   name: string,
-  { tokens: file, json, read, write, lock, machine, metrics, admin }: AddOptions,
+  { tokens: file, json, read, write, readKeyspace, writeKeyspace, lock, machine, metrics, admin }: AddOptions,
 ): Promise<void> {
   if (name === "") throw tokensError("the name is empty");
-  const grants: Grants = { read, write, lock, machines: machine, metrics, admin };
+  const grants: Grants = {
+    read,
+    write,
+    lock,
+    machines: machine,
+    metrics,
+    admin,
+    ...(readKeyspace.length === 0 ? {} : { readKeyspace }),
+    ...(writeKeyspace.length === 0 ? {} : { writeKeyspace }),
+  };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
-      `token "${name}" would allow nothing: add --read, --write, --lock, --machine, --metrics or --admin`,
+      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --lock, --machine, --metrics or --admin`,
     );
   }
   const token = newToken();
@@ -99,11 +112,17 @@ async function remove(name: string, { tokens: file, json }: FileOptions): Promis
   else print(`removed ${name}`);
 }
 
-function describeGrants({ read, write, lock, machines, metrics, admin }: StoredToken): string {
+function describeGrants(token: StoredToken): string {
+  const { read, write, readKeyspace = [], writeKeyspace = [], lock, machines, metrics, admin } = token;
   if (admin) return "everything";
-  const words = Object.entries({ read, write, lock, machine: machines }).flatMap(([permission, names]) =>
-    names.map((name) => `${permission} ${JSON.stringify(name)}`),
-  );
+  const words = Object.entries({
+    read,
+    write,
+    "read-keyspace": readKeyspace,
+    "write-keyspace": writeKeyspace,
+    lock,
+    machine: machines,
+  }).flatMap(([permission, names]) => names.map((name) => `${permission} ${JSON.stringify(name)}`));
   return [...words, ...(metrics ? ["metrics"] : [])].join(", ");
 }
 

@@ -2,3 +2,9 @@
 export * from "./index.ts";
 export { textOfValue } from "./client/entry.ts";
 export { KV_VERSION } from "./machine/machine.ts";
+export type { KeyspaceRouter } from "./keyspace/client/router.ts";
+export { keyspaceClient, tenantsClient } from "./keyspace/client/keyspace-client.ts";
+export { type KeyspaceLimits, keyspaceMachine } from "./keyspace/machine/machine.ts";
+export { keyspaceCodecs, type KeyspaceShape } from "./keyspace/machine/messages.ts";
+export { KEYSPACE_MACHINE, parseRoutingKey, prefixSpan, tenantSpanOf } from "./keyspace/routing.ts";
+export type * from "./keyspace/client/keyspace.ts";

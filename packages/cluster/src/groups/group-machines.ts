@@ -1,5 +1,5 @@
 import { catalogMachine } from "@quorate/catalog";
-import { kvMachine } from "@quorate/kv";
+import { KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import {
   type CallTracer,
@@ -40,7 +40,12 @@ export class GroupMachines {
 
   constructor(options: GroupMachinesOptions) {
     this.#options = options;
-    const ownMachines = [...(options.services ?? [kvMachine(), lockMachine]), catalogMachine, rangesMachine([])];
+    const ownMachines = [
+      ...(options.services ?? [kvMachine(), lockMachine]),
+      catalogMachine,
+      rangesMachine([]),
+      keyspaceMachine(),
+    ];
     this.definitions = [...(ownMachines as MachineDefinition<Shape>[]), ...options.machines];
     this.keyedNames = this.definitions
       .filter(isKeyed)
@@ -56,15 +61,15 @@ export class GroupMachines {
     // The log of the main group never gets `RANGES_MACHINE`. But each node must announce that it
     // supports this machine before its first keyed group opens. Otherwise, the group might start
     // without it, and would accept keys of other groups.
-    return this.#compose(MAIN_GROUP, this.definitions, [RANGES_MACHINE, ...this.keyedNames]);
+    return this.#compose(MAIN_GROUP, this.definitions, [RANGES_MACHINE, KEYSPACE_MACHINE, ...this.keyedNames]);
   }
 
   /** Returns the machines of a keyed group. */
   composeKeyedGroup(group: number, { map, groups }: KnownGroups): Composite {
     const ranges = rangesMachine([initialPositions(group, groups.length)]) as MachineDefinition<Shape>;
-    const others = this.definitions.filter((machine) => !isKeyed(machine) && machine.name !== RANGES_MACHINE);
+    const others = this.definitions.filter((machine) => !isInKeyedGroups(machine) && machine.name !== RANGES_MACHINE);
     const notStarted = [...others.map(({ name }) => name), ...machinesInMainGroup(map)];
-    return this.#compose(group, [ranges, ...this.definitions.filter(isKeyed)], notStarted);
+    return this.#compose(group, [ranges, ...this.definitions.filter(isInKeyedGroups)], notStarted);
   }
 
   #compose(
@@ -83,6 +88,10 @@ export class GroupMachines {
       ...(tracer === undefined ? {} : { tracer }),
     });
   }
+}
+
+function isInKeyedGroups(machine: MachineDefinition<Shape>): boolean {
+  return isKeyed(machine) || machine.name === KEYSPACE_MACHINE;
 }
 
 /** Returns whether a machine was made by `keyed`. */

@@ -2,7 +2,7 @@ import { type CallOptions, forwardAbort, QuorateError } from "@quorate/machine";
 import type { KvEntry, KvRange } from "./entry.ts";
 import type { FollowedChange, FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { Kv } from "./kv.ts";
-import type { KvWatchEvent } from "./watch.ts";
+import type { KvChange } from "./watch.ts";
 
 /**
  * Maximum number of attempts to load the range. An attempt reads all pages at the same revision. It
@@ -10,16 +10,44 @@ import type { KvWatchEvent } from "./watch.ts";
  */
 const LOAD_ATTEMPTS_MAX = 5;
 
-/** Implements `Kv.follow`: loads a range, and then keeps it up to date. */
-export async function follow(store: Kv, range: KvRange, options: FollowOptions): Promise<FollowedMap> {
-  const follower = new LiveMap(store, range, options);
+/** What a followed map is made from: the entries of a range, and the changes after them. */
+export interface Loaded {
+  readonly entries: Map<string, KvEntry>;
+  readonly revision: number;
+  watch(signal: AbortSignal): AsyncIterable<FollowedEvent>;
+}
+
+interface FollowedEvent {
+  readonly kind: "changes" | "progress" | "compacted";
+  readonly revision?: number;
+  readonly changes?: readonly KvChange[];
+}
+
+type Load = (options: CallOptions) => Promise<Loaded>;
+
+/** Loads a range, and then keeps it up to date. */
+export async function follow(load: Load, options: FollowOptions): Promise<FollowedMap> {
+  const follower = new LiveMap(load, options);
   await follower.start();
   return follower;
 }
 
+/** Loads a whole range of the key-value store at one revision. */
+export async function loadAtRevision(store: Kv, range: KvRange, options: CallOptions): Promise<Loaded> {
+  const entries = new Map<string, KvEntry>();
+  let page = await store.range(range, options);
+  const { revision } = page;
+  for (;;) {
+    for (const entry of page.entries) entries.set(entry.key, entry);
+    if (page.next === "") break;
+    page = await store.range(range, { ...options, after: page.next, atRevision: revision });
+  }
+  const watch: Loaded["watch"] = (signal) => store.watch(range, { fromRevision: revision + 1, progress: true, signal });
+  return { entries, revision, watch };
+}
+
 class LiveMap implements FollowedMap {
-  readonly #store: Kv;
-  readonly #range: KvRange;
+  readonly #loadRange: Load;
   readonly #options: FollowOptions;
   readonly #endController = new AbortController();
   /** Aborts when the map is closed, or when the signal of the caller aborts. */
@@ -29,9 +57,8 @@ class LiveMap implements FollowedMap {
   #revision = 0;
   #runPromise: Promise<void> = Promise.resolve();
 
-  constructor(store: Kv, range: KvRange, options: FollowOptions) {
-    this.#store = store;
-    this.#range = range;
+  constructor(load: Load, options: FollowOptions) {
+    this.#loadRange = load;
     this.#options = options;
   }
 
@@ -89,13 +116,14 @@ class LiveMap implements FollowedMap {
   async start(): Promise<void> {
     const { signal } = this.#options;
     const stopForwarding = forwardAbort(signal === undefined ? [] : [signal], this.#stopController);
+    let watch: Loaded["watch"];
     try {
-      await this.#load({});
+      watch = await this.#load({});
     } catch (error) {
       stopForwarding();
       throw error;
     }
-    this.#runPromise = this.#follow()
+    this.#runPromise = this.#follow(watch)
       .then(
         () => this.#endController.abort(closedError()),
         (error: unknown) => this.#endController.abort(this.#isClosed ? closedError() : error),
@@ -103,11 +131,8 @@ class LiveMap implements FollowedMap {
       .finally(stopForwarding);
   }
 
-  /**
-   * Loads the whole range at one revision, and reports the differences from the entries that the
-   * map had before.
-   */
-  async #load(options: CallOptions): Promise<void> {
+  /** Loads the whole range, and reports the differences from the entries that the map had before. */
+  async #load(options: CallOptions): Promise<Loaded["watch"]> {
     for (let attempt = 1; ; attempt++) {
       try {
         return await this.#loadOnce({ ...options, signal: this.#stopController.signal });
@@ -118,15 +143,8 @@ class LiveMap implements FollowedMap {
     }
   }
 
-  async #loadOnce(options: CallOptions): Promise<void> {
-    const loaded = new Map<string, KvEntry>();
-    let page = await this.#store.range(this.#range, options);
-    const { revision } = page;
-    for (;;) {
-      for (const entry of page.entries) loaded.set(entry.key, entry);
-      if (page.next === "") break;
-      page = await this.#store.range(this.#range, { ...options, after: page.next, atRevision: revision });
-    }
+  async #loadOnce(options: CallOptions): Promise<Loaded["watch"]> {
+    const { entries: loaded, revision, watch } = await this.#loadRange(options);
     const changes: FollowedChange[] = [];
     for (const [key, previous] of this.#entries) if (!loaded.has(key)) changes.push({ key, entry: null, previous });
     for (const [key, entry] of loaded) {
@@ -136,26 +154,26 @@ class LiveMap implements FollowedMap {
     this.#entries = loaded;
     this.#revision = revision;
     this.#notifyChanges(changes);
+    return watch;
   }
 
-  async #follow(): Promise<void> {
-    for (;;) {
-      const options = { fromRevision: this.#revision + 1, progress: true, signal: this.#stopController.signal };
+  async #follow(firstWatch: Loaded["watch"]): Promise<void> {
+    for (let watch = firstWatch; ;) {
       let isCompacted = false;
-      for await (const event of this.#store.watch(this.#range, options)) {
+      for await (const event of watch(this.#stopController.signal)) {
         isCompacted = event.kind === "compacted";
         if (!isCompacted) this.#apply(event);
       }
       if (!isCompacted) return;
       // The store dropped changes from its history before this map received them, for example
       // during a long outage. Load the range again.
-      await this.#load({ timeoutMs: 0 });
+      watch = await this.#load({ timeoutMs: 0 });
     }
   }
 
-  #apply(event: KvWatchEvent): void {
-    this.#revision = event.revision;
-    if (event.kind !== "changes") return;
+  #apply(event: FollowedEvent): void {
+    this.#revision = event.revision ?? this.#revision;
+    if (event.changes === undefined) return;
     const changes = event.changes.map((change): FollowedChange => {
       const { key } = change;
       const previous = this.#entries.get(key) ?? null;

@@ -25,7 +25,7 @@ import {
   type Value,
 } from "./entry.ts";
 import { toKvError } from "./errors.ts";
-import { follow } from "./follow.ts";
+import { follow, loadAtRevision } from "./follow.ts";
 import type { FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { BoundWriteResult, Kv, KvPage, KvRead, KvStatus, WriteResult } from "./kv.ts";
 import type { ExpectedState, TransactionResult } from "./transaction.ts";
@@ -172,7 +172,8 @@ class KvClient implements Kv {
   }
 
   follow(range: string | KvRange, options: FollowOptions = {}): Promise<FollowedMap> {
-    return follow(this, typeof range === "string" ? { prefix: range } : range, options);
+    const keys = typeof range === "string" ? { prefix: range } : range;
+    return follow((callOptions) => loadAtRevision(this, keys, callOptions), options);
   }
 
   async compact(revision: number, options: CallOptions = {}): Promise<WriteResult & { compactedTo: number }> {

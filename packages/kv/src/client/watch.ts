@@ -77,13 +77,7 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
   #startRevision: Promise<number> | null = null;
   /** All changes up to this revision have been reported. */
   #reportedTo = 0;
-  /**
-   * The store may send the changes of one revision in several fragments. `#incompleteChanges` has
-   * the changes of a revision whose last fragment has not arrived yet. `#fragmentsReceived` is the
-   * number of fragments of this revision that have arrived.
-   */
-  #incompleteChanges: KvChange[] = [];
-  #fragmentsReceived = 0;
+  readonly #fragments: Fragments = new Fragments();
 
   constructor(caller: Caller, machine: string, range: KvRange, options: WatchOptions) {
     this.#caller = caller;
@@ -115,7 +109,11 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
     // reader. Some of these changes may have arrived before the reconnect, so they arrive twice.
     // `#assembleEvent` reports each revision only once.
     const request = (): Uint8Array =>
-      kvCodecs.watch.encode({ range: this.#range, afterRevision: this.#reportedTo, flags: this.#encodeFlags() });
+      kvCodecs.watch.encode({
+        range: this.#range,
+        afterRevision: this.#reportedTo,
+        flags: encodeWatchFlags(this.#options),
+      });
     for await (const reply of this.#caller.watch(this.#machine, request, this.#callOptions())) {
       const event = this.#assembleEvent(kvCodecs.event.decode(reply.bytes));
       if (event === null) continue;
@@ -144,16 +142,6 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
     return { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) };
   }
 
-  #encodeFlags(): number {
-    const { previous, keysOnly, only } = this.#options;
-    return (
-      (previous === true ? FLAG_PREVIOUS : 0) |
-      (keysOnly === true ? FLAG_KEYS_ONLY : 0) |
-      (only === "deletes" ? FLAG_NO_PUTS : 0) |
-      (only === "puts" ? FLAG_NO_DELETES : 0)
-    );
-  }
-
   /**
    * Returns the event to yield. Returns null if the revision is still incomplete or was reported
    * before. Also returns null for a `progress` event if the option `progress` is not set.
@@ -166,30 +154,50 @@ export class KvWatch implements AsyncIterable<KvWatchEvent> {
       this.#reportedTo = revision;
       return this.#options.progress === true ? withType(event) : null;
     }
-    const { fragment } = event;
-    // Fragment 0 restarts the revision: after a reconnect, all of its fragments are sent again.
-    if (fragment === 0) this.#clearIncompleteChanges();
-    if (fragment !== this.#fragmentsReceived) {
-      throw new TypeError(
-        `Fragment ${fragment} of revision ${revision} arrived, but fragment ${this.#fragmentsReceived} was expected.`,
-      );
-    }
-    this.#fragmentsReceived += 1;
-    for (const change of event.changes) this.#incompleteChanges.push(toKvChange(change));
-    if (!event.last) return null;
-    const changes = this.#incompleteChanges;
-    this.#clearIncompleteChanges();
+    const changes = this.#fragments.add(event);
+    if (changes === null) return null;
     this.#reportedTo = revision;
-    return withType({ kind: "changes", revision, changes });
-  }
-
-  #clearIncompleteChanges(): void {
-    this.#incompleteChanges = [];
-    this.#fragmentsReceived = 0;
+    return withType({ kind: "changes", revision, changes: changes.map(toKvChange) });
   }
 }
 
-function toKvChange({ key, entry, previous, cause }: KeyChange): KvChange {
+/** Joins the fragments in which the store sends the changes of one revision. */
+export class Fragments {
+  #changes: KeyChange[] = [];
+  #received = 0;
+
+  /** Returns all changes of the revision after its last fragment, and null before. */
+  add({ revision, fragment, changes, last }: Extract<Event, { kind: "changes" }>): readonly KeyChange[] | null {
+    // Fragment 0 restarts the revision: after a reconnect, all of its fragments are sent again.
+    if (fragment === 0) this.#take();
+    if (fragment !== this.#received) {
+      throw new TypeError(
+        `Fragment ${fragment} of revision ${revision} arrived, but fragment ${this.#received} was expected.`,
+      );
+    }
+    this.#received += 1;
+    for (const change of changes) this.#changes.push(change);
+    return last ? this.#take() : null;
+  }
+
+  #take(): readonly KeyChange[] {
+    const changes = this.#changes;
+    this.#changes = [];
+    this.#received = 0;
+    return changes;
+  }
+}
+
+export function encodeWatchFlags({ previous, keysOnly, only }: WatchOptions): number {
+  return (
+    (previous === true ? FLAG_PREVIOUS : 0) |
+    (keysOnly === true ? FLAG_KEYS_ONLY : 0) |
+    (only === "deletes" ? FLAG_NO_PUTS : 0) |
+    (only === "puts" ? FLAG_NO_DELETES : 0)
+  );
+}
+
+export function toKvChange({ key, entry, previous, cause }: KeyChange): KvChange {
   const newEntry = toEntry(entry);
   return newEntry === null
     ? withType({ kind: "delete", key, previous: toEntry(previous), cause })

@@ -106,7 +106,7 @@ export class Changes {
     const chunk = this.#chunks[0] as Chunk;
     const state = chunk.states[this.#dropped] as KeyState;
     this.#dropped += 1;
-    if (this.#dropped === chunk.states.length && (chunk.isFull || this.#chunks.length > 1)) {
+    if (this.#dropped === chunk.states.length) {
       this.#chunks.shift();
       this.#dropped = 0;
     }

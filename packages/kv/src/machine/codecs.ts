@@ -1,4 +1,5 @@
 import {
+  type Check,
   checkBoolean,
   checkBytes,
   checkInt,
@@ -25,6 +26,7 @@ import {
   type Expected,
   type KeyChange,
   type KeyRange,
+  type KeyTuple,
   type KvShape,
   type OperationDone,
   PUT_DONE,
@@ -218,6 +220,20 @@ const eventField = unionField<Event>({
   compacted: [3, { revision: nonNegativeInteger }],
 });
 
+const watchField = objectField<WatchRequest>({ range, afterRevision: nonNegativeInteger, flags });
+
+/** The conversions that the messages of keyspaces extend. */
+export const kvFields: { readonly [K in Exclude<keyof KvShape, "result">]: Conversion<KvShape[K]> } & {
+  readonly keys: Check<readonly KeyTuple[]>;
+} = {
+  command: commandField,
+  query: queryField,
+  answer: answerField,
+  watch: watchField,
+  event: eventField,
+  keys,
+};
+
 const resultCodec = messageCodec(resultField);
 const putDoneBytes = resultCodec.encode(PUT_DONE);
 
@@ -233,6 +249,6 @@ export const kvCodecs: { readonly [K in keyof KvShape]: Codec<KvShape[K]> } = {
   },
   query: messageCodec(queryField),
   answer: messageCodec(answerField),
-  watch: messageCodec(objectField<WatchRequest>({ range, afterRevision: nonNegativeInteger, flags })),
+  watch: messageCodec(watchField),
   event: messageCodec(eventField),
 };

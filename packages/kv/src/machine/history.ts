@@ -4,6 +4,20 @@ import { type KeyState, countBytes } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "@quorate/machine";
 
+/** Records that the keys from `from` up to `end` of a keyspace have left for another group. */
+export interface Departure {
+  readonly revision: number;
+  readonly logTimeMs: number;
+  readonly from: string;
+  readonly end: string;
+  readonly group: number;
+  /** The revision at which `group` imported the keys; 0 if it is unknown. */
+  readonly importRevision: number;
+}
+
+/** Approximate memory of a `Departure`. */
+const DEPARTURE_BYTES = 512;
+
 /**
  * The changes of the latest revisions, for watches and for reads of past revisions.
  *
@@ -24,7 +38,9 @@ export class History {
    */
   readonly #deleted: SortedMap<string, KeyState> = createSortedMap<string, KeyState>(compareKeys);
   readonly #limits: KvLimits;
+  #departures: Departure[] = [];
   #bytes = 0;
+  #replacedBytes = 0;
   #compactedTo = 0;
   #lastRevision = 0;
 
@@ -34,6 +50,23 @@ export class History {
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The most memory that dropping the history can free. Unlike `bytes`, it counts replaced and deleted values. */
+  get heldBytes(): number {
+    return this.#bytes + this.#replacedBytes + this.#departures.length * DEPARTURE_BYTES;
+  }
+
+  /** The departures after `compactedTo`, oldest first. */
+  get departures(): readonly Departure[] {
+    return this.#departures;
+  }
+
+  /** Log time of the oldest change or departure; Infinity if there is none. */
+  get oldestLogTimeMs(): number {
+    const changes = this.#changes;
+    const changeMs = changes.oldestRevision === 0 ? Infinity : changes.oldestLogTimeMs;
+    return Math.min(changeMs, this.#departures[0]?.logTimeMs ?? Infinity);
   }
 
   /** Number of revisions in the history. */
@@ -94,6 +127,23 @@ export class History {
     this.#dropOldRevisions(logTimeMs, this.#limits.compactionChangesMax);
   }
 
+  /** Drops what was recorded up to log time `untilMs`, or as much of it as one step may drop. */
+  dropUntil(untilMs: number, logTimeMs: number): void {
+    const departure = this.#departures.findLast((each) => each.logTimeMs <= untilMs);
+    this.#compactedTo = Math.max(this.#compactedTo, departure?.revision ?? 0);
+    this.#dropOldRevisions(logTimeMs, this.#limits.compactionChangesMax, untilMs);
+  }
+
+  recordDeparture(departure: Departure): void {
+    this.#departures.push(departure);
+    this.#lastRevision = departure.revision;
+  }
+
+  /** An import is no change. But `Store.freeze` needs a last revision that no stored key exceeds. */
+  recordImport(revision: number): void {
+    this.#lastRevision = revision;
+  }
+
   /**
    * Adds one change from an image (the state in a snapshot). The changes must be added in the order
    * of the image. This method drops no old revisions, so the restored history is the same as the
@@ -124,6 +174,7 @@ export class History {
     else if (state.before !== null && state.before.version === 0) this.#deleted.delete(state.key);
     this.#changes.append(state, cause, logTimeMs);
     this.#bytes += countBytes(state);
+    this.#replacedBytes += countReplacedBytes(state);
     this.#lastRevision = state.modRevision;
   }
 
@@ -132,7 +183,7 @@ export class History {
    * `compactionRevisionsMax` revisions, or once `changesMax` changes are dropped. A revision is
    * always dropped whole, so more than `changesMax` changes may be dropped.
    */
-  #dropOldRevisions(nowMs: number, changesMax: number): void {
+  #dropOldRevisions(nowMs: number, changesMax: number, untilMs: number = -1): void {
     const { compactionRevisionsMax } = this.#limits;
     const changes = this.#changes;
     let changesDropped = 0;
@@ -142,13 +193,15 @@ export class History {
       revisionsDropped += 1
     ) {
       const oldest = changes.oldestRevision;
-      if (oldest === 0 || !this.#isBeyondLimits(oldest, nowMs)) return;
+      if (oldest === 0 || !(this.#isBeyondLimits(oldest, nowMs) || changes.oldestLogTimeMs <= untilMs)) break;
       while (changes.oldestRevision === oldest) {
         this.#forgetDroppedState(changes.dropOldest());
         changesDropped += 1;
       }
       this.#compactedTo = Math.max(this.#compactedTo, oldest);
     }
+    if (this.#departures.length > 0 && this.#departures[0]!.revision <= this.#compactedTo)
+      this.#departures = this.#departures.filter(({ revision }) => revision > this.#compactedTo);
   }
 
   #isBeyondLimits(oldest: number, nowMs: number): boolean {
@@ -163,9 +216,14 @@ export class History {
 
   #forgetDroppedState(state: KeyState): void {
     this.#bytes -= countBytes(state);
+    this.#replacedBytes -= countReplacedBytes(state);
     state.before = null;
     if (state.version === 0 && this.#deleted.get(state.key) === state) this.#deleted.delete(state.key);
   }
+}
+
+function countReplacedBytes({ before }: KeyState): number {
+  return before === null ? 0 : before.value.length;
 }
 
 /**

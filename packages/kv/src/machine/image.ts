@@ -2,7 +2,7 @@ import { type Image, QuorateError, type Restore } from "@quorate/machine";
 import { ByteReader, ByteWriter, MoreBytesNeeded } from "./bytes.ts";
 import type { Change, ChangesView } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";
-import { History } from "./history.ts";
+import { type Departure, History } from "./history.ts";
 import { createDeletedState, type KeyState } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
 import { type FrozenStore, Store } from "./store.ts";
@@ -15,17 +15,20 @@ import { type FrozenStore, Store } from "./store.ts";
  *   key       key, state                                      in the order of keys
  *   revision  revision, log time, count of changes            in order, each before its changes
  *   change    key, cause, state before, state after
+ *   departure revision, log time, from, end, group, import    in order; only in keyspaces
  *   end       count of keys, count of revisions               last, once
  *
- * Each state is written only once. A `change` item leaves out its `state before` if the stream has
- * an earlier change of the same key. It leaves out its `state after` if that is the present state
- * of the key, which is in a `key` item.
+ * Each state is written only once. A `change` item leaves out its `state before` if that is the
+ * `state after` of the key's previous change in the stream. (It is not if a keyspace has imported
+ * the key since.) It leaves out its `state after` if that is the present state of the key, which is
+ * in a `key` item.
  */
 const BOUNDS_ITEM = 1;
 const KEY_ITEM = 2;
 const REVISION_ITEM = 3;
 const CHANGE_ITEM = 4;
 const END_ITEM = 5;
+const DEPARTURE_ITEM = 6;
 
 /**
  * How a change refers to a state of its key. `ABSENT`: the key did not exist. `KNOWN_STATE`: the
@@ -41,7 +44,7 @@ const CAUSES: readonly ChangeCause[] = ["command", "expired", "session-ended"];
 /** Items are encoded until the buffer has this many bytes. A single large value may exceed it. */
 const ENCODE_AHEAD_BYTES = 64 << 10;
 
-function writeState(writer: ByteWriter, state: KeyState): void {
+export function writeState(writer: ByteWriter, state: KeyState): void {
   writer.writeBytes(state.value);
   writer.writeInteger(state.createRevision);
   writer.writeInteger(state.modRevision);
@@ -50,7 +53,7 @@ function writeState(writer: ByteWriter, state: KeyState): void {
   writer.writeFloat(state.expiresAtMs);
 }
 
-function readState(reader: ByteReader, key: string): KeyState {
+export function readState(reader: ByteReader, key: string): KeyState {
   return {
     key,
     value: reader.readBytes(),
@@ -63,21 +66,27 @@ function readState(reader: ByteReader, key: string): KeyState {
   };
 }
 
-/**
- * The image of the store at one revision. Creating it takes constant time, whatever the size of the
- * store. Each call of `next` encodes only the next part of the store.
- */
-export class KvImage implements Image {
+/** The image of the store at one revision. Creating it takes constant time, whatever the size of the store. */
+export function createKvImage(store: Store, history: History): Image {
+  const { compactedTo, lastRevision } = history;
+  const [frozen, changes, departures] = [store.freeze(lastRevision), history.freeze(), [...history.departures]];
+  return new ItemImage(
+    (writer) => encodeItems(writer, frozen, changes, departures, compactedTo, lastRevision),
+    () => frozen.release(),
+  );
+}
+
+/** An image that a generator writes, item by item. Each call of `next` encodes only the next part. */
+export class ItemImage implements Image {
   readonly #writer: ByteWriter = new ByteWriter();
   /** Bytes of the writer's buffer that were already returned. */
   #returnedBytes = 0;
-  readonly #store: FrozenStore;
+  readonly #onRelease: () => void;
   #items: Generator<void, void, undefined> | null;
 
-  constructor(store: Store, history: History) {
-    const { compactedTo, lastRevision } = history;
-    this.#store = store.freeze(lastRevision);
-    this.#items = encodeItems(this.#writer, this.#store, history.freeze(), compactedTo, lastRevision);
+  constructor(encode: (writer: ByteWriter) => Generator<void, void, undefined>, onRelease: () => void = () => {}) {
+    this.#onRelease = onRelease;
+    this.#items = encode(this.#writer);
   }
 
   next(bytesMax: number): Uint8Array | null {
@@ -95,7 +104,7 @@ export class KvImage implements Image {
 
   release(): void {
     this.#items = null;
-    this.#store.release();
+    this.#onRelease();
     this.#writer.clear();
     this.#returnedBytes = 0;
   }
@@ -108,7 +117,7 @@ export class KvImage implements Image {
     while (this.#items !== null && this.#writer.length < ENCODE_AHEAD_BYTES) {
       if (this.#items.next().done !== true) continue;
       this.#items = null;
-      this.#store.release();
+      this.#onRelease();
     }
     return this.#writer.length > 0;
   }
@@ -118,6 +127,7 @@ function* encodeItems(
   writer: ByteWriter,
   store: FrozenStore,
   changes: ChangesView,
+  departures: readonly Departure[],
   compactedTo: number,
   lastRevision: number,
 ): Generator<void, void, undefined> {
@@ -131,7 +141,7 @@ function* encodeItems(
     writeState(writer, state);
     yield;
   }
-  const writtenKeys = new Set<string>();
+  const writtenStates = new Map<string, KeyState | null>();
   for (const record of changes.recordsFrom(0)) {
     writer.writeInteger(REVISION_ITEM);
     writer.writeInteger(record.revision);
@@ -139,11 +149,21 @@ function* encodeItems(
     writer.writeInteger(record.changes.length);
     yield;
     for (const change of record.changes) {
-      const isKnown = writtenKeys.has(change.key);
-      if (!isKnown) writtenKeys.add(change.key);
+      const isKnown = writtenStates.get(change.key) === change.before;
+      writtenStates.set(change.key, change.after);
       writeChange(writer, change, isKnown, store.get(change.key));
       yield;
     }
+  }
+  for (const { revision, logTimeMs, from, end, group, importRevision } of departures) {
+    writer.writeInteger(DEPARTURE_ITEM);
+    writer.writeInteger(revision);
+    writer.writeFloat(logTimeMs);
+    writer.writeText(from);
+    writer.writeText(end);
+    writer.writeInteger(group);
+    writer.writeInteger(importRevision);
+    yield;
   }
   writer.writeInteger(END_ITEM);
   writer.writeInteger(store.size);
@@ -249,6 +269,7 @@ export class KvRestore<M> implements Restore<M> {
     else if (kind === KEY_ITEM) this.#readKey(reader);
     else if (kind === REVISION_ITEM) this.#readRevision(reader);
     else if (kind === CHANGE_ITEM) this.#readChange(reader);
+    else if (kind === DEPARTURE_ITEM) this.#readDeparture(reader);
     else if (kind === END_ITEM) this.#readEnd(reader);
     else throw corruptImage(`there is no item of kind ${kind}`);
   }
@@ -303,6 +324,17 @@ export class KvRestore<M> implements Restore<M> {
       throw corruptImage("a change refers to a state that was not told");
     }
     return knownState;
+  }
+
+  #readDeparture(reader: ByteReader): void {
+    this.#history.recordDeparture({
+      revision: reader.readInteger(),
+      logTimeMs: reader.readFloat(),
+      from: reader.readText(),
+      end: reader.readText(),
+      group: reader.readInteger(),
+      importRevision: reader.readInteger(),
+    });
   }
 
   #readEnd(reader: ByteReader): void {

@@ -25,7 +25,7 @@ import {
 } from "./command.ts";
 import { isConditionMet } from "./compare.ts";
 import { History, findStateAt } from "./history.ts";
-import { KvImage, KvRestore } from "./image.ts";
+import { createKvImage, KvRestore } from "./image.ts";
 import { toKeyTuple } from "./key-state.ts";
 import { KV_LIMITS, type KvLimits } from "./limits.ts";
 import { needsMemory } from "./memory.ts";
@@ -93,7 +93,7 @@ export function kvMachine(
  * Throws if `resultBytesMax` is too small for a page of keys, or for a watch event with one change.
  * Such an event may contain two values: the new one and the previous one.
  */
-function checkSizes({ valueBytesMax, keyBytesMax, pageBytesMax }: KvLimits, resultBytesMax: number): void {
+export function checkSizes({ valueBytesMax, keyBytesMax, pageBytesMax }: KvLimits, resultBytesMax: number): void {
   const bytesNeeded = 2 * (Math.max(valueBytesMax, pageBytesMax / 2) + keyBytesMax) + 1024;
   if (bytesNeeded <= resultBytesMax) return;
   throw new QuorateError(
@@ -110,7 +110,8 @@ function checkSizes({ valueBytesMax, keyBytesMax, pageBytesMax }: KvLimits, resu
  */
 const COMPACTS_BY_CLOCK_SINCE = 3;
 
-class KvMachine implements StateMachine<KvShape> {
+/** The keyspace machine also applies its commands and answers its queries by this class. */
+export class KvMachine implements StateMachine<KvShape> {
   readonly #store: Store;
   readonly #history: History;
   readonly #limits: KvLimits;
@@ -118,13 +119,20 @@ class KvMachine implements StateMachine<KvShape> {
   readonly #step: Step;
   readonly #watches: Watches;
 
-  constructor(store: Store, history: History, limits: KvLimits, context: MachineContext) {
+  constructor(
+    store: Store,
+    history: History,
+    limits: KvLimits,
+    context: MachineContext,
+    step: Step = new Step(store, history, limits, context),
+    watches: Watches = new Watches(history, limits.progressIntervalRevisions),
+  ) {
     this.#store = store;
     this.#history = history;
     this.#limits = limits;
     this.#context = context;
-    this.#step = new Step(store, history, limits, context);
-    this.#watches = new Watches(history, limits.progressIntervalRevisions);
+    this.#step = step;
+    this.#watches = watches;
   }
 
   apply(command: Command, at: At): Result {
@@ -165,6 +173,10 @@ class KvMachine implements StateMachine<KvShape> {
     this.#deleteAll(listOverdueKeys(this.#store, command, at.logTimeMs), "expired", at);
   }
 
+  expire(keys: readonly string[], at: At): void {
+    this.#deleteAll(keys, "expired", at);
+  }
+
   sessionEnded(session: number, at: At): void {
     this.#deleteAll(this.#store.listSessionKeys(session), "session-ended", at);
   }
@@ -187,7 +199,7 @@ class KvMachine implements StateMachine<KvShape> {
   }
 
   image(): Image {
-    return new KvImage(this.#store, this.#history);
+    return createKvImage(this.#store, this.#history);
   }
 
   #compactionDueMs(): number {

@@ -12,7 +12,7 @@ const LIMITS_RANGES_SINCE = 2;
 const utf8 = new TextEncoder();
 
 /** Returns the size of a key in UTF-8 if it is empty or too long, and null if it is valid. */
-function findInvalidKeySize(key: string, keyBytesMax: number): number | null {
+export function findInvalidKeySize(key: string, keyBytesMax: number): number | null {
   // A UTF-16 unit takes at most 3 bytes in UTF-8. So most keys are certainly short enough, and need
   // not be encoded.
   if (key.length > 0 && key.length * 3 <= keyBytesMax) return null;
@@ -40,6 +40,7 @@ export class Step {
   readonly limits: KvLimits;
   readonly context: MachineContext;
   readonly #history: History;
+  readonly #limitsRangesSince: number;
   revision = 0;
   logTimeMs = 0;
   session = 0;
@@ -57,7 +58,14 @@ export class Step {
   /** Index in `#changedStates` of each changed key. Empty until the step changes a second key. */
   readonly #changeIndexes: Map<string, number> = new Map();
 
-  constructor(store: Store, history: History, limits: KvLimits, context: MachineContext) {
+  constructor(
+    store: Store,
+    history: History,
+    limits: KvLimits,
+    context: MachineContext,
+    limitsRangesSince: number = LIMITS_RANGES_SINCE,
+  ) {
+    this.#limitsRangesSince = limitsRangesSince;
     this.store = store;
     this.#history = history;
     this.limits = limits;
@@ -69,7 +77,7 @@ export class Step {
     this.revision = at.revision;
     this.logTimeMs = at.logTimeMs;
     this.session = at.session;
-    this.scan = new RangeScan(this.store, at.version >= LIMITS_RANGES_SINCE ? this.limits.rangeKeysMax : Infinity);
+    this.scan = new RangeScan(this.store, at.version >= this.#limitsRangesSince ? this.limits.rangeKeysMax : Infinity);
     this.operationCount = 0;
     this.resultBytes = 0;
     this.#clear();
@@ -133,6 +141,13 @@ export class Step {
       else this.store.put(previousState);
     }
     this.#clear();
+  }
+
+  /** Returns what `end` would return, but rolls the step back. */
+  stage(): readonly KeyState[] {
+    const states = this.#changedStates.filter((state) => !isUnchanged(state));
+    this.rollBack();
+    return states;
   }
 
   /**

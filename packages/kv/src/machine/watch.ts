@@ -31,7 +31,7 @@ export class Watches {
     this.#progressIntervalRevisions = progressIntervalRevisions;
   }
 
-  open(request: WatchRequest, wake: () => void): Watcher<Event> {
+  open(request: WatchRequest, wake: () => void): Watcher<Event> & { reportProgress(): void } {
     const watcher = new KvWatcher(this.#history, request, wake, (closed) => this.#remove(closed));
     const { kind, from } = request.range;
     if (kind !== "key") this.#rangeWatchers.add(watcher);
@@ -55,7 +55,11 @@ export class Watches {
       }
     }
     this.#revisionsSinceProgress += 1;
-    if (this.#revisionsSinceProgress < this.#progressIntervalRevisions) return;
+    if (this.#revisionsSinceProgress >= this.#progressIntervalRevisions) this.reportProgress();
+  }
+
+  /** Wakes all watchers, so that they report their progress. */
+  reportProgress(): void {
     this.#revisionsSinceProgress = 0;
     for (const watching of this.#byKey.values()) for (const watcher of watching) watcher.reportProgress();
     for (const watcher of this.#rangeWatchers) watcher.reportProgress();

@@ -1,5 +1,6 @@
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
 import { framePermissions } from "./frame-permissions.ts";
+import { coversInKeyspace } from "./keyspace-permissions.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { SessionQuota } from "./session-quota.ts";
 import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.ts";
@@ -97,7 +98,19 @@ export function allows(grants: Grants, permission: Permission): boolean {
       return grants.write.some((prefix) => covers(prefix, permission.names));
     case "read":
       return [...grants.read, ...grants.write].some((prefix) => covers(prefix, permission.names));
+    case "write-keyspace":
+      return (grants.writeKeyspace ?? []).some((prefix) => coversInKeyspace(prefix, permission.names));
+    case "read-keyspace":
+      return keyspacePrefixes(grants).some((prefix) => coversInKeyspace(prefix, permission.names));
+    case "tenant":
+      return keyspacePrefixes(grants).some(
+        (prefix) => prefix.startsWith(permission.prefix) || permission.prefix.startsWith(prefix),
+      );
   }
+}
+
+function keyspacePrefixes({ readKeyspace = [], writeKeyspace = [] }: Grants): readonly string[] {
+  return [...readKeyspace, ...writeKeyspace];
 }
 
 /** Returns whether all of `names` begin with `prefix`. */
@@ -119,6 +132,13 @@ function describe(permission: Permission): string {
       return "locks";
     case "metrics":
       return "the metrics";
+    case "tenant":
+      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces`;
+    case "read-keyspace":
+    case "write-keyspace": {
+      const role = permission.role === "read-keyspace" ? "read" : "write";
+      return `${describe({ role, names: permission.names })} (--${permission.role})`;
+    }
     case "lock":
     case "read":
     case "write": {

@@ -1,8 +1,13 @@
 import { catalogMachine } from "@quorate/catalog";
 import type { ClientFrame } from "@quorate/client";
-import { KV_NAME, kvMachine } from "@quorate/kv";
+import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { machineNameOf, RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
+import {
+  keyspaceCommandPermissions,
+  keyspaceQueryPermissions,
+  keyspaceWatchPermissions,
+} from "./keyspace-permissions.ts";
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { lockCommandPermissions, lockQueryPermissions, lockWatchPermissions } from "./lock-permissions.ts";
 import { ADMIN, type Permission, NO_PERMISSIONS } from "./permission.ts";
@@ -30,6 +35,14 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
       command: (bytes) => kvCommandPermissions(kvCodecs.command.decode(bytes)),
       query: (bytes) => kvQueryPermissions(kvCodecs.query.decode(bytes)),
       watch: (bytes) => kvWatchPermissions(kvCodecs.watch.decode(bytes)),
+    },
+  ],
+  [
+    KEYSPACE_MACHINE,
+    {
+      command: (bytes) => keyspaceCommandPermissions(keyspaceCodecs.command.decode(bytes)),
+      query: (bytes) => keyspaceQueryPermissions(keyspaceCodecs.query.decode(bytes)),
+      watch: (bytes) => keyspaceWatchPermissions(keyspaceCodecs.watch.decode(bytes)),
     },
   ],
   [

@@ -10,6 +10,10 @@ export type NameSet =
 /** A permission that a request requires. */
 export type Permission =
   | { readonly role: "read" | "write" | "lock"; readonly names: NameSet }
+  /** To read or write keys of keyspaces. The names are `NAME/TENANT/KEY`. */
+  | { readonly role: "read-keyspace" | "write-keyspace"; readonly names: NameSet }
+  /** To use at least one key of a tenant, whose prefix is `NAME/TENANT/`. */
+  | { readonly role: "tenant"; readonly prefix: string }
   /** To use a state machine of the application. */
   | { readonly role: "machine"; readonly name: string }
   /** To use at least one lock. It does not matter which one. */

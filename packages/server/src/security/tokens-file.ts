@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 
 import { readTextFile, replaceFile, shellWord } from "@quorate/io";
-import { converted, fields, flag, listOf, nullish, readJson, text, unknown } from "@quorate/io/json";
+import { converted, fields, flag, listOf, nullish, optional, readJson, text, unknown } from "@quorate/io/json";
 import { QuorateError } from "@quorate/machine";
 
 import type { StoredToken } from "./tokens.ts";
@@ -21,6 +21,8 @@ const token = fields(
     sha256,
     read: names,
     write: names,
+    readKeyspace: optional(listOf(text)),
+    writeKeyspace: optional(listOf(text)),
     lock: names,
     machines: names,
     metrics: nullish(flag, false),

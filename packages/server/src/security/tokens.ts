@@ -9,6 +9,12 @@ export interface Grants {
   readonly read: readonly string[];
   /** Prefixes of keys that may be read and written. */
   readonly write: readonly string[];
+  /**
+   * Prefixes of `NAME/TENANT/KEY` in keyspaces that may be read, and that may be read and written. Both
+   * are absent if they are empty, because older releases refuse a tokens file that has them.
+   */
+  readonly readKeyspace?: readonly string[] | undefined;
+  readonly writeKeyspace?: readonly string[] | undefined;
   /** Prefixes of the names of locks that may be acquired and queried. */
   readonly lock: readonly string[];
   /** Names of the application's own state machines that may be used. */
@@ -34,8 +40,9 @@ export interface StoredToken extends Grants {
  * Returns whether a token allows any requests to the cluster. Reading the metrics of a node is not
  * such a request.
  */
-export function allowsRequests({ admin, read, write, lock, machines }: Grants): boolean {
-  return admin || [read, write, lock, machines].some((names) => names.length > 0);
+export function allowsRequests(grants: Grants): boolean {
+  const { admin, read, write, lock, machines, readKeyspace = [], writeKeyspace = [] } = grants;
+  return admin || [read, write, lock, machines, readKeyspace, writeKeyspace].some((names) => names.length > 0);
 }
 
 /**

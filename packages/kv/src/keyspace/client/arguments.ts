@@ -1,0 +1,47 @@
+import { argument, type ArgumentRule, type Signature } from "@quorate/machine";
+import { KV_ARGUMENTS } from "../../client/arguments.ts";
+import type { Keyspace } from "./keyspace.ts";
+
+/** Accepts the name of a keyspace or a tenant. */
+export function pathPart(lengthMax: number): ArgumentRule {
+  const text = argument.text(1, lengthMax);
+  return (value) => text(value) || ((value as string).includes("/") ? 'a string without "/"' : "");
+}
+
+/** Returns the rules of a method of `Kv`, which also refuse an option unless it has its default. */
+function without(signature: Signature | null, option: string, why: string, more: Signature = {}): Signature {
+  const [kvRule, ownRule] = [signature!["options"]!, argument.options(more)];
+  const options: ArgumentRule = (value) => {
+    const expected = kvRule(value) || ownRule(value);
+    if (expected !== "" || !(value as Record<string, unknown> | undefined)?.[option]) return expected;
+    return `without ${option}, ${why}`;
+  };
+  return { ...signature, options };
+}
+
+const write = (signature: Signature | null): Signature =>
+  without(signature, "ephemeral", "because a session belongs to one group: use ttlMs, or kv");
+const read = (signature: Signature | null): Signature =>
+  without(signature, "atRevision", "because each group has its own revisions: read a snapshot in transact");
+
+export const KEYSPACE_ARGUMENTS: {
+  readonly [K in Exclude<keyof Keyspace, "name" | "tenant" | symbol>]: Signature | null;
+} = {
+  put: write(KV_ARGUMENTS.put),
+  touch: write(KV_ARGUMENTS.touch),
+  get: read(KV_ARGUMENTS.get),
+  read: read(KV_ARGUMENTS.read),
+  delete: KV_ARGUMENTS.delete,
+  deleteRange: KV_ARGUMENTS.deleteRange,
+  range: read(KV_ARGUMENTS.range),
+  scan: read(KV_ARGUMENTS.scan),
+  count: read(KV_ARGUMENTS.count),
+  compareAndSet: write(KV_ARGUMENTS.compareAndSet),
+  increment: KV_ARGUMENTS.increment,
+  append: KV_ARGUMENTS.append,
+  transaction: null,
+  watch: without(KV_ARGUMENTS.watch, "fromRevision", "because each group has its own revisions: use cursor", {
+    cursor: argument.text(1),
+  }),
+  follow: KV_ARGUMENTS.follow,
+};

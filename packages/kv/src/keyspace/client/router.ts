@@ -1,0 +1,21 @@
+import type { Caller, CallOptions } from "@quorate/machine";
+import type { Span } from "@quorate/ranges";
+import type { Transaction } from "../../machine/command.ts";
+import type { Keyspace, KeyspaceTransactionResult } from "./keyspace.ts";
+
+/** What the client of a keyspace needs from the connection. All keys are routing keys. */
+export interface KeyspaceRouter {
+  /**
+   * Calls `send` for the group that owns `key`, and again if that throws `WRONG_GROUP`. If the group is
+   * known, the first call is synchronous, so that requests keep their order.
+   */
+  ask<O extends CallOptions, T>(
+    key: string,
+    options: O,
+    send: (caller: Caller, range: Span & { readonly group: number }, remaining: O) => Promise<T>,
+  ): Promise<T>;
+  callerOf(group: number): Caller;
+  /** Runs a transaction over groups. Its keys are those of `keyspace`, not routing keys. */
+  commit(keyspace: Keyspace, transaction: Transaction, options: CallOptions): Promise<KeyspaceTransactionResult>;
+  nowMs(): number;
+}

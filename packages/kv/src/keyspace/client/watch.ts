@@ -1,0 +1,174 @@
+import { forwardAbort, QuorateError, type Reply } from "@quorate/machine";
+import type { Span } from "@quorate/ranges";
+import { encodeWatchFlags, Fragments, toKvChange } from "../../client/watch.ts";
+import { FLAG_COUNT_ONLY, type KeyRange } from "../../machine/command.ts";
+import { keyspaceCodecs, type KeyspaceShape, type MovedEvent } from "../machine/messages.ts";
+import { KEYSPACE_MACHINE, spanOfRange } from "../routing.ts";
+import { Cursor, type Mark } from "./cursor.ts";
+import type { KeyspaceWatch, KeyspaceWatchEvent, KeyspaceWatchOptions } from "./keyspace.ts";
+import { readPage } from "./reads.ts";
+import type { KeyspaceRouter } from "./router.ts";
+import type { Scope } from "./scope.ts";
+
+/** The history of the whole watched range in one group. The cursor decides which of its events count. */
+interface Stream {
+  readonly group: number;
+  readonly replies: AsyncIterator<Reply>;
+  readonly fragments: Fragments;
+  /** All events up to this revision were handled, or are not needed. */
+  revision: number;
+  close(): void;
+}
+
+/** Watches a range with one stream for each group that has a mark of the cursor (T12). */
+export class RangesWatch implements KeyspaceWatch {
+  readonly #router: KeyspaceRouter;
+  readonly #scope: Scope;
+  readonly #range: KeyRange;
+  readonly #options: KeyspaceWatchOptions;
+  readonly #streams = new Map<number, Stream>();
+  /** Each stream has one reply on its way. These have arrived. */
+  readonly #arrived: (readonly [Stream, Promise<IteratorResult<Reply>>])[] = [];
+  #wake = (): void => undefined;
+  #cursor: Cursor | null;
+  #started: Promise<string> | null = null;
+  #endMs = Infinity;
+
+  /** @param range - routing keys. */
+  constructor(router: KeyspaceRouter, scope: Scope, range: KeyRange, options: KeyspaceWatchOptions) {
+    this.#router = router;
+    this.#scope = scope;
+    this.#range = range;
+    this.#options = options;
+    const span = spanOfRange(range);
+    if (span.from === span.end)
+      throw new QuorateError(
+        "BAD_OPTION",
+        "not-applied",
+        "watch: the range is empty, because its end is not above from.",
+      );
+    this.#cursor = options.cursor === undefined ? null : Cursor.parse(options.cursor, span);
+  }
+
+  get cursor(): string {
+    return this.#cursor?.toString() ?? "";
+  }
+
+  started(): Promise<string> {
+    this.#started ??= this.#start();
+    return this.#started;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<KeyspaceWatchEvent, void, undefined> {
+    await this.started();
+    const { timeoutMs = 0 } = this.#options;
+    if (timeoutMs > 0) this.#endMs = this.#router.nowMs() + timeoutMs;
+    try {
+      this.#openStreams();
+      for (;;) {
+        while (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
+        const [stream, arrival] = this.#arrived.shift()!;
+        if (this.#streams.get(stream.group) !== stream) continue;
+        const reply = await arrival;
+        if (reply.done === true) return;
+        const event = this.#handle(stream, keyspaceCodecs.event.decode(reply.value.bytes));
+        this.#pull(stream);
+        if (event !== null) yield event;
+        if (event?.kind === "compacted") return;
+      }
+    } finally {
+      for (const stream of this.#streams.values()) stream.close();
+    }
+  }
+
+  async #start(): Promise<string> {
+    this.#cursor ??= await this.#readCursor(spanOfRange(this.#range));
+    return this.cursor;
+  }
+
+  /** A linearizable read proves that a group owns keys at a revision, so its history has their next change or move. */
+  async #readCursor(span: Span): Promise<Cursor> {
+    const { timeoutMs, signal } = this.#options;
+    const options = { ...(timeoutMs === undefined ? {} : { timeoutMs }), ...(signal === undefined ? {} : { signal }) };
+    const marks: Mark[] = [];
+    for (let { from } = span; from < span.end; from = marks.at(-1)!.end) {
+      const { end, group, revision } = await readPage(
+        this.#router,
+        { from, end: span.end },
+        1,
+        FLAG_COUNT_ONLY,
+        options,
+      );
+      marks.push({ from, end, group, revision });
+    }
+    return new Cursor(marks);
+  }
+
+  #handle(stream: Stream, event: KeyspaceShape["event"]): KeyspaceWatchEvent | null {
+    if (event.kind === "compacted") return { kind: "compacted" };
+    const { group } = stream;
+    const { revision } = event;
+    if (revision <= stream.revision) return null;
+    if (event.kind === "moved") return this.#follow(stream, event);
+    const all = event.kind === "changes" ? stream.fragments.add(event) : [];
+    if (all === null) return null;
+    const changes = all
+      .filter(({ key }) => this.#cursor!.isNew(key, group, revision))
+      .map((change) => toKvChange(this.#scope.change(change)));
+    stream.revision = revision;
+    this.#cursor!.advance(group, revision);
+    if (changes.length > 0) return { kind: "changes", revision, changes };
+    return this.#options.progress === true ? { kind: "progress" } : null;
+  }
+
+  #follow({ group }: Stream, event: MovedEvent): KeyspaceWatchEvent | null {
+    if (event.importRevision === 0) return { kind: "compacted" };
+    if (this.#cursor!.move(group, event)) this.#openStreams();
+    return null;
+  }
+
+  /** Gives each group of the cursor a stream that is not past any of its marks, and closes the others. */
+  #openStreams(): void {
+    const lowest = this.#cursor!.lowestRevisions();
+    for (const stream of this.#streams.values()) if (stream.revision > (lowest.get(stream.group) ?? -1)) stream.close();
+    for (const [group, revision] of lowest) if (!this.#streams.has(group)) this.#open(group, revision);
+  }
+
+  #open(group: number, revision: number): void {
+    const { signal } = this.#options;
+    const stop = new AbortController();
+    const stopForwarding = forwardAbort(signal === undefined ? [] : [signal], stop);
+    const timeoutMs = this.#endMs === Infinity ? 0 : Math.max(1, Math.ceil(this.#endMs - this.#router.nowMs()));
+    const flags = encodeWatchFlags(this.#options);
+    const request = (): Uint8Array =>
+      keyspaceCodecs.watch.encode({
+        range: this.#range,
+        afterRevision: this.#streams.get(group)?.revision ?? revision,
+        flags,
+      });
+    const replies = this.#router.callerOf(group).watch(KEYSPACE_MACHINE, request, { timeoutMs, signal: stop.signal });
+    const stream: Stream = {
+      group,
+      replies: replies[Symbol.asyncIterator](),
+      fragments: new Fragments(),
+      revision,
+      close: () => {
+        this.#streams.delete(group);
+        stopForwarding();
+        stop.abort();
+      },
+    };
+    this.#streams.set(group, stream);
+    this.#pull(stream);
+  }
+
+  #pull(stream: Stream): void {
+    if (this.#streams.get(stream.group) !== stream) return;
+    const arrival = stream.replies.next();
+    const onArrival = (): void => {
+      this.#arrived.push([stream, arrival]);
+      this.#wake();
+    };
+    arrival.then(onArrival, onArrival);
+  }
+}

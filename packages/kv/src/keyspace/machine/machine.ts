@@ -1,0 +1,266 @@
+import {
+  type At,
+  type Draft,
+  type Forward,
+  type Image,
+  type MachineContext,
+  type MachineDefinition,
+  type Measured,
+  refuse,
+  type Shardable,
+  type StateMachine,
+  type Watcher,
+} from "@quorate/machine";
+import { hasKey, type Span } from "@quorate/ranges";
+import type { Result, TransactionOperation, WatchRequest } from "../../machine/command.ts";
+import { History } from "../../machine/history.ts";
+import { KvRestore } from "../../machine/image.ts";
+import { countBytes, type KeyState } from "../../machine/key-state.ts";
+import { KV_LIMITS, type KvLimits } from "../../machine/limits.ts";
+import { KvMachine } from "../../machine/machine.ts";
+import { listOverdueKeys } from "../../machine/overdue.ts";
+import { collectPage, isDescending } from "../../machine/range.ts";
+import { Step } from "../../machine/step.ts";
+import { Store } from "../../machine/store.ts";
+import { applyOperation } from "../../machine/transaction.ts";
+import { Watches } from "../../machine/watch.ts";
+import { KEYSPACE_MACHINE } from "../routing.ts";
+import { keyspaceCodecs, type KeyspaceShape, type PageAnswer, type PageQuery } from "./messages.ts";
+import { toReason } from "./refusal-reason.ts";
+import { spansOfCommand, spansOfQuery } from "./spans.ts";
+import { decodeStates, encodeStates, listParts } from "./state-lists.ts";
+import { KeyspaceWatcher } from "./watcher.ts";
+
+/** Limits of the keyspaces in one group. */
+export interface KeyspaceLimits extends KvLimits {
+  /** The history keeps a change or move for this long, and at most half as long again, unless another limit drops it. */
+  readonly retentionMs: number;
+  /** While the history holds more than `heavyBytes`, this time applies instead. So deleted and moved data is soon freed. */
+  readonly heavyRetentionMs: number;
+  readonly heavyBytes: number;
+}
+
+const KEYSPACE_LIMITS: KeyspaceLimits = {
+  ...KV_LIMITS,
+  // The codec limits routing keys. The key of a row of the meta table contains one.
+  keyBytesMax: 8192,
+  historyBytesMax: 64 << 20,
+  compactionRevisionsMax: 1024,
+  compactionChangesMax: 16_384,
+  retentionMs: 600_000,
+  heavyRetentionMs: 10_000,
+  heavyBytes: 8 << 20,
+};
+
+/** Returns the machine that stores the keys of all keyspaces in one group, by their routing keys. */
+export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDefinition<KeyspaceShape> {
+  const limits = { ...KEYSPACE_LIMITS, ...given };
+  return {
+    name: KEYSPACE_MACHINE,
+    version: 1,
+    codecs: keyspaceCodecs,
+    limits,
+    create: (context) => new KeyspaceMachine(new Store(), new History(limits), limits, context),
+    restore: (context) =>
+      new KvRestore(limits, (store, history) => new KeyspaceMachine(store, history, limits, context)),
+    sharding: {
+      spansOfCommand,
+      spansOfQuery,
+      // A group serves its history also for keys that have left (T12).
+      spansOfWatch: () => [],
+      shardable: (machine) => machine as KeyspaceMachine,
+    },
+  };
+}
+
+class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<KeyspaceShape> {
+  readonly #store: Store;
+  readonly #history: History;
+  readonly #limits: KeyspaceLimits;
+  readonly #context: MachineContext;
+  readonly #step: Step;
+  readonly #watches: Watches;
+  readonly #kv: KvMachine;
+  readonly #watchers = new Set<KeyspaceWatcher>();
+  /** Watchers report their progress when the history is compacted beyond this revision. */
+  #progressDueAt = 0;
+
+  constructor(store: Store, history: History, limits: KeyspaceLimits, context: MachineContext) {
+    this.#store = store;
+    this.#history = history;
+    this.#limits = limits;
+    this.#context = context;
+    this.#step = new Step(store, history, limits, context, 1);
+    this.#watches = new Watches(history, limits.progressIntervalRevisions);
+    this.#kv = new KvMachine(store, history, limits, context, this.#step, this.#watches);
+  }
+
+  apply(command: TransactionOperation, at: At): Result {
+    const result = this.#kv.apply(command, at);
+    this.#keepCursorsFresh();
+    return result;
+  }
+
+  needsMemory(command: TransactionOperation): boolean {
+    return this.#kv.needsMemory(command);
+  }
+
+  dueMs(): number {
+    return Math.min(this.#store.expiry.dueMs(this.#reservedKeys()), this.#historyDueMs());
+  }
+
+  advance(at: At): void {
+    const { logTimeMs } = at;
+    if (this.#historyDueMs() <= logTimeMs) this.#history.dropUntil(logTimeMs - this.#retentionMs(), logTimeMs);
+    this.#kv.expire(this.#store.expiry.readDue(logTimeMs, this.#limits.expiriesMax, this.#reservedKeys()), at);
+    this.#keepCursorsFresh();
+  }
+
+  dueMsFor(command: TransactionOperation): number {
+    return this.#kv.dueMsFor(command);
+  }
+
+  advanceFor(command: TransactionOperation, at: At): void {
+    const isReserved = this.#reservedKeys();
+    const keys = listOverdueKeys(this.#store, command, at.logTimeMs);
+    this.#kv.expire(isReserved === undefined ? keys : keys.filter((key) => !isReserved(key)), at);
+  }
+
+  query(query: KeyspaceShape["query"]): KeyspaceShape["answer"] {
+    return query.kind === "page" ? this.#readPage(query) : this.#kv.query(query);
+  }
+
+  watch(request: WatchRequest, wake: () => void): Watcher<KeyspaceShape["event"]> {
+    const onClosed = (): void => void this.#watchers.delete(watcher);
+    const watcher: KeyspaceWatcher = new KeyspaceWatcher(this.#history, this.#watches, request, wake, onClosed);
+    this.#watchers.add(watcher);
+    return watcher;
+  }
+
+  image(): Image {
+    return this.#kv.image();
+  }
+
+  parts(): Iterable<readonly [key: string, bytes: Uint8Array]> {
+    const frozen = this.#store.freeze(this.#history.lastRevision);
+    return listParts(frozen.states(), () => frozen.release());
+  }
+
+  stage(at: At, run: (draft: Draft<KeyspaceShape>) => void): Uint8Array {
+    const step = this.#step;
+    step.begin(at);
+    try {
+      run({
+        apply: (command) => {
+          const result = applyOperation(step, command, 0);
+          return result.kind === "refused" ? refuse(toReason(result)) : result;
+        },
+      });
+      return encodeStates(step.stage(), at.logTimeMs);
+    } finally {
+      step.rollBack();
+    }
+  }
+
+  commit(changes: Uint8Array, { revision, logTimeMs }: At): void {
+    const store = this.#store;
+    const states = decodeStates(changes).states.map((staged): KeyState => ({
+      ...staged,
+      createRevision: staged.createRevision === staged.modRevision ? revision : staged.createRevision,
+      modRevision: revision,
+      before: store.get(staged.key) ?? this.#history.findDeletedState(staged.key),
+    }));
+    if (states.length === 0) return;
+    for (const state of states) {
+      if (state.version === 0) store.delete(state.key);
+      else store.put(state);
+    }
+    this.#history.record(states, "command", logTimeMs);
+    this.#watches.wakeWatchersOf(states);
+    this.#keepCursorsFresh();
+  }
+
+  isOverdue(span: Span, logTimeMs: number): boolean {
+    const { expiry } = this.#store;
+    return expiry.dueMs() <= logTimeMs && expiry.readDue(logTimeMs, 1, (key) => !hasKey(span, key)).length > 0;
+  }
+
+  measure(span: Span, keysMax: number, bytesMax: number): Measured {
+    let [keys, bytes, revision] = [0, 0, 0];
+    for (const state of this.#statesIn(span)) {
+      if (keys > 0 && (keys >= keysMax || bytes >= bytesMax)) return { keys, bytes, revision, end: state.key };
+      keys += 1;
+      bytes += countBytes(state);
+      revision = Math.max(revision, state.modRevision);
+    }
+    return { keys, bytes, revision, end: span.end };
+  }
+
+  size(): Pick<Measured, "keys" | "bytes"> {
+    return { keys: this.#store.size, bytes: this.#store.bytes };
+  }
+
+  exportSpan(span: Span, at: At): Uint8Array {
+    return encodeStates([...this.#statesIn(span)], at.logTimeMs);
+  }
+
+  importSpan(span: Span, exported: Uint8Array, at: At): void {
+    const { states, logTimeMs } = decodeStates(exported);
+    if (!states.every(({ key, version, modRevision }) => hasKey(span, key) && version > 0 && modRevision < at.revision))
+      throw new TypeError("an export has a key outside its span, a deleted key, or one that is newer than the import");
+    for (const state of states) {
+      // Each group has its own log time, so a key keeps the time that it had left.
+      const expiresAtMs = at.logTimeMs + Math.max(1, state.expiresAtMs - logTimeMs);
+      this.#store.put(state.expiresAtMs === 0 ? state : { ...state, expiresAtMs });
+    }
+    this.#history.recordImport(at.revision);
+    for (const watcher of this.#watchers) watcher.handleImport(span);
+  }
+
+  dropSpan({ from, end }: Span, forward: Forward, { revision, logTimeMs }: At): void {
+    for (const { key } of [...this.#statesIn({ from, end })]) this.#store.delete(key);
+    const departure = { revision, logTimeMs, from, end, group: forward.group, importRevision: forward.revision };
+    this.#history.recordDeparture(departure);
+    for (const watcher of this.#watchers) watcher.handleDeparture(departure);
+  }
+
+  #statesIn(span: Span): Iterable<KeyState> {
+    return this.#store.statesIn(span, "", false);
+  }
+
+  #readPage({ from, end, limit, flags }: PageQuery): PageAnswer {
+    const descending = isDescending(flags);
+    const span = this.#context.ranges?.clipToReadable(KEYSPACE_MACHINE, { from, end }, descending) ?? { from, end };
+    const { entries, count, next } = collectPage(
+      this.#store.statesIn(span, "", descending),
+      limit,
+      flags,
+      this.#limits,
+    );
+    return { kind: "page", from: span.from, end: span.end, entries, count, next };
+  }
+
+  #reservedKeys(): ((key: string) => boolean) | undefined {
+    return this.#context.ranges?.hasReserved === true ? this.#isReserved : undefined;
+  }
+
+  readonly #isReserved = (key: string): boolean => this.#context.ranges!.isReserved(KEYSPACE_MACHINE, key);
+
+  #retentionMs(): number {
+    const { retentionMs, heavyRetentionMs, heavyBytes } = this.#limits;
+    return this.#history.heldBytes > heavyBytes ? heavyRetentionMs : retentionMs;
+  }
+
+  /** The delay lets one clock step drop many revisions. */
+  #historyDueMs(): number {
+    return this.#history.oldestLogTimeMs + 1.5 * this.#retentionMs();
+  }
+
+  /** A client that reconnects needs a cursor within the history, also if its own keys have not changed. */
+  #keepCursorsFresh(): void {
+    const { compactedTo, lastRevision } = this.#history;
+    if (compactedTo <= this.#progressDueAt) return;
+    this.#progressDueAt = (compactedTo + lastRevision) / 2;
+    this.#watches.reportProgress();
+  }
+}

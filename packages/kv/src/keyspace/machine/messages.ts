@@ -1,0 +1,146 @@
+/** The messages of the keyspace machine: those of the key-value store with routing keys, pages and moves. */
+import { checkInt, checkText, type Codec, type Conversion, messageCodec, unionField } from "@quorate/machine";
+import { kvCodecs, kvFields } from "../../machine/codecs.ts";
+import {
+  type Answer,
+  type Command,
+  type Compare,
+  type Event,
+  FLAG_EPHEMERAL,
+  type KeyRange,
+  type KeyTuple,
+  type Query,
+  type Result,
+  type TransactionOperation,
+  type WatchRequest,
+} from "../../machine/command.ts";
+
+/** Reads the keys from `from` up to `end`, as far as the group serves them. So a scan goes on while keys move. */
+export interface PageQuery {
+  readonly kind: "page";
+  readonly from: string;
+  readonly end: string;
+  readonly limit: number;
+  readonly flags: number;
+}
+
+/** A page of the keys from `from` up to `end`, which is the part of the query that the group serves. */
+export interface PageAnswer {
+  readonly kind: "page";
+  readonly from: string;
+  readonly end: string;
+  readonly entries: readonly KeyTuple[];
+  readonly count: number;
+  /** The last key of the page if this part has more keys; otherwise empty. */
+  readonly next: string;
+}
+
+/** Watched keys left at `revision`. Their later changes are those of `group` after `importRevision`. */
+export interface MovedEvent {
+  readonly kind: "moved";
+  readonly revision: number;
+  readonly from: string;
+  readonly end: string;
+  readonly group: number;
+  readonly importRevision: number;
+}
+
+export interface KeyspaceShape {
+  command: TransactionOperation;
+  result: Result;
+  query: Exclude<Query, { readonly kind: "status" }> | PageQuery;
+  answer: Answer | PageAnswer;
+  watch: WatchRequest;
+  event: Event | MovedEvent;
+}
+
+/** In UTF-16 code units. A row of the meta table has a routing key in its key, and may be longer. */
+const WRITTEN_KEY_LENGTH_MAX = 1400;
+/** The number of the additional kind of each message. */
+const OWN_KIND = 16;
+
+const text = checkText(1 << 20);
+const count = checkInt(0, Number.MAX_SAFE_INTEGER);
+
+/** Adds one kind to a union of the key-value store. */
+function extended<Base, Own extends { readonly kind: string }>(
+  base: Conversion<Base>,
+  kind: Own["kind"],
+  own: Conversion<Own>,
+): Conversion<Base | Own> {
+  return {
+    encode: (value) => ((value as Own).kind === kind ? own.encode(value as Own) : base.encode(value as Base)),
+    decode: (item) => (Array.isArray(item) && item[0] === OWN_KIND ? own.decode(item) : base.decode(item)),
+  };
+}
+
+function checkedCodec<All, Supported extends All>(
+  { encode, decode }: Conversion<All>,
+  check: (message: All) => Supported,
+): Codec<Supported> {
+  return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
+}
+
+const pageQuery = unionField<PageQuery>({
+  page: [OWN_KIND, { from: text, end: text, limit: count, flags: checkInt(0, 511) }],
+});
+const pageAnswer = unionField<PageAnswer>({
+  page: [OWN_KIND, { from: text, end: text, entries: kvFields.keys, count, next: text }],
+});
+const moved = unionField<MovedEvent>({
+  moved: [OWN_KIND, { revision: count, from: text, end: text, group: count, importRevision: count }],
+});
+
+/** Decoding also refuses what needs a single log, or a session. */
+export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
+  command: checkedCodec(kvFields.command, checkCommand),
+  result: kvCodecs.result,
+  query: checkedCodec(extended(kvFields.query, "page", pageQuery), checkQuery),
+  answer: messageCodec(extended(kvFields.answer, "page", pageAnswer)),
+  watch: checkedCodec(kvFields.watch, (request) => ({ ...request, range: checkRange(request.range) })),
+  event: messageCodec(extended(kvFields.event, "moved", moved)),
+};
+
+function checkCommand(command: Command): KeyspaceShape["command"] {
+  if (command.kind === "compact") throw unsupported("compaction by command");
+  if (command.kind !== "transaction") checkOperation(command);
+  else {
+    command.when.forEach(checkCondition);
+    command.operations.forEach(checkOperation);
+    command.otherwise.forEach(checkOperation);
+  }
+  return command;
+}
+
+function checkQuery(query: Query | PageQuery): KeyspaceShape["query"] {
+  if (query.kind === "status") throw unsupported("status");
+  if (query.kind === "transaction") checkCommand(query);
+  else if (query.kind === "page") {
+    if (query.from >= query.end) throw new TypeError("the span of the page is empty");
+  } else if (query.atRevision !== 0) throw unsupported("reads of past revisions");
+  else if (query.kind === "range") checkRange(query.range);
+  return query;
+}
+
+function checkOperation(operation: TransactionOperation): void {
+  if (operation.kind === "transaction") throw unsupported("nested transactions");
+  if ("range" in operation) return void checkRange(operation.range);
+  if ("flags" in operation && (operation.flags & FLAG_EPHEMERAL) !== 0) throw unsupported("ephemeral keys");
+  if (operation.key.length > WRITTEN_KEY_LENGTH_MAX && !operation.key.startsWith("!"))
+    throw new TypeError(`a routing key has at most ${WRITTEN_KEY_LENGTH_MAX} characters`);
+}
+
+function checkCondition(condition: Compare): void {
+  if (!("range" in condition)) throw unsupported(`condition ${condition.kind}`);
+  checkRange(condition.range);
+}
+
+function checkRange(range: KeyRange): KeyRange {
+  const isOpen = range.kind === "span" ? range.end === "" : range.kind === "prefix" && /^\uffff*$/.test(range.from);
+  if (isOpen) throw unsupported("ranges without an end");
+  return range;
+}
+
+function unsupported(what: string): TypeError {
+  return new TypeError(`keyspaces have no ${what}`);
+}

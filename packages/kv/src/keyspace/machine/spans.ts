@@ -1,0 +1,31 @@
+import type { Access } from "@quorate/machine";
+import { type Span, spanOfKey } from "@quorate/ranges";
+import type { KeyRange, TransactionOperation } from "../../machine/command.ts";
+import { spanOfRange } from "../routing.ts";
+import type { KeyspaceShape } from "./messages.ts";
+
+export function spansOfCommand(command: TransactionOperation): readonly Access[] {
+  switch (command.kind) {
+    case "transaction":
+      return [
+        ...command.when.flatMap((condition) => ("range" in condition ? accessTo(condition.range, false) : [])),
+        ...command.operations.flatMap(spansOfCommand),
+        ...command.otherwise.flatMap(spansOfCommand),
+      ];
+    case "delete":
+    case "range":
+      return accessTo(command.range, command.kind === "delete");
+    default:
+      return [{ span: spanOfKey(command.key), writes: true }];
+  }
+}
+
+export function spansOfQuery(query: KeyspaceShape["query"]): readonly Span[] {
+  if (query.kind === "page") return [];
+  return query.kind === "get" ? [spanOfKey(query.key)] : spansOfCommand(query).map(({ span }) => span);
+}
+
+function accessTo(range: KeyRange, writes: boolean): readonly Access[] {
+  const span = spanOfRange(range);
+  return span.from < span.end ? [{ span, writes }] : [];
+}

@@ -1,0 +1,61 @@
+import { type KeyspaceShape, parseRoutingKey, prefixSpan, tenantSpanOf } from "@quorate/kv";
+import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
+import { ADMIN, type NameSet, type Permission } from "./permission.ts";
+
+/** The length of the position at the start of a routing key, with its slash. */
+const POSITION_LENGTH = 5;
+
+/** Returns the permissions that a command to the keyspaces requires, alone or as a part of a transaction. */
+export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): readonly Permission[] {
+  return inKeyspaces(kvCommandPermissions(command));
+}
+
+export function keyspaceQueryPermissions(query: KeyspaceShape["query"]): readonly Permission[] {
+  if (query.kind !== "page") return inKeyspaces(kvQueryPermissions(query));
+  return keyspaceSpanPermissions("read", query);
+}
+
+export function keyspaceWatchPermissions(request: KeyspaceShape["watch"]): readonly Permission[] {
+  return inKeyspaces(kvWatchPermissions(request));
+}
+
+/** Returns the permissions to read or write the routing keys from `from` up to `end`. */
+export function keyspaceSpanPermissions(
+  role: "read" | "write",
+  { from, end }: { readonly from: string; readonly end: string },
+): readonly Permission[] {
+  return inKeyspaces([{ role, names: { kind: "range", from, end } }]);
+}
+
+/** Returns the permissions to look up the group of a routing key. */
+export function locatePermissions(routingKey: string): readonly Permission[] {
+  const parsed = parseRoutingKey(routingKey);
+  return parsed === null ? ADMIN : [{ role: "tenant", prefix: `${parsed.name}/${parsed.tenant}/` }];
+}
+
+/** Converts permissions for routing keys. Only admins may use the meta table, or keys of several tenants at once. */
+function inKeyspaces(permissions: readonly Permission[]): readonly Permission[] {
+  return permissions.flatMap((permission): readonly Permission[] => {
+    if (permission.role !== "read" && permission.role !== "write") return ADMIN;
+    const names = withoutPosition(permission.names);
+    return names === null ? ADMIN : [{ role: `${permission.role}-keyspace`, names }];
+  });
+}
+
+function withoutPosition(names: NameSet): NameSet | null {
+  const tenant = tenantSpanOf(names.from);
+  if (tenant === null) return null;
+  const from = names.from.slice(POSITION_LENGTH);
+  if (names.kind !== "range") return { kind: names.kind, from };
+  if (names.end < tenant.from || names.end > tenant.end) return null;
+  return { kind: "range", from, end: names.end.slice(POSITION_LENGTH) };
+}
+
+/** Returns whether all of `names`, which are `NAME/TENANT/KEY`, begin with `prefix`. */
+export function coversInKeyspace(prefix: string, names: NameSet): boolean {
+  if (!names.from.startsWith(prefix)) return false;
+  if (names.kind !== "range") return true;
+  // Clients cut a prefix into spans at the bounds of ranges, and the last span ends just above the prefix.
+  const { end } = prefixSpan(prefix);
+  return end === "" || names.end <= end;
+}
