@@ -1,11 +1,10 @@
 import { type Command, Option } from "commander";
 
-import { escapeControlsInLines } from "@quorate/io";
-import type { ExpectedState, KvEntry } from "@quorate/kv";
+import type { ExpectedState } from "@quorate/kv";
 import { QuorateError } from "@quorate/machine";
 
 import { exportKeys } from "./kv-export.ts";
-import { jsonValue, lineOf, textOf, valueFrom } from "./kv-value.ts";
+import { jsonValue, lineOf, printValue, valueFrom } from "./kv-value.ts";
 import { watchKeys } from "./kv-watch.ts";
 import { type CommonOptions, durationWithWarning, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printRow } from "./output.ts";
@@ -168,13 +167,6 @@ async function get(key: string, options: GetOptions): Promise<void> {
     printJson({ key, ...value, modRevision: entry?.modRevision ?? 0, revision: readResult.revision });
   } else if (entry === null) printMessage(`no key "${key}" at revision ${readResult.revision}`);
   else printValue(entry, options.raw);
-}
-
-/** Binary values go to a pipe unchanged, so that the output can be redirected to a file. */
-function printValue(entry: KvEntry, isRaw: boolean): void {
-  if (process.stdout.isTTY) process.stdout.write(`${escapeControlsInLines(lineOf(entry))}${isRaw ? "" : "\n"}`);
-  else if (isRaw || textOf(entry) === null) process.stdout.write(entry.value);
-  else print(lineOf(entry));
 }
 
 async function range(prefix: string, options: RangeOptions): Promise<void> {

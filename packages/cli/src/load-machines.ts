@@ -19,6 +19,10 @@ export function machineOption(): Option {
     .default([], "none");
 }
 
+export function actorsOption(): Option {
+  return new Option("--actors", "add the keyed state machine that stores actors").default(false);
+}
+
 /** Returns the option `--groups <count>`. */
 export function groupsOption(): Option {
   const description = "number of groups for keyed state machines; cannot be changed later (default: 64)";

@@ -37,14 +37,29 @@ const TOKEN_VARIABLE = "QUORATE_TOKEN";
 
 /** Adds the options that all commands for a cluster share. */
 export function withCommon(command: Command): Command {
-  return command
+  command
     .option("--json", "print JSON", false)
     .option(
       "--endpoints <list>",
       "addresses of nodes, separated by commas (or QUORATE_ENDPOINTS)",
       parseEndpoints,
       defaultEndpoints(),
-    )
+    );
+  return withIdentity(command).hook("preAction", (_, called) => {
+    // Convert each address to the URL that `connect` uses. A client identifies its connections by
+    // URL, so it would open a second connection for an address in another form.
+    const options = called.opts<CommonOptions>();
+    const identity = identityOf(options);
+    called.setOptionValue(
+      "endpoints",
+      options.endpoints.map((endpoint) => clientEndpointOf(endpoint, identity)),
+    );
+  });
+}
+
+/** Adds the options that say who the client is, and how long it waits. */
+export function withIdentity(command: Command): Command {
+  return command
     .option(
       "--timeout <duration>",
       "give up after this time (default: 10s, or 1.5s if no node can be reached)",
@@ -57,21 +72,14 @@ export function withCommon(command: Command): Command {
       new Option("--token-file <file>", `file with the token (or ${TOKEN_VARIABLE})`)
         .argParser(parsePath)
         .env("QUORATE_TOKEN_FILE"),
-    )
-    .hook("preAction", (_, called) => {
-      // Convert each address to the URL that `connect` uses. A client identifies its connections by
-      // URL, so it would open a second connection for an address in another form.
-      const options = called.opts<CommonOptions>();
-      const identity = identityOf(options);
-      called.setOptionValue(
-        "endpoints",
-        options.endpoints.map((endpoint) => clientEndpointOf(endpoint, identity)),
-      );
-    });
+    );
 }
 
 /** Returns the options of `connect` that say who the client is. */
-function identityOf({ tls, tokenFile }: CommonOptions): Pick<ConnectOptions, "tls" | "token"> {
+export function identityOf({
+  tls,
+  tokenFile,
+}: Pick<CommonOptions, "tls" | "tokenFile">): Pick<ConnectOptions, "tls" | "token"> {
   const token = tokenFile === undefined ? (process.env[TOKEN_VARIABLE] ?? "").trim() : readToken(tokenFile);
   return { ...(tls === undefined ? {} : { tls }), ...(token === "" ? {} : { token }) };
 }
@@ -86,7 +94,7 @@ function readToken(file: string): string {
 }
 
 /** Returns the time limit of one call. */
-export function timeoutOf({ timeout = TIMEOUT_MS }: CommonOptions): { readonly timeoutMs: number } {
+export function timeoutOf({ timeout = TIMEOUT_MS }: Pick<CommonOptions, "timeout">): { readonly timeoutMs: number } {
   return { timeoutMs: timeout };
 }
 

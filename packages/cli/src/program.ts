@@ -59,6 +59,11 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   { name: "kv", summary: "read, write and watch keys", load: async () => (await import("./kv.ts")).addKv },
   {
+    name: "register",
+    summary: "read, write and repair keys that several clusters store without a leader",
+    load: async () => (await import("./register.ts")).addRegister,
+  },
+  {
     name: "lock",
     summary: "run commands under a lock, show and release locks",
     load: async () => (await import("./lock.ts")).addLock,

@@ -11,7 +11,7 @@ import {
   type NodeOptions,
   type QuorateNode,
 } from "@quorate/server";
-import { groupsOption, loadMachines, machineOption } from "./load-machines.ts";
+import { actorsOption, groupsOption, loadMachines, machineOption } from "./load-machines.ts";
 import { durationWithWarning, parseDurationMs, parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
@@ -37,6 +37,7 @@ interface ServeOptions {
   readonly logLevel: LogLevel;
   readonly limit: Readonly<Record<string, number>>;
   readonly machine: readonly string[];
+  readonly actors: boolean;
   readonly groups?: number;
   readonly zone?: string;
   readonly site?: string;
@@ -148,6 +149,7 @@ export function addServe(program: Command): void {
     .option("--origins <list>", "web origins that may connect, such as https://admin.example.org", splitList)
     .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
     .addOption(machineOption())
+    .addOption(actorsOption())
     .addOption(groupsOption())
     .addOption(skipStepOption("give up this step of a state machine, at which a group is halted or blocked"))
     .option(
@@ -271,6 +273,7 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     insecure,
     upgrades: manualUpgrades ? "manual" : "automatic",
     limits: limit,
+    actors: options.actors,
     skippedSteps: options.skipStep ?? [],
     trustedGroups: options.trustState ?? [],
     ...(listen === undefined ? {} : { listen }),

@@ -13,7 +13,7 @@ import {
   saveSnapshot,
   toSavedCluster,
 } from "@quorate/server";
-import { loadMachines, machineOption } from "./load-machines.ts";
+import { actorsOption, loadMachines, machineOption } from "./load-machines.ts";
 import { type CommonOptions, parsePath, splitList, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
@@ -21,6 +21,7 @@ import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
 interface SaveOptions extends CommonOptions {
   readonly data?: readonly string[];
   readonly machine: readonly string[];
+  readonly actors: boolean;
   readonly skipStep?: SkippedSteps;
 }
 
@@ -47,6 +48,7 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
         (folder: string, earlierFolders?: readonly string[]) => [...(earlierFolders ?? []), parsePath(folder)],
       )
       .addOption(machineOption().env("QUORATE_MACHINE"))
+      .addOption(actorsOption())
       .addOption(skipStepOption("with --data: leave out this step of a state machine, because it never ends")),
   ).action(save);
 
@@ -88,7 +90,13 @@ async function save(file: string, options: SaveOptions): Promise<void> {
     else print(`saved ${describeSnapshot(saved)}`);
     return;
   }
-  const saved = await saveFolders({ data, file, machines: await loadMachines(machine), skippedSteps: skipStep });
+  const saved = await saveFolders({
+    data,
+    file,
+    machines: await loadMachines(machine),
+    actors: options.actors,
+    skippedSteps: skipStep,
+  });
   const { incompleteGroups, missingGroups, failedSteps } = saved;
   if (json) return printJson({ ...snapshotToJson(file, saved), incompleteGroups, missingGroups, failedSteps });
   print(`saved ${describeSnapshot(saved)}`);

@@ -9,7 +9,7 @@ import { type LoadedIdentity, loadIdentity } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
 import { CONTROL_URL_VARIABLE, promiseOf } from "@quorate/server";
-import { groupsOption, machineOption } from "./load-machines.ts";
+import { actorsOption, groupsOption, machineOption } from "./load-machines.ts";
 import { parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 import { LOCAL_CLUSTER, UpCluster } from "./up-cluster.ts";
@@ -30,6 +30,7 @@ interface UpOptions extends LayoutOptions, UpSiteOptions {
   readonly data?: string;
   readonly without?: number;
   readonly machine: readonly string[];
+  readonly actors: boolean;
   readonly groups?: number;
   readonly json: boolean;
 }
@@ -48,6 +49,7 @@ export function addUp(program: Command): void {
       wholeNumber(1, UP_NODES_MAX),
     )
     .addOption(machineOption())
+    .addOption(actorsOption())
     .addOption(groupsOption())
     .addOption(
       new Option("--zones <list>", "zones of the three nodes, such as a,b,c (see quorate serve --help)")
@@ -128,6 +130,7 @@ async function up(options: UpOptions): Promise<void> {
     without,
     args: [
       ...options.machine.flatMap((file) => ["--machine", file]),
+      ...(options.actors ? ["--actors"] : []),
       ...(options.groups === undefined ? [] : ["--groups", `${options.groups}`]),
       ...(sites === undefined ? [] : SITE_ARGUMENTS),
     ],

@@ -3,3 +3,4 @@ export * from "./index.ts";
 export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
+export { limitWait, pause } from "./requests/limit-wait.ts";

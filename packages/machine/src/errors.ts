@@ -28,6 +28,10 @@ export type Code =
   | "REFUSED"
   // The request was applied, and the state machine threw. This result is final.
   | "MACHINE_FAULT"
+  // Registers and actors.
+  | "NO_QUORUM"
+  | "NO_WORKER"
+  | "ACTOR_FAILED"
   // Locks: stop the work that the lock protects.
   | "LOCK_LOST"
   | "FENCED"
@@ -191,6 +195,18 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   MACHINE_FAULT: [
     "The state machine threw an error or did not understand the command. This result is final.",
     "Read what the machine threw, in the message or in the log of a node. Correct the command or the machine.",
+  ],
+  NO_QUORUM: [
+    "Too few stores of the registers have answered, or are known to be intact.",
+    "Check the stores that the message names, and run repair(). Or call with a lower w and r.",
+  ],
+  NO_WORKER: [
+    "No worker has served the actor in time.",
+    "Check whether workers run, and whether their URLs can be reached.",
+  ],
+  ACTOR_FAILED: [
+    "A function of the actor threw, took too long, or returned something that cannot be stored.",
+    "Read the message. Correct the call or the actor.",
   ],
   LOCK_LOST: [
     "The client does not hold the lock any more, or cannot be sure that it does.",

@@ -30,6 +30,8 @@ export interface TestClusterOptions {
    * them too. The default is none.
    */
   readonly machines?: readonly (string | URL)[];
+  /** Whether the cluster stores actors. The default is false. */
+  readonly actors?: boolean;
   /**
    * Number of groups for the keys of machines made by `keyed`, as in `NodeOptions.groups`. The
    * default is 4, so that the cluster starts quickly.
@@ -43,6 +45,7 @@ const testClusterRules: Rules<TestClusterOptions> = {
   data: text(1),
   cluster: clusterNameRule,
   limits: fields({}),
+  actors: argument.flag,
   groups: wholeNumber(1, GROUPS_MAX),
   machines: listOf((value) => (typeof value === "string" || value instanceof URL ? "" : "the path or URL of a file")),
 };

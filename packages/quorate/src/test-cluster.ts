@@ -43,6 +43,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   const serveArguments = [
     ...Object.entries(limits).flatMap(([limit, value]) => ["--limit", `${limit}=${value}`]),
     ...["--groups", String(groups)],
+    ...(options.actors === true ? ["--actors"] : []),
   ];
   const processes = new Map<number, NodeProcess>();
 

@@ -39,7 +39,8 @@ export function connect(options: ConnectOptions | readonly string[] | string): Q
   // the client derives from it the number of the request that opens its session. Another client
   // that sends this number gets the same session. So the name is made from another random number
   // than the seed.
-  const [high, low, name] = crypto.getRandomValues(new Uint32Array(3));
+  const [high, low, name, idHigh] = crypto.getRandomValues(new Uint32Array(4));
+  const idSeed = (idHigh! % 2 ** 16) * 2 ** 32 + name!;
   const seed = (high! % 2 ** 16) * 2 ** 32 + low!;
   const createDial: Platform["createDial"] = ({ cluster = "", token = "", tls }) => {
     if (tls === undefined) return dialOver({ clock, openSocket: browserSocket(), cluster, credential: token });
@@ -47,5 +48,5 @@ export function connect(options: ConnectOptions | readonly string[] | string): Q
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   };
   const owner = `browser:${name!.toString(16)}`;
-  return connectFrom({ clock, createDial, seed, owner, staysAtOneNode: true }, options);
+  return connectFrom({ clock, createDial, seed, idSeed, owner, staysAtOneNode: true }, options);
 }

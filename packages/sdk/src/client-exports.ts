@@ -117,3 +117,24 @@ export type {
   SnapshotPart,
   SnapshotPlace,
 } from "@quorate/client";
+export {
+  actor,
+  type ActorContext,
+  type ActorDefinition,
+  type ActorFunctions,
+  type AnyActor,
+  type HandleContext,
+  type Send,
+} from "@quorate/actor";
+export type { ActorClient, ActorClientOptions, ActorKeyClient } from "./actors/actor-client.ts";
+export type { HttpRequest, HttpResponse } from "./actors/http.ts";
+export { type ActorWorker, serveActors, type ServeActorsOptions } from "./actors/serve-actors.ts";
+export {
+  type Quorums,
+  type RegisterCallOptions,
+  type RegisterEntry,
+  registers,
+  type Registers,
+  type RegistersOptions,
+} from "./registers/registers.ts";
+export type { RepairOptions, RepairResult } from "./registers/repair.ts";

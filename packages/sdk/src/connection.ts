@@ -1,3 +1,4 @@
+import type { ActorDefinition } from "@quorate/actor";
 import { type Client, createClient, type Dial } from "@quorate/client";
 import { type Kv, kv } from "@quorate/kv";
 import { lock, type LockClient } from "@quorate/lock";
@@ -9,8 +10,10 @@ import {
   type MachineDefinition,
   type Shape,
 } from "@quorate/machine";
+import { type ActorClient, actorClient, type ActorClientOptions } from "./actors/actor-client.ts";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
 import type { ConnectOptions } from "./connect-options.ts";
+import { attachParts } from "./connection-parts.ts";
 import { clientEndpointOf } from "./endpoint.ts";
 import { type KeyedClient, keyedClient } from "./keyed-client.ts";
 import { type MachineClient, machineClient } from "./machine-client.ts";
@@ -32,6 +35,11 @@ export interface Quorate extends AsyncClosable {
   keyed<State, Command, Result, Query, Answer>(
     definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
   ): KeyedClient<State, Command, Result, Query, Answer>;
+  /** Returns the client of a kind of actor. Its calls go to the workers that `serveActors` has started. */
+  actor<State, Message, Result, Resource>(
+    definition: ActorDefinition<State, Message, Result, Resource>,
+    options?: ActorClientOptions,
+  ): ActorClient<Message, Result>;
   /**
    * Ends the session, then closes the connections. Ephemeral keys are deleted immediately. Locks
    * that were not released become free after their lock delay, a second by default.
@@ -49,6 +57,8 @@ export interface Platform {
    * from it.
    */
   readonly seed: number;
+  /** Another such number, for ids that other clients see: they must not learn `seed`. Simulations leave it out. */
+  readonly idSeed?: number;
   /** Name of this client in lock listings. */
   readonly owner: string;
   /** Default of `ConnectOptions.staysAtOneNode`. */
@@ -71,13 +81,16 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     staysAtEndpoints,
     ...(connectOptions.sessionTtlMs === undefined ? {} : { sessionTtlMs: connectOptions.sessionTtlMs }),
   });
+  attachParts(client, clock, platform.idSeed ?? seed);
+  const store = kv(client);
   return {
-    kv: kv(client),
+    kv: store,
     lock: lock(client, clock, { owner }),
     client,
     owner,
     machine: (definition) => machineClient(client, definition),
     keyed: (definition) => keyedClient(client, definition),
+    actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),
     close: () => client.close(),
     [Symbol.asyncDispose]: () => client.close(),
   };

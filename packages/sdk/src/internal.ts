@@ -19,3 +19,6 @@ export {
   type LiveTables,
 } from "./live-data.ts";
 export { createProvingDial } from "./proving-dial.ts";
+export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send } from "@quorate/actor";
+export { type ActorWorker, serveActors } from "./actors/serve-actors.ts";
+export { type Quorums, registers, type Registers } from "./registers/registers.ts";

@@ -26,6 +26,7 @@ const nodeRules: Rules<NodeOptions> = {
   join: optional(flag),
   listen: optional(text(1)),
   machines: machinesRule,
+  actors: optional(flag),
   groups: optional(wholeNumber(1, GROUPS_MAX)),
   zone: optional(text(0, ZONE_LENGTH_MAX)),
   site: optional((value) => (isSiteName(value) ? "" : `a name of ${SITE_NAME_RULE}`)),
@@ -63,6 +64,7 @@ const saveFoldersRules: Rules<SaveFoldersOptions> = {
   file: text(1),
   skippedSteps: stepsRule,
   machines: machinesRule,
+  actors: optional(flag),
 };
 export const SAVE_FOLDERS_ARGUMENTS: Signature = { options: fields(saveFoldersRules) };
 

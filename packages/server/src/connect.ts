@@ -23,5 +23,8 @@ export function connect(options: ConnectOptions | readonly string[] | string = L
     return dialWebSocket({ clock, cluster, credential: token, tls: () => readClientTls(tls) });
   };
   const owner = `${hostname()}:${process.pid}`;
-  return connectFrom({ clock, createDial, seed: randomSeed(), owner, staysAtOneNode: false }, options);
+  return connectFrom(
+    { clock, createDial, seed: randomSeed(), idSeed: randomSeed(), owner, staysAtOneNode: false },
+    options,
+  );
 }

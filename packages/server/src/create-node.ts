@@ -8,6 +8,7 @@ import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
 import { nodeSettings } from "./node-settings.ts";
 import { tokenSource } from "./security/node-security.ts";
+import { machinesWithActors } from "./with-actors.ts";
 
 /**
  * A node that runs in this process, and a client of its cluster: `node.kv`, `node.lock` and
@@ -48,7 +49,11 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);
   const { cluster, id, tls } = options;
   const settings = nodeSettings(options);
-  const parts = new NodeParts(options, settings, await tokenSource(options.tokens));
+  const parts = new NodeParts(
+    { ...options, machines: machinesWithActors(options) },
+    settings,
+    await tokenSource(options.tokens),
+  );
   const { endpoint, replica } = await parts.start();
   const { endpoints } = settings;
   const quorate = connect({

@@ -36,6 +36,8 @@ export interface NodeOptions {
    * its own log. All other machines share one log with `kv` and `lock`.
    */
   readonly machines?: readonly MachineDefinition<Shape>[];
+  /** Adds the keyed machine that stores actors. Must be the same on every node. The default is false. */
+  readonly actors?: boolean;
   /**
    * Number of groups for the keys of machines made by `keyed`, 1 … 2,000. The default is 64. The
    * cluster creates these groups once all its nodes run with the same keyed machines. After that,

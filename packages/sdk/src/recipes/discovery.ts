@@ -1,8 +1,10 @@
-import { compare, type FollowedMap, operation } from "@quorate/kv";
+import { compare, operation } from "@quorate/kv";
 import { argument, type AsyncClosable, type CallOptions, forwardAbort, onAbort, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import { findClock } from "../connection-parts.ts";
 import { pauseAfter } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
+import { addressesIn, announcementKey, followService } from "./service-keys.ts";
 
 /**
  * An address that this process has announced. `await using` withdraws it at the end of the block.
@@ -29,10 +31,6 @@ export interface DiscoveredService extends AsyncClosable {
   close(): Promise<void>;
 }
 
-function prefixOf(service: string): string {
-  return `quorate/services/${service}/`;
-}
-
 /**
  * Announces that this process offers a service at an address, until the announcement is closed or
  * the process disappears. Call this function as soon as the service accepts requests.
@@ -46,7 +44,7 @@ function prefixOf(service: string): string {
  */
 export async function announce(quorate: Quorate, service: string, address: string): Promise<Announcement> {
   argument.checkArguments("announce", { service: NAME_RULE, address: argument.text(1, 512) }, [service, address]);
-  const announcement = new KeptAnnouncement(quorate, `${prefixOf(service)}${address}`);
+  const announcement = new KeptAnnouncement(quorate, announcementKey(service, address));
   await announcement.start();
   return announcement;
 }
@@ -115,7 +113,7 @@ class KeptAnnouncement implements Announcement {
       try {
         current = await this.#put({ timeoutMs: 0, signal });
       } catch (error) {
-        await pauseAfter(error, signal, true);
+        await pauseAfter(error, signal, true, findClock(this.#quorate));
       }
     }
   }
@@ -145,15 +143,13 @@ export async function discover(
 ): Promise<DiscoveredService> {
   const rules = { service: NAME_RULE, options: argument.options({ onChange: argument.callback }) };
   argument.checkArguments("discover", rules, [service, options]);
-  const prefix = prefixOf(service);
-  const addressesIn = (map: FollowedMap): string[] => [...map.keys()].map((key) => key.slice(prefix.length)).sort();
-  const followed = await quorate.kv.follow(prefix, { onChange: (_, map) => options.onChange?.(addressesIn(map)) });
+  const followed = await followService(quorate.kv, service, (addresses) => options.onChange?.(addresses));
   return {
     get addresses() {
-      return addressesIn(followed);
+      return addressesIn(followed, service);
     },
     pick: () => {
-      const addresses = addressesIn(followed);
+      const addresses = addressesIn(followed, service);
       return addresses[Math.floor(Math.random() * addresses.length)];
     },
     ended: followed.ended,

@@ -1,5 +1,6 @@
+import { pause } from "@quorate/client";
 import type { HeldLock, LockClient } from "@quorate/lock";
-import { type Code, onAbort, QuorateError } from "@quorate/machine";
+import { type Clock, type Code, onAbort, QuorateError } from "@quorate/machine";
 
 /**
  * Transient errors, after which a retry may succeed: the session or a lock was lost, a watch missed
@@ -39,10 +40,10 @@ function isClientDenied(error: unknown): boolean {
  *   client now, this is then transient, too: probably, the nodes have a wrong tokens file, which an
  *   operator will correct.
  */
-export async function pauseAfter(error: unknown, signal: AbortSignal, wasServed = false): Promise<void> {
+export async function pauseAfter(error: unknown, signal: AbortSignal, wasServed = false, clock?: Clock): Promise<void> {
   if (signal.aborted) return;
   if (!isTransient(error) && !(wasServed && isClientDenied(error))) throw error;
-  await sleep(RETRY_MS, signal);
+  await (clock === undefined ? sleep(RETRY_MS, signal) : pause(clock, RETRY_MS, signal));
 }
 
 /** Resolves after `ms`, or as soon as `signal` has aborted. */

@@ -13,6 +13,7 @@ import { argument, type Composite, QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 
 import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";
+import { machinesWithActors } from "../with-actors.ts";
 import { GroupMachines } from "@quorate/cluster";
 import { createEmptyGroup } from "./empty-group.ts";
 import { writeSavedFile } from "./saved-file.ts";
@@ -50,7 +51,8 @@ export interface SavedFolders extends SavedCluster {
  */
 export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFolders> {
   argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);
-  const { data, file, machines = [], skippedSteps = [] } = options;
+  const { data, file, skippedSteps = [] } = options;
+  const machines = machinesWithActors(options);
   const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
   const folders = await openFolders(data);
   const incompleteGroups: number[] = [];

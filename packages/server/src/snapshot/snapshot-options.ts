@@ -25,6 +25,8 @@ export interface SaveFoldersOptions {
   readonly file: string;
   /** State machines in the log besides `kv` and `lock`. The default is none. */
   readonly machines?: readonly MachineDefinition<Shape>[];
+  /** Whether the nodes ran with the option `actors`. The default is false. */
+  readonly actors?: boolean;
   /** Steps to leave out because they never end (see `NodeOptions`). The default is none. */
   readonly skippedSteps?: readonly { readonly group: number; readonly slot: number; readonly index: number }[];
 }

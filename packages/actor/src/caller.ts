@@ -1,0 +1,242 @@
+import { choosePauseMs, limitWait, pause } from "@quorate/client";
+import {
+  type CallOptions,
+  type Clock,
+  type Code,
+  decodeCbor,
+  forwardAbort,
+  QuorateError,
+  reasonOf,
+  xxh32,
+} from "@quorate/machine";
+import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
+import { type CallReply, MESSAGE_FORMAT, replyCodec, requestCodec } from "./messages.ts";
+
+/**
+ * Delivers a request to the worker at `url`, and returns its reply. It must deliver the request at most once. If it
+ * throws, the call is repeated. To say that the request was not delivered, throw a QuorateError with the outcome
+ * `not-applied`: `NO_WORKER` then tries another worker, and any other code ends the call.
+ */
+export type Send = (url: string, request: Uint8Array, signal: AbortSignal) => Promise<Uint8Array>;
+
+/** The announced workers of one kind of actor, kept up to date. */
+export interface WorkerList {
+  readonly urls: readonly string[];
+  /** Returns a signal that aborts when `url`, which is one of `urls`, is withdrawn. */
+  withdrawn(url: string): AbortSignal;
+}
+
+export interface ActorCallerParts {
+  readonly clock: Clock;
+  /** Unique for each caller. */
+  readonly id: string;
+  /** Spreads the retries of callers over time. */
+  readonly seed: number;
+  workersOf(actor: string): Promise<WorkerList>;
+}
+
+/** Long enough for another worker to take over. */
+const CALL_TIMEOUT_MS = 30_000;
+/** The first attempt may take this much longer than `handle`. */
+const ATTEMPT_EXTRA_MS = 2_000;
+const PAUSE_MS_MIN = 20;
+const PAUSE_MS_MAX = 500;
+const OWNERS_MAX = 10_000;
+const encoder = new TextEncoder();
+
+/** One call, over all its attempts. */
+interface Call {
+  readonly definition: AnyActor;
+  readonly key: string;
+  readonly number: number;
+  readonly message: Uint8Array;
+  readonly send: Send;
+  /** Aborts when nobody waits for the call any more. */
+  readonly ended: AbortSignal;
+  readonly endMs: number;
+  stampMs: number;
+  attemptMs: number;
+  /** Whether some copy may have run, or may still run. */
+  isInDoubt: boolean;
+  /** Why the last attempt did not end the call. */
+  obstacle: { readonly code: Code; readonly reason: string } | null;
+}
+
+/** Sends the calls of one connection to workers, and repeats them until one answers. */
+export class ActorCaller {
+  readonly #parts: ActorCallerParts;
+  /** The numbers of the open calls, in ascending order. */
+  readonly #open = new Set<number>();
+  /** The last known owners that rendezvous hashing would not find. */
+  readonly #owners = new Map<string, string>();
+  #lastNumber = 0;
+  /** Corrects the wall clock after a worker has refused a stamp. */
+  #stampOffsetMs = 0;
+
+  constructor(parts: ActorCallerParts) {
+    this.#parts = parts;
+  }
+
+  async call(definition: AnyActor, key: string, value: unknown, send: Send, options: CallOptions): Promise<unknown> {
+    const { clock } = this.#parts;
+    const { timeoutMs = CALL_TIMEOUT_MS, signal } = options;
+    const message = encodeValue(value, `The message for ${nameActor(definition.name, key)}`, "BAD_COMMAND");
+    const ended = new AbortController();
+    const call: Call = {
+      definition,
+      key,
+      number: ++this.#lastNumber,
+      message,
+      send,
+      ended: ended.signal,
+      endMs: timeoutMs === 0 ? Infinity : clock.nowMs() + timeoutMs,
+      stampMs: Math.max(1, Math.floor(clock.wallMs() + this.#stampOffsetMs)),
+      attemptMs: definition.timeoutMs + ATTEMPT_EXTRA_MS,
+      isInDoubt: false,
+      obstacle: null,
+    };
+    this.#open.add(call.number);
+    try {
+      const result = await limitWait(clock, timeoutMs, signal, this.#attemptAll(call), (code, why) => {
+        // At once, because the outcome of the error is only true if nothing is sent after it.
+        ended.abort();
+        const { obstacle } = call;
+        const reason = obstacle === null ? `${why}.` : `${why}. ${obstacle.reason}`;
+        return callError(call, code === "DEADLINE" && obstacle?.code === "NO_WORKER" ? "NO_WORKER" : code, reason);
+      });
+      return decodeCbor(result!);
+    } finally {
+      this.#open.delete(call.number);
+    }
+  }
+
+  /** Returns null if the call has ended otherwise. */
+  async #attemptAll(call: Call): Promise<Uint8Array | null> {
+    const { clock, seed } = this.#parts;
+    for (let round = 0; !call.ended.aborted; round++) {
+      const workers = await this.#findWorkers(call);
+      const result = workers === null ? null : await this.#tryEachWorker(call, workers);
+      if (result !== null) return result;
+      await pause(clock, choosePauseMs(PAUSE_MS_MIN, PAUSE_MS_MAX, round, seed, call.number), call.ended);
+    }
+    return null;
+  }
+
+  async #findWorkers(call: Call): Promise<WorkerList | null> {
+    try {
+      const workers = await this.#parts.workersOf(call.definition.name);
+      if (workers.urls.length > 0) return workers;
+      call.obstacle = { code: "NO_WORKER", reason: "No worker is announced. Start one with serveActors." };
+    } catch (error) {
+      const code = error instanceof QuorateError ? error.code : "ASSERTION";
+      if (!["DEADLINE", "NO_LEADER", "NO_REPLICA"].includes(code)) throw callError(call, code, reasonOf(error), error);
+      call.obstacle = { code, reason: reasonOf(error) };
+    }
+    return null;
+  }
+
+  /** Asks each worker at most once, and stops early if the owner is known but does not serve. */
+  async #tryEachWorker(call: Call, workers: WorkerList): Promise<Uint8Array | null> {
+    const storedKey = storedKeyOf(call.definition.name, call.key);
+    const tried = new Set<string>();
+    let wasRestamped = false;
+    while (!call.ended.aborted) {
+      const untried = workers.urls.filter((url) => !tried.has(url));
+      const owner = this.#owners.get(storedKey);
+      const url = owner !== undefined && untried.includes(owner) ? owner : chooseWorker(untried, call.key);
+      if (url === undefined) break;
+      const isRepeat = call.isInDoubt;
+      call.isInDoubt = true;
+      const reply = await this.#attempt(call, url, isRepeat, workers.withdrawn(url));
+      if (reply.kind === "result") {
+        if (tried.size > 0) this.#noteOwner(storedKey, url);
+        return reply.result;
+      }
+      call.isInDoubt = isRepeat || ("mayBeSaved" in reply && reply.mayBeSaved);
+      if (reply.kind === "stamp") {
+        this.#restamp(call, reply.stampMs);
+        if (wasRestamped) break;
+        wasRestamped = true;
+        continue;
+      }
+      tried.add(url);
+      if (reply.kind === "redirect") {
+        const isAnnounced = workers.urls.includes(reply.url);
+        if (isAnnounced) this.#noteOwner(storedKey, reply.url);
+        else call.obstacle = { code: "NO_WORKER", reason: `Its owner at ${reply.url} is not announced.` };
+        if (!isAnnounced || tried.has(reply.url)) break;
+        continue;
+      }
+      if (reply.kind === "failed") throw callError(call, reply.code, reply.reason);
+      call.obstacle = reply;
+    }
+    return null;
+  }
+
+  async #attempt(call: Call, url: string, isRepeat: boolean, withdrawn: AbortSignal): Promise<CallReply> {
+    const { clock, id: caller } = this.#parts;
+    const { definition, key, number, stampMs, message, attemptMs } = call;
+    const [oldestOpen = number] = this.#open;
+    const request = requestCodec.encode({
+      format: MESSAGE_FORMAT,
+      actor: definition.name,
+      key,
+      call: { caller, number, releasedTo: oldestOpen - 1, stampMs },
+      isRepeat,
+      waitMs: Math.max(0, Math.ceil(Math.min(attemptMs, call.endMs - clock.nowMs()))),
+      message,
+    });
+    const attempt = new AbortController();
+    const stopForwarding = forwardAbort([call.ended, withdrawn], attempt);
+    try {
+      const sending = Promise.resolve(call.send(url, request, attempt.signal));
+      const reply = await limitWait(clock, attemptMs, attempt.signal, sending, (code) => {
+        if (code === "DEADLINE") call.attemptMs *= 2;
+        attempt.abort();
+        return new Error("no reply");
+      });
+      return replyCodec.decode(reply);
+    } catch (error) {
+      const reason = `The worker at ${url} did not serve it: ${reasonOf(error)}`;
+      if (!(error instanceof QuorateError) || error.outcome !== "not-applied")
+        return { kind: "retry", code: "NO_WORKER", reason, mayBeSaved: true };
+      return { kind: error.code === "NO_WORKER" ? "retry" : "failed", code: error.code, reason, mayBeSaved: false };
+    } finally {
+      stopForwarding();
+    }
+  }
+
+  /** Only a call that has certainly not run may get another stamp. */
+  #restamp(call: Call, stampMs: number): void {
+    if (call.isInDoubt) {
+      const reason = "The actor no longer remembers whether it has saved this call. Read its state to find out.";
+      throw callError(call, "RELEASED", reason);
+    }
+    call.stampMs = stampMs;
+    this.#stampOffsetMs = stampMs - this.#parts.clock.wallMs();
+  }
+
+  #noteOwner(storedKey: string, url: string): void {
+    this.#owners.delete(storedKey);
+    this.#owners.set(storedKey, url);
+    if (this.#owners.size > OWNERS_MAX) this.#owners.delete(this.#owners.keys().next().value!);
+  }
+}
+
+/** Rendezvous hashing. */
+function chooseWorker(urls: readonly string[], key: string): string | undefined {
+  let best: string | undefined;
+  let bestScore = -1;
+  for (const url of urls) {
+    const score = xxh32(encoder.encode(`${url} ${key}`)) >>> 0;
+    if (score > bestScore) [best, bestScore] = [url, score];
+  }
+  return best;
+}
+
+function callError(call: Call, code: Code, reason: string, cause?: unknown): QuorateError {
+  const { definition, key } = call;
+  const outcome = call.isInDoubt ? "unknown" : "not-applied";
+  const message = `The call to ${nameActor(definition.name, key)} failed: ${reason}`;
+  return new QuorateError(code, outcome, message, { actor: definition.name, key }, null, cause);
+}

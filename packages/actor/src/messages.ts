@@ -1,0 +1,69 @@
+/** What a caller and a worker exchange: one request and one reply, each a CBOR map. */
+import { cbor, checkBoolean, type Code, type Codec, codes, expectBytes, expectInt, expectText } from "@quorate/machine";
+import { KEY_RULE } from "./definition.ts";
+import { NAME_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
+import { checkCallId, expectCount, fieldsOf } from "./machine/command.ts";
+import type { CallId } from "./machine/results.ts";
+
+export const MESSAGE_FORMAT = 1;
+export const REQUEST_BYTES_MAX: number = VALUE_BYTES_MAX + 4096;
+
+export interface CallRequest {
+  readonly format: typeof MESSAGE_FORMAT;
+  readonly actor: string;
+  readonly key: string;
+  readonly call: CallId;
+  /** Whether an earlier copy may have run, or may still run. */
+  readonly isRepeat: boolean;
+  /** How long the caller waits for this reply. */
+  readonly waitMs: number;
+  readonly message: Uint8Array;
+}
+
+export type CallReply =
+  | { readonly kind: "result"; readonly result: Uint8Array }
+  | { readonly kind: "redirect"; readonly url: string }
+  /** The actor cannot tell whether it has saved a call with this stamp, or the stamp is far ahead. */
+  | { readonly kind: "stamp"; readonly stampMs: number }
+  /** `retry`: this worker cannot serve the call now. `failed` is final. */
+  | { readonly kind: "retry" | "failed"; readonly code: Code; readonly reason: string; readonly mayBeSaved: boolean };
+
+export const requestCodec: Codec<CallRequest> = cbor((value) => {
+  const fields = fieldsOf(value);
+  expectInt(fields.format, MESSAGE_FORMAT, MESSAGE_FORMAT);
+  const expectedKey = KEY_RULE(fields.key);
+  if (expectedKey !== "") throw new TypeError(`expected as the key ${expectedKey}`);
+  return {
+    format: MESSAGE_FORMAT,
+    actor: expectText(fields.actor, NAME_LENGTH_MAX),
+    key: fields.key as string,
+    call: checkCallId(fields.call),
+    isRepeat: checkBoolean(fields.isRepeat),
+    waitMs: expectCount(fields.waitMs),
+    message: expectBytes(fields.message, VALUE_BYTES_MAX),
+  };
+});
+
+export const replyCodec: Codec<CallReply> = cbor((value) => {
+  const fields = fieldsOf(value);
+  const { kind } = fields;
+  switch (kind) {
+    case "result":
+      return { kind, result: expectBytes(fields.result, VALUE_BYTES_MAX) };
+    case "redirect":
+      return { kind, url: expectText(fields.url, URL_LENGTH_MAX) };
+    case "stamp":
+      return { kind, stampMs: expectCount(fields.stampMs) };
+    case "retry":
+    case "failed":
+      return {
+        kind,
+        // A newer worker may have more codes.
+        code: codes.find(({ code }) => code === fields.code)?.code ?? "ACTOR_FAILED",
+        reason: expectText(fields.reason, VALUE_BYTES_MAX),
+        mayBeSaved: checkBoolean(fields.mayBeSaved),
+      };
+    default:
+      throw new TypeError("expected a reply of a worker");
+  }
+});

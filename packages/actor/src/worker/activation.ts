@@ -1,0 +1,164 @@
+import { limitWait } from "@quorate/client";
+import { decodeCbor, QuorateError, reasonOf } from "@quorate/machine";
+import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
+import { findResult } from "../machine/results.ts";
+import type { CallReply, CallRequest } from "../messages.ts";
+import type { WorkerParts } from "./context.ts";
+import type { Ownership } from "./ownership.ts";
+
+/** A stamp that is further ahead would soon raise `forgottenTo` above the stamps of all other callers. */
+const STAMP_AHEAD_MS_MAX = 60_000;
+
+/** Runs the user's functions for one actor, during one `Ownership`. One method runs at a time. */
+export class Activation {
+  readonly ownership: Ownership;
+  readonly #parts: WorkerParts;
+  readonly #definition: AnyActor;
+  readonly #key: string;
+  #loading: Promise<unknown> | null = null;
+  #loaded: { readonly resource: unknown } | null = null;
+
+  constructor(parts: WorkerParts, definition: AnyActor, key: string, ownership: Ownership) {
+    this.#parts = parts;
+    this.#definition = definition;
+    this.#key = key;
+    this.ownership = ownership;
+  }
+
+  /** @throws QuorateError, whose outcome says whether the call may be saved. */
+  async serve(request: CallRequest): Promise<CallReply> {
+    const { ownership } = this;
+    const { call, isRepeat } = request;
+    const known = findResult(ownership.results, call);
+    if (known instanceof Uint8Array) return { kind: "result", result: known };
+    const stampMs = Math.max(Math.floor(this.#parts.clock.wallMs()), ownership.results.forgottenTo + 1);
+    if (known === "forgotten" || (!isRepeat && call.stampMs > stampMs + STAMP_AHEAD_MS_MAX))
+      return { kind: "stamp", stampMs };
+    const [state, result] = await this.#handle(request);
+    // A repeated call is saved even if it changes nothing. Otherwise an earlier copy could arrive after the reply,
+    // and change the state then.
+    if (state !== ownership.state || isRepeat) await ownership.save(state, call, result);
+    return { kind: "result", result };
+  }
+
+  /** Runs `unload`, and releases the actor. Resolves once the next activation may load. Never rejects. */
+  async end(): Promise<void> {
+    const { ownership } = this;
+    ownership.abandon();
+    if (this.#loaded !== null) await this.#unload(this.#loaded.resource);
+    // A `load` that took too long may still open something. If it fails, its caller has been told.
+    else void this.#loading?.then((resource) => this.#unload(resource), ignore);
+    this.#parts.track(ownership.release());
+  }
+
+  /** Returns the encoded state and result. The state is `ownership.state` itself if it has not changed. */
+  async #handle({ call, message }: CallRequest): Promise<[Uint8Array | null, Uint8Array]> {
+    const { functions, initial, name } = this.#definition;
+    const { ownership } = this;
+    const before = ownership.state ?? initial;
+    const decoded = decodeMessage(message);
+    const stopRenewing = ownership.keepRenewing();
+    try {
+      const { resource } = (this.#loaded ??= await this.#load(before));
+      const callId = `${call.caller}-${call.number}`;
+      // Each run gets a copy of the state, so that a failed one leaves nothing behind.
+      const returned: unknown = await this.#run("handle", ownership.lost, (context) =>
+        functions.handle(decodeCbor(before), decoded, { ...context, callId, resource }),
+      );
+      const subject = nameActor(name, this.#key);
+      try {
+        if (!Array.isArray(returned) || returned.length !== 2)
+          throw this.#failure("handle", "must return an array of the next state and the result");
+        const [next, result] = returned as unknown[];
+        const after = next === undefined ? null : encodeValue(next, `The next state of ${subject}`, "ACTOR_FAILED");
+        const state = after !== null && isSameBytes(after, before) ? ownership.state : after;
+        return [state, encodeValue(result, `The result of ${subject}`, "ACTOR_FAILED")];
+      } catch (error) {
+        throw this.#report(error instanceof QuorateError ? error : this.#failure("handle", reasonOf(error), error));
+      }
+    } finally {
+      stopRenewing();
+    }
+  }
+
+  async #load(state: Uint8Array): Promise<{ readonly resource: unknown }> {
+    const { functions } = this.#definition;
+    if (functions.load === undefined) return { resource: undefined };
+    try {
+      const resource = await this.#run("load", this.ownership.lost, (context) => {
+        return (this.#loading = Promise.resolve(functions.load!(decodeCbor(state), context)));
+      });
+      return { resource };
+    } catch (error) {
+      // Another worker may be able to load it.
+      this.ownership.abandon();
+      throw error;
+    }
+  }
+
+  async #unload(resource: unknown): Promise<void> {
+    const { functions } = this.#definition;
+    if (functions.unload === undefined) return;
+    // `#run` reports the error.
+    await this.#run("unload", undefined, (context) => functions.unload!(resource, context)).catch(ignore);
+  }
+
+  /**
+   * Runs a function of the user until it ends, its time is over, or `lost` aborts. A function that is given up may
+   * still run, so the actor is then lost, and the next message gets a higher token.
+   */
+  async #run<T>(
+    name: string,
+    lost: AbortSignal | undefined,
+    run: (context: ActorContext) => T | Promise<T>,
+  ): Promise<T> {
+    const { ownership } = this;
+    const { timeoutMs } = this.#definition;
+    const stop = new AbortController();
+    const running = (async () => {
+      try {
+        if (lost?.aborted === true) return undefined as never;
+        return await run({ key: this.#key, token: ownership.token, signal: stop.signal });
+      } catch (cause) {
+        const error = this.#failure(name, `threw: ${reasonOf(cause)}`, cause);
+        throw stop.signal.aborted ? error : this.#report(error);
+      }
+    })();
+    return limitWait(this.#parts.clock, timeoutMs, lost, running, (code) => {
+      const error =
+        code === "DEADLINE"
+          ? this.#report(this.#failure(name, `did not end within ${timeoutMs} ms (timeoutMs)`))
+          : new QuorateError("FENCED", "not-applied", reasonOf(lost!.reason), {}, null, lost!.reason);
+      stop.abort(error);
+      if (code === "DEADLINE") ownership.abandon();
+      return error;
+    });
+  }
+
+  #failure(functionName: string, what: string, cause?: unknown): QuorateError {
+    const { name } = this.#definition;
+    const message = `"${functionName}" for ${nameActor(name, this.#key)} ${what}`;
+    return new QuorateError("ACTOR_FAILED", "not-applied", message, { actor: name, key: this.#key }, null, cause);
+  }
+
+  #report(error: QuorateError): QuorateError {
+    this.#parts.onError(error);
+    return error;
+  }
+}
+
+function ignore(): void {}
+
+function decodeMessage(message: Uint8Array): unknown {
+  try {
+    return decodeCbor(message);
+  } catch (cause) {
+    throw new QuorateError("BAD_COMMAND", "not-applied", `The message is invalid: ${reasonOf(cause)}`, {}, null, cause);
+  }
+}
+
+function isSameBytes(one: Uint8Array, other: Uint8Array): boolean {
+  if (one.length !== other.length) return false;
+  for (let index = 0; index < one.length; index++) if (one[index] !== other[index]) return false;
+  return true;
+}

@@ -1,0 +1,27 @@
+import type { Caller, Clock, Codec, LeaseClock, QuorateError } from "@quorate/machine";
+import type { Command, Result } from "../machine/command.ts";
+
+/** What a worker needs from its process and its cluster. */
+export interface WorkerContext {
+  readonly clock: Clock;
+  /** Unique for each worker and each of its starts. */
+  readonly id: string;
+  readonly url: string;
+  /** The lifetime of the client's sessions. */
+  readonly leaseMs: number;
+  readonly idleMs: number;
+  /** Returns the caller of a key of the machine. Its session must end with the client. */
+  callerOf(storedKey: string): Caller;
+  /** Reads whether a worker at `url` is announced for an actor. */
+  isAnnounced(actor: string, url: string): Promise<boolean>;
+  /** Gets the errors of the user's functions, and those that no caller waits for. Must not throw. */
+  onError(error: QuorateError): void;
+}
+
+/** What all actors of a worker share. */
+export interface WorkerParts extends WorkerContext {
+  readonly leaseClock: LeaseClock;
+  readonly codecs: { readonly command: Codec<readonly [string, Command]>; readonly result: Codec<Result> };
+  /** Delays `close` until `work` has ended, and reports its error. */
+  track(work: Promise<unknown>): void;
+}

@@ -1,0 +1,79 @@
+import { LeaseClock, QuorateError, reasonOf } from "@quorate/machine";
+import { type AnyActor, storedKeyOf } from "../definition.ts";
+import { actorsMachine } from "../machine/machine.ts";
+import type { CallReply, CallRequest } from "../messages.ts";
+import type { WorkerContext, WorkerParts } from "./context.ts";
+import { Mailbox, retryReply } from "./mailbox.ts";
+
+/** Serves actors from memory. It knows neither HTTP nor how callers find it. */
+export class Worker {
+  readonly #parts: WorkerParts;
+  readonly #definitions: ReadonlyMap<string, AnyActor>;
+  readonly #mailboxes = new Map<string, Mailbox>();
+  readonly #pending = new Set<Promise<unknown>>();
+  #cancelSweep: (() => void) | null = null;
+  #isClosed = false;
+
+  constructor(context: WorkerContext, definitions: readonly AnyActor[]) {
+    this.#parts = {
+      ...context,
+      leaseClock: new LeaseClock(context.clock),
+      codecs: actorsMachine().codecs,
+      track: (work) => this.#track(work),
+    };
+    this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
+  }
+
+  /** Never rejects. */
+  async serve(request: CallRequest): Promise<CallReply> {
+    if (this.#isClosed) return this.#closedReply();
+    const definition = this.#definitions.get(request.actor);
+    if (definition === undefined)
+      return retryReply("NO_WORKER", `The worker at ${this.#parts.url} does not serve the actor "${request.actor}".`);
+    const storedKey = storedKeyOf(definition.name, request.key);
+    let mailbox = this.#mailboxes.get(storedKey);
+    if (mailbox === undefined) {
+      mailbox = new Mailbox(this.#parts, definition, request.key, () => this.#mailboxes.delete(storedKey));
+      this.#mailboxes.set(storedKey, mailbox);
+      this.#scheduleSweep();
+    }
+    return mailbox.add(request);
+  }
+
+  /** Finishes the messages that are being handled, then unloads and releases all actors. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelSweep?.();
+    for (const mailbox of [...this.#mailboxes.values()]) mailbox.close(this.#closedReply());
+    while (this.#pending.size > 0) await Promise.all(this.#pending);
+  }
+
+  #closedReply(): CallReply {
+    return retryReply("NO_WORKER", `The worker at ${this.#parts.url} is closed.`);
+  }
+
+  #scheduleSweep(): void {
+    const { clock, idleMs, leaseMs } = this.#parts;
+    const intervalMs = Math.min(idleMs, leaseMs) / 5;
+    const sweep = (): void => {
+      this.#cancelSweep = null;
+      const nowMs = clock.nowMs();
+      for (const mailbox of [...this.#mailboxes.values()]) mailbox.sweep(nowMs, intervalMs);
+      if (this.#mailboxes.size > 0) this.#scheduleSweep();
+    };
+    this.#cancelSweep ??= clock.after(intervalMs, sweep, true);
+  }
+
+  #track(work: Promise<unknown>): void {
+    const ended: Promise<unknown> = work
+      .catch((cause: unknown) =>
+        this.#parts.onError(
+          cause instanceof QuorateError
+            ? cause
+            : new QuorateError("ASSERTION", "unknown", `A worker failed: ${reasonOf(cause)}`, {}, null, cause),
+        ),
+      )
+      .then(() => this.#pending.delete(ended));
+    this.#pending.add(ended);
+  }
+}

@@ -1,0 +1,119 @@
+import {
+  ACTOR_RULE,
+  ActorCaller,
+  type ActorDefinition,
+  type AnyActor,
+  KEY_RULE,
+  type Send,
+  type WorkerList,
+} from "@quorate/actor";
+import { argument, type CallOptions, onAbort } from "@quorate/machine";
+import { type KvConnection, partsOf } from "../connection-parts.ts";
+import { followService } from "../recipes/service-keys.ts";
+import { sendByFetch } from "./http.ts";
+
+/** Options of `Quorate.actor`. */
+export interface ActorClientOptions {
+  /** Added to each HTTP request to a worker, for instance `authorization`. */
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Replaces `fetch`, for client certificates or another transport. The other end is `ActorWorker.receive`. */
+  readonly send?: Send;
+}
+
+/** The client of one actor. */
+export interface ActorKeyClient<Message, Result> {
+  readonly key: string;
+  /**
+   * Sends a message, and returns the result of `handle`. The state changes once, even if the call must be repeated at
+   * another worker. The default `timeoutMs` is 30,000, which covers a takeover.
+   *
+   * @throws QuorateError `ACTOR_FAILED`, `NO_WORKER`, `DEADLINE` and others. `outcome` says whether the state changed.
+   */
+  call(message: Message, options?: CallOptions): Promise<Result>;
+}
+
+/** The client of one kind of actor. */
+export interface ActorClient<Message, Result> {
+  /**
+   * Returns the client of one actor, and sends nothing.
+   *
+   * @param key - 1 to 440 UTF-16 code units.
+   */
+  at(key: string): ActorKeyClient<Message, Result>;
+}
+
+const headersRule: argument.ArgumentRule = (value) => {
+  const isPlain = argument.fields({})(value) === "" && !(Symbol.iterator in (value as object));
+  const isHeader = ([name, text]: [string, unknown]): boolean =>
+    /^[\w!#$%&'*+.^`|~-]+$/.test(name) && typeof text === "string" && /^[\t -~\x80-\xff]*$/.test(text);
+  return isPlain && Object.entries(value as object).every(isHeader) ? "" : "a plain object of valid HTTP headers";
+};
+const optionsRule: argument.ArgumentRule = (value) => {
+  const { headers, send } = (value ?? {}) as ActorClientOptions;
+  if (headers !== undefined && send !== undefined) return "an object with headers or with send, not with both";
+  return argument.options({ headers: headersRule, send: argument.callback })(value);
+};
+const CALL_OPTIONS = { options: argument.options({ timeoutMs: argument.duration, signal: argument.abortSignal }) };
+
+/** The service under which the workers of a kind of actor announce their URLs. */
+export function serviceOf(actor: string): string {
+  return `quorate.actors.${actor}`;
+}
+
+const callers = new WeakMap<KvConnection["client"], ActorCaller>();
+
+export function actorClient<State, Message, Result, Resource>(
+  quorate: KvConnection,
+  definition: ActorDefinition<State, Message, Result, Resource>,
+  options: ActorClientOptions = {},
+): ActorClient<Message, Result> {
+  argument.checkArguments("q.actor", { definition: ACTOR_RULE, options: optionsRule }, [definition, options]);
+  const { headers = {}, send = sendByFetch(headers) } = options;
+  const caller = callers.get(quorate.client) ?? createCaller(quorate);
+  callers.set(quorate.client, caller);
+  return {
+    at(key) {
+      argument.checkArguments("at", { key: KEY_RULE }, [key]);
+      return {
+        key,
+        async call(message, callOptions = {}) {
+          argument.checkArguments("call", CALL_OPTIONS, [callOptions]);
+          return (await caller.call(definition as AnyActor, key, message, send, callOptions)) as Result;
+        },
+      };
+    },
+  };
+}
+
+function createCaller(quorate: KvConnection): ActorCaller {
+  const { clock, seed, newId } = partsOf(quorate);
+  const lists = new Map<string, Promise<WorkerList>>();
+  const workersOf = (actor: string): Promise<WorkerList> => {
+    const list = lists.get(actor) ?? followWorkers(quorate, actor, () => lists.delete(actor));
+    lists.set(actor, list);
+    return list;
+  };
+  return new ActorCaller({ clock, seed, id: newId(), workersOf });
+}
+
+/** @param onEnded - called if the list cannot be read, or is no longer kept up to date. */
+async function followWorkers(quorate: KvConnection, actor: string, onEnded: () => void): Promise<WorkerList> {
+  const withdrawals = new Map<string, AbortController>();
+  const list = { urls: [] as readonly string[], withdrawn: (url: string) => withdrawals.get(url)!.signal };
+  const onChange = (urls: readonly string[]): void => {
+    list.urls = urls;
+    for (const url of urls) if (!withdrawals.has(url)) withdrawals.set(url, new AbortController());
+    for (const [url, withdrawal] of withdrawals) if (!urls.includes(url) && withdrawals.delete(url)) withdrawal.abort();
+  };
+  try {
+    const { ended } = await followService(quorate.kv, serviceOf(actor), onChange);
+    onAbort(ended, () => {
+      onEnded();
+      onChange([]);
+    });
+    return list;
+  } catch (error) {
+    onEnded();
+    throw error;
+  }
+}

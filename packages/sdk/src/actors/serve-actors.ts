@@ -1,0 +1,171 @@
+import {
+  ACTOR_RULE,
+  ACTORS_MACHINE,
+  type AnyActor,
+  type CallRequest,
+  replyCodec,
+  REQUEST_BYTES_MAX,
+  requestCodec,
+  Worker,
+} from "@quorate/actor";
+import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf } from "@quorate/machine";
+import type { Quorate } from "../connection.ts";
+import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
+import { announce, type Announcement } from "../recipes/discovery.ts";
+import { announcementKey } from "../recipes/service-keys.ts";
+import { warn } from "../recipes/warn.ts";
+import { serviceOf } from "./actor-client.ts";
+import { answerHttp, type HttpRequest, type HttpResponse, URL_RULE } from "./http.ts";
+
+/** Options of {@link serveActors}. */
+export interface ServeActorsOptions {
+  /** The URL at which callers reach `handler` of this worker, and no other worker. */
+  readonly url: string;
+  /** An actor without messages is released after this many milliseconds. The default is 300,000. */
+  readonly idleMs?: number;
+  /**
+   * Gets the errors of `handle`, `load` and `unload`, whose `cause` is what they threw, and the errors that no caller
+   * waits for. By default, they go to `process.emitWarning`.
+   */
+  readonly onError?: (error: QuorateError) => void;
+}
+
+/** A worker. `await using` closes it at the end of the block. */
+export interface ActorWorker extends AsyncClosable {
+  /** The listener for `node:http` or Express. It checks no rights: put your own checks before it. */
+  readonly handler: (request: HttpRequest, response: HttpResponse) => void;
+  /**
+   * Takes the body of a request and returns that of the response, for other servers and transports.
+   *
+   * @throws QuorateError `BAD_COMMAND` or `TOO_LARGE` if it is no request of a caller.
+   */
+  readonly receive: (request: Uint8Array) => Promise<Uint8Array>;
+  /**
+   * Finishes the messages that the worker is handling, releases its actors and withdraws it, so that other workers
+   * take over at once. Call it before you close the connection.
+   */
+  close(): Promise<void>;
+}
+
+const IDLE_MS = 300_000;
+/** A redirect waits at most this long for the main group. */
+const ANNOUNCEMENT_READ_MS = 1_000;
+
+const SERVE_ARGUMENTS: argument.Signature = {
+  quorate: CONNECTION_RULE,
+  actors: (value) =>
+    argument.listOf(ACTOR_RULE, 1)(value) ||
+    (new Set((value as AnyActor[]).map(({ name }) => name)).size < (value as AnyActor[]).length
+      ? "a list of actors with different names"
+      : ""),
+  options: argument.fields({
+    url: URL_RULE,
+    idleMs: argument.optional(argument.wholeNumber(100)),
+    onError: argument.optional(argument.callback),
+  }),
+};
+
+/**
+ * Makes this process a worker for some kinds of actors, and announces it to their callers.
+ *
+ * ```ts
+ * const worker = await serveActors(quorate, [orders], { url: "http://10.0.0.7:8080/" });
+ * createServer(worker.handler).listen(8080, "10.0.0.7");
+ * ```
+ *
+ * @throws QuorateError `UNKNOWN_MACHINE` if the nodes run without `--actors`.
+ */
+export async function serveActors(
+  quorate: Quorate,
+  actors: readonly AnyActor[],
+  options: ServeActorsOptions,
+): Promise<ActorWorker> {
+  argument.checkArguments("serveActors", SERVE_ARGUMENTS, [quorate, actors, options]);
+  const { url, idleMs = IDLE_MS } = options;
+  const { client, kv } = quorate;
+  const { clock, newId } = partsOf(quorate);
+  const onError = guarded(options.onError ?? warn);
+  await requireMachine(quorate);
+  const { ttlMs: leaseMs } = await client.session();
+  const worker = new Worker(
+    {
+      clock,
+      id: newId(),
+      url,
+      leaseMs,
+      idleMs,
+      callerOf: (key) => client.groups.callerOf(ACTORS_MACHINE, key, { endsWithClient: true }),
+      isAnnounced: async (actor, other) =>
+        (await kv.get(announcementKey(serviceOf(actor), other), { timeoutMs: ANNOUNCEMENT_READ_MS })) !== null,
+      onError,
+    },
+    actors,
+  );
+  const withdraw = await announceAll(quorate, actors, url, onError);
+  const receive = async (bytes: Uint8Array): Promise<Uint8Array> =>
+    replyCodec.encode(await worker.serve(decodeRequest(bytes)));
+  let closing: Promise<void> | null = null;
+  // In this order, callers do not give up on messages that are about to be answered.
+  const close = (): Promise<void> => (closing ??= worker.close().then(withdraw));
+  return {
+    handler: (request, response) => void answerHttp(request, response, receive).catch(onError),
+    receive,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+async function requireMachine({ client }: Quorate): Promise<void> {
+  try {
+    await client.groups.callersOf(ACTORS_MACHINE);
+  } catch (cause) {
+    if (!(cause instanceof QuorateError) || cause.code !== "UNKNOWN_MACHINE") throw cause;
+    const message = "serveActors: the cluster does not store actors. Start all its nodes with --actors.";
+    throw new QuorateError("UNKNOWN_MACHINE", "not-applied", message, { machine: ACTORS_MACHINE }, null, cause);
+  }
+}
+
+/** Returns the function that withdraws all announcements. It reports its errors: the keys also end with the session. */
+async function announceAll(
+  quorate: Quorate,
+  actors: readonly AnyActor[],
+  url: string,
+  onError: (error: unknown) => void,
+): Promise<() => Promise<void>> {
+  const announcements: Announcement[] = [];
+  const report = (error: unknown): void => {
+    if (!(error instanceof QuorateError) || error.code !== "CLOSED") onError(error);
+  };
+  const withdraw = async (): Promise<void> =>
+    void (await Promise.all(announcements.map((announcement) => announcement.close().catch(report))));
+  try {
+    for (const { name } of actors) announcements.push(await announce(quorate, serviceOf(name), url));
+  } catch (error) {
+    await withdraw();
+    throw error;
+  }
+  for (const { ended } of announcements) onAbort(ended, () => report(ended.reason));
+  return withdraw;
+}
+
+function decodeRequest(bytes: Uint8Array): CallRequest {
+  argument.checkArguments("receive", { request: (value) => (value instanceof Uint8Array ? "" : "bytes") }, [bytes]);
+  if (bytes.length > REQUEST_BYTES_MAX)
+    throw new QuorateError("TOO_LARGE", "not-applied", `A request may have at most ${REQUEST_BYTES_MAX} bytes.`);
+  try {
+    return requestCodec.decode(bytes);
+  } catch (cause) {
+    const message = `This is no call of an actor: ${reasonOf(cause)}. Send it by q.actor(…).at(key).call(message).`;
+    throw new QuorateError("BAD_COMMAND", "not-applied", message, {}, null, cause);
+  }
+}
+
+/** The user's callback may throw or reject, too. */
+function guarded(onError: (error: QuorateError) => unknown): (error: unknown) => void {
+  const toError = (cause: unknown): QuorateError =>
+    cause instanceof QuorateError
+      ? cause
+      : new QuorateError("ACTOR_FAILED", "unknown", `A worker failed: ${reasonOf(cause)}`, {}, null, cause);
+  return (error) =>
+    void (async () => await onError(toError(error)))().catch((thrown: unknown) => warn(toError(thrown)));
+}

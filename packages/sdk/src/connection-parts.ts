@@ -1,0 +1,50 @@
+import type { Client } from "@quorate/client";
+import type { Kv } from "@quorate/kv";
+import { type argument, type Clock, LeaseClock } from "@quorate/machine";
+
+/** What libraries on top of a connection need from its platform. */
+export interface ConnectionParts {
+  readonly clock: Clock;
+  readonly leaseClock: LeaseClock;
+  readonly seed: number;
+  /** Returns `ID_LENGTH` hexadecimal digits that no connection has returned before. */
+  newId(): string;
+}
+
+export interface KvConnection {
+  readonly client: Client;
+  readonly kv: Kv;
+}
+
+export const ID_LENGTH = 24;
+
+/** By `client`, which also the copy of a connection in a `QuorateNode` has. */
+const partsByClient = new WeakMap<Client, ConnectionParts>();
+
+export function attachParts(client: Client, clock: Clock, seed: number): void {
+  const hex = (value: number): string => value.toString(16).padStart(ID_LENGTH / 2, "0");
+  let count = 0;
+  let leaseClock: LeaseClock | undefined;
+  partsByClient.set(client, {
+    clock,
+    seed,
+    get leaseClock() {
+      return (leaseClock ??= new LeaseClock(clock));
+    },
+    newId: () => hex(Math.floor(Math.abs(seed)) % 2 ** 48) + hex(++count),
+  });
+}
+
+export function partsOf({ client }: { readonly client: Client }): ConnectionParts {
+  return partsByClient.get(client)!;
+}
+
+/** Returns undefined for a connection that a user has made by hand. */
+export function findClock({ client }: { readonly client: Client }): Clock | undefined {
+  return partsByClient.get(client)?.clock;
+}
+
+export const CONNECTION_RULE: argument.ArgumentRule = (value) =>
+  partsByClient.has((value as { readonly client: Client } | null | undefined)?.client as Client)
+    ? ""
+    : "a connection that connect() of the same copy of Quorate returned";
