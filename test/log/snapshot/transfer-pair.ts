@@ -30,6 +30,8 @@ export class TransferPair {
   corrupt = false;
   /** The bandwidth of the link to node 2. */
   bytesPerMs = Infinity;
+  /** The time that a message takes in each direction, without the wait for bandwidth. */
+  delayMs = 1;
   /** When the last byte that waits to be sent to node 2 leaves node 1. */
   #lastByteMs = 0;
   /** Bytes that wait to be sent to node 2. */
@@ -57,7 +59,7 @@ export class TransferPair {
         if (this.corrupt && bytes.length > 0) bytes[0]! ^= 1;
         this.queuedBytes += bytes.length;
         this.#lastByteMs = Math.max(this.#lastByteMs, turns.nowMs()) + bytes.length / this.bytesPerMs;
-        turns.after(this.#lastByteMs - turns.nowMs() + 1, () => {
+        turns.after(this.#lastByteMs - turns.nowMs() + this.delayMs, () => {
           this.queuedBytes -= bytes.length;
           this.receiver.receiveChunk(group, 1, { ...message, bytes }, this.appliedTo);
         });
@@ -69,7 +71,8 @@ export class TransferPair {
       limits: LIMITS,
       send: (group, to, message) => {
         this.asked.add(to);
-        if (to === 1 && !this.lose(message)) turns.after(1, () => this.sender.sendRequestedChunk(group, 2, message));
+        if (to === 1 && !this.lose(message))
+          turns.after(this.delayMs, () => this.sender.sendRequestedChunk(group, 2, message));
       },
       onReceived: (_group, found) => this.installed.push(found),
     });

@@ -290,3 +290,18 @@ test("transfers that have stalled do not hold up another one", () => {
   pair.turns.advance(1_000);
   assert.deepEqual(pair.installed, [head(9, 5)]);
 });
+
+test("chunks grow on a long link, but not on a short or a slow one", () => {
+  const meanChunkOf = (link: Partial<TransferPair>): number => {
+    const pair = Object.assign(new TransferPair(), link);
+    pair.write(9, 200_000);
+    pair.sender.offer(1, 2);
+    pair.turns.advance(60_000);
+    assert.ok(Buffer.from(imageBytes(9, 200_000)).equals(pair.installedBytes()));
+    return pair.bytes / pair.chunks / LIMITS.chunkBytes;
+  };
+  const onLongLink = meanChunkOf({ delayMs: 40 });
+  assert.ok(onLongLink > 6, `${onLongLink} times the size`);
+  assert.ok(meanChunkOf({ delayMs: 1 }) <= 1);
+  assert.ok(meanChunkOf({ delayMs: 1, bytesPerMs: LIMITS.chunkBytes / 80 }) < 1.05);
+});

@@ -2,7 +2,8 @@
 export interface SnapshotLimits {
   /**
    * Size of one chunk in bytes, in the file and on the network. Larger chunks need fewer round
-   * trips; smaller ones delay other traffic less. The default is 256 KiB.
+   * trips; smaller ones delay other traffic less. On a fast link with a long round trip, chunks
+   * grow to up to eight times this size. The default is 256 KiB.
    */
   readonly chunkBytes: number;
   /**

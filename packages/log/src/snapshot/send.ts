@@ -2,6 +2,7 @@ import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
+import { ChunkSize } from "./chunk-size.ts";
 import type { SnapshotLimits } from "./limits.ts";
 import type { Snapshots } from "./snapshots.ts";
 
@@ -45,6 +46,7 @@ export interface SnapshotSender {
 interface Transfer {
   readonly slot: number;
   readonly release: () => void;
+  readonly chunkSize: ChunkSize;
   /**
    * When the last request arrived or the last chunk was sent. If only requests counted, a transfer
    * would look abandoned after a delayed chunk, and the offer of a newer snapshot would end it.
@@ -104,12 +106,14 @@ class ChunkSender implements SnapshotSender {
         (error) => this.#stop(group, from, transfer, error),
       );
     }
-    this.#read(group, message.slot, message.position, (error, chunk) => {
+    transfer.chunkSize.onRequest(message.position, transfer.activeMs);
+    this.#read(group, message.slot, message.position, transfer.chunkSize.bytes, (error, chunk) => {
       if (this.#isClosed) return;
       if (error !== null || chunk === null) return this.#stop(group, from, transfer, error);
       this.#readyChunks.add(from, chunk.bytes.length, () => {
         transfer.isBusy = false;
         transfer.activeMs = this.#options.clock.nowMs();
+        transfer.chunkSize.onSent(chunk.position + chunk.bytes.length, transfer.activeMs);
         this.#options.send(group, from, chunk);
       });
     });
@@ -121,7 +125,7 @@ class ChunkSender implements SnapshotSender {
     if (!this.#transfers.has(name))
       this.#options.clock.after(2 * this.#options.limits.giveUpMs, () => this.#endIdleTransfers());
     this.#startOrContinueTransfer(group, name, slot);
-    this.#read(group, slot, position, (error, chunk) => {
+    this.#read(group, slot, position, this.#options.limits.chunkBytes, (error, chunk) => {
       if (chunk === null || position + chunk.bytes.length >= chunk.bytesTotal) this.#end(name);
       done(error, chunk);
     });
@@ -150,9 +154,9 @@ class ChunkSender implements SnapshotSender {
    * Reads the chunk at `position`, and delays it as the rate limit demands. The result is `null` if
    * the snapshot is gone, or has no bytes from `position` on.
    */
-  #read(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void {
+  #read(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotChunk | null>): void {
     const { clock, limits, snapshots } = this.#options;
-    snapshots.readBytes(group, slot, position, limits.chunkBytes, (error, found) => {
+    snapshots.readBytes(group, slot, position, bytesMax, (error, found) => {
       if (error !== null || found === null || found.bytes.length === 0) return done(error, null);
       const { bytes, bytesTotal } = found;
       const nowMs = clock.nowMs();
@@ -175,6 +179,7 @@ class ChunkSender implements SnapshotSender {
     const transfer: Transfer = {
       slot,
       release: this.#options.snapshots.retain(group, slot),
+      chunkSize: new ChunkSize(this.#options.limits.chunkBytes),
       activeMs: nowMs,
       isBusy: false,
     };
