@@ -122,3 +122,24 @@ test("the settings cannot change while a node may run an older release, but whil
   assert.deepEqual(await changeSiteSettings(operator, { leaders: ["site-2"] }, LIMIT), { leaders: ["site-2"] });
   await cluster.leader(1, [cluster.node(2)]);
 });
+
+test("a distant node catches up while the leader fills its window", async (t) => {
+  const { cluster, operator } = await startSites(t, { sites: ["east", "west", "north"], rttMs: RTT_MS });
+  const { world } = cluster;
+  const leader = await cluster.leader();
+  const behind = cluster.others(leader)[0]!;
+  let isWriting = true;
+  const writes: Promise<unknown>[] = [];
+  const writer = (async () => {
+    for (; isWriting; await world.sleep(1)) writes.push(operator.kv.put("key", "value"));
+  })();
+  behind.kill();
+  await world.sleep(1_500);
+  await behind.start();
+  const lag = (): number => leader.replica()!.state().chosenTo - behind.replica()!.state().chosenTo;
+  assert.ok(lag() > 500, `the node lacks only ${lag()} slots`);
+  await world.until(async () => lag() < 150, 3_000);
+  isWriting = false;
+  await writer;
+  await Promise.all(writes);
+});

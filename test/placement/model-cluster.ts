@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NodeState } from "@quorate/catalog";
+import type { NodeState, SiteSettings } from "@quorate/catalog";
 import { checkMembers, MAJORITY, type Member, type Members } from "@quorate/paxos";
 import {
   type GroupReport,
@@ -19,6 +19,7 @@ export interface ModelNode {
   registered: number;
   life: number;
   zone: string;
+  site?: string;
   state: NodeState;
   isRunning: boolean;
   /** See `HostStatus.hasLostPromises`. */
@@ -81,6 +82,7 @@ const FULL_MS = 300_000;
 export class ModelCluster {
   nowMs = 0;
   replicas: number;
+  sites: SiteSettings = {};
   readonly nodes: ModelNode[] = [];
   readonly groups: ModelGroup[];
   /** All steps that were carried out. */
@@ -194,11 +196,13 @@ export class ModelCluster {
   view(): View {
     return {
       replicas: this.replicas,
+      sites: this.sites,
       nodes: this.nodes.map((node): ViewedNode => ({
         node: node.node,
         incarnation: node.registered,
         life: node.life,
         zone: node.zone,
+        ...(node.site === undefined ? {} : { site: node.site }),
         keyed: ["rooms"],
         state: node.state,
         report: node.isRunning && node.side === 0 ? this.#reportOf(node) : null,

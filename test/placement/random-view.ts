@@ -72,13 +72,19 @@ export const randomView: fc.Arbitrary<View> = fc
     replicas: fc.constantFrom(1, 3, 3, 3, 5),
     nodes: fc.array(randomNode, { minLength: 1, maxLength: NODES_MAX }),
     groups: fc.array(randomGroup, { maxLength: GROUPS_MAX }),
+    // The nodes beyond this list have no site.
+    sites: fc.oneof(fc.constant([]), fc.array(fc.constantFrom("east", "west", "north"), { minLength: NODES_MAX - 2 })),
+    leaders: fc.subarray(["east", "west"]),
+    areReplicasChosen: fc.boolean(),
   })
-  .map(({ replicas, nodes, groups }) => ({
+  .map(({ replicas, nodes, groups, sites, leaders, areReplicasChosen }) => ({
     replicas,
+    sites: { leaders, ...(areReplicasChosen ? { replicas } : {}) },
     nodes: nodes.map((node, index): ViewedNode => {
       const { incarnation, zone, state, unstableMs } = node;
       const report = node.reports ? reportOf(index + 1, node, nodes, groups) : null;
-      return { node: index + 1, incarnation, life: 1, zone, keyed: [], state, report, unstableMs };
+      const site = index < sites.length ? { site: sites[index]! } : {};
+      return { node: index + 1, incarnation, life: 1, zone, ...site, keyed: [], state, report, unstableMs };
     }),
   }));
 

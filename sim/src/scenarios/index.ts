@@ -1,8 +1,9 @@
 import { INVARIANTS } from "../facts/catalogue.ts";
 import { counters } from "./counters/scenario.ts";
 import type { Scenario } from "./scenario.ts";
+import { sites } from "./sites/scenario.ts";
 
-export const SCENARIOS: readonly Scenario[] = [counters];
+export const SCENARIOS: readonly Scenario[] = [counters, sites];
 
 /** Returns the sentence of an invariant of the default run, or of a scenario. */
 export function sentenceOf(invariant: string, scenario?: string): string | undefined {

@@ -70,6 +70,7 @@ import { backupLacksWrites } from "./68-backup-lacks-writes.ts";
 import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
 import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 import { statesNotCompared } from "./71-states-not-compared.ts";
+import { siteBugs } from "./140-sites.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -144,4 +145,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...tokenNotWithdrawn,
   ...stepSkippedEarly,
   ...statesNotCompared,
+  ...siteBugs,
 ];

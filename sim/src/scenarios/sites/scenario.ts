@@ -1,0 +1,197 @@
+import { catalogMachine } from "@quorate/catalog";
+import { changeSiteSettings, createAskNode } from "@quorate/cluster";
+import { fromReducer, keyed, QuorateError } from "@quorate/machine";
+import { readSiteStatus, type SiteStatus } from "@quorate/placement";
+import { MAIN_GROUP } from "@quorate/ranges";
+import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import { nodeFaults } from "../faults.ts";
+import type { Scenario, ScenarioRun, Strikes } from "../scenario.ts";
+import { drawLayout, findMisplacedVoters, type Layout } from "./layout.ts";
+
+const register = keyed(
+  fromReducer<number, number, null>({ name: "register", version: 1, initial: 0, apply: (_, next) => [next, null] }),
+);
+
+const GROUPS = [MAIN_GROUP, 2, 3];
+const REPAIR_AFTER_MS = 3000;
+const PLACED_MS_MAX = 40_000;
+/** Longer than any election, and long enough for the controllers to begin a repair. */
+const LOSS_MS = 8000;
+const LIMIT = { timeoutMs: 20_000 };
+
+/** Two to four distant sites get their settings, suffer faults, and then lose one site. */
+export const sites: Scenario = {
+  name: "sites",
+  invariants: {
+    Z1: "A healed cluster soon has as many voters as were set, spread as evenly over the sites as possible.",
+    Z2: "A healed cluster soon has all leaders in the sites that were set.",
+    Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",
+    Z4: "While a site of several nodes is silent, no keyed group gets a new replica.",
+  },
+  events: ["five replicas placed", "site loss survived", "site loss stopped a group", "site of the leaders lost"],
+  async run(run) {
+    const world = new SiteWorld(run);
+    await world.start();
+    await run.disturb({ ms: 3000, faults: { ...nodeFaults(world.cluster.nodes), ...world.faults() } });
+    await world.loseSite(await world.untilPlaced());
+  },
+};
+
+class SiteWorld {
+  readonly cluster: VirtualCluster;
+  readonly #run: ScenarioRun;
+  readonly #layout: Layout;
+  readonly #client: VirtualClient;
+  /** A key in each keyed group. */
+  readonly #keys = new Map<number, string>();
+
+  constructor(run: ScenarioRun) {
+    const layout = drawLayout(run.random("layout"));
+    this.#run = run;
+    this.#layout = layout;
+    this.cluster = run.createCluster({
+      nodes: layout.sites.length,
+      groups: GROUPS.length - 1,
+      machines: [register],
+      repairAfterMs: REPAIR_AFTER_MS,
+      ownSessionTtlMs: 2000,
+    });
+    for (const [index, name] of layout.names.entries()) {
+      const others = layout.names.slice(index + 1).flatMap((other) => this.#inSite(other));
+      run.world.delay(this.#inSite(name), others, layout.rttMs / 2);
+    }
+    this.#client = this.cluster.connect();
+  }
+
+  async start(): Promise<void> {
+    const { sites: siteOf, settings } = this.#layout;
+    const { nodes } = this.cluster;
+    // Half of the clusters get their sites only after their groups, so that replicas must move.
+    const isLate = this.#run.random("late").pick([false, true]);
+    await Promise.all(nodes.map((node) => node.start(isLate ? {} : { site: siteOf[node.id - 1] })));
+    for (let key = 0; this.#keys.size < GROUPS.length - 1; key++)
+      this.#keys.set((await this.#client.client.groups.locate(register.name, `${key}`, LIMIT)).group, `${key}`);
+    if (isLate) await Promise.all(nodes.map((node) => node.restart({ site: siteOf[node.id - 1] })));
+    await this.#run.world.until(async () => {
+      const catalog = await this.#client.machine(catalogMachine).read(null, LIMIT);
+      return catalog.nodes.filter(({ site }) => site !== undefined).length === nodes.length;
+    });
+    await changeSiteSettings(this.#client, settings, LIMIT);
+  }
+
+  faults(): Strikes {
+    const { names } = this.#layout;
+    return {
+      "site-loss": (random) => {
+        const site = random.pick(names);
+        return { target: site, end: this.#powerOff(site) };
+      },
+      "site-cut": (random, { world }) => {
+        const one = random.pick(names);
+        const other = random.pick(names.filter((name) => name !== one));
+        return { target: `${one} and ${other}`, end: world.cut(this.#inSite(one), this.#inSite(other)) };
+      },
+    };
+  }
+
+  /** Returns the status once all is in place, and has been for two rounds of the controllers. */
+  async untilPlaced(): Promise<SiteStatus> {
+    const { world } = this.#run;
+    let placedSinceMs = world.nowMs;
+    for (const endMs = world.nowMs + PLACED_MS_MAX; world.nowMs - placedSinceMs < 1500; await world.sleep(250)) {
+      const problem = GROUPS.map((group) => this.#findProblem(group)).find((each) => each !== null);
+      if (problem === undefined) continue;
+      placedSinceMs = world.nowMs;
+      if (world.nowMs > endMs) this.#run.fail(problem[0], `${problem[1]}, with ${JSON.stringify(this.#layout)}`);
+    }
+    if (this.#layout.settings.replicas === 5) this.#run.hit("five replicas placed");
+    const catalog = await this.#client.machine(catalogMachine).read(null, LIMIT);
+    return readSiteStatus(catalog, createAskNode(this.#client.client));
+  }
+
+  async loseSite({ sites: states }: SiteStatus): Promise<void> {
+    const run = this.#run;
+    const { name, nodes, ifLost } = run.random("lost site").pick(states);
+    await Promise.all(GROUPS.map((group) => this.#write(group, 1, LIMIT)));
+    const membersBefore = GROUPS.map((group) => this.#memberIds(group));
+    const restart = this.#powerOff(name);
+    const [arePossible] = await Promise.all([
+      Promise.all(GROUPS.map((group) => this.#canWrite(group))),
+      run.world.sleep(LOSS_MS),
+    ]);
+    const stopped = GROUPS.filter((_, index) => !arePossible[index]);
+    if (stopped.join() !== ifLost.stopped.join())
+      run.fail("Z3", `the loss of ${name} stopped groups [${stopped.join()}] instead of [${ifLost.stopped.join()}]`);
+    const copied = GROUPS.find((group, index) =>
+      this.#memberIds(group).some((id) => !membersBefore[index]!.includes(id)),
+    );
+    if (nodes.length > 1 && copied !== undefined)
+      run.fail("Z4", `group ${copied} got a replica while ${name} was lost`);
+    run.hit(stopped.length === 0 ? "site loss survived" : "site loss stopped a group");
+    if (this.#layout.settings.leaders!.includes(name)) run.hit("site of the leaders lost");
+    restart();
+    for (const [index, group] of GROUPS.entries()) {
+      const value = await this.#read(group);
+      if (value < (arePossible[index] ? 2 : 1)) run.fail("Z3", `group ${group} has lost a write, and has ${value}`);
+    }
+  }
+
+  #findProblem(group: number): readonly [invariant: string, what: string] | null {
+    const { sites: siteOf, names, settings } = this.#layout;
+    const leader = this.cluster.nodes.find((node) => node.replica(group)?.state().role === "leader");
+    if (leader === undefined) return ["Z1", `group ${group} has no leader`];
+    const { members } = leader.replica(group)!.state().membership;
+    const misplaced = group === MAIN_GROUP ? null : findMisplacedVoters(this.#layout, members);
+    if (misplaced !== null) return ["Z1", `group ${group} ${misplaced}`];
+    const votersIn = (site: string): number => members.voters.filter(({ node }) => siteOf[node - 1] === site).length;
+    const decisive = names.find((site) => 2 * votersIn(site) >= members.voters.length);
+    if (decisive !== undefined && settings.replicas !== undefined && (names.length > 2 || members.voters.length > 3))
+      return ["Z1", `group ${group} has half of its voters in ${decisive}`];
+    const { leaders = [] } = settings;
+    if (leaders.length === 0 || leaders.includes(siteOf[leader.id - 1]!)) return null;
+    return ["Z2", `group ${group} is led by node ${leader.id}`];
+  }
+
+  /** The members that the running replicas of a group know. */
+  #memberIds(group: number): readonly number[] {
+    const states = this.cluster.nodes.flatMap((node) => node.replica(group)?.state() ?? []);
+    return states.flatMap(({ membership: { members } }) =>
+      [...members.voters, ...members.nonVoters].map(({ node }) => node),
+    );
+  }
+
+  #inSite(site: string): readonly VirtualNode[] {
+    return this.cluster.nodes.filter(({ id }) => this.#layout.sites[id - 1] === site);
+  }
+
+  /** Returns the function that starts the nodes again. */
+  #powerOff(site: string): () => void {
+    const running = this.#inSite(site).filter(({ isUp }) => isUp);
+    for (const node of running) node.losePower();
+    return () => {
+      for (const node of running) if (!node.isUp) this.#run.spawn(node.start());
+    };
+  }
+
+  async #canWrite(group: number): Promise<boolean> {
+    try {
+      await this.#write(group, 2, { timeoutMs: LOSS_MS });
+      return true;
+    } catch (error) {
+      if (error instanceof QuorateError) return false;
+      throw error;
+    }
+  }
+
+  #write(group: number, value: number, limit: typeof LIMIT): Promise<unknown> {
+    if (group === MAIN_GROUP) return this.#client.kv.put("key", `${value}`, limit);
+    return this.#client.keyed(register).at(this.#keys.get(group)!).call(value, limit);
+  }
+
+  async #read(group: number): Promise<number> {
+    if (group === MAIN_GROUP) return Number((await this.#client.kv.get("key", LIMIT))?.text ?? 0);
+    return this.#client.keyed(register).at(this.#keys.get(group)!).read(null, LIMIT);
+  }
+}
