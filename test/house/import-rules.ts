@@ -47,6 +47,7 @@ export const rooms: Readonly<Record<string, Room>> = {
     ...pure,
   },
   client: { folder: "packages/client", arrows: ["@quorate/machine", "@quorate/ranges"], ...pure },
+  actor: { folder: "packages/actor", arrows: ["@quorate/client", "@quorate/machine"], ...pure },
   log: {
     folder: "packages/log",
     arrows: ["@quorate/paxos", "@quorate/machine"],
@@ -90,7 +91,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   },
   sdk: {
     folder: "packages/sdk",
-    arrows: ["@quorate/client", "@quorate/kv", "@quorate/lock", "@quorate/machine", "@quorate/net"],
+    arrows: ["@quorate/actor", "@quorate/client", "@quorate/kv", "@quorate/lock", "@quorate/machine", "@quorate/net"],
     ...pure,
   },
   cluster: {
