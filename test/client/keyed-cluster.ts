@@ -2,7 +2,15 @@ import assert from "node:assert/strict";
 import { groupMapAnswer } from "@quorate/client";
 import { kvMachine } from "@quorate/kv";
 import { initialMembers, type Replica } from "@quorate/log";
-import { compose, fromReducer, keyed, type MachineDefinition, rangesMachine, type Shape } from "@quorate/machine";
+import {
+  compose,
+  fromReducer,
+  keyed,
+  type MachineDefinition,
+  QuorateError,
+  rangesMachine,
+  type Shape,
+} from "@quorate/machine";
 import type { ClientPortOptions } from "@quorate/net";
 import { initialGroupMap, initialPositions, type GroupMap, groupOf } from "@quorate/ranges";
 import type { ClusterOptions } from "../log/memory-cluster.ts";
@@ -90,7 +98,8 @@ export class KeyedCluster extends ServedCluster {
     return {
       replica: (group) => (group === 1 ? node.replica : this.replica(id, group)),
       answerNodeRequest: (topic, _content, done) => {
-        assert.equal(topic, "map");
+        // These nodes stand for a release without lookups.
+        if (topic !== "map") return done(new QuorateError("BAD_COMMAND", "not-applied", topic), undefined as never);
         done(null, groupMapAnswer.encode(this.map));
       },
     };

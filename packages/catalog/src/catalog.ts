@@ -1,10 +1,9 @@
 import { type At, fromReducer, type ReducerMachineDefinition } from "@quorate/machine";
-import { initialGroupMap, type GroupMap } from "@quorate/ranges";
 import { type CatalogCommand, type CatalogResult, checkCatalogCommand } from "./catalog-command.ts";
 import type { CatalogNode, CatalogState, NodeDisk, NodeState } from "./catalog-state.ts";
 import { findExtension } from "./extensions.ts";
 import { chooseFirstMembers } from "./first-members.ts";
-import { rangesOf } from "./range-state.ts";
+import { rangesOf } from "./range-catalog.ts";
 
 /** The catalog keeps the entries of this many removed disks, and deletes the oldest ones. */
 export const REMOVED_MAX = 1_000;
@@ -58,15 +57,6 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
       query === "without-groups" ? { ...state, groups: [] } : state,
   }),
 };
-
-/**
- * Returns the map that says which group owns which keys; null if the keyed groups do not exist yet.
- *
- * @param version - the revision at which `state` was read.
- */
-export function mapOfCatalog(state: CatalogState, version: number): GroupMap | null {
-  return state.groups.length === 0 ? null : initialGroupMap(version, rangesOf(state).initialCount, state.inMainGroup);
-}
 
 function register(state: CatalogState, node: Omit<CatalogNode, "state">): readonly [CatalogState, CatalogResult] {
   const known = state.nodes.find((other) => isSameDisk(other, node));

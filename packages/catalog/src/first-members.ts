@@ -8,12 +8,18 @@ export const FIRST_MEMBER_COUNT = 3;
  * in different zones, if there are enough. All nodes get about the same number of groups.
  *
  * @param nodes - one or more, with different node ids.
+ * @param existing - the groups that count for the shares of the nodes.
  */
 export function chooseFirstMembers(
   nodes: readonly Pick<CatalogNode, "node" | "incarnation" | "zone" | "site">[],
   count: number,
+  existing: readonly CatalogGroup[] = [],
 ): readonly CatalogGroup[] {
-  const candidates = [...nodes].sort(byNode).map((node) => ({ ...node, zone: zoneWithSite(node), groups: 0 }));
+  const countGroups = ({ node }: NodeDisk): number =>
+    existing.filter(({ firstMembers }) => firstMembers.some((member) => member.node === node)).length;
+  const candidates = [...nodes]
+    .sort(byNode)
+    .map((node) => ({ ...node, zone: zoneWithSite(node), groups: countGroups(node) }));
   return Array.from({ length: count }, () => {
     const members: typeof candidates = [];
     while (members.length < Math.min(FIRST_MEMBER_COUNT, candidates.length)) {

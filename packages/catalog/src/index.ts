@@ -1,8 +1,22 @@
-export { catalogMachine, type CatalogQuery, mapOfCatalog, REMOVED_MAX } from "./catalog.ts";
+export { catalogMachine, type CatalogQuery, REMOVED_MAX } from "./catalog.ts";
 export { type CatalogCommand, type CatalogResult, ZONE_LENGTH_MAX } from "./catalog-command.ts";
 export type { CatalogNode, CatalogState, NodeDisk, CatalogGroup, NodeState } from "./catalog-state.ts";
 export { chooseFirstMembers, FIRST_MEMBER_COUNT, zoneWithSite } from "./first-members.ts";
-export { type RangeCatalog, rangesOf } from "./range-state.ts";
+export { MOVE_TEXT_LENGTH_MAX } from "./range-checks.ts";
+export { countRootRanges, type RangeCommand } from "./range-commands.ts";
+export { mapOfCatalog, mayMove, rangesOf, runnableMoves } from "./range-catalog.ts";
+export type {
+  Assignment,
+  Cut,
+  GroupRepair,
+  MachineRange,
+  MoveOrder,
+  RangeCatalog,
+  RangeMove,
+  RepairedSpan,
+  RepairPlan,
+  RepairReport,
+} from "./range-state.ts";
 export {
   explainMissingSites,
   isSiteName,

@@ -119,6 +119,10 @@ class EndpointClient implements Client {
       staysAtOneNode,
       sessionTtlMs,
       askForMap: (callOptions) => this.#endpointRequests.askForMap(callOptions),
+      askToLocate: (request, callOptions) =>
+        this.#closed === null
+          ? this.#endpointRequests.askToLocate(request, callOptions)
+          : Promise.reject(closedError("To find a key")),
       wakeAt,
     });
     this.#endpointRequests = new EndpointRequests({

@@ -4,3 +4,6 @@ export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
 export { limitWait, pause } from "./requests/limit-wait.ts";
+export { routerOf } from "./groups/group-clients.ts";
+export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./groups/locate-messages.ts";
+export type { RangeRouter } from "./groups/range-router.ts";

@@ -15,6 +15,7 @@ import { changeMembers } from "./member-change.ts";
 import { memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { answerTopics } from "./node-requests.ts";
+import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
 import { statusFields } from "./status-fields.ts";
 import { describeWaitReason, watchWaitReason } from "./wait-reason.ts";
@@ -38,6 +39,7 @@ export class AssembledNode {
   readonly machines: GroupMachines;
   readonly keyedGroups: KeyedGroups;
   readonly placement: NodePlacement;
+  readonly ranges: NodeRanges;
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
@@ -63,6 +65,7 @@ export class AssembledNode {
     });
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
+    this.ranges = new NodeRanges({ clock, groups: this.keyedGroups, connect: () => this.connectInProcess() });
     this.clients = this.#createClientPort();
   }
 
@@ -112,7 +115,7 @@ export class AssembledNode {
   /** The first half of an orderly stop: gives up the controller's lock, and the leadership of all groups. */
   async handOver(): Promise<void> {
     const { id, clock, hostLimits } = this.#options;
-    await this.placement.close();
+    await Promise.all([this.placement.close(), this.ranges.close()]);
     await this.keyedGroups.close();
     await handOverAll(clock, id, this.#replicas, hostLimits.protocol.electionTimeoutMs);
   }
@@ -193,7 +196,11 @@ export class AssembledNode {
       relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
       status: () => this.status(),
       changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
-      answerNodeRequest: answerTopics({ ...groupTopics(this.keyedGroups), ...this.placement.topics }),
+      answerNodeRequest: answerTopics({
+        ...groupTopics(this.keyedGroups),
+        ...this.placement.topics,
+        ...this.ranges.topics,
+      }),
       clock,
       limits: portLimits,
     });

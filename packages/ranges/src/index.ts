@@ -33,3 +33,13 @@ export {
   spanOfPrefix,
   tenantPrefix,
 } from "./span.ts";
+export {
+  clipHints,
+  hintsOfMap,
+  initialHints,
+  KEYSPACE_MACHINE,
+  mergeHints,
+  META_KEYS,
+  type RangeHint,
+  tenantOf,
+} from "./hints.ts";

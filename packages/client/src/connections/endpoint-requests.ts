@@ -3,6 +3,7 @@ import { type ClientFrame, DIRECT_ROUTE, type MemberChange, type ServerFrame, ty
 import type { Endpoints } from "./endpoints.ts";
 import { parseCode } from "../requests/final-codes.ts";
 import { GROUP_MAP_TOPIC } from "../groups/group-map-answer.ts";
+import { LOCATE_TOPIC } from "../groups/locate-messages.ts";
 import { limitCall } from "../requests/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { ResponseHandler, Link } from "./link.ts";
@@ -160,6 +161,17 @@ export class EndpointRequests {
       createFrame: (id) => ({ kind: "node-request", id, topic: GROUP_MAP_TOPIC, content: new Uint8Array(0) }),
       decodeAnswer: (frame) => (frame.kind === "reply" ? frame.bytes : null),
       isUseful: (bytes) => bytes.length > 0,
+    };
+    return this.#ask(null, request, options);
+  }
+
+  /** Asks any node for the range of a key. Another node may answer if the first is silent. */
+  askToLocate(content: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const request: RequestDefinition<Uint8Array> = {
+      what: "a lookup",
+      needsNewRelease: true,
+      createFrame: (id) => ({ kind: "node-request", id, topic: LOCATE_TOPIC, content }),
+      decodeAnswer: (frame) => (frame.kind === "reply" ? frame.bytes : null),
     };
     return this.#ask(null, request, options);
   }

@@ -131,6 +131,11 @@ export class GroupClient implements Caller {
     return this.#sessions.waitForSession(options);
   }
 
+  /** Later watches, and reads of level `session`, see this revision or a later one. */
+  noteRevision(revision: number): void {
+    this.#requests.noteRevision(revision);
+  }
+
   /** Returns whether this object has sent the request, and the log may still know its outcome. */
   canSettle(request: RequestId): boolean {
     return this.#findSession(request) !== null;

@@ -1,10 +1,11 @@
 import { argument, type Caller, type CallOptions, LeaseClock, type RequestId, type Settled } from "@quorate/machine";
-import { type GroupMap, groupOf, groupsOf } from "@quorate/ranges";
+import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import { CALLER_ARGUMENTS, GROUPS_ARGUMENTS } from "../arguments.ts";
 import type { GroupCallers, KeyLocation } from "./group-callers.ts";
 import { closedError, GroupClient, type GroupClientOptions } from "./group-client.ts";
 import { GroupMaps } from "./group-maps.ts";
 import { KeyCaller } from "./key-caller.ts";
+import { RangeRouter, type RangeRouterOptions } from "./range-router.ts";
 import { keyedInteger } from "../keyed-random.ts";
 import { KnownOutcomes } from "../requests/settlement.ts";
 
@@ -17,6 +18,7 @@ export interface GroupClientsOptions extends Omit<
   readonly sessionTtlMs: number;
   /** Asks any node for its map of groups. */
   askForMap(options: CallOptions): Promise<Uint8Array>;
+  readonly askToLocate: RangeRouterOptions["askToLocate"];
 }
 
 /** The lifetime of a session that is renewed only by calls, in milliseconds. */
@@ -34,12 +36,15 @@ export class GroupClients implements GroupCallers {
   /** The parts, by the result of `numberOf`. */
   readonly #clients = new Map<number, GroupClient>();
   readonly #maps: GroupMaps;
+  /** By group: the highest revision that a hint or a transaction has named. */
+  readonly #minRevisions = new Map<number, number>();
   #isClosed = false;
+  readonly router: RangeRouter;
   /** The part for the main group, which has `kv`, `lock` and all machines that are not keyed. */
   readonly main: GroupClient;
 
   constructor(options: GroupClientsOptions) {
-    const { clock, limits, askForMap } = options;
+    const { clock, limits, askForMap, askToLocate } = options;
     this.#options = options;
     this.#leaseClock = new LeaseClock(clock);
     this.#outcomes = new KnownOutcomes(limits.outcomesMax);
@@ -50,42 +55,51 @@ export class GroupClients implements GroupCallers {
       askForMap,
       queryMainGroup: (machine, callOptions) => this.main.read(machine, new Uint8Array(0), callOptions),
     });
+    this.router = new RangeRouter({
+      clock,
+      timeoutMs: limits.timeoutMs,
+      maps: this.#maps,
+      askToLocate,
+      callerOf: (group, endsWithClient) => this.#find(group, endsWithClient),
+      noteRevision: (group, revision) => this.#noteRevision(group, revision),
+    });
   }
 
   callerOf(machine: string, key: string, options?: { readonly endsWithClient?: boolean }): Caller {
     argument.checkArguments("callerOf", GROUPS_ARGUMENTS.callerOf, [machine, key, options]);
     const { endsWithClient = false } = options ?? {};
-    const { clock, limits } = this.#options;
     return new KeyCaller({
-      clock,
-      maps: this.#maps,
-      timeoutMs: limits.timeoutMs,
+      router: this.router,
       machine,
       key,
-      client: (group) => this.#find(group, endsWithClient),
+      endsWithClient,
       settle: (request, callOptions) => this.settle(request, callOptions),
     });
   }
 
   async callersOf(machine: string, options?: CallOptions): Promise<readonly Caller[]> {
     argument.checkArguments("callersOf", GROUPS_ARGUMENTS.callersOf, [machine, options]);
-    const map = await this.#findMap(machine, options);
-    return groupsOf(map, machine).map((group) => {
-      const client = this.#find(group, false);
-      const caller: Caller = {
-        call: (...call) => client.call(...call),
-        read: (...read) => client.read(...read),
-        watch: (...watch) => client.watch(...watch),
-        session: (...session) => client.session(...session),
-        settle: (...settle) => this.settle(...settle),
-      };
-      return argument.withCheckedArguments("caller", caller, CALLER_ARGUMENTS, ["watch"]);
-    });
+    this.#requireOpen(machine);
+    const owners = new Set((await this.router.owners(machine, ALL_KEYS, options)).map(({ group }) => group));
+    return [...owners]
+      .sort((one, other) => one - other)
+      .map((group) => {
+        const client = this.#find(group, false);
+        const caller: Caller = {
+          call: (...call) => client.call(...call),
+          read: (...read) => client.read(...read),
+          watch: (...watch) => client.watch(...watch),
+          session: (...session) => client.session(...session),
+          settle: (...settle) => this.settle(...settle),
+        };
+        return argument.withCheckedArguments("caller", caller, CALLER_ARGUMENTS, ["watch"]);
+      });
   }
 
   async locate(machine: string, key: string, options?: CallOptions): Promise<KeyLocation> {
     argument.checkArguments("locate", GROUPS_ARGUMENTS.locate, [machine, key, options]);
-    const group = groupOf(await this.#findMap(machine, options), machine, key);
+    this.#requireOpen(machine);
+    const { group } = await this.router.locate(machine, routingKeyOfRoom(key), options);
     return { group, leader: this.#options.endpoints.findLeader(group) };
   }
 
@@ -141,9 +155,15 @@ export class GroupClients implements GroupCallers {
     }
   }
 
-  async #findMap(machine: string, options: CallOptions = {}): Promise<GroupMap> {
+  #requireOpen(machine: string): void {
     if (this.#isClosed) throw closedError(`To find the groups of "${machine}"`);
-    return this.#maps.find(machine) ?? this.#maps.wait(machine, -1, options);
+  }
+
+  #noteRevision(group: number, revision: number): void {
+    if (revision <= (this.#minRevisions.get(group) ?? 0)) return;
+    this.#minRevisions.set(group, revision);
+    for (const endsWithClient of [false, true])
+      this.#clients.get(numberOf(group, endsWithClient))?.noteRevision(revision);
   }
 
   /** Returns the client of a group, and creates it if necessary. */
@@ -165,6 +185,7 @@ export class GroupClients implements GroupCallers {
       endsWithClient,
       outcomes: this.#outcomes,
     });
+    client.noteRevision(this.#minRevisions.get(group) ?? 0);
     this.#clients.set(number, client);
     return client;
   }
@@ -176,4 +197,9 @@ export class GroupClients implements GroupCallers {
  */
 function numberOf(group: number, endsWithClient: boolean): number {
   return 2 * group + (endsWithClient || group === 1 ? 1 : 0);
+}
+
+/** Returns the range cache of a client that `createClient` has made. */
+export function routerOf({ groups }: { readonly groups: GroupCallers }): RangeRouter {
+  return (groups as GroupClients).router;
 }

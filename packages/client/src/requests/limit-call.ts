@@ -1,4 +1,4 @@
-import { type Clock, onAbort } from "@quorate/machine";
+import { type CallOptions, type Clock, onAbort } from "@quorate/machine";
 
 /**
  * Calls `end` once, after `timeoutMs` or when `signal` aborts. Calls it immediately if `signal` has
@@ -37,4 +37,15 @@ export function limitCall(
     });
   }
   return stop;
+}
+
+/**
+ * Starts the time limit of one call, which all its requests share. Returns a function that returns
+ * `options` with the remaining time.
+ */
+export function shareTimeLimit<O extends CallOptions>(clock: Clock, options: O, defaultMs: number): () => O {
+  const { timeoutMs = defaultMs } = options;
+  if (timeoutMs === 0) return () => options;
+  const endMs = clock.nowMs() + timeoutMs;
+  return () => ({ ...options, timeoutMs: Math.max(1, Math.ceil(endMs - clock.nowMs())) });
 }

@@ -20,18 +20,20 @@ export interface MainGroupState {
  * groups.
  *
  * @param groupCount - the number of groups to create.
+ * @param isRequested - whether a client waits for a keyspace. Then any node creates the groups.
  */
 export function nextCatalogCommand(
   catalog: CatalogState,
   self: OwnEntry,
   main: MainGroupState,
   groupCount: number,
+  isRequested: boolean = false,
 ): CatalogCommand | null {
   const entry = findEntry(catalog, self);
   // A removed disk must not register again.
   if (entry?.state === "removed") return null;
   if (entry === undefined || !isUpToDate(entry, self)) return { kind: "register", node: self };
-  const mayCreateGroups = catalog.groups.length === 0 && self.keyed.length > 0 && main.isLeader;
+  const mayCreateGroups = catalog.groups.length === 0 && (isRequested || (self.keyed.length > 0 && main.isLeader));
   if (!mayCreateGroups || explainMissingGroups(catalog, self, main.voters) !== "") return null;
   return {
     kind: "create-groups",

@@ -13,8 +13,8 @@ import {
   rangesMachine,
   type Shape,
 } from "@quorate/machine";
-import { initialPositions, MAIN_GROUP } from "@quorate/ranges";
-import { type KnownGroups, machinesInMainGroup } from "./known-groups.ts";
+import { FIRST_KEYED_GROUP, initialPositions, MAIN_GROUP } from "@quorate/ranges";
+import { initialCountOf, type KnownGroups, machinesInMainGroup } from "./known-groups.ts";
 
 /** Options of {@link GroupMachines}. */
 export interface GroupMachinesOptions {
@@ -65,8 +65,10 @@ export class GroupMachines {
   }
 
   /** Returns the machines of a keyed group. */
-  composeKeyedGroup(group: number, { map, groups }: KnownGroups): Composite {
-    const ranges = rangesMachine([initialPositions(group, groups.length)]) as MachineDefinition<Shape>;
+  composeKeyedGroup(group: number, { map }: KnownGroups): Composite {
+    const count = initialCountOf(map);
+    const positions = group < FIRST_KEYED_GROUP + count ? [initialPositions(group, count)] : [];
+    const ranges = rangesMachine(positions) as MachineDefinition<Shape>;
     const others = this.definitions.filter((machine) => !isInKeyedGroups(machine) && machine.name !== RANGES_MACHINE);
     const notStarted = [...others.map(({ name }) => name), ...machinesInMainGroup(map)];
     return this.#compose(group, [ranges, ...this.definitions.filter(isInKeyedGroups)], notStarted);

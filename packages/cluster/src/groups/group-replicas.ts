@@ -1,4 +1,4 @@
-import type { Host, Replica, ReplicaOptions } from "@quorate/log";
+import type { Done, Host, Replica, ReplicaOptions } from "@quorate/log";
 import type { Clock, QuorateError } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { MAJORITY } from "@quorate/paxos";
@@ -60,7 +60,7 @@ export class GroupReplicas {
   readonly #replicas = new Map<number, LocalReplica>();
   /** When an error was last reported, by its code. */
   readonly #reportedMs = new Map<string, number>();
-  #priorities: readonly number[] | null = null;
+  #priorities: readonly number[] = [];
 
   constructor(context: GroupReplicasContext) {
     this.#context = context;
@@ -110,7 +110,8 @@ export class GroupReplicas {
     const record = findKnownGroup(knownGroups, group);
     if (this.#replicas.has(group) || record === undefined) return;
     const { node, machines, upgradesAutomatically, beforeOpen, observe } = this.#context;
-    this.#priorities ??= electionPriorities(knownGroups.groups, node);
+    if (this.#priorities.length < knownGroups.groups.length)
+      this.#priorities = electionPriorities(knownGroups.groups, node);
     const local: LocalReplica = { replica: null, served: null, leader: 0, error: null };
     this.#replicas.set(group, local);
     const options = {
@@ -131,7 +132,7 @@ export class GroupReplicas {
     host.open(beforeOpen(options), (error, replica) => {
       if (error === null) {
         local.replica = replica;
-        local.served = withFreshSnapshots(observe(replica));
+        local.served = withConfirmedRefusals(withFreshSnapshots(observe(replica)));
         replica.followLeader((leader) => this.#handleLeader(local, leader));
         this.#handleLeader(local, replica.state().leader);
       } else this.#stop(local, error);
@@ -203,5 +204,26 @@ function withFreshSnapshots(replica: ServedReplica): ServedReplica {
         replica.snapshot(slot, position, Math.max(minRevision, replica.status().revision), done);
       });
     },
+  };
+}
+
+/**
+ * Lets a replica catch up before it refuses a read or a watch with `WRONG_GROUP`. It may only lag behind
+ * an import. A client of an older release would then wait for a newer map, which never comes.
+ */
+function withConfirmedRefusals(replica: ServedReplica): ServedReplica {
+  const confirm = <T>(send: (done: Done<T>) => void, done: Done<T>): void =>
+    send((error, value) => {
+      if (error?.code !== "WRONG_GROUP") return done(error, value);
+      probeRead(replica, (failure) => (failure === null ? send(done) : done(failure, value)));
+    });
+  return {
+    ...replica,
+    read: (level, minRevision, machine, query, done) => {
+      if (level === "linearizable") return replica.read(level, minRevision, machine, query, done);
+      confirm((end) => replica.read(level, minRevision, machine, query, end), done);
+    },
+    watch: (minRevision, machine, request, wake, done) =>
+      confirm((end) => replica.watch(minRevision, machine, request, wake, end), done),
   };
 }

@@ -1,15 +1,18 @@
 import type { NodeDisk } from "@quorate/catalog";
 import { type Disk, readWholeFile, replaceFile } from "@quorate/log";
 import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
-import { groupMapField } from "@quorate/ranges";
+import { groupMapField, type RangeHint } from "@quorate/ranges";
 import { delay } from "../timers.ts";
-import type { KnownGroups } from "./known-groups.ts";
+import { initialCountOf, type KnownGroups } from "./known-groups.ts";
 
 /** The name of the file in the data folder. */
 export const GROUPS_FILE = "groups.json";
 
-/** The format version that this code writes, and the only one that it reads. */
-const FORMAT_VERSION = 1;
+/**
+ * Version 2 may have added groups and `meta`. A file without them is written as version 1, so that a node
+ * can return to an older release.
+ */
+const FORMAT_VERSIONS = [1, 2];
 
 /** A longer file is damaged. One with `GROUPS_MAX` groups has less than a megabyte. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
@@ -86,13 +89,14 @@ function groupsOfDisk(bytes: Uint8Array, incarnation: number): SavedGroups | nul
  * Encodes the groups as a JSON object with two fields: `saved`, and its CRC-32C `checksum`. The
  * checksum is needed because a group that starts with wrong members could lose acknowledged data.
  */
-function encodeGroups({ incarnation, map, groups, machines }: SavedGroups): string {
+function encodeGroups({ incarnation, map, groups, meta, machines }: SavedGroups): string {
   const saved = {
-    version: FORMAT_VERSION,
+    version: meta === undefined && groups.length === initialCountOf(map) ? 1 : 2,
     incarnation,
     map: groupMapField.encode(map),
     groups: groups.map(({ firstMembers }) => firstMembers.map((member) => [member.node, member.incarnation])),
     machines,
+    ...(meta === undefined ? {} : { meta }),
   };
   return `${JSON.stringify({ checksum: checksumOf(saved), saved })}\n`;
 }
@@ -100,8 +104,8 @@ function encodeGroups({ incarnation, map, groups, machines }: SavedGroups): stri
 /** Throws an error for damaged text. */
 function decodeGroups(text: string): SavedGroups | null {
   const { checksum, saved } = JSON.parse(text) as { readonly checksum: unknown; readonly saved: EncodedGroups };
-  if (checksum !== checksumOf(saved) || saved.version !== FORMAT_VERSION) return null;
-  const { incarnation, map, groups, machines } = saved;
+  if (checksum !== checksumOf(saved) || !FORMAT_VERSIONS.includes(saved.version)) return null;
+  const { incarnation, map, groups, meta, machines } = saved;
   return {
     incarnation,
     map: groupMapField.decode(map),
@@ -109,6 +113,7 @@ function decodeGroups(text: string): SavedGroups | null {
       firstMembers: members.map(([node, memberIncarnation]): NodeDisk => ({ node, incarnation: memberIncarnation })),
     })),
     machines,
+    ...(meta === undefined ? {} : { meta }),
   };
 }
 
@@ -117,6 +122,7 @@ interface EncodedGroups {
   readonly version: number;
   readonly incarnation: number;
   readonly map: unknown;
+  readonly meta?: readonly RangeHint[];
   readonly groups: readonly (readonly (readonly [node: number, incarnation: number])[])[];
   readonly machines: readonly string[];
 }

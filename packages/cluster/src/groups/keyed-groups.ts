@@ -1,4 +1,4 @@
-import { type CatalogCommand, catalogMachine, type CatalogState, mapOfCatalog } from "@quorate/catalog";
+import { type CatalogCommand, catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { groupMapAnswer } from "@quorate/client";
 import type { Disk, Host, Replica } from "@quorate/log";
 import { machineAddress, QuorateError } from "@quorate/machine";
@@ -6,10 +6,10 @@ import type { ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
-import type { KnownGroups } from "./known-groups.ts";
+import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
+import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
 import { type GroupCounts, GroupReplicas, type GroupReplicasContext } from "./group-replicas.ts";
 import { GroupsFile, type SavedGroups } from "./groups-file.ts";
-import { readCatalog, type ReadCatalog } from "./read-catalog.ts";
 
 /** What {@link KeyedGroups} needs from its node. */
 export interface KeyedGroupsContext extends GroupReplicasContext {
@@ -26,7 +26,7 @@ export interface KeyedGroupsContext extends GroupReplicasContext {
 }
 
 /**
- * Milliseconds between two checks of the catalog. `urgent` is used for `URGENT_MS` after the start
+ * Milliseconds between two checks while the catalog does not change. `urgent` is used for `URGENT_MS` after the start
  * and after each change of the leader, `idle` while nothing is left to do.
  */
 const CHECK_MS = { urgent: 20, normal: 1_000, idle: 10_000 };
@@ -35,8 +35,8 @@ const URGENT_MS = 5_000;
 /** How long a starting node waits for the leaders of its keyed groups, in milliseconds. */
 const LEADER_WAIT_MS = 1_000;
 
-/** Default of `NodeOptions.groups`. */
-const GROUPS_DEFAULT = 64;
+/** The number of groups in a cluster that cannot add any yet, because it has nodes of an older release. */
+const FIXED_GROUPS_DEFAULT = 64;
 
 /** Time limit of a command to the catalog, in milliseconds. The next check sends it again. */
 const CALL_TIMEOUT_MS = 5_000;
@@ -59,11 +59,16 @@ export class KeyedGroups {
   #host: Host | null = null;
   /** This node's replica of the main group; null until it is open. */
   #main: Replica | null = null;
+  #watch: CatalogWatch | null = null;
   #catalog: ReadCatalog | null = null;
   #knownGroups: KnownGroups | null = null;
   /** Resolves once the file was read; null until that has begun. */
   #fileRead: Promise<void> | null = null;
-  #hasOpenedGroups = false;
+  /** `#openGroups` has looked at this many groups. */
+  #openedCount = 0;
+  /** Whether a client has asked for a keyspace, which needs the groups. */
+  #areGroupsRequested = false;
+  #updated: Promise<void> = Promise.resolve();
   /** Whether this node registers keyed machines that are new to the cluster. */
   #mayAddMachines: boolean;
   /** The content of the file in the data folder; null if the file must be written. */
@@ -76,6 +81,8 @@ export class KeyedGroups {
   #urgentUntilMs = 0;
   #endPause: () => void = () => undefined;
   #work: Promise<void> = Promise.resolve();
+  /** Called after `catalog` has changed. */
+  onCatalog: () => void = () => undefined;
 
   constructor(context: KeyedGroupsContext) {
     this.#context = context;
@@ -84,7 +91,7 @@ export class KeyedGroups {
     this.#mayAddMachines = context.upgradesAutomatically;
   }
 
-  /** Opens the groups in the file of the data folder, and then reads the catalog regularly. */
+  /** Opens the groups in the file of the data folder, and then follows the catalog. */
   begin(host: Host): void {
     this.#host = host;
     this.#checkSoon();
@@ -100,6 +107,7 @@ export class KeyedGroups {
    */
   async start(main: Replica): Promise<void> {
     this.#main = main;
+    this.#watch = new CatalogWatch(main, () => this.#endPause());
     main.followLeader(() => this.#checkSoon());
     await this.#update();
     const missing = this.#findMissingMachines();
@@ -125,6 +133,26 @@ export class KeyedGroups {
   activateMachines(): void {
     this.#mayAddMachines = true;
     this.#checkSoon();
+  }
+
+  /** Lets this node create the keyed groups. Returns false if the cluster still has the rules of an older release. */
+  requestGroups(): boolean {
+    const versions = this.#main?.state().versions;
+    // An empty list belongs to a log that has not begun, or that this node has not applied yet.
+    if (versions !== undefined && versions.size > 0 && !this.#canGrow) return false;
+    if (!this.#areGroupsRequested) this.#checkSoon();
+    this.#areGroupsRequested = true;
+    return true;
+  }
+
+  /** Null until the keyed groups exist. */
+  get known(): KnownGroups | null {
+    return this.#knownGroups;
+  }
+
+  /** This node's copy of the catalog, which may be old. */
+  get catalog(): CatalogState | null {
+    return this.#catalog?.state ?? null;
   }
 
   /** The open replicas of keyed groups. */
@@ -157,7 +185,7 @@ export class KeyedGroups {
       groups: open,
       ledGroups: led,
       groupsWithoutLeader: withoutLeader,
-      groupProblem: this.#explainProblem(),
+      groupProblem: this.problem,
       ...(this.#file.error === "" ? {} : { "groups-not-saved": 1 }),
     };
   }
@@ -167,9 +195,9 @@ export class KeyedGroups {
     return this.#replicas.groupsWithoutLeader.length === 0;
   }
 
-  /** Returns why keyed machines do not serve on this node; empty if they do, or if it has none. */
-  #explainProblem(): string {
-    if (this.#context.machines.keyedNames.length === 0) return "";
+  /** Why keyed machines do not serve on this node; empty if they do, or if it has none. */
+  get problem(): string {
+    if (this.#knownGroups === null && !this.#needsGroups) return "";
     if (this.#replicas.error !== null) return this.#replicas.error.message;
     const [group] = this.#replicas.groupsWithoutLeader;
     if (group !== undefined) return `group ${group} has no leader`;
@@ -188,6 +216,16 @@ export class KeyedGroups {
     this.#closing.abort();
     this.#endPause();
     await this.#work;
+    this.#watch?.close();
+  }
+
+  get #needsGroups(): boolean {
+    return this.#areGroupsRequested || this.#context.machines.keyedNames.length > 0;
+  }
+
+  /** Whether version 2 of the catalog is in force. */
+  get #canGrow(): boolean {
+    return (this.#main?.state().versions.get(catalogMachine.name) ?? 0) >= 2;
   }
 
   async #followCatalog(): Promise<void> {
@@ -198,7 +236,7 @@ export class KeyedGroups {
       if (command !== null && !signal.aborted) await this.#call(command);
       await this.#save();
       this.#replicas.findStopped();
-      if (!signal.aborted) await this.#pause(command === null);
+      if (!signal.aborted && this.#watch?.hasChanged !== true) await this.#pause(command === null);
     }
     await this.#save();
   }
@@ -211,7 +249,7 @@ export class KeyedGroups {
 
   /** @param hasNoCommand - whether the last check found no command that this node must send. */
   #pause(hasNoCommand: boolean): Promise<void> {
-    const areGroupsKnown = this.#knownGroups !== null || this.#context.machines.keyedNames.length === 0;
+    const areGroupsKnown = this.#knownGroups !== null || !this.#needsGroups;
     const isIdle = hasNoCommand && !this.#isCatalogOutdated && areGroupsKnown;
     const isUrgent = this.#context.clock.nowMs() < this.#urgentUntilMs;
     return new Promise((resolve) => {
@@ -228,21 +266,39 @@ export class KeyedGroups {
    * Reads the file and the catalog. Once the groups are known, opens those with a replica on this
    * node.
    */
-  async #update(): Promise<void> {
+  #update(): Promise<void> {
+    // `start` and the loop may both call this, and the watch serves one reader at a time.
+    this.#updated = this.#updated.then(() => this.#updateNow());
+    return this.#updated;
+  }
+
+  async #updateNow(): Promise<void> {
     const { state, incarnation } = this.#host!.status();
     if (state !== "formed") return;
     await (this.#fileRead ??= this.#readFile(incarnation));
-    if (this.#main !== null) this.#catalog = await readCatalog(this.#main, this.#catalog);
-    if (this.#knownGroups === null && this.#catalog !== null) this.#knownGroups = knownGroupsOf(this.#catalog);
-    if (this.#knownGroups === null || this.#hasOpenedGroups || !this.#mayOpen) return;
-    this.#hasOpenedGroups = true;
-    this.#openGroups(this.#knownGroups, incarnation);
+    const catalog = (await this.#watch?.read()) ?? null;
+    if (catalog !== null && catalog !== this.#catalog) this.#adopt(catalog);
+    if (this.#knownGroups === null || !this.#mayOpen) return;
     const { node, groupCount, warn } = this.#context;
-    const { length } = this.#knownGroups.groups;
-    if (groupCount !== null && groupCount !== length)
+    const count = initialCountOf(this.#knownGroups.map);
+    if (this.#openedCount === 0 && groupCount !== null && groupCount !== count)
       warn(
-        `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${length} groups, and this number cannot change`,
+        `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${count} initial groups. To add groups, run: quorate group add`,
       );
+    if (this.#openedCount < this.#knownGroups.groups.length) this.#openGroups(this.#knownGroups, incarnation);
+  }
+
+  #adopt(catalog: ReadCatalog): void {
+    const { state, revision } = catalog;
+    const known = this.#knownGroups;
+    this.#catalog = catalog;
+    // The file may be ahead of a replica that applies its log again.
+    const isNewer =
+      known === null ||
+      (revision > known.map.version &&
+        (state.groups.length !== known.groups.length || rangesOf(state).changedAt > known.map.version));
+    if (isNewer) this.#knownGroups = knownGroupsOf(state, revision) ?? known;
+    this.onCatalog();
   }
 
   async #readFile(incarnation: number): Promise<void> {
@@ -263,11 +319,13 @@ export class KeyedGroups {
     const { node } = this.#context;
     const storedGroups = new Map(host.storedGroups().map(({ group, hasLeft }) => [group, hasLeft]));
     for (const [index, { firstMembers }] of knownGroups.groups.entries()) {
+      if (index < this.#openedCount) continue;
       const group = FIRST_KEYED_GROUP + index;
       const isFirstMember = firstMembers.some((member) => member.node === node && member.incarnation === incarnation);
       const hasLeft = storedGroups.get(group) ?? !isFirstMember;
       if (!hasLeft) this.#replicas.open(host, group, knownGroups);
     }
+    this.#openedCount = knownGroups.groups.length;
   }
 
   #findMissingMachines(): readonly string[] {
@@ -291,7 +349,8 @@ export class KeyedGroups {
     const entry = this.#ownEntry(this.#catalog.state, isLeader);
     if (entry === null) return null;
     const main = { isLeader, voters: membership.members.voters, machines: new Set(versions.keys()) };
-    return nextCatalogCommand(this.#catalog.state, entry, main, this.#context.groupCount ?? GROUPS_DEFAULT);
+    const count = this.#context.groupCount ?? (this.#canGrow ? main.voters.length : FIXED_GROUPS_DEFAULT);
+    return nextCatalogCommand(this.#catalog.state, entry, main, count, this.#areGroupsRequested && this.#canGrow);
   }
 
   /** Returns the entry that this node must have in the catalog; null if it must not register yet. */
@@ -299,7 +358,7 @@ export class KeyedGroups {
     const { node, zone, site, machines } = this.#context;
     const { incarnation, life } = this.#host!.status();
     // Version 1 of the catalog would refuse the whole entry.
-    const hasSite = site !== undefined && (this.#main!.state().versions.get(catalogMachine.name) ?? 0) >= 2;
+    const hasSite = site !== undefined && this.#canGrow;
     const entry = { node, incarnation, life, zone, ...(hasSite ? { site } : {}), keyed: machines.keyedNames };
     return this.#mayAddMachines ? entry : entryBeforeActivation(catalog, entry, isLeader);
   }
@@ -324,22 +383,16 @@ export class KeyedGroups {
   /** Writes the file in the data folder if the groups have changed. */
   async #save(): Promise<void> {
     if (this.#knownGroups === null) return;
-    const { map, groups } = this.#knownGroups;
     const [replica] = this.#replicas.all;
     const savedMachines = this.#saved?.machines ?? [];
     const newMachines = this.#context.machines.keyedNames.filter(
       (name) => !savedMachines.includes(name) && replica?.state().versions.has(name) === true,
     );
-    if (this.#saved !== null && newMachines.length === 0) return;
+    if (this.#saved?.map === this.#knownGroups.map && newMachines.length === 0) return;
     const { incarnation } = this.#host!.status();
-    const changed = { incarnation, map, groups, machines: [...savedMachines, ...newMachines] };
+    const changed = { ...this.#knownGroups, incarnation, machines: [...savedMachines, ...newMachines] };
     if (await this.#file.write(changed)) this.#saved = changed;
   }
-}
-
-function knownGroupsOf({ state, revision }: ReadCatalog): KnownGroups | null {
-  const map = mapOfCatalog(state, revision);
-  return map === null ? null : { map, groups: state.groups };
 }
 
 function missingMachines(node: number, names: readonly string[]): QuorateError {

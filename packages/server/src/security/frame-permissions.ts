@@ -1,5 +1,5 @@
 import { catalogMachine } from "@quorate/catalog";
-import type { ClientFrame } from "@quorate/client";
+import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { machineNameOf, RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
@@ -7,6 +7,7 @@ import {
   keyspaceCommandPermissions,
   keyspaceQueryPermissions,
   keyspaceWatchPermissions,
+  locatePermissions,
 } from "./keyspace-permissions.ts";
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { lockCommandPermissions, lockQueryPermissions, lockWatchPermissions } from "./lock-permissions.ts";
@@ -83,6 +84,7 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
       return NO_PERMISSIONS;
     case "node-request":
       // Every client of keyed machines needs the map. It says which group has which keys.
+      if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
       return frame.topic === "map" ? NO_PERMISSIONS : ADMIN;
     // A status contains folder names, addresses and errors of the node. A snapshot contains all
     // data. The other two frames change the whole cluster.
@@ -91,6 +93,15 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
     case "activate":
     case "members":
       return ADMIN;
+  }
+}
+
+function lookupPermissions(content: Uint8Array): readonly Permission[] {
+  try {
+    const { machine, key } = locateCodecs.request.decode(content);
+    return machine === KEYSPACE_MACHINE ? locatePermissions(key) : [{ role: "machine", name: machine }];
+  } catch {
+    return ADMIN;
   }
 }
 

@@ -1,0 +1,60 @@
+import { catalogMachine, type CatalogState } from "@quorate/catalog";
+import type { Replica } from "@quorate/log";
+import type { Watcher } from "@quorate/machine";
+
+/** The state of the catalog in one replica. */
+export interface ReadCatalog {
+  readonly state: CatalogState;
+  /** The revision at which it was read. */
+  readonly revision: number;
+}
+
+const { name, codecs } = catalogMachine;
+
+/**
+ * Follows the catalog in this node's replica of the main group, without asking other nodes. So it also
+ * works without a quorum, but the state may be old.
+ */
+export class CatalogWatch {
+  readonly #replica: Pick<Replica, "read" | "watch">;
+  readonly #onChange: () => void;
+  #watcher: Watcher<Uint8Array> | null = null;
+  #last: ReadCatalog | null = null;
+  /** Whether the catalog has changed since `read` began, or the replica has closed the watch. */
+  hasChanged = false;
+
+  constructor(replica: Pick<Replica, "read" | "watch">, onChange: () => void) {
+    this.#replica = replica;
+    this.#onChange = onChange;
+  }
+
+  /** Returns the last state again if the replica has stopped; null if its log has no catalog yet. */
+  async read(): Promise<ReadCatalog | null> {
+    if (this.#watcher !== null && !this.hasChanged) return this.#last;
+    // A new watch for each change also replaces one that a snapshot has closed.
+    this.close();
+    this.hasChanged = false;
+    this.#watcher = await new Promise((resolve) =>
+      this.#replica.watch(0, name, codecs.watch.encode(null), this.#wake, (error, watcher) =>
+        resolve(error === null ? watcher : null),
+      ),
+    );
+    return new Promise((resolve) => {
+      this.#replica.read("stale", 0, name, codecs.query.encode(null), (error, reply) => {
+        if (error === null) this.#last = { state: codecs.answer.decode(reply.bytes), revision: reply.revision };
+        else this.close();
+        resolve(this.#last);
+      });
+    });
+  }
+
+  close(): void {
+    this.#watcher?.close();
+    this.#watcher = null;
+  }
+
+  readonly #wake = (): void => {
+    this.hasChanged = true;
+    this.#onChange();
+  };
+}
