@@ -71,6 +71,7 @@ const claim = fc.integer({ min: 1, max: 3 });
 const bytes = fc.constantFrom(Uint8Array.of(49), Uint8Array.of(0, 255));
 const put = fc.tuple(fc.constant(1), key, bytes, fc.constantFrom(0, 1, 2), fc.constantFrom(0, 150));
 const to = (name: string, ...commands: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), fc.oneof(...commands));
+const small = fc.constantFrom(1, 2 ** 33, -(2 ** 31) - 5, 0.5, "refused");
 const step = fc.record({
   afterMs: fc.constantFrom(0, 0, 40, 200),
   session: fc.nat(2),
@@ -100,7 +101,8 @@ const step = fc.record({
       claim.map((id) => ({ kind: "cancel", claim: id })),
       key.map((lock) => ({ kind: "force", lock, token: 0, now: false, reason: "" })),
     ),
-    to("ledger", fc.constantFrom(1, 7, 2 ** 33, -(2 ** 31) - 5, 0.5, "refused")),
+    // Command 7 costs as much as hundreds of others, so it is rare.
+    to("ledger", small, small, small, fc.oneof(small, small, small, small, fc.constant(7))),
     to("session", fc.constantFrom([2], [2], [3], [4, 1])),
   ),
 });

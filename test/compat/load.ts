@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
+import { setTimeout as pause } from "node:timers/promises";
 import type * as Library from "quorate";
 import { until } from "./processes.ts";
 import { loadMachines, type Machines, type Release, type Room, type RoomCommand } from "./releases.ts";
 
 const ROOMS = 8;
+/** Without a limit, the fast services would take all CPU time while a node starts. */
+const ROUND_MS_MIN = 40;
 const OPTIONS = { timeoutMs: 60_000 };
 
 type Service = "keys" | "locks" | "account" | "rooms" | "jobs";
@@ -16,7 +19,7 @@ export class Shared {
 }
 
 /**
- * One client that uses every service without a pause. No call may fail, and each result is checked:
+ * One client that uses every service. No call may fail, and each result is checked:
  * a lost or repeated command shows in the next result.
  */
 export class Load {
@@ -89,7 +92,7 @@ export class Load {
 
   async #repeat(service: Service, run: (round: number) => Promise<void>): Promise<void> {
     while (!this.#stop.signal.aborted) {
-      await run(this.#rounds[service]);
+      await Promise.all([run(this.#rounds[service]), pause(ROUND_MS_MIN)]);
       this.#rounds[service]++;
     }
   }

@@ -9,7 +9,7 @@ import { finished } from "../quorate/command.ts";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 function run(file: string): ReturnType<typeof finished> {
-  return finished(spawn(process.execPath, [...process.execArgv, file], { cwd: root }));
+  return finished(spawn(process.execPath, ["--no-turbo-inlining", ...process.execArgv, file], { cwd: root }));
 }
 
 test("the bank's two mistakes are found and made small, the bank without them holds, and all of it is at most 60 lines", async () => {

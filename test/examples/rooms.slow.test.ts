@@ -3,7 +3,7 @@ import { EventEmitter, once } from "node:events";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { type At, connect, type KeyedClient, type KeyedMachineDefinition, type Quorate } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
@@ -82,7 +82,7 @@ class Guest {
     for (;;) {
       const { leader } = await this.room.location(NO_LIMIT);
       if (leader !== 0) return leader;
-      await nextTurn();
+      await pause(5);
     }
   }
 

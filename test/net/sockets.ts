@@ -5,12 +5,16 @@ import type { ServedReplica } from "@quorate/net";
 import { listen, type Listener, type ListenOptions } from "@quorate/net/node";
 import { WebSocket } from "ws";
 
+/** Taken before a test mocks it. */
+const setRealTimeout = setTimeout;
+
 /**
- * Waits, one turn of the event loop at a time, until `holds` returns true. It has no timeout of its
- * own; the test's time limit applies.
+ * Waits until `holds` returns true. It checks after each turn of the event loop at first, and then
+ * each millisecond. It has no timeout of its own; the test's time limit applies.
  */
 export async function until(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise<void>((resolve) => setImmediate(resolve));
+  for (let turns = 0; !holds(); turns++)
+    await new Promise<void>((resolve) => (turns < 100 ? setImmediate(resolve) : setRealTimeout(resolve, 1)));
 }
 
 /** Listens on `port`. By default, the system chooses a free one. */

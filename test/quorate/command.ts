@@ -106,5 +106,5 @@ export function runs(pid: number): boolean {
 
 /** Resolves when none of the processes exists any more. */
 export async function allGone(pids: readonly number[]): Promise<void> {
-  while (pids.some(lives)) await new Promise((resolve) => setImmediate(resolve));
+  while (pids.some(lives)) await new Promise((resolve) => setTimeout(resolve, 1));
 }

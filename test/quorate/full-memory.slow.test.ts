@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setTimeout as pause } from "node:timers/promises";
 import {
   connect,
   createNode,
@@ -90,7 +90,7 @@ test("while one member has no memory, only writes that need none work, until tha
   assert.match(metrics, /^quorate_memory_limit_bytes 1000000$/m);
 
   await nodes[2].close();
-  while (!(await isAccepted(q.kv.put("new", "key")))) await nextTurn();
+  while (!(await isAccepted(q.kv.put("new", "key")))) await pause(5);
 });
 
 test("while the memory is full, sessions and locks live, and a worker waits and then goes on", async (t) => {

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { it } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
 import { connect, freePorts, startTestCluster } from "quorate";
 import { BIN, quorate } from "./command.ts";
 
@@ -29,7 +30,8 @@ it("a node whose disk is gone is replaced and the cluster grows to five, while n
   let isOver = false;
   let last = 0;
   const writing = (async (): Promise<void> => {
-    while (!isOver) last = (await client.kv.increment("count", 1, { timeoutMs: 60_000 })).value;
+    // The pauses leave CPU time to the nodes that start.
+    for (; !isOver; await pause(20)) last = (await client.kv.increment("count", 1, { timeoutMs: 60_000 })).value;
   })();
   // The first error of the test is the one to see, not that its client was closed afterwards.
   writing.catch(() => undefined);

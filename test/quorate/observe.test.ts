@@ -23,7 +23,7 @@ async function emitted<K extends NodeEvent["kind"]>(
   for (;;) {
     const found = events.find((event) => event.on === on && event.kind === kind && fits(event as never));
     if (found !== undefined) return found as never;
-    await new Promise((resolve) => setImmediate(resolve));
+    await new Promise((resolve) => setTimeout(resolve, 1));
   }
 }
 

@@ -8,16 +8,17 @@ import { ROOT, runIn } from "./installed.ts";
 
 const PAGE = "docs/operating.md";
 
-/** Adds to a counter until SIGTERM. Ends with an exception at the first call that fails. */
+/** Adds to a counter until SIGTERM, with pauses that leave CPU time to the nodes. Ends with an exception at the first call that fails. */
 const WRITER = `
 import { readFileSync } from "node:fs";
+import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "quorate";
 const endpoints = process.env.QUORATE_ENDPOINTS.split(",");
 const { kv, close } = connect({ endpoints, tls: "certs/client", token: readFileSync("app.token", "utf8").trim() });
 let isOver = false;
 process.on("SIGTERM", () => (isOver = true));
 let written = 0;
-for (; !isOver; written++) await kv.increment("count");
+for (; !isOver; written++) await Promise.all([kv.increment("count"), pause(25)]);
 console.log("written", written, "found", (await kv.get("count")).text);
 await close();
 `;

@@ -19,7 +19,7 @@ export async function bundle(folder: string, file: string): Promise<string> {
     format: "esm",
     target: "node20",
     conditions: ["quorate-source"],
-    external: ["fast-check"],
+    external: ["esbuild", "fast-check"],
     logLevel: "silent",
   });
   return outfile;

@@ -1,3 +1,4 @@
+export { bundle } from "./bundle.ts";
 export { checksumOf, type Control, hunt, runUnmodified, type HuntOptions, type HuntResult } from "./hunt.ts";
 export { type Mutant, rowOf } from "./mutant.ts";
 export { MUTANTS } from "./patches/index.ts";

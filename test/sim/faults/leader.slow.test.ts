@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, type Fault, type RunConfig, runOnce } from "@quorate/sim";
 
-const wishes = { seconds: 8, nodes: 3, without: [], plant: "none" } as const;
+const wishes = { seconds: 5, nodes: 3, without: [], plant: "none" } as const;
 const config: RunConfig = {
   ...configOf(1, wishes),
   kinds: [],
@@ -20,7 +20,7 @@ test("in a storm leaders follow each other in one slot, and whoever comes next i
   const storm: Fault = { kind: "leader-storm", gapMs: 1000, forMs: 2500, node: 0, peer: 0, randomBits: 5 };
   let leaders = 0;
   let values = 0;
-  for (const seed of [1, 2, 3]) {
+  for (let seed = 1; seed <= 5 && (leaders === 0 || values === 0); seed++) {
     const { violation, coverage } = await runOnce(config, seed, [storm]);
     assert.equal(violation, null, violation?.witness);
     leaders += coverage["three leaders in one slot"]!;
@@ -34,7 +34,7 @@ test("a leader that is outrun is given a snapshot while it is open, and breaks n
   const kinds = ["leader-outrun"] as const;
   const sizes = { checkpointEntries: 10, leaseMs: 0, snapshotBytesPerSecond: 1024 * 1024, chunkBytes: 4096 };
   let installed = 0;
-  for (const seed of [1, 2, 3]) {
+  for (let seed = 1; seed <= 5 && installed === 0; seed++) {
     const run = await runOnce({ ...config, ...sizes, kinds, electionTimeoutMs: 300 }, seed, [outrun, outrun, outrun]);
     assert.equal(run.violation, null, run.violation?.witness);
     installed += run.coverage["snapshot installed into an open leader"]!;

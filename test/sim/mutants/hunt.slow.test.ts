@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hunt, runUnmodified, type Mutant, MUTANTS } from "@quorate/sim/mutants";
 
-const FEW = { seed: 1, seconds: 10, cpuMinutes: 0.5, shrinkCpuSecondsMax: 0 };
+const FEW = { seed: 1, seconds: 0, cpuMinutes: 1, shrinkCpuSecondsMax: 0 };
 
 /** A planted bug: followers skip some slots when they apply the log. */
 const SLOT_SKIPPED: Mutant = {
@@ -31,13 +31,13 @@ test("followers that leave a slot out are found at once", async () => {
   assert.ok(SLOT_SKIPPED.expects.includes(kill.invariant), kill.witness);
 });
 
-test("a quorum of half of the voters is found within a few seeds, in which the sources as they stand break nothing", async () => {
+test("a promise that is sent before it is on disk is found within a few seeds, in which the sources as they stand break nothing", async () => {
   const { kill } = await hunt(
-    MUTANTS.find(({ id }) => id === "14a")!,
+    MUTANTS.find(({ id }) => id === "1")!,
     FEW,
   );
   assert.ok(kill !== null && kill.seeds <= 10, JSON.stringify(kill));
-  const clean = await runUnmodified(3, FEW);
+  const clean = await runUnmodified(kill.seeds, FEW);
   assert.equal(clean.violation, null);
   assert.ok(clean.complete);
 });

@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import { configOf, type Repro, readRepro, scheduleOf } from "@quorate/sim";
 import { finished } from "../../quorate/command.ts";
+import { simulatorCommand } from "../command.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-repro-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -54,10 +54,9 @@ test("a saved run is read as it was written; of one that is not whole, the first
 });
 
 test("the command that is to replay what it cannot says so in one line, and exits with 2", async () => {
-  const root = fileURLToPath(new URL("../../..", import.meta.url));
-  const words = [...process.execArgv, "sim/src/cli.ts", "--replay"];
+  const words = [...(await simulatorCommand()), "--replay"];
   const file = saved(JSON.stringify({ ...GOOD, machines: ["counter"] }));
-  const { code, stderr } = await finished(spawn(process.execPath, [...words, file], { cwd: root }));
+  const { code, stderr } = await finished(spawn(process.execPath, [...words, file]));
   assert.equal(code, 2);
   assert.match(stderr, /^This is a run of "counter", and here is "kv" and "lock" and "probe"\. .*simulate\(.*\n$/u);
 });

@@ -1,0 +1,16 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { bundle } from "@quorate/sim/mutants";
+import { ROOT } from "../runner/find.ts";
+
+let program: Promise<string> | undefined;
+
+/** Returns the arguments with which Node runs the simulator's command. From its sources, each start would take seconds. */
+export async function simulatorCommand(): Promise<string[]> {
+  if (program === undefined) {
+    const folder = mkdtempSync(join(ROOT, ".tests-"));
+    process.on("exit", () => rmSync(folder, { recursive: true }));
+    program = bundle(folder, "../sim/src/cli.ts");
+  }
+  return ["--no-turbo-inlining", await program];
+}
