@@ -6,7 +6,7 @@
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- idle [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
-// npm run bench -- rooms [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- rooms|rooms-restart [--data PATH] [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- idle-groups [--groups N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- busy-groups [--groups N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- timers [--seconds N] [--folder PATH] [--json]
@@ -43,7 +43,7 @@ import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { recoverTimes } from "./recover.ts";
 import { measureRepair } from "./repair.ts";
-import { measureRooms } from "./rooms.ts";
+import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
 import { measureSilentLeader } from "./silent-leader.ts";
 import { simRates } from "./sim.ts";
 import { snapshotStall } from "./snapshot.ts";
@@ -71,6 +71,7 @@ const { values, positionals } = parseArgs({
     only: { type: "string" },
     against: { type: "string" },
     checkout: { type: "string", default: THIS_CHECKOUT },
+    data: { type: "string" },
     plot: { type: "string" },
     kill: { type: "boolean", default: false },
     folder: { type: "string", default: "." },
@@ -119,16 +120,8 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   lock: () => runLoad({ name: "lock", ...loadSizes(), oneNode }),
   call: () => runKeyedLoad({ ...loadSizes(), groups, keys: numberOr("keys", 10_000), killsNode: kill }),
   idle: () => measureIdleKeys(folder, groups, numberOr("keys", 100_000), valueBytes, restSeconds, seconds),
-  rooms: () =>
-    measureRooms({
-      checkout: resolve(values.checkout),
-      folder,
-      groups,
-      keys: numberOr("keys", MEBI),
-      valueBytes: largeValueBytes,
-      seconds: numberOr("seconds", 5),
-      restSeconds,
-    }),
+  rooms: () => measureRooms(roomsOptions()),
+  "rooms-restart": () => measureRoomsRestart(roomsOptions()),
   "idle-groups": () =>
     measureIdleGroups(folder, numberOr("groups", 1_000), numberOr("rest", 60), numberOr("seconds", 60)),
   "busy-groups": () => measureBusyGroups(folder, groups, valueBytes, seconds),
@@ -162,6 +155,11 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
 
 function loadSizes(): Omit<Parameters<typeof runLoad>[0], "name" | "oneNode"> {
   return { callers: numberOr("callers", 256), connections: numberOr("connections", 8), seconds, valueBytes, folder };
+}
+
+function roomsOptions(): RoomsOptions {
+  const sizes = { groups, keys: numberOr("keys", MEBI), valueBytes: largeValueBytes };
+  return { checkout: resolve(values.checkout), folder, data: values.data, ...sizes, seconds, restSeconds };
 }
 
 /** The default is that of `quorate serve`, in seconds. */

@@ -1,5 +1,7 @@
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import type { KeyedClient } from "quorate";
 import { Load, pause } from "../packages/cli/src/load.ts";
 import { loadCheckout } from "./checkout.ts";
 import { cpuMicros } from "./cpu-time.ts";
@@ -11,6 +13,8 @@ import type * as machines from "./values-machine.mjs";
 export interface RoomsOptions {
   readonly checkout: string;
   readonly folder: string;
+  /** A folder that keeps the data for `measureRoomsRestart`, in place of a temporary one in `folder`. */
+  readonly data: string | undefined;
   readonly groups: number;
   readonly keys: number;
   readonly valueBytes: number;
@@ -30,32 +34,17 @@ const READS_PER_GROUP = 16;
 const NO_LIMIT = { timeoutMs: 0 };
 
 /**
- * Fills the rooms of a single node, and measures what they cost: the node's CPU time for a call with a
- * tenth of the rooms and with all, its memory once they are idle, and its restart after a kill.
+ * Fills the rooms of a single node, and measures its CPU time for a call, with a tenth of the rooms
+ * and with all, and its memory once they are idle. Then kills the node.
  */
 export async function measureRooms(options: RoomsOptions): Promise<object> {
-  const { checkout, folder, groups, keys, valueBytes, seconds, restSeconds } = options;
-  const { connect, startTestCluster } = loadCheckout(checkout);
-  const file = join(checkout, "bench/values-machine.mjs");
-  const { keyedValues } = (await import(pathToFileURL(file).href)) as typeof machines;
-  await using cluster = await startTestCluster({ folder, nodes: 1, groups, machines: [file] });
-  await using writer = connect(cluster.endpoints);
-  const rooms = writer.keyed(keyedValues);
+  const { data, groups, keys, valueBytes, seconds, restSeconds } = options;
+  if (data !== undefined && existsSync(data)) throw new Error(`--data ${data} exists already: name a new folder`);
+  await using node = await startNode(options);
   const value = "x".repeat(valueBytes);
-  const write = (key: number): Promise<unknown> => rooms.at(`key-${key}`).call(value, NO_LIMIT);
-  const readAllGroups = async (): Promise<string[]> => {
-    await using reader = connect(cluster.endpoints);
-    const read = (index: number): Promise<string> =>
-      reader
-        .keyed(keyedValues)
-        .at(`key-${(index * STRIDE) % keys}`)
-        .read(null, NO_LIMIT);
-    return await Promise.all(Array.from({ length: READS_PER_GROUP * groups }, (_, index) => read(index)));
-  };
-  await readAllGroups();
-  const emptyMiB = residentMiB(cluster.pid(1));
-  const findBytesPerRoom = (): number => Math.round(((residentMiB(cluster.pid(1)) - emptyMiB) * 2 ** 20) / keys);
-
+  const write = (key: number): Promise<unknown> => node.rooms.at(`key-${key}`).call(value, NO_LIMIT);
+  await node.readAllGroups();
+  const emptyMiB = residentMiB(node.pid);
   const calls: object[] = [];
   let filled = 0;
   for (const size of [Math.ceil(keys / 10), keys]) {
@@ -63,23 +52,51 @@ export async function measureRooms(options: RoomsOptions): Promise<object> {
       while (filled < size) await write(filled++);
     };
     await Promise.all(Array.from({ length: FILLERS }, fill));
-    if (seconds > 0) calls.push({ rooms: size, ...(await measureCalls(cluster.pid(1), size, write, seconds)) });
+    if (seconds > 0) calls.push({ rooms: size, ...(await measureCalls(node.pid, size, write, seconds)) });
   }
   await pause(restSeconds * 1_000);
-  const idleBytesPerRoom = findBytesPerRoom();
+  const bytesPerRoom = Math.round(((residentMiB(node.pid) - emptyMiB) * 2 ** 20) / keys);
+  return { groups, keys, valueBytes, calls, bytesPerRoom };
+}
 
-  await cluster.kill(1);
-  const killedMs = performance.now();
-  await cluster.start(1);
-  if ((await readAllGroups()).some((state) => state !== value)) throw new Error("a room has lost its state");
-  const restart = {
-    seconds: secondsSince(killedMs),
-    cpuSeconds: roundToHundredths((cpuMicros(cluster.pid(1)) ?? NaN) / 1e6),
-    bytesPerRoom: findBytesPerRoom(),
+/** Starts the node that `measureRooms` has killed, and measures the time until every group answers. */
+export async function measureRoomsRestart(options: RoomsOptions): Promise<object> {
+  const { data, groups, keys, valueBytes } = options;
+  if (data === undefined || !existsSync(data)) throw new Error("--data must name a folder that `rooms` has filled");
+  const startedMs = performance.now();
+  await using node = await startNode(options);
+  if ((await node.readAllGroups()).some(({ length }) => length !== valueBytes))
+    throw new Error("a room has lost its state, or `rooms` had other options");
+  const cpuSeconds = roundToHundredths((cpuMicros(node.pid) ?? NaN) / 1e6);
+  return { groups, keys, valueBytes, seconds: secondsSince(startedMs), cpuSeconds, residentMiB: residentMiB(node.pid) };
+}
+
+interface RoomsNode extends AsyncDisposable {
+  readonly pid: number;
+  readonly rooms: KeyedClient<string, string, null, null, string>;
+  readAllGroups(): Promise<string[]>;
+}
+
+async function startNode({ checkout, folder, data, groups, keys }: RoomsOptions): Promise<RoomsNode> {
+  const { connect, startTestCluster } = loadCheckout(checkout);
+  const file = join(checkout, "bench/values-machine.mjs");
+  const { keyedValues } = (await import(pathToFileURL(file).href)) as typeof machines;
+  const place = data === undefined ? { folder } : { data };
+  const cluster = await startTestCluster({ ...place, nodes: 1, groups, machines: [file] });
+  const client = connect(cluster.endpoints);
+  const rooms = client.keyed(keyedValues);
+  const read = (index: number): Promise<string> => rooms.at(`key-${(index * STRIDE) % keys}`).read(null, NO_LIMIT);
+  return {
+    pid: cluster.pid(1),
+    rooms,
+    readAllGroups: () => Promise.all(Array.from({ length: READS_PER_GROUP * groups }, (_, index) => read(index))),
+    async [Symbol.asyncDispose]() {
+      await client.close();
+      // A clean stop would write checkpoints.
+      await cluster.kill(1);
+      await cluster.stop();
+    },
   };
-  // A clean stop would write a checkpoint of everything.
-  await cluster.kill(1);
-  return { groups, keys, valueBytes, calls, idleBytesPerRoom, restart };
 }
 
 async function measureCalls(
