@@ -1,24 +1,17 @@
 import { KV_NAME, kvMachine } from "@quorate/kv";
-import { type DiskFile, MemoryDisk, type SavedSnapshot } from "@quorate/log";
+import { MemoryDisk } from "@quorate/log";
 import { type Composite, QuorateError } from "@quorate/machine";
-import {
-  type OnSnapshot,
-  planDownloads,
-  promiseOf,
-  readSnapshots,
-  restoreFolders,
-  writeSnapshots,
-} from "@quorate/server/portable";
+import { restoreFolders } from "@quorate/server/portable";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../world/restored-node.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";
+import { openBackup, saveBackup } from "./backup-file.ts";
 import { queriesOfGroup } from "./keyed-program.ts";
 import type { Program } from "./program.ts";
 import { TALLY_MACHINE } from "./tally-machine.ts";
 
-const FILE = "backup";
 const PAUSE_MS_MAX = 4000;
 const TIMEOUT_MS = 2000;
 /** The default of a call. A node that was just removed holds a read for `readWaitMs` before it refuses it. */
@@ -63,18 +56,14 @@ export async function saveAndRestore(world: World, client: SimulatedClient, mayF
     throw error;
   }
   world.coverage.hit(world.areFaultsActive ? "backup saved during faults" : "backup saved after healing");
-  const createDisk = (): MemoryDisk => new MemoryDisk({ runLater: (run) => client.process.clock.endOfTurn(run) });
-  const fileDisk = createDisk();
-  await promiseOf<DiskFile>((done) => fileDisk.create(FILE, bytes.length, () => bytes, done));
-  const read = async (onSnapshot?: OnSnapshot): Promise<readonly SavedSnapshot[]> =>
-    readSnapshots(await promiseOf<DiskFile>((done) => fileDisk.open(FILE, done)), onSnapshot);
+  const read = await openBackup(bytes, client.process.clock);
   const revisions = new Map((await read()).map(({ head }) => [head.group, head.revision]));
   for (const [index, revision] of acknowledged.entries()) {
     const saved = revisions.get(MAIN_GROUP + index) ?? 0;
     const lacks = `has group ${MAIN_GROUP + index} at revision ${saved}, but ${revision} was acknowledged before it began`;
     if (saved < revision) world.report("S1", `the backup of client ${client.id} ${lacks}`);
   }
-  const disk = createDisk();
+  const disk = new MemoryDisk({ runLater: (run) => client.process.clock.endOfTurn(run) });
   const cluster = { cluster: RESTORED_CLUSTER, members: [RESTORED_MEMBER], groupCount: revisions.size - MAIN_GROUP };
   await restoreFolders({ ...cluster, nowMs: RESTORED_AT_MS, diskOf: () => disk, read });
   const opened = new Set<number>();
@@ -89,29 +78,11 @@ export async function saveAndRestore(world: World, client: SimulatedClient, mayF
 
 async function download(client: SimulatedClient, timeoutMs: number): Promise<Uint8Array> {
   const quorate = client.connect();
-  const parts: { readonly position: number; readonly bytes: Uint8Array }[] = [];
-  let content = new Uint8Array(0);
   try {
-    const options = { file: FILE, endpoints: client.endpoints, timeoutMs };
-    await writeSnapshots(
-      {
-        write: (bytes, offset, length, position) => {
-          parts.push({ position, bytes: bytes.slice(offset, offset + length) });
-          return Promise.resolve({ bytesWritten: length });
-        },
-        truncate: (length) => {
-          content = new Uint8Array(length);
-          for (const { position, bytes } of parts)
-            if (position < length) content.set(bytes.subarray(0, length - position), position);
-          return Promise.resolve();
-        },
-      },
-      await planDownloads(quorate, client.process.clock, options),
-    );
+    return await saveBackup(quorate, client.process.clock, client.endpoints, timeoutMs);
   } finally {
     await quorate.close();
   }
-  return content;
 }
 
 /** Compares the restored state of a group with the model, at the revision at which it was saved. */

@@ -1,9 +1,11 @@
 import { INVARIANTS } from "../facts/catalogue.ts";
+import { actors } from "./actors/scenario.ts";
 import { counters } from "./counters/scenario.ts";
+import { leaderless } from "./registers/scenario.ts";
 import type { Scenario } from "./scenario.ts";
 import { sites } from "./sites/scenario.ts";
 
-export const SCENARIOS: readonly Scenario[] = [counters, sites];
+export const SCENARIOS: readonly Scenario[] = [counters, leaderless, actors, sites];
 
 /** Returns the sentence of an invariant of the default run, or of a scenario. */
 export function sentenceOf(invariant: string, scenario?: string): string | undefined {

@@ -25,8 +25,10 @@ export interface RepairResult {
 
 /** A call that has counted a store before it lost its data ends within this time, even on a slow clock. */
 const PAUSE_MS = 1.5 * CALL_MS_MAX;
-const BATCH_KEYS = 500;
-const BATCH_BYTES = 256 * 1024;
+/** Small enough for stores with a low `commandBytesMax`. */
+const BATCH_BYTES = 48 * 1024;
+/** What the conditions of one write take, besides the key. */
+const WRITE_OVERHEAD_BYTES = 256;
 
 /** One run of `repair()`. A store that fails takes no further part. */
 export class Repair {
@@ -167,8 +169,8 @@ function* batchesOf(records: readonly [string, RegisterRecord][]): Generator<[st
   let batch: [string, RegisterRecord][] = [];
   let batchBytes = 0;
   for (const entry of records) {
-    const bytes = entry[0].length + entry[1].bytes.length;
-    if (batch.length === BATCH_KEYS || (batch.length > 0 && batchBytes + bytes > BATCH_BYTES)) {
+    const bytes = WRITE_OVERHEAD_BYTES + 3 * entry[0].length + entry[1].bytes.length;
+    if (batch.length > 0 && batchBytes + bytes > BATCH_BYTES) {
       yield batch;
       [batch, batchBytes] = [[], 0];
     }

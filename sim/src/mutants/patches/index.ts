@@ -70,6 +70,8 @@ import { backupLacksWrites } from "./68-backup-lacks-writes.ts";
 import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
 import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 import { statesNotCompared } from "./71-states-not-compared.ts";
+import { registerBugs } from "./100-registers.ts";
+import { actorBugs } from "./110-actors.ts";
 import { siteBugs } from "./140-sites.ts";
 
 /** Every mutant, by row. */
@@ -146,4 +148,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...stepSkippedEarly,
   ...statesNotCompared,
   ...siteBugs,
+  ...registerBugs,
+  ...actorBugs,
 ];

@@ -1,0 +1,42 @@
+import { type DiskFile, MemoryDisk, type SavedSnapshot } from "@quorate/log";
+import type { Clock } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import { type OnSnapshot, planDownloads, promiseOf, readSnapshots, writeSnapshots } from "@quorate/server/portable";
+
+const FILE = "backup";
+
+/** Reads the snapshots of a backup. */
+export type Backup = (onSnapshot?: OnSnapshot) => Promise<readonly SavedSnapshot[]>;
+
+/** Returns the file that `quorate snapshot save` would write. */
+export async function saveBackup(
+  quorate: Quorate,
+  clock: Clock,
+  endpoints: readonly string[],
+  timeoutMs: number,
+): Promise<Uint8Array> {
+  const parts: { readonly position: number; readonly bytes: Uint8Array }[] = [];
+  let content = new Uint8Array(0);
+  await writeSnapshots(
+    {
+      write: (bytes, offset, length, position) => {
+        parts.push({ position, bytes: bytes.slice(offset, offset + length) });
+        return Promise.resolve({ bytesWritten: length });
+      },
+      truncate: (length) => {
+        content = new Uint8Array(length);
+        for (const { position, bytes } of parts)
+          if (position < length) content.set(bytes.subarray(0, length - position), position);
+        return Promise.resolve();
+      },
+    },
+    await planDownloads(quorate, clock, { file: FILE, endpoints, timeoutMs }),
+  );
+  return content;
+}
+
+export async function openBackup(bytes: Uint8Array, clock: Clock): Promise<Backup> {
+  const disk = new MemoryDisk({ runLater: (run) => clock.endOfTurn(run) });
+  await promiseOf<DiskFile>((done) => disk.create(FILE, bytes.length, () => bytes, done));
+  return async (onSnapshot) => readSnapshots(await promiseOf<DiskFile>((done) => disk.open(FILE, done)), onSnapshot);
+}

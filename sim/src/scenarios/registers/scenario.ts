@@ -1,0 +1,159 @@
+import { register } from "@quorate/check";
+import { QuorateError } from "@quorate/machine";
+import { type Quorums, registers, type Registers } from "@quorate/sdk";
+import type { Backup } from "../../clients/backup-file.ts";
+import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import { clientFaults, nodeFaults } from "../faults.ts";
+import { CallHistory } from "../history.ts";
+import type { Random } from "../random.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
+import { backUp, restore } from "./restore.ts";
+
+const NAME = "r";
+const LOAD_MS = 8_000;
+const KEYS = ["a", "b"];
+const MAJORITIES = { w: 2, r: 2 };
+
+/** A process with one connection for each store. */
+interface User {
+  readonly connections: readonly VirtualClient[];
+  readonly registers: Registers;
+}
+
+/** Three users share registers in three stores, one of which may be restored from an old backup. */
+export const leaderless: Scenario = {
+  name: "registers",
+  invariants: { Y8: "Registers are linearizable if R + W > N, and all stores are equal after repair()." },
+  events: ["call answered", "call with an unknown outcome", "store refilled", "run with R + W ≤ N"],
+  async run(run) {
+    const plan = run.random("plan");
+    const stores = await Promise.all(["x", "y", "z"].map((cluster) => run.startCluster({ cluster, nodes: 1 })));
+    const quorums = plan.pick([MAJORITIES, MAJORITIES, MAJORITIES, { w: 3, r: 1 }, { w: 1, r: 3 }, { w: 1, r: 1 }]);
+    const operator = connect(stores, quorums);
+    // The first backup has no marker, so restoring it is like losing the disk.
+    const victim = plan.pick(stores);
+    const backups = [await backUp(victim)];
+    await operator.registers.repair();
+    backups.push(await backUp(victim));
+    const users = [0, 1, 2].map((number) => placeUser(run, stores, quorums, run.random(`user ${number}`)));
+    const history = new CallHistory();
+    const endMs = run.world.nowMs + LOAD_MS;
+    const loses = quorums.w > 1 && plan.fraction() < 0.7;
+    const nodes = stores.filter((store) => !loses || store !== victim).flatMap((store) => store.nodes);
+    const faults = { ...nodeFaults(nodes), ...clientFaults(users.flatMap(({ connections }) => connections)) };
+    await Promise.all([
+      run.disturb({ ms: LOAD_MS, faults }),
+      loses && loseStore(run, victim, plan.pick(backups), operator, plan.below(LOAD_MS / 2) + 1000),
+      ...users.flatMap((user, number) =>
+        KEYS.map((key) => work(run, history, user, key, run.random(`user ${number} ${key}`), endMs)),
+      ),
+    ]);
+    await repair(run, operator);
+    for (const key of KEYS) {
+      const error = await history.record("read", key, null, () => read(operator, key));
+      if (error !== null) run.fail("K1", `after healing: ${error.message}`);
+    }
+    await requireEqual(run, users, operator);
+    if (quorums.w + quorums.r > stores.length) history.judge(run, "Y8", register);
+    else run.hit("run with R + W ≤ N");
+  },
+};
+
+function connect(stores: readonly VirtualCluster[], quorums: Quorums): User {
+  const connections = stores.map((store) => store.connect());
+  return { connections, registers: registers({ name: NAME, stores: connections, ...quorums }) };
+}
+
+/** Each user has its own distances to the stores, and its own clock. */
+function placeUser(run: ScenarioRun, stores: readonly VirtualCluster[], quorums: Quorums, random: Random): User {
+  const user = connect(stores, quorums);
+  const distances = random.pick([
+    [0, 5, 600],
+    [0, 150, 600],
+    [0, 20, 60],
+  ]);
+  const turn = random.below(3);
+  const direction = random.pick([1, 2]);
+  for (const [index, connection] of user.connections.entries())
+    run.world.delay(connection, stores[index]!.nodes, distances[(turn + direction * index) % 3]!, { isOneWay: true });
+  user.connections[0]!.process.clocks.jumpWallClock(random.pick([0, 50, -5000, 3_600_000]));
+  return user;
+}
+
+async function read(user: User, key: string): Promise<string | null> {
+  return (await user.registers.get(key, { timeoutMs: 3000 }))?.text ?? null;
+}
+
+async function work(
+  run: ScenarioRun,
+  history: CallHistory,
+  user: User,
+  key: string,
+  random: Random,
+  endMs: number,
+): Promise<void> {
+  const writes = random.pick([0.05, 0.5]);
+  for (let count = 0; run.world.nowMs < endMs; count++) {
+    const value = random.fraction() < 0.1 ? null : `${user.connections[0]!.address}.${count}`;
+    const write = async (): Promise<null> => {
+      const options = { timeoutMs: 3000 };
+      await (value === null ? user.registers.delete(key, options) : user.registers.put(key, value, options));
+      return null;
+    };
+    const error = await (random.fraction() < writes
+      ? history.record("write", key, value, write)
+      : history.record("read", key, null, () => read(user, key)));
+    if (error?.outcome !== "not-applied") run.hit(error === null ? "call answered" : "call with an unknown outcome");
+    await run.world.sleep(random.below(300));
+  }
+}
+
+async function loseStore(
+  run: ScenarioRun,
+  store: VirtualCluster,
+  backup: Backup,
+  operator: User,
+  afterMs: number,
+): Promise<void> {
+  await run.world.sleep(afterMs);
+  // Just after a write, when the other stores may not have it yet.
+  const { replica } = store.node(1).assembled;
+  const { appliedTo } = replica!.state();
+  const latestMs = run.world.nowMs + 1000;
+  await run.world.until(() => replica!.state().appliedTo > appliedTo || run.world.nowMs > latestMs);
+  await run.world.sleep(5);
+  await restore(store, backup);
+  await repair(run, operator);
+}
+
+async function repair(run: ScenarioRun, operator: User): Promise<void> {
+  for (;;) {
+    try {
+      if ((await operator.registers.repair()).refilled > 0) run.hit("store refilled");
+      return;
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      await run.world.sleep(500);
+    }
+  }
+}
+
+/** Writes a key to one store alone, which only a repair can spread. */
+async function requireEqual(run: ScenarioRun, users: readonly User[], operator: User): Promise<void> {
+  await Promise.all(users.map((user) => user.registers.flush()));
+  for (const { process } of users.flatMap(({ connections }) => connections)) process.end();
+  const prefix = `quorate/registers/${NAME}/keys/`;
+  const [first, ...others] = operator.connections;
+  await operator.registers.put("alone", "yes", { w: others.length + 1 });
+  for (const { kv } of others) await kv.delete(`${prefix}alone`);
+  await run.world.sleep(1500);
+  await repair(run, operator);
+  const contentOf = async ({ kv }: VirtualClient): Promise<string> =>
+    (await kv.range({ prefix })).entries.map(({ key, text }) => `${key}: ${text}`).join(", ");
+  const expected = await contentOf(first!);
+  for (const other of others) {
+    const content = await contentOf(other);
+    if (content !== expected) run.fail("Y8", `after a repair, one store has ${expected}, and another ${content}`);
+  }
+}
