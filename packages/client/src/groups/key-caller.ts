@@ -38,8 +38,13 @@ export class KeyCaller implements Caller {
     this.#routingKey = routingKeyOfRoom(options.key);
   }
 
-  async call(machine: string, command: Uint8Array, options?: CallOptions): Promise<Reply> {
-    argument.checkArguments("call", CALLER_ARGUMENTS.call, [machine, command, options]);
+  /** Not `async`: passing on a promise would take three more microtasks for each call. */
+  call(machine: string, command: Uint8Array, options?: CallOptions): Promise<Reply> {
+    try {
+      argument.checkArguments("call", CALLER_ARGUMENTS.call, [machine, command, options]);
+    } catch (error) {
+      return Promise.reject(error as Error);
+    }
     return this.#ask(options, (client, _range, remaining) => client.call(machine, command, remaining));
   }
 

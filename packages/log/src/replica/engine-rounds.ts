@@ -47,6 +47,9 @@ export class EngineRounds {
    * turn that reached `turnRoundsMax`.
    */
   #mustRunAgain = true;
+  /** `Composite.dueMs` after `#stateDueSlot`. It asks every machine, and a turn needs it three times. */
+  #stateDueMs = Infinity;
+  #stateDueSlot = -1;
 
   constructor(parts: RoundParts) {
     this.#parts = parts;
@@ -55,6 +58,8 @@ export class EngineRounds {
 
   /** Runs rounds until no work is left, or `turnRoundsMax` is reached. */
   run(nowMs: number): void {
+    // A machine that failed to answer in the last turn may succeed now.
+    this.#stateDueSlot = -1;
     if (!this.#mustRunAgain && !this.#isDue(nowMs)) return;
     const { context } = this.#parts;
     this.#mustRunAgain = false;
@@ -98,7 +103,12 @@ export class EngineRounds {
    */
   #clockStepDueMs(): number {
     const { batcher, applier } = this.#parts;
-    return batcher.openBallot === 0 ? Infinity : applier.composite.dueMs();
+    if (batcher.openBallot === 0) return Infinity;
+    if (this.#stateDueSlot !== applier.appliedTo) {
+      this.#stateDueSlot = applier.appliedTo;
+      this.#stateDueMs = applier.composite.dueMs();
+    }
+    return this.#stateDueMs;
   }
 
   /** Runs one round. Returns whether another round has something to do. */
