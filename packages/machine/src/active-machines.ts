@@ -1,4 +1,7 @@
 import type { SupportedMachine } from "./composite.ts";
+import { RANGES_MACHINE } from "./ranges/commands.ts";
+import type { RangesState } from "./ranges/ranges-state.ts";
+import type { Shardable } from "./ranges/shardable.ts";
 import { readWholeImage } from "./record-image.ts";
 import { noMachine, unusableMachine } from "./refusals.ts";
 import { SESSION_MACHINE, SESSION_SUPPORT } from "./session/command.ts";
@@ -34,6 +37,7 @@ const MACHINE_METHODS = [
 export interface ActiveMachine {
   readonly definition: MachineDefinition<Shape>;
   readonly machine: StateMachine<Shape>;
+  readonly shardable: Shardable<Shape> | null;
   /** The version in force. Only `ActiveMachines` changes it. */
   version: number;
 }
@@ -53,6 +57,11 @@ export class ActiveMachines implements MachineContext {
   /** The machines, in the order in which they handle clock steps and ended sessions. */
   readonly all: ActiveMachine[] = [];
   readonly table: SessionTable;
+  readonly group: number;
+  /** The state of `RANGES_MACHINE`; null if the log does not have it. */
+  ranges: RangesState | null = null;
+  /** Set by the log that these machines belong to. */
+  position: { readonly revision: number } = { revision: 0 };
   /** See `Composite.timeline`. */
   timeline = 0;
   locksFromMs = 0;
@@ -61,7 +70,8 @@ export class ActiveMachines implements MachineContext {
   #lockKeeper: LockKeeper | null = null;
   #positionOwner: PositionOwner | null = null;
 
-  constructor(definitions: readonly MachineDefinition<Shape>[], table: SessionTable) {
+  constructor(definitions: readonly MachineDefinition<Shape>[], table: SessionTable, group: number = 1) {
+    this.group = group;
     this.table = table;
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
     this.supported = [SESSION_SUPPORT, ...definitions.map(supportedBy)];
@@ -173,11 +183,13 @@ export class ActiveMachines implements MachineContext {
   }
 
   #add(definition: MachineDefinition<Shape>, machine: StateMachine<Shape>, version: number): void {
-    const active = { definition, machine, version };
+    const active = { definition, machine, version, shardable: definition.sharding?.shardable(machine) ?? null };
     this.all.push(active);
     this.#byName.set(definition.name, active);
     this.versions.set(definition.name, version);
     if (definition.lockKeeper !== undefined) this.#lockKeeper = definition.lockKeeper(machine);
     if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
+    if (definition.name === RANGES_MACHINE && "join" in machine)
+      this.ranges = (machine.join as (log: this) => RangesState)(this);
   }
 }

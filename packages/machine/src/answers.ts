@@ -17,12 +17,15 @@ export function answerQuery(
   calls: MachineCalls,
 ): Uint8Array {
   const { definition, machine } = active;
-  const { name, codecs, positions } = definition;
+  const { name, codecs, positions, sharding } = definition;
   if (machine.query === undefined) throw refusedRequest(name, "it answers no queries");
   calls.beginQuery(name, "");
   const decoded = decodeRequest(name, () => codecs.query.decode(query));
   calls.beginQuery(name, keyOf(active, decoded));
-  if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
+  const { ranges } = machines;
+  if (ranges !== null && sharding !== undefined && (positions === undefined || !ranges.isPlain))
+    for (const span of sharding.spansOfQuery(decoded)) ranges.requireReadable(name, span);
+  else if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
   return callMachine(name, "query", onFault, () =>
     encodeAnswer(name, codecs.answer, machine.query!(decoded, at), machines.resultBytesMax),
   );
@@ -36,10 +39,13 @@ export function openWatch(
   wake: () => void,
   onFault: OnMachineFault,
 ): Watcher<Uint8Array> {
-  const { name, codecs, positions } = definition;
+  const { name, codecs, positions, sharding } = definition;
   if (machine.watch === undefined) throw refusedRequest(name, "it cannot be watched");
   const decoded = decodeRequest(name, () => codecs.watch.decode(request));
-  if (!machines.owns(positions?.ofWatch(decoded) ?? null)) throw wrongGroup(name);
+  const { ranges } = machines;
+  if (ranges !== null && sharding !== undefined)
+    for (const span of sharding.spansOfWatch(decoded)) ranges.requireOwned(name, span);
+  else if (!machines.owns(positions?.ofWatch(decoded) ?? null)) throw wrongGroup(name);
   const watcher = callMachine(name, "watch", onFault, () => machine.watch!(decoded, wake));
   const encode = (event: unknown): Uint8Array => encodeAnswer(name, codecs.event, event, machines.resultBytesMax);
   return {

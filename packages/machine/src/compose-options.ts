@@ -57,6 +57,8 @@ export interface ComposeOptions {
   readonly auditedOften?: readonly string[];
   /** Learns of each call of a machine. The default is none. */
   readonly tracer?: CallTracer;
+  /** Called within a step, or after a restore, if transactions or moves are unfinished. It must only set a flag. */
+  readonly onUnfinished?: () => void;
 }
 
 /** The options of `compose` that are not about limits, with defaults filled in. */
@@ -64,6 +66,7 @@ export interface ComposeSettings {
   readonly group: number;
   readonly auditedOften: ReadonlySet<string>;
   readonly tracer: CallTracer | null;
+  readonly onUnfinished: () => void;
   readonly onFault: (fault: MachineFault) => void;
   readonly onlyIfPresent: readonly string[];
   /** Returns whether `request` is one of `skippedRequests`. */
@@ -79,6 +82,7 @@ export function composeSettings(options: ComposeOptions): ComposeSettings {
     group,
     auditedOften: new Set(options.auditedOften),
     tracer: options.tracer ?? null,
+    onUnfinished: options.onUnfinished ?? (() => undefined),
     onFault,
     onlyIfPresent,
     isSkipped: ({ session, number }) => skipped.some((each) => each.session === session && each.number === number),

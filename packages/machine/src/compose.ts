@@ -2,7 +2,7 @@ import { ActiveMachines, type ActiveMachine } from "./active-machines.ts";
 import { answerQuery, openWatch } from "./answers.ts";
 import { encodeWithin } from "./bounded-encoding.ts";
 import { type Activation, type BatchCommand, decodeBatch } from "./batch.ts";
-import { decodeCommand, keyOf, keyOfEncoded, openingTtlMs } from "./command-decoding.ts";
+import { decodeCommand, type DecodedCommand, keyOf, keyOfEncoded, openingTtlMs } from "./command-decoding.ts";
 import { type ComposeOptions, type ComposeSettings, composeSettings, type OnMachineFault } from "./compose-options.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
 import type { Composite, FrozenMachine, Settlement, SupportedMachine } from "./composite.ts";
@@ -14,6 +14,12 @@ import { OldLog } from "./first-release/log.ts";
 import { nextLogTimeMs } from "./log-time.ts";
 import { type BatchPlace, CallFailure, type MachineCall, MachineCalls, skippedCall } from "./machine-calls.ts";
 import { namedLimits } from "./named-limits.ts";
+import { RESERVED_WORDS } from "./ranges/aborts.ts";
+import { RANGES_MACHINE, type RangesCommand } from "./ranges/commands.ts";
+import type { RangesState } from "./ranges/ranges-state.ts";
+import { RangesStep } from "./ranges/ranges-steps.ts";
+import type { StepHost } from "./ranges/staging.ts";
+import { findRefusal } from "./refuse.ts";
 import { listSessions } from "./session/query.ts";
 import { applySessionCommand } from "./session/apply-command.ts";
 import { ADVANCES_FOR_COMMANDS_SINCE, SESSION_MACHINE, sessionResults } from "./session/command.ts";
@@ -31,6 +37,8 @@ const NOWHERE: BatchPlace = { slot: 0, skipped: [] };
 const SKIPPED = "the command was skipped";
 /** The first log version in which `StateMachine.upgrade` gets its input. Older programs ignore it. */
 const UPGRADE_INPUT_SINCE = 3;
+/** The first log version that knows `refuse`. Before, it is an exception like any other. */
+const REFUSES_SINCE = 3;
 const utf8Encoder = new TextEncoder();
 
 type OnReply = (request: RequestId, settlement: Settlement) => void;
@@ -58,7 +66,11 @@ type OnReply = (request: RequestId, settlement: Settlement) => void;
  */
 export function compose(definitions: readonly MachineDefinition<Shape>[], options: ComposeOptions = {}): Composite {
   checkDefinitions(definitions);
-  const machines = new ActiveMachines(definitions, new SessionTable(sessionLimits(options.limits ?? {})));
+  const machines = new ActiveMachines(
+    definitions,
+    new SessionTable(sessionLimits(options.limits ?? {})),
+    options.group,
+  );
   machines.checkInitialStates();
   const position: LogPosition = { revision: 0, logTimeMs: 0, digest: 0 };
   return new ComposedMachine(definitions, composeSettings(options), machines, position);
@@ -77,6 +89,9 @@ class ComposedMachine implements Composite {
   readonly #calls: MachineCalls;
   /** Has the state until the first activations, if the first release began the log. */
   #oldLog: OldLog | null = null;
+  /** The command of `RANGES_MACHINE` that runs now, or has failed. */
+  #rangesStep: RangesStep | null = null;
+  #stepHost: StepHost | null = null;
   /** The `At` that is passed to the machines. One object is reused, to save allocations. */
   readonly #at = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
@@ -95,6 +110,9 @@ class ComposedMachine implements Composite {
     this.revision = position.revision;
     this.logTimeMs = position.logTimeMs;
     this.digest = position.digest;
+    machines.position = this;
+    machines.ranges?.noteRestored(position.revision);
+    if (machines.ranges !== null) this.#noteUnfinished(machines.ranges);
     if (machines.all.some(({ definition }) => settings.auditedOften.has(definition.name))) this.auditedChanges = 1;
   }
 
@@ -138,9 +156,11 @@ class ComposedMachine implements Composite {
     }
   }
 
-  query(machine: string, query: Uint8Array): Uint8Array {
+  query(machine: string, query: Uint8Array, waitsUpTo: number = 0): Uint8Array {
     if (machine === SESSION_MACHINE) return decodeRequest(machine, () => listSessions(this.#table, query));
     const active = this.#activeMachines.get(machine);
+    const { ranges } = this.#activeMachines;
+    if (ranges !== null) ranges.readWaitsUpTo = waitsUpTo;
     try {
       return answerQuery(this.#activeMachines, active, query, this.#currentAt(0, active), this.#noteFault, this.#calls);
     } finally {
@@ -222,7 +242,7 @@ class ComposedMachine implements Composite {
   restore(): Restore<Composite> {
     const definitions = this.#definitions;
     const settings = this.#settings;
-    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits));
+    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
     const oldLog = this.#createOldLog(machines.table);
     return compositeRestore(machines, oldLog, (position) => {
       const restored = new ComposedMachine(definitions, settings, machines, position);
@@ -268,7 +288,8 @@ class ComposedMachine implements Composite {
   }
 
   #skipCommand(call: MachineCall, request: RequestId): Settlement {
-    const settlement = this.#settleSkipped(call, request);
+    const settlement = this.#rangesStep?.settleSkipped(call) ?? this.#settleSkipped(call, request);
+    this.#rangesStep = null;
     this.#table.storeSettlement(this.#table.getForUpdate(request.session)!, request.number, settlement);
     return settlement;
   }
@@ -490,7 +511,11 @@ class ComposedMachine implements Composite {
     }
     if ("reason" in decoded)
       return { ...this.#refusedSettlement("BAD_COMMAND", "the machine does not understand the command"), ...decoded };
-    if (!this.#activeMachines.owns(decoded.position)) return this.#refusedSettlement("WRONG_GROUP");
+    const { ranges } = this.#activeMachines;
+    if (ranges !== null && name === RANGES_MACHINE)
+      return this.#applyToRanges(ranges, request, decoded.command as RangesCommand);
+    const refusal = this.#findKeyRefusal(active, decoded, request);
+    if (refusal !== null) return refusal;
     this.#advanceFor(active, decoded.command);
     this.revision++;
     if (!this.#begin(name, "apply", keyOf(active, decoded.command), request))
@@ -500,9 +525,54 @@ class ComposedMachine implements Composite {
     try {
       result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(request.session, active)));
     } catch (error) {
+      const reason = this.#activeMachines.logVersion < REFUSES_SINCE ? null : findRefusal(error);
+      if (reason !== null) return this.#refusedSettlement("REFUSED", reason);
       return this.#settleFault(calls.current, request, error, "the machine failed at the command");
     }
     return this.#settleResult(active, request, result);
+  }
+
+  /** Refuses a command for keys that another group owns, or that are reserved. */
+  #findKeyRefusal(
+    { definition }: ActiveMachine,
+    { command, position }: DecodedCommand,
+    request: RequestId,
+  ): Settlement | null {
+    const { ranges } = this.#activeMachines;
+    const { name, sharding } = definition;
+    if (ranges === null || sharding === undefined || (position !== null && ranges.isPlain))
+      return this.#activeMachines.owns(position) ? null : this.#refusedSettlement("WRONG_GROUP");
+    const verdict = ranges.admit(name, sharding.spansOfCommand(command), request.session, this.logTimeMs);
+    if (verdict === "admitted") return null;
+    return verdict === "moved"
+      ? this.#refusedSettlement("WRONG_GROUP")
+      : this.#refusedSettlement("OVERLOADED", RESERVED_WORDS);
+  }
+
+  #applyToRanges(ranges: RangesState, request: RequestId, command: RangesCommand): Settlement {
+    if (this.#settings.isSkipped(request)) return this.#settleSkipped(this.#calls.current, request);
+    this.#rangesStep = new RangesStep((this.#stepHost ??= this.#createStepHost()), ranges, request);
+    const settlement = this.#rangesStep.apply(command);
+    this.#rangesStep = null;
+    this.#noteUnfinished(ranges);
+    return settlement;
+  }
+
+  #noteUnfinished({ intents, outcomes }: RangesState): void {
+    if (intents.size + outcomes.size > 0) this.#settings.onUnfinished();
+  }
+
+  #createStepHost(): StepHost {
+    return {
+      position: this,
+      machines: this.#activeMachines,
+      calls: this.#calls,
+      at: (active) => this.#currentAt(0, active),
+      begin: (machine, during, key, request) => this.#begin(machine, during, key, request),
+      noteChange: (machine) => void (this.#settings.auditedOften.has(machine) && this.auditedChanges++),
+      advanceFor: (active, command) => this.#advanceFor(active, command),
+      reportFault: (call, request, error) => void this.#settleFault(call, request, error, ""),
+    };
   }
 
   /**

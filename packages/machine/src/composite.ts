@@ -68,8 +68,10 @@ export interface Composite {
    * @throws QuorateError `NOT_FORMED` if the log has no machines yet, `UNKNOWN_MACHINE` if it does
    * not have this machine, `BAD_COMMAND` if the machine cannot answer the query, or `TOO_LARGE` if
    * the answer has more than `SessionLimits.resultBytesMax` bytes.
+   * @param waitsUpTo - if the keys are reserved, the query throws `OVERLOADED`. A read of one key ignores
+   * transactions that have reserved it after this revision. With the default of 0, no query waits.
    */
-  query(machine: string, query: Uint8Array): Uint8Array;
+  query(machine: string, query: Uint8Array, waitsUpTo?: number): Uint8Array;
   /**
    * Starts a watch on `machine`. The machine calls `wake` when there may be new events. It may do
    * so in the middle of a step, so `wake` must only set a flag.

@@ -82,9 +82,9 @@ export type { FrozenMachine } from "./composite.ts";
 export type { KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition.ts";
 export type { KeyMemory } from "./keyed/key-memory.ts";
 export type { BatchPlace, CallTracer, MachineCall } from "./machine-calls.ts";
-export type { EnterKey, PostponeFailure } from "./state-machine.ts";
+export type { EnterKey, PostponeFailure, Sharding } from "./state-machine.ts";
 export type { Span } from "@quorate/ranges";
-export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable, Sharding } from "./ranges/shardable.ts";
+export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable } from "./ranges/shardable.ts";
 export {
   PARTICIPANT,
   type Participant,
@@ -93,6 +93,20 @@ export {
   type Transactional,
   type TransactionScope,
 } from "./ranges/participant.ts";
+export type { KeyedOptions, KeyedPageQuery, KeyedPeekQuery } from "./keyed/definition.ts";
+export type {
+  Abort,
+  AbortCause,
+  Attempt,
+  Claimant,
+  MachineSpan,
+  Part,
+  PartResult,
+  RangesCommand,
+  RangesResult,
+  Vote,
+} from "./ranges/commands.ts";
+export type { KeptOutcome, MachineSize, OpenIntent, Place, RangesQuery, RangesReport } from "./ranges/queries.ts";
 export { refuse } from "./refuse.ts";
 
 export type { TimelineStart } from "./timeline.ts";

@@ -98,3 +98,4 @@ export {
 } from "./ranges/queries.ts";
 export { clipReason, reasonInMessage } from "./refuse.ts";
 export { encodeTimelineBatch } from "./timeline.ts";
+export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./ranges/aborts.ts";

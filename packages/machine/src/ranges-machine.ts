@@ -1,25 +1,39 @@
-import { type PositionRange, POSITIONS } from "@quorate/ranges";
-import { type Check, checkInt, checkList, checkNull, checkTuple } from "./check.ts";
-import type { Codec } from "./codec.ts";
-import { corruptImage, recordImage, recordRestore } from "./record-image.ts";
-import type { Image, MachineDefinition, StateMachine } from "./state-machine.ts";
+import type { PositionRange } from "@quorate/ranges";
+import type { ActiveMachines } from "./active-machines.ts";
+import { type Check, checkNull } from "./check.ts";
+import { decodeCommand } from "./command-decoding.ts";
+import {
+  ATTEMPTS_SINCE,
+  type Part,
+  RANGES_MACHINE,
+  type RangesCommand,
+  rangesCommands,
+  type RangesResult,
+  rangesResults,
+} from "./ranges/commands.ts";
+import {
+  type OwnedPositions,
+  rangesAnswers,
+  rangesQueries,
+  type RangesQuery,
+  type RangesReport,
+} from "./ranges/queries.ts";
+import { rangesImage, restoreRanges } from "./ranges/ranges-image.ts";
+import { RangesState } from "./ranges/ranges-state.ts";
+import { report } from "./ranges/reports.ts";
+import type { At, Image, MachineDefinition, StateMachine } from "./state-machine.ts";
 import { tupleCodec } from "./tuple-codec.ts";
+import { machineNameOf } from "./versions.ts";
 
-/**
- * The name of the machine that `rangesMachine` defines. Applications may have machines of their
- * own, so it must not be a short name.
- */
-export const RANGES_MACHINE = "quorate.ranges";
+export { RANGES_MACHINE } from "./ranges/commands.ts";
+export type { OwnedPositions } from "./ranges/queries.ts";
 
-/** Ranges of positions in ascending order. `end` does not belong to the range. */
-export type OwnedPositions = readonly (readonly [from: number, end: number])[];
-
-/** The message types of `rangesMachine`. Its only query returns the positions that the log owns. */
+/** The message types of `rangesMachine`. */
 export interface RangesShape {
-  command: never;
-  result: null;
-  query: null;
-  answer: OwnedPositions;
+  command: RangesCommand;
+  result: RangesResult;
+  query: RangesQuery;
+  answer: OwnedPositions | RangesReport;
   watch: never;
   event: null;
 }
@@ -27,16 +41,14 @@ export interface RangesShape {
 const refuseAll: Check<never> = () => {
   throw new TypeError(`machine "${RANGES_MACHINE}" accepts no such message`);
 };
-const ownedPositions: Codec<OwnedPositions> = tupleCodec(
-  checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS),
-);
 
 /**
  * Defines the machine that stores which keys a group owns. The log then refuses requests for all
  * other keys. Otherwise, a client with an outdated map could create a second copy of a key in
  * another group.
  *
- * The positions are stored in the log when its first leader adds this machine. They never change.
+ * - 1: The positions never change.
+ * - 2: Transactions and moves (docs/protocol-transactions.md).
  *
  * @param owned - the positions of a new log. An existing log ignores this argument.
  */
@@ -44,53 +56,90 @@ export function rangesMachine(owned: readonly PositionRange[]): MachineDefinitio
   const initial = owned.map(({ from, end }) => [from, end] as const);
   return {
     name: RANGES_MACHINE,
-    version: 1,
+    version: ATTEMPTS_SINCE,
+    versionMin: 1,
+    versionFor: () => ATTEMPTS_SINCE,
     codecs: {
-      command: tupleCodec(refuseAll),
-      result: tupleCodec(checkNull),
-      query: tupleCodec(checkNull),
-      answer: ownedPositions,
+      command: rangesCommands,
+      result: rangesResults,
+      query: rangesQueries,
+      answer: rangesAnswers,
       watch: tupleCodec(refuseAll),
       event: tupleCodec(checkNull),
     },
-    create: () => new RangesMachine(initial),
-    restore: () => {
-      let restored: OwnedPositions | null = null;
-      return recordRestore(
-        (record) => {
-          restored = ownedPositions.decode(record);
-        },
-        () => {
-          if (restored === null) throw corruptImage("it does not say which positions the log owns");
-          return new RangesMachine(restored);
-        },
-      );
-    },
+    create: () => new RangesMachine(new RangesState(initial), ATTEMPTS_SINCE),
+    restore: (_context, version) => restoreRanges(version, (state) => new RangesMachine(state, version)),
     // `create` and `restore` return no other machine.
     positionOwner: (machine) => machine as RangesMachine,
   };
 }
 
+/** Its commands call other machines, so the log applies them by `RangesStep`, not by `apply`. */
 class RangesMachine implements StateMachine<RangesShape> {
+  readonly #state: RangesState;
+  #machines: ActiveMachines | null = null;
   readonly #owned: OwnedPositions;
+  #version: number;
 
-  constructor(owned: OwnedPositions) {
-    this.#owned = owned;
+  constructor(state: RangesState, version: number) {
+    this.#state = state;
+    this.#owned = state.ownership.initial;
+    this.#version = version;
+  }
+
+  /** Called when the machine becomes part of a log. */
+  join(machines: ActiveMachines): RangesState {
+    this.#machines = machines;
+    return this.#state;
   }
 
   ownsPosition(position: number): boolean {
     return this.#owned.some(([from, end]) => from <= position && position < end);
   }
 
-  apply(command: never): null {
+  apply(command: RangesCommand): RangesResult {
     return refuseAll(command);
   }
 
-  query(): OwnedPositions {
-    return this.#owned;
+  /** Whatever finishes an attempt must get through, or its keys would stay reserved. */
+  needsMemory(command: RangesCommand, at: At): boolean {
+    if (command.kind === "upload" || command.kind === "import") return true;
+    if (command.kind !== "reserve" && (command.kind !== "decide" || command.abort !== null)) return false;
+    return command.parts.some((part) => this.#partNeedsMemory(part, at));
+  }
+
+  dueMs(): number {
+    return this.#state.dueMs();
+  }
+
+  advance({ logTimeMs }: At): void {
+    this.#state.expire(logTimeMs);
+  }
+
+  upgrade({ version }: At): void {
+    this.#version = version;
+  }
+
+  query(query: RangesQuery, at: At): OwnedPositions | RangesReport {
+    return query === null ? this.#owned : report(this.#state, this.#machines!, query, at);
   }
 
   image(): Image {
-    return recordImage([ownedPositions.encode(this.#owned)].values());
+    return rangesImage(this.#state, this.#version, this.#machines?.position.revision ?? 0);
+  }
+
+  #partNeedsMemory(part: Part, at: At): boolean {
+    if (part.kind === "read") return false;
+    const machines = this.#machines!;
+    const active = machines.find(machineNameOf(part.address));
+    if (active === undefined || active.shardable === null) return false;
+    try {
+      const decoded = decodeCommand(active, part.command, machines.logVersion);
+      if ("reason" in decoded) return false;
+      return active.machine.needsMemory?.(decoded.command, { ...at, session: 0, version: active.version }) ?? true;
+    } catch {
+      // After the earlier parts, this one may succeed and grow.
+      return true;
+    }
   }
 }

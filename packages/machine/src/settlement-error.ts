@@ -1,5 +1,6 @@
 import type { Settlement } from "./composite.ts";
 import { codeEntry, nameRequest, type Outcome, QuorateError, type RequestId } from "./errors.ts";
+import { REFUSAL_MARK } from "./refuse.ts";
 
 /**
  * Returns the error that the caller gets for `settlement`, or null if the settlement is a result.
@@ -16,7 +17,8 @@ export function settlementError(request: RequestId, settlement: Settlement): Quo
   if (error === "") return null;
   const { meaning, action } = codeEntry(error);
   const what = new TextDecoder().decode(bytes);
-  const words = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
+  const advice = reason === undefined ? `${what === "" ? meaning : `${what}.`} To do: ${action}` : `${what}: ${reason}`;
+  const words = error === "REFUSED" ? REFUSAL_MARK + what + (reason ?? "") : advice;
   return new QuorateError(
     error,
     outcomeOf(request, settlement),

@@ -1,41 +1,9 @@
+import type { Span } from "@quorate/ranges";
 import type { Codec } from "./codec.ts";
-import type { OwnedRanges, Sharding } from "./ranges/shardable.ts";
+import type { Access, OwnedRanges, Shardable } from "./ranges/shardable.ts";
+import type { At, Shape } from "./shape.ts";
 
-/** The six message types of a state machine. */
-export interface Shape {
-  command: unknown;
-  result: unknown;
-  query: unknown;
-  answer: unknown;
-  watch: unknown;
-  event: unknown;
-}
-
-/**
- * Describes the present step: one change of the replicated state, for instance by a command. The
- * object is reused between calls: copy the fields that you keep.
- */
-export interface At {
-  /**
-   * Revision of this step. All machines of the log share one counter, and no revision is reused.
-   */
-  readonly revision: number;
-  /**
-   * Log time in milliseconds. It never goes back. Quorate assumes that it runs at most 2 % faster
-   * than real time (`DRIFT_DEFAULT`).
-   */
-  readonly logTimeMs: number;
-  /** The session that sent the command; 0 if the step has no session, for instance in `advance` or a transaction. */
-  readonly session: number;
-  /**
-   * The version of the machine that is in force at this step. It decides what the step does,
-   * whichever release runs on this node. The log switches to a newer version once all voters
-   * support it, and never goes back.
-   */
-  readonly version: number;
-  /** Set only in `sessionEnded` of a room that has moved away from the group of the session. */
-  readonly isMove?: boolean;
-}
+export type { At, Shape } from "./shape.ts";
 
 /**
  * A deterministic state machine. Its methods are synchronous and depend only on its state and their
@@ -240,6 +208,19 @@ export interface MessagePositions<S extends Shape> {
   ofCommand(command: S["command"]): number | null;
   ofQuery(query: S["query"]): number | null;
   ofWatch(request: S["watch"]): number | null;
+}
+
+/** Lets the keys of a machine take part in transactions, and move between groups. */
+export interface Sharding<S extends Shape> {
+  /** The log refuses the command unless it owns these spans, and none is reserved. */
+  spansOfCommand(command: S["command"]): readonly Access[];
+  /** The query waits while one of these is reserved. A query for a page names none, and uses `OwnedRanges`. */
+  spansOfQuery(query: S["query"]): readonly Span[];
+  /** The log must own these spans when the watch opens. */
+  spansOfWatch(request: S["watch"]): readonly Span[];
+  /** Whether a move may end the sessions of its keys. */
+  readonly endsSessionsOnMove?: boolean;
+  shardable(machine: StateMachine<S>): Shardable<S>;
 }
 
 /**

@@ -1,4 +1,12 @@
-import { type Composite, IdMap, QuorateError, type ReadLevel, reasonOf, type Reply } from "@quorate/machine";
+import {
+  type Composite,
+  IdMap,
+  KEY_RESERVED,
+  QuorateError,
+  type ReadLevel,
+  reasonOf,
+  type Reply,
+} from "@quorate/machine";
 import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../errors.ts";
@@ -12,6 +20,8 @@ interface PendingRead {
   readonly query: Uint8Array;
   readonly done: Done<Reply>;
   readonly arrivedMs: number;
+  /** See `Composite.query`. */
+  waitsUpTo: number;
 }
 
 /**
@@ -65,6 +75,9 @@ export class Reads {
   #newLeaseReads: PendingRead[] = [];
   #staleReads: PendingRead[] = [];
   #sessionReads: PendingRead[] = [];
+  /** Reads of reserved keys, and the revision at which they were last tried. */
+  #blockedReads: PendingRead[] = [];
+  #blockedRevision = 0;
   readonly #requestedRounds = new IdMap<ReadRound>();
   #confirmedRounds: ConfirmedRound[] = [];
   #count = 0;
@@ -94,7 +107,14 @@ export class Reads {
     if (this.#count >= limits.readsMax)
       return callbacks.refuse(done, overloaded(group, "readsMax", limits.readsMax, null));
     this.#count += 1;
-    const read: PendingRead = { minRevision, machine, query, done, arrivedMs: nowMs };
+    const read: PendingRead = {
+      minRevision,
+      machine,
+      query,
+      done,
+      arrivedMs: nowMs,
+      waitsUpTo: level === "stale" ? 0 : Infinity,
+    };
     switch (level) {
       case "linearizable":
         this.#newLinearizableReads.push(read);
@@ -137,6 +157,7 @@ export class Reads {
   answerReady(nowMs: number): void {
     if (this.#count === 0) return;
     this.#answeredBytes = 0;
+    if (this.#blockedReads.length > 0) this.#retryBlockedReads(nowMs);
     const staleReads = this.#staleReads;
     this.#staleReads = [];
     for (const read of staleReads) this.#reply(read);
@@ -156,6 +177,7 @@ export class Reads {
       ...this.#newLeaseReads,
       ...this.#staleReads,
       ...this.#sessionReads,
+      ...this.#blockedReads.splice(0),
       ...this.#requestedRounds.values().flatMap((round) => round.reads),
       ...this.#confirmedRounds.flatMap((round) => round.reads),
     ];
@@ -221,6 +243,17 @@ export class Reads {
     return this.#staleReads.length > 0;
   }
 
+  #retryBlockedReads(nowMs: number): void {
+    const { revision } = this.#context.composite();
+    const hasChanged = revision !== this.#blockedRevision;
+    this.#blockedRevision = revision;
+    for (const read of this.#blockedReads.splice(0)) {
+      if (nowMs - read.arrivedMs >= this.#context.limits.readWaitMs) this.#refuse(read, KEY_RESERVED);
+      else if (hasChanged) this.#reply(read);
+      else this.#blockedReads.push(read);
+    }
+  }
+
   #answerSessionReads(nowMs: number): void {
     if (this.#sessionReads.length === 0) return;
     const { group, limits } = this.#context;
@@ -244,9 +277,11 @@ export class Reads {
     const composite = this.#context.composite();
     let bytes: Uint8Array;
     try {
-      bytes = composite.query(read.machine, read.query);
+      bytes = composite.query(read.machine, read.query, read.waitsUpTo);
     } catch (thrown) {
-      return this.#refuse(read, queryError(read.machine, thrown));
+      if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
+      read.waitsUpTo = Math.min(read.waitsUpTo, composite.revision);
+      return void this.#blockedReads.push(read);
     }
     this.#count -= 1;
     this.#answeredBytes += bytes.length;

@@ -138,7 +138,7 @@ export class OldLog implements MachineContext {
     imageVersion: number,
   ): void {
     const version = Math.max(imageVersion, definition.versionMin ?? definition.version);
-    this.all.push({ definition, old, machine, version, isProven: imageVersion > 0 });
+    this.all.push({ definition, shardable: null, old, machine, version, isProven: imageVersion > 0 });
   }
 
   #find(name: string): Part | undefined {

@@ -26,6 +26,24 @@ export interface KeyedListQuery {
   readonly limit: number;
 }
 
+/** Like {@link KeyedAskQuery}, for `transact`. The answer also says whether the key is stored. */
+export interface KeyedPeekQuery<Query> {
+  readonly kind: "peek";
+  readonly key: string;
+  readonly query: Query;
+}
+
+/** Like {@link KeyedListQuery}, but the group must own `positions`, and lists only their keys. */
+export interface KeyedPageQuery<Query> {
+  readonly kind: "page";
+  readonly positions: readonly (readonly [from: number, end: number])[];
+  readonly prefix: string;
+  readonly after: string;
+  readonly limit: number;
+  /** What the page has for each key: nothing more, its state, or the answer to a query. */
+  readonly content: "keys" | "states" | { readonly query: Query };
+}
+
 /** Asks how many keys each version has, and for one page of the keys that are not in the version in force. */
 export interface KeyedOutdatedQuery {
   readonly kind: "outdated";
@@ -57,14 +75,32 @@ export const CONVERTS_SINCE = 3;
 export interface KeyedShape<State, Command, Result, Query, Answer> {
   command: readonly [key: string, command: Command];
   result: Result;
-  query: KeyedAskQuery<Query> | KeyedListQuery | KeyedOutdatedQuery;
+  query: KeyedAskQuery<Query> | KeyedListQuery | KeyedOutdatedQuery | KeyedPeekQuery<Query> | KeyedPageQuery<Query>;
   answer:
     | { readonly kind: "ask"; readonly answer: Answer }
     | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean }
-    | KeyedOutdatedAnswer;
+    | KeyedOutdatedAnswer
+    | { readonly kind: "peek"; readonly answer: Answer; readonly isStored: boolean }
+    /** `next` is the `after` of the next page; null if this is the last one. A page may be empty. */
+    | {
+        readonly kind: "page";
+        readonly keys: readonly string[];
+        readonly values: readonly (State | Answer)[];
+        readonly next: string | null;
+      };
   /** The key to watch. */
   watch: string;
   event: State;
+}
+
+/** Options of `keyed`. */
+export interface KeyedOptions {
+  /**
+   * Whether a room may move to another group while clients that have called it are alive. Its
+   * `sessionEnded` is then called for each of them, with `at.isMove` set, and they must join again. By
+   * default, such a room stays where it is. Without `sessionEnded`, rooms can always move.
+   */
+  readonly endsSessionsOnMove?: boolean;
 }
 
 /** Many small state machines of one kind, one for each key. Made by `keyed`. */

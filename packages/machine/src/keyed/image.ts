@@ -1,4 +1,4 @@
-import { checkInt, checkList, checkText, checkTuple } from "../check.ts";
+import { checkInt, checkList, checkText, checkTuple, expectList } from "../check.ts";
 import { concatenate } from "../concatenate.ts";
 import { corruptImage, recordImage, recordViewRestore } from "../record-image.ts";
 import { decodeDueMs, encodeDueMs } from "../reducer/timed-reducer.ts";
@@ -7,6 +7,7 @@ import { cbor, encodePreparedAsView } from "../value/cbor.ts";
 import { prepareValue } from "../value/prepare.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import { type FrozenKeyStates, type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
+import { checkClockOffset, checkEnded, createExtrasPool } from "./room-extras.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /**
@@ -17,15 +18,23 @@ import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
  * - for each key, in key order: its head, then its state
  */
 
-/** The key, the version of its state, the log time at which its timer fires, and its sessions. */
-const keyHeadCodec = cbor(
-  checkTuple(
-    checkText(KEY_LENGTH_MAX),
-    checkInt(1, Number.MAX_SAFE_INTEGER),
-    decodeDueMs,
-    checkList(checkInt(1, Number.MAX_SAFE_INTEGER), Infinity),
-  ),
+/**
+ * The key, the version of its state, the time at which its timer fires, and its sessions. From log
+ * version 3 on, its revision may follow, and then its clock offset and its ended sessions.
+ */
+const checkKeyHead = checkTuple(
+  checkText(KEY_LENGTH_MAX),
+  checkInt(1, Number.MAX_SAFE_INTEGER),
+  decodeDueMs,
+  checkList(checkInt(1, Number.MAX_SAFE_INTEGER), Infinity),
+  checkInt(0, Number.MAX_SAFE_INTEGER),
+  checkClockOffset,
+  checkEnded,
 );
+const keyHeadCodec = cbor((value) => {
+  const [key, version, dueMs, sessions, revision = 0, offsetMs = null, ended = []] = expectList(value, 7);
+  return checkKeyHead([key, version, dueMs, sessions, revision, offsetMs, ended]);
+});
 const checkCount = checkInt(0, Number.MAX_SAFE_INTEGER);
 const checkHead = checkTuple(checkCount, checkUpgradeProofs);
 const headCodec = cbor((value) => checkHead(typeof value === "number" ? [value, []] : value));
@@ -69,9 +78,12 @@ export function keyedParts<State>(states: FrozenKeyStates<State>): IterableItera
   return parts;
 }
 
-function encodeKeyHead<State>({ key, version, dueMs, sessions }: StoredKey<State>): Uint8Array {
+function encodeKeyHead<State>({ key, version, dueMs, sessions, revision, extras }: StoredKey<State>): Uint8Array {
   // `prepareValue` is slow for arrays. Only the due time needs it, because cbor-x writes −0 as 0.
-  return encodePreparedAsView([key, version, dueMs === 0 ? prepareValue(dueMs) : encodeDueMs(dueMs), sessions]);
+  const head = [key, version, dueMs === 0 ? prepareValue(dueMs) : encodeDueMs(dueMs), sessions];
+  if (extras.clockOffsetMs !== null || extras.ended.length > 0) head.push(revision, extras.clockOffsetMs, extras.ended);
+  else if (revision > 0) head.push(revision);
+  return encodePreparedAsView(head);
 }
 
 /** Returns a reader that adds the keys of an image to `states`, and at the end calls `make`. */
@@ -81,15 +93,26 @@ export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head
   let initial: Uint8Array | null = null;
   let keyHead: ReturnType<typeof keyHeadCodec.decode> | null = null;
   let lastKey = "";
+  const extrasOf = createExtrasPool();
   return recordViewRestore(
     (bytes) => {
       if (keysLeft < 0) [keysLeft, proofs] = headCodec.decode(bytes);
       else if (initial === null) initial = bytes.slice();
       else if (keyHead === null) keyHead = keyHeadCodec.decode(bytes);
       else {
-        const [key, version, dueMs, sessions] = keyHead;
+        const [key, version, dueMs, sessions, revision, offsetMs, ended] = keyHead;
         if (key <= lastKey || keysLeft === 0) throw corruptImage("its keys are out of order, or more than it says");
-        states.restore(key, { version, dueMs, sessions: sessions.length === 0 ? NO_SESSIONS : sessions }, bytes);
+        states.restore(
+          key,
+          {
+            version,
+            dueMs,
+            sessions: sessions.length === 0 ? NO_SESSIONS : sessions,
+            revision,
+            extras: extrasOf(offsetMs, ended),
+          },
+          bytes,
+        );
         keyHead = null;
         lastKey = key;
         keysLeft -= 1;

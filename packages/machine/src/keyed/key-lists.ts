@@ -1,3 +1,6 @@
+import { POSITIONS } from "@quorate/ranges";
+import type { OwnedRanges } from "../ranges/shardable.ts";
+import { readPage } from "./key-pages.ts";
 import type { KeyedListQuery, KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
 import { countKeysBelow } from "./upgrade-proofs.ts";
@@ -6,16 +9,26 @@ import { countKeysBelow } from "./upgrade-proofs.ts";
 const SCANNED_KEYS_MAX = 20_000;
 const OUTDATED_BYTES_MAX = 256 << 10;
 
+/** Answers the clients of releases that know no moves. For them, an empty page is the last one. */
 export function listKeys<State>(
+  machine: string,
   states: KeyStates<State>,
+  ranges: OwnedRanges | null,
   { after, limit }: KeyedListQuery,
 ): { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean } {
-  const keys: string[] = [];
-  for (const { key } of states.after(after)) {
-    if (keys.length === limit) return { kind: "list", keys, more: true };
-    keys.push(key);
+  const positions = ranges?.unmovedPositions(machine) ?? [[0, POSITIONS] as const];
+  for (let cursor = after; ;) {
+    const { rooms, next } = readPage(machine, states, ranges, {
+      positions,
+      prefix: "",
+      after: cursor,
+      limit,
+      content: "keys",
+    });
+    if (rooms.length > 0 || next === null)
+      return { kind: "list", keys: rooms.map(({ key }) => key), more: next !== null };
+    cursor = next;
   }
-  return { kind: "list", keys, more: false };
 }
 
 export function listOutdatedKeys<State>(

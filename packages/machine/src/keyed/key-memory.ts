@@ -23,6 +23,7 @@ export interface KeyMemory {
 /** What one replica has. */
 export interface KeyUsage {
   bytes: number;
+  decodedWeight: number;
   oversizedKeys: number;
 }
 
@@ -30,6 +31,7 @@ export interface KeyUsage {
 export interface BusyKey {
   /** See `StateCodec.weigh`. */
   weight: number;
+  readonly usage: KeyUsage;
   usedSecond: number;
   /** Cleared when the search for a key to encode passes by. */
   isRecent: boolean;
@@ -67,7 +69,7 @@ export class BusyKeys implements KeyMemory {
 
   /** Returns counters that are part of the sums while `owner` exists. */
   createUsage(owner: object): KeyUsage {
-    const usage = { bytes: 0, oversizedKeys: 0 };
+    const usage = { bytes: 0, decodedWeight: 0, oversizedKeys: 0 };
     this.#usages.add(usage);
     this.#collected.register(owner, usage);
     return usage;
@@ -80,16 +82,21 @@ export class BusyKeys implements KeyMemory {
 
   add(key: BusyKey): void {
     this.#keys.add(key);
-    this.#weight += key.weight;
+    this.#addWeight(key, key.weight);
   }
 
   reweigh(key: BusyKey, weight: number): void {
-    this.#weight += weight - key.weight;
+    this.#addWeight(key, weight - key.weight);
     key.weight = weight;
   }
 
   remove(key: BusyKey): void {
-    if (this.#keys.delete(key)) this.#weight -= key.weight;
+    if (this.#keys.delete(key)) this.#addWeight(key, -key.weight);
+  }
+
+  #addWeight({ usage }: BusyKey, weight: number): void {
+    this.#weight += weight;
+    usage.decodedWeight += weight;
   }
 
   /** Encodes some keys other than `spared` if too many are decoded. */

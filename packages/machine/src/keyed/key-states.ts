@@ -1,12 +1,14 @@
 import { DueKeys } from "../sorted/due-keys.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "../sorted/sorted-map.ts";
+import { PositionIndex } from "./position-index.ts";
+import { logDueMs, NO_EXTRAS, type RoomExtras } from "./room-extras.ts";
 import type { StateCell, StateCells } from "./state-cells.ts";
 
 export const NO_SESSIONS: readonly number[] = [];
 
 /** What a key has besides its state. */
 export interface KeyFacts {
-  /** Log time at which the timer fires; Infinity if the timer does not run. */
+  /** Time of the room's clock at which the timer fires; Infinity if the timer does not run. */
   dueMs: number;
   /** The version of the machine in whose format the state is stored. */
   version: number;
@@ -15,6 +17,9 @@ export interface KeyFacts {
    * recorded while a version that has `sessionEnded` is in force.
    */
   sessions: readonly number[];
+  /** The revision of the last change of the state; 0 if that was before log version 3. */
+  revision: number;
+  extras: RoomExtras;
 }
 
 /** The content of a key. */
@@ -42,11 +47,16 @@ export class KeyStates<State> {
   /** The number of keys by the version in whose format they are stored. */
   readonly versions: Map<number, number> = new Map<number, number>();
   readonly cells: StateCells<State>;
+  readonly byPosition: PositionIndex = new PositionIndex(() => this.#ordered.keys());
   readonly #ordered: SortedMap<string, StoredKey<State>> = createSortedMap(compareKeys);
   readonly #bySession = new Map<number, Set<string>>();
 
   constructor(cells: StateCells<State>) {
     this.cells = cells;
+  }
+
+  get size(): number {
+    return this.#ordered.size;
   }
 
   get(key: string): StoredKey<State> | undefined {
@@ -55,8 +65,8 @@ export class KeyStates<State> {
 
   /** Returns the content of a key, which is decoded if need be. */
   read(stored: StoredKey<State>): KeyState<State> {
-    const { dueMs, version, sessions } = stored;
-    return { state: this.cells.read(stored), dueMs, version, sessions };
+    const { dueMs, version, sessions, revision, extras } = stored;
+    return { state: this.cells.read(stored), dueMs, version, sessions, revision, extras };
   }
 
   /**
@@ -79,7 +89,13 @@ export class KeyStates<State> {
     }
     const own = this.cells.isFrozen ? this.#copy(stored) : stored;
     if (!isSameState) this.cells.write(own, next.state);
-    if (own.dueMs === next.dueMs && own.sessions === next.sessions && own.version === next.version) {
+    own.revision = next.revision;
+    if (
+      own.dueMs === next.dueMs &&
+      own.sessions === next.sessions &&
+      own.version === next.version &&
+      own.extras === next.extras
+    ) {
       // 0 and −0 are equal, but not in an image.
       own.dueMs = next.dueMs;
       return;
@@ -88,9 +104,10 @@ export class KeyStates<State> {
     own.dueMs = next.dueMs;
     own.sessions = next.sessions;
     own.version = next.version;
+    own.extras = next.extras;
   }
 
-  /** Adds a key of an image, without decoding its state. */
+  /** Adds a key that is not stored, without decoding its state. */
   restore(key: string, facts: KeyFacts, bytes: Uint8Array): void {
     const created = createStoredKey<State>(key, facts);
     this.cells.restore(created, bytes);
@@ -110,6 +127,11 @@ export class KeyStates<State> {
     for (const [key, stored] of this.#ordered.entries(after)) if (key !== after) yield stored;
   }
 
+  /** Yields the keys from `first` on, in order. */
+  *from(first: string): Generator<StoredKey<State>> {
+    for (const [, stored] of this.#ordered.entries(first)) yield stored;
+  }
+
   /** Returns the present keys in constant time. Later changes do not affect the result. */
   freeze(): FrozenKeyStates<State> {
     const ordered = this.#ordered.clone();
@@ -118,12 +140,14 @@ export class KeyStates<State> {
 
   #add(stored: StoredKey<State>): void {
     this.#ordered.set(stored.key, stored);
+    this.byPosition.add(stored.key);
     this.#reindex(stored.key, NO_FACTS, stored);
   }
 
   #delete(stored: StoredKey<State>): void {
     this.cells.delete(stored);
     this.#ordered.delete(stored.key);
+    this.byPosition.delete(stored.key);
     this.#reindex(stored.key, stored, NO_FACTS);
   }
 
@@ -136,9 +160,11 @@ export class KeyStates<State> {
   }
 
   #reindex(key: string, before: KeyFacts, next: KeyFacts): void {
-    if (before.dueMs !== next.dueMs) {
-      if (before.dueMs !== Infinity) this.due.remove(key, before.dueMs);
-      if (next.dueMs !== Infinity) this.due.add(key, next.dueMs);
+    const dueBeforeMs = logDueMs(before);
+    const dueMs = logDueMs(next);
+    if (dueBeforeMs !== dueMs) {
+      if (dueBeforeMs !== Infinity) this.due.remove(key, dueBeforeMs);
+      if (dueMs !== Infinity) this.due.add(key, dueMs);
     }
     if (before.version !== next.version) {
       this.#countVersion(before.version, -1);
@@ -166,10 +192,13 @@ export class KeyStates<State> {
 }
 
 /** The facts of a key that is in no index. */
-const NO_FACTS: KeyFacts = { dueMs: Infinity, version: 0, sessions: NO_SESSIONS };
+const NO_FACTS: KeyFacts = { dueMs: Infinity, version: 0, sessions: NO_SESSIONS, revision: 0, extras: NO_EXTRAS };
 
-function createStoredKey<State>(key: string, { dueMs, version, sessions }: KeyFacts): StoredKey<State> {
-  return { key, dueMs, version, sessions, bytes: null, decoded: null, usedSecond: -1_000_000 };
+function createStoredKey<State>(
+  key: string,
+  { dueMs, version, sessions, revision, extras }: KeyFacts,
+): StoredKey<State> {
+  return { key, dueMs, version, sessions, revision, extras, bytes: null, decoded: null, usedSecond: -1_000_000 };
 }
 
 /** Copies a key. The decoder may have cut it out of a longer text, which it would keep in memory. */

@@ -1,13 +1,17 @@
+import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { checkBytes, checkList, checkTuple } from "../check.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import { isResourceFailure } from "../resource-failure.ts";
 import type { At, EnterKey, Image, MachineContext, PostponeFailure, StateMachine, Watcher } from "../state-machine.ts";
 import { cbor } from "../value/cbor.ts";
-import type { KeyedConvertCommand, KeyedMachineDefinition, KeyedShape } from "./definition.ts";
+import type { KeyedConvertCommand, KeyedMachineDefinition, KeyedPageQuery, KeyedShape } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
 import { type KeyState, type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
+import { readPage } from "./key-pages.ts";
+import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
+import { RoomShards } from "./room-shards.ts";
 import {
   checkUpgradeProofs,
   findUnprovenKeys,
@@ -23,6 +27,8 @@ import {
  * before the next command for their key.
  */
 const FIRED_MAX = 1_000;
+/** The first log version in which rooms store a revision. */
+const REVISIONS_SINCE = 3;
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -50,6 +56,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 > {
   readonly #definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
   readonly #context: MachineContext;
+  readonly #group: number;
   readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
   readonly #states: KeyStates<State>;
   /** The state of every key that is not in `#states`, in the format of `#version`. */
@@ -69,6 +76,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   constructor(parts: KeyedMachineParts<State, Command, Result, Query, Answer>, head: KeyedHead, version: number) {
     this.#definition = parts.definition;
     this.#context = parts.context;
+    this.#group = parts.context.group ?? 1;
     this.#reducer = parts.reducer;
     this.#states = parts.states;
     this.#initialBytes = head.initial;
@@ -86,7 +94,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const stored = this.#states.get(key);
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
-    const [next, result] = this.#reducer.apply(state, command, at);
+    const [next, result] = this.#reducer.apply(state, command, atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS));
     this.#lastKey = key;
     this.#lastContent = before;
     // A key whose state is still the initial one needs no memory.
@@ -94,7 +102,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const sessions = before?.sessions ?? NO_SESSIONS;
     const keepsSessions = !this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);
     const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
-    this.#set(key, stored, before, this.#contentOf(next, nextSessions));
+    this.#set(key, stored, before, this.#contentOf(next, before, nextSessions, at));
     return result;
   }
 
@@ -106,47 +114,66 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   forgetUndo(): void {
     this.#lastKey = "";
     this.#lastContent = undefined;
+    this.#states.byPosition.endBatch();
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
     if (key === "") return true;
     const stored = this.#states.get(key);
     const state = this.#stateOf(stored, this.#read(stored));
-    const [{ state: next }] = this.#reducer.apply(state, command, at);
+    const [{ state: next }] = this.#reducer.apply(
+      state,
+      command,
+      atInRoom(at, this.#group, stored?.extras ?? NO_EXTRAS),
+    );
     if (next === undefined || next === state) return false;
     return stored === undefined || this.#reducer.weigh(next) > this.#reducer.weigh(state);
   }
 
   dueMs(): number {
-    return this.#states.due.dueMs();
+    return this.#states.due.dueMs(this.#reservedTest());
   }
 
   advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
-    updateEach(this.#states.due.readDue(at.logTimeMs, FIRED_MAX), (key) => this.#fire(key, at, enter, postpone));
+    const keys = this.#states.due.readDue(at.logTimeMs, FIRED_MAX, this.#reservedTest());
+    updateEach(keys, (key) => this.#catchUp(key, at, enter, postpone));
   }
 
   dueMsFor([key]: readonly [string, Command]): number {
-    return this.#states.get(key)?.dueMs ?? Infinity;
+    const stored = this.#states.get(key);
+    return stored === undefined ? Infinity : logDueMs(stored);
   }
 
   advanceFor([key]: readonly [string, Command], at: At, enter?: EnterKey): void {
-    this.#fire(key, at, enter);
+    this.#catchUp(key, at, enter);
   }
 
   sessionEnded(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
+    const isReserved = this.#reservedTest();
     updateEach(this.#states.keysOf(session), (key) => {
-      const before = this.#states.read(this.#states.get(key)!);
+      const stored = this.#states.get(key)!;
+      const before = this.#states.read(stored);
       const others = before.sessions.filter((each) => each !== session);
       const sessions = others.length === 0 ? NO_SESSIONS : others;
-      // Remove the session first, so that the key does not keep it if `upgrade` or `sessionEnded`
-      // throws.
-      this.#set(key, this.#states.get(key), before, { ...before, sessions });
-      enter?.(key);
-      postponing(postpone, () => {
-        const stored = this.#states.get(key);
-        const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, at);
-        this.#set(key, stored, before, this.#contentOf(next, sessions));
-      });
+      const ended = [sessionInRoom(session, this.#group, before.extras), false] as const;
+      if (isReserved?.(key) !== true) return this.#endSession(key, { ...before, sessions }, ended, at, enter, postpone);
+      const extras = { ...before.extras, ended: [...before.extras.ended, ended] };
+      this.#set(key, stored, before, { ...before, sessions, extras });
+    });
+  }
+
+  shardable(): RoomShards<State> {
+    return new RoomShards({
+      states: this.#states,
+      group: this.#group,
+      stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
+      apply: (state, command, at) => this.#reducer.apply(state, command as Command, at),
+      proofs: () => neededProofs(this.#proofs, this.#states),
+      addProofs: (proofs) => this.#addProofs(proofs),
+      wake: (key) => this.#watches.get(key)?.wake(),
+      endWatches: (span) => {
+        for (const [key, watches] of this.#watches) if (hasKey(span, routingKeyOfRoom(key))) watches.wake();
+      },
     });
   }
 
@@ -168,8 +195,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#initialBytes = initial ?? encodeCopy(this.#reducer, this.#reducer.upgrade(this.#initial, version).state);
     this.#initial = this.#reducer.decode(this.#initialBytes);
     // The leader may have made the input before an earlier version came into force.
-    const added = proofs.filter(([step]) => this.#proofs.every(([known]) => known !== step));
-    this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
+    this.#addProofs(proofs);
     this.#version = version;
     for (const watches of this.#watches.values()) watches.wake();
   }
@@ -184,8 +210,14 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     switch (query.kind) {
       case "ask":
         return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query) };
+      case "peek": {
+        const answer = this.#reducer.query(this.#currentState(query.key), query.query);
+        return { kind: "peek", answer, isStored: this.#states.get(query.key) !== undefined };
+      }
+      case "page":
+        return this.#readPage(query);
       case "list":
-        return listKeys(this.#states, query);
+        return listKeys(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
       case "outdated":
         return listOutdatedKeys(this.#states, this.#version, query);
     }
@@ -194,7 +226,12 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   watch(key: string, wake: () => void): Watcher<State> {
     const watches = this.#watches.get(key) ?? new StateWatches<State>();
     this.#watches.set(key, watches);
-    const { pull, close } = watches.open(() => this.#currentState(key), wake);
+    const span = spanOfKey(routingKeyOfRoom(key));
+    const { pull, close } = watches.open(() => {
+      // After a move, the client continues at the new owner.
+      this.#context.ranges?.requireOwned(this.#definition.name, span);
+      return this.#currentState(key);
+    }, wake);
     return {
       pull,
       close: () => {
@@ -263,10 +300,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const changes: (() => void)[] = [];
     for (const key of new Set(keys)) {
       const stored = this.#states.get(key);
-      if (stored === undefined || stored.version === this.#version) continue;
+      if (stored === undefined || stored.version === this.#version || this.#reservedTest()?.(key) === true) continue;
       try {
         const before = this.#states.read(stored);
-        const next = this.#contentOf(this.#convert(stored, before), before.sessions);
+        const next = this.#contentOf(this.#convert(stored, before), before, before.sessions, before);
         changes.push(() => this.#set(key, stored, before, next));
       } catch (error) {
         if (isResourceFailure(error)) throw error;
@@ -279,6 +316,45 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return failed;
   }
 
+  /** Returns the test for the keys that must not change now (rule 30); undefined if there are none. */
+  #reservedTest(): ((key: string) => boolean) | undefined {
+    const { ranges } = this.#context;
+    if (ranges?.hasReserved !== true) return undefined;
+    return (key) => ranges.isReserved(this.#definition.name, routingKeyOfRoom(key));
+  }
+
+  /** Runs what is due for `key`: first the ends of sessions that had to wait, then the timer. */
+  #catchUp(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
+    for (let stored = this.#states.get(key); stored !== undefined; stored = this.#states.get(key)) {
+      const [first, ...ended] = stored.extras.ended;
+      if (first === undefined)
+        return logDueMs(stored) <= at.logTimeMs ? this.#fire(key, at, enter, postpone) : undefined;
+      const content = { ...this.#states.read(stored), extras: { ...stored.extras, ended } };
+      this.#endSession(key, content, first, at, enter, postpone);
+    }
+  }
+
+  /** @param before - the content of the key without the session. */
+  #endSession(
+    key: string,
+    before: KeyState<State>,
+    [session, isMove]: EndedSession,
+    at: At,
+    enter: EnterKey | undefined,
+    postpone: PostponeFailure | undefined,
+  ): void {
+    // Remove the session first, so that the key does not keep it if `upgrade` or `sessionEnded`
+    // throws.
+    this.#set(key, this.#states.get(key), before, before);
+    enter?.(key);
+    postponing(postpone, () => {
+      const stored = this.#states.get(key);
+      const roomAt = atInRoom(isMove ? { ...at, isMove } : at, this.#group, before.extras);
+      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, roomAt);
+      this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
+    });
+  }
+
   /** Fires the timer of `key`, which is due. */
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
     const before = this.#states.read(this.#states.get(key)!);
@@ -289,15 +365,41 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     postponing(postpone, () => {
       const stored = this.#states.get(key)!;
       const current = this.#convert(stored, before);
+      const roomAt = atInRoom(at, this.#group, before.extras);
       // The conversion to a newer version may have moved the due time.
-      const next = current.dueMs > at.logTimeMs ? current : this.#reducer.fire(current.state, at);
-      this.#set(key, stored, before, this.#contentOf(next, before.sessions));
+      const next = current.dueMs > roomAt.logTimeMs ? current : this.#reducer.fire(current.state, roomAt);
+      this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
     });
   }
 
   /** A state of undefined removes the key. */
-  #contentOf({ state, dueMs }: TimedState<State>, sessions: readonly number[]): KeyState<State> | undefined {
-    return state === undefined ? undefined : { state, dueMs, version: this.#version, sessions };
+  #contentOf(
+    { state, dueMs }: TimedState<State>,
+    before: KeyState<State> | undefined,
+    sessions: readonly number[],
+    at: Pick<At, "revision">,
+  ): KeyState<State> | undefined {
+    if (state === undefined) return undefined;
+    const hasRevisions = (this.#context.logVersion ?? REVISIONS_SINCE) >= REVISIONS_SINCE;
+    const revision =
+      before !== undefined && Object.is(state, before.state) ? before.revision : hasRevisions ? at.revision : 0;
+    return { state, dueMs, version: this.#version, sessions, revision, extras: before?.extras ?? NO_EXTRAS };
+  }
+
+  #addProofs(proofs: readonly UpgradeProof[]): void {
+    const added = proofs.filter(([step]) => this.#proofs.every(([known]) => known !== step));
+    this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
+  }
+
+  #readPage(query: KeyedPageQuery<Query>): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
+    const { content } = query;
+    const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
+    const values = (content === "keys" ? [] : rooms).map((stored) => {
+      // A scan must not make all rooms busy.
+      const state = this.#stateOf(stored, { ...stored, state: this.#states.cells.peek(stored) });
+      return typeof content === "string" ? state : this.#reducer.query(state, content.query);
+    });
+    return { kind: "page", keys: rooms.map(({ key }) => key), values, next };
   }
 
   #set(

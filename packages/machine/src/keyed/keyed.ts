@@ -1,5 +1,7 @@
-import { positionOf } from "@quorate/ranges";
-import { type Check, checkList, checkText, expectInt, expectTuple } from "../check.ts";
+import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@quorate/ranges";
+import * as argument from "../arguments.ts";
+import { type Check, checkInt, checkList, checkText, checkTuple, expectInt, expectTuple } from "../check.ts";
+import type { Shardable } from "../ranges/shardable.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
 import { TimedReducer } from "../reducer/timed-reducer.ts";
@@ -9,11 +11,9 @@ import {
   CONVERTS_SINCE,
   KEY_LENGTH_MAX,
   KEY_LIST_MAX,
-  type KeyedAskQuery,
   type KeyedConvertCommand,
-  type KeyedListQuery,
   type KeyedMachineDefinition,
-  type KeyedOutdatedQuery,
+  type KeyedOptions,
   type KeyedShape,
 } from "./definition.ts";
 import { restoreKeyStates } from "./image.ts";
@@ -29,6 +29,12 @@ import { StateCells, type StateCodec } from "./state-cells.ts";
 const LOSSLESS_SINCE = 3;
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
+const checkPositions = checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS);
+const OPTIONS = { options: argument.options({ endsSessionsOnMove: argument.flag }) };
+
+function spanOfRoom(key: string): Span {
+  return spanOfKey(routingKeyOfRoom(key));
+}
 
 function checkKey(value: unknown): string {
   if (value === "") throw new TypeError("expected a key, not an empty text");
@@ -56,7 +62,9 @@ function checkKey(value: unknown): string {
  */
 export function keyed<State, Command, Result, Query, Answer>(
   machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
+  options: KeyedOptions = {},
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
+  argument.checkArguments("keyed", OPTIONS, [options]);
   const { name, version, versionMin, reducer: definition, codecs } = machine;
   const checkCommand = createCommandCheck(definition);
   const busyKeys = new BusyKeys();
@@ -92,8 +100,18 @@ export function keyed<State, Command, Result, Query, Answer>(
     },
     positions: {
       ofCommand: ([key]) => (key === "" ? null : positionOf(key)),
-      ofQuery: (query) => (query.kind === "ask" ? positionOf(query.key) : null),
+      ofQuery: (query) => ("key" in query ? positionOf(query.key) : null),
       ofWatch: positionOf,
+    },
+    sharding: {
+      spansOfCommand: ([key]) => (key === "" ? [] : [{ span: spanOfRoom(key), writes: true }]),
+      spansOfQuery: (query) => ("key" in query ? [spanOfRoom(query.key)] : []),
+      spansOfWatch: (key) => [spanOfRoom(key)],
+      endsSessionsOnMove: options.endsSessionsOnMove ?? false,
+      shardable: (rooms) =>
+        (rooms as KeyedMachine<State, Command, Result, Query, Answer>).shardable() as Shardable<
+          KeyedShape<State, Command, Result, Query, Answer>
+        >,
     },
     create(context) {
       const parts = createParts(context);
@@ -116,12 +134,27 @@ function checkConvert(value: unknown): KeyedConvertCommand[1] {
 
 function createKeyedQueryCheck<Query>(
   check: Check<Query>,
-): Check<KeyedAskQuery<Query> | KeyedListQuery | KeyedOutdatedQuery> {
+): Check<KeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
   return (value) => {
-    const { kind, key, query, after, limit } = (value ?? {}) as Readonly<Record<string, unknown>>;
-    if (kind === "ask") return { kind, key: checkKey(key), query: check(query) };
+    const { kind, key, query, after, limit, positions, prefix, content } = (value ?? {}) as Readonly<
+      Record<string, unknown>
+    >;
+    if (kind === "ask" || kind === "peek") return { kind, key: checkKey(key), query: check(query) };
     if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
-    throw new TypeError(`expected a query of kind "ask", "list" or "outdated", not ${String(kind)}`);
+    if (kind === "page") {
+      return {
+        kind,
+        positions: checkPositions(positions),
+        prefix: checkKeyLength(prefix),
+        after: checkKeyLength(after),
+        limit: expectInt(limit, 1, KEY_LIST_MAX),
+        content:
+          content === "keys" || content === "states"
+            ? content
+            : { query: check((content as { readonly query: unknown }).query) },
+      };
+    }
+    throw new TypeError(`expected a query of kind "ask", "peek", "list", "page" or "outdated", not ${String(kind)}`);
   };
 }

@@ -51,6 +51,7 @@ class Decoded<State> implements BusyKey {
   /** The weight when the state was last encoded. */
   measuredWeight: number;
   isRecent = true;
+  readonly usage: KeyUsage;
   /** Weak, so that busy keys do not keep a closed replica in memory. */
   readonly #owner: WeakRef<StateCells<State>>;
   readonly #busyKeys: BusyKeys;
@@ -61,7 +62,9 @@ class Decoded<State> implements BusyKey {
     weight: number,
     owner: WeakRef<StateCells<State>>,
     busyKeys: BusyKeys,
+    usage: KeyUsage,
   ) {
+    this.usage = usage;
     this.cell = cell;
     this.state = state;
     this.weight = weight;
@@ -128,6 +131,19 @@ export class StateCells<State> {
   /** Like `read`, but does not count as a use. */
   peek({ decoded, bytes }: StateCell<State>): State {
     return decoded === null ? this.codec.decode(viewOf(bytes!)) : decoded.state;
+  }
+
+  /** The rough size of all states. Like `sizeOf`, it may differ between replicas. */
+  get bytes(): number {
+    return this.#usage.bytes + this.#usage.decodedWeight;
+  }
+
+  sizeOf({ bytes, decoded }: StateCell<State>): number {
+    return bytes?.length ?? this.codec.weigh(decoded!.state);
+  }
+
+  copyBytes({ bytes, decoded }: StateCell<State>): Uint8Array {
+    return new Uint8Array(bytes === null ? this.codec.encode(decoded!.state) : viewOf(bytes));
   }
 
   /** If this throws, the cell still has its old state. */
@@ -200,7 +216,7 @@ export class StateCells<State> {
   }
 
   #keepDecoded(cell: StateCell<State>, state: State): void {
-    const decoded = new Decoded(cell, state, this.codec.weigh(state), this.#self, this.#busyKeys);
+    const decoded = new Decoded(cell, state, this.codec.weigh(state), this.#self, this.#busyKeys, this.#usage);
     cell.decoded = decoded;
     this.#busyKeys.add(decoded);
   }

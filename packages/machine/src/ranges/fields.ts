@@ -3,9 +3,8 @@ import { MACHINE_ADDRESS_LENGTH_MAX } from "../batch.ts";
 import { type Check, checkBytes, checkInt, checkList, checkNumber, checkText, expectText } from "../check.ts";
 import { type Conversion, objectField } from "../message-codec.ts";
 
-const BOUND_LENGTH_MAX = 16_384;
 const UNPAIRED_SURROGATE = /[\uD800-\uDFFF]/u;
-const checkUnits = checkList(checkInt(0, 0xffff), BOUND_LENGTH_MAX);
+const checkUnits = checkList(checkInt(0, 0xffff), Infinity);
 
 export const checkNatural: Check<number> = checkInt(0, Number.MAX_SAFE_INTEGER);
 export const checkGroup: Check<number> = checkInt(0, 2 ** 32 - 1);
@@ -19,7 +18,11 @@ export const boundField: Conversion<string> = {
   encode: (bound) =>
     UNPAIRED_SURROGATE.test(bound) ? Array.from({ length: bound.length }, (_, at) => bound.charCodeAt(at)) : bound,
   decode: (item) =>
-    Array.isArray(item) ? String.fromCharCode(...checkUnits(item)) : expectText(item, BOUND_LENGTH_MAX),
+    Array.isArray(item)
+      ? checkUnits(item)
+          .map((unit) => String.fromCharCode(unit))
+          .join("")
+      : expectText(item, Infinity),
 };
 
 const boundsField = objectField<Span>({ from: boundField, end: boundField });

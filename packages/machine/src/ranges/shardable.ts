@@ -1,5 +1,5 @@
 import type { Span } from "@quorate/ranges";
-import type { At, Shape, StateMachine } from "../state-machine.ts";
+import type { At, Shape } from "../shape.ts";
 
 /** Routing keys that a command uses. */
 export interface Access {
@@ -11,19 +11,6 @@ export interface Access {
 export interface Forward {
   readonly group: number;
   readonly revision: number;
-}
-
-/** Lets the keys of a machine take part in transactions, and move between groups. */
-export interface Sharding<S extends Shape> {
-  /** The log refuses the command unless it owns these spans, and none is reserved. */
-  spansOfCommand(command: S["command"]): readonly Access[];
-  /** The query waits while one of these is reserved. A query for a page names none, and uses `OwnedRanges`. */
-  spansOfQuery(query: S["query"]): readonly Span[];
-  /** The log must own these spans when the watch opens. */
-  spansOfWatch(request: S["watch"]): readonly Span[];
-  /** Whether a move may end the sessions of its keys. */
-  readonly endsSessionsOnMove?: boolean;
-  shardable(machine: StateMachine<S>): Shardable<S>;
 }
 
 export interface Measured {
@@ -77,8 +64,8 @@ export interface OwnedRanges {
   /** A reserved key must not change: `dueMs`, `dueMsFor`, `advance` and `sessionEnded` skip it. */
   isReserved(machine: string, key: string): boolean;
   requireOwned(machine: string, span: Span): void;
-  /** Throws `BAD_COMMAND` if keys of the machine have ever moved to or from this log. */
-  requireUnmoved(machine: string): void;
+  /** Returns the positions with which the log began. Throws `BAD_COMMAND` if keys of the machine have moved. */
+  unmovedPositions(machine: string): readonly (readonly [from: number, end: number])[];
   /** For queries: throws unless all of `span` can be read now. */
   requireReadable(machine: string, span: Span): void;
   /**

@@ -7,8 +7,9 @@ export const restoreMerges: readonly Mutant[] = [
     patches: [
       {
         file: "packages/machine/src/compose.ts",
-        anchor: "    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits));\n",
-        replacement: `    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits));
+        anchor:
+          "    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);\n",
+        replacement: `    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
     Object.assign(machines, { live: this.#activeMachines });
 `,
       },

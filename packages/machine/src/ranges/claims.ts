@@ -1,0 +1,94 @@
+import type { Claimant } from "./commands.ts";
+import { type MachineAccess, SpanIndex } from "./span-index.ts";
+
+const CLAIM_MS = 1_000;
+/** Beyond these limits, requests just compete without a claim. */
+const CLAIMS_MAX = 4_096;
+const CLAIMED_SPANS_MAX = 2_000;
+/** Begins the id of a plain call's claim, which so ranks behind transactions of the same age. */
+const CALL_MARK = "~";
+
+export interface Claim extends Claimant {
+  readonly accesses: readonly MachineAccess[];
+  readonly untilMs: number;
+}
+
+/** Lets the oldest of the requests that compete for a key win (rule 38). Safety never depends on claims. */
+export class Claims {
+  /** In the order of their expiry, because each change moves a claim to the end. */
+  readonly #index = new SpanIndex<Claim>();
+
+  get size(): number {
+    return this.#index.size;
+  }
+
+  values(): IterableIterator<Claim> {
+    return this.#index.values();
+  }
+
+  restore(claim: Claim): void {
+    this.#index.set(claim.id, claim);
+  }
+
+  /** Adds spans to the claim of `claimant`, and renews it. */
+  add({ id, sinceMs }: Claimant, added: readonly MachineAccess[], logTimeMs: number): void {
+    const known = this.#index.get(id);
+    if (known === undefined && this.size >= CLAIMS_MAX) return;
+    const all = [...added, ...(known?.accesses ?? [])];
+    const distinct = new Map(
+      all.map((each) => [JSON.stringify([each.machine, each.span.from, each.span.end, each.writes]), each]),
+    );
+    const accesses = [...distinct.values()].slice(0, CLAIMED_SPANS_MAX);
+    this.#index.set(id, { id, sinceMs, accesses, untilMs: logTimeMs + CLAIM_MS });
+  }
+
+  delete(id: string): void {
+    this.#index.delete(id);
+  }
+
+  /** Whether a transaction or a move must give way. */
+  outrank(claimant: Claimant | null, accesses: readonly MachineAccess[]): boolean {
+    return this.#rivals(accesses).some(
+      (rival) => claimant === null || (rival.id !== claimant.id && isOlder(rival, claimant)),
+    );
+  }
+
+  /**
+   * Returns whether a plain call may run. If not, it gets a claim behind those that it has met, for the
+   * next call of its session to the same key. So clients of all releases get their turn.
+   */
+  admitCall(session: number, accesses: readonly MachineAccess[], isReserved: boolean, logTimeMs: number): boolean {
+    const id = `${CALL_MARK}${session}/${accesses[0]!.span.from}`;
+    const own = this.#index.get(id);
+    const rivals = this.#rivals(accesses).filter((rival) => !rival.id.startsWith(CALL_MARK));
+    if (!isReserved && rivals.every((rival) => own !== undefined && isOlder(own, rival))) {
+      this.delete(id);
+      return true;
+    }
+    const sinceMs = own?.sinceMs ?? rivals.reduce((latest, rival) => Math.max(latest, rival.sinceMs), 0);
+    this.add({ id, sinceMs }, accesses, logTimeMs);
+    return false;
+  }
+
+  dueMs(): number {
+    for (const { untilMs } of this.values()) return untilMs;
+    return Infinity;
+  }
+
+  expire(logTimeMs: number): void {
+    for (const { id, untilMs } of this.values()) {
+      if (untilMs > logTimeMs) return;
+      this.delete(id);
+    }
+  }
+
+  #rivals(accesses: readonly MachineAccess[]): Claim[] {
+    return accesses.flatMap(({ machine, span, writes }) =>
+      this.#index.conflicts(machine, span, writes).map(({ holder }) => holder),
+    );
+  }
+}
+
+function isOlder(one: Claimant, other: Claimant): boolean {
+  return one.sinceMs < other.sinceMs || (one.sinceMs === other.sinceMs && one.id < other.id);
+}

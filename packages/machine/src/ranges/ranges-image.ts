@@ -1,0 +1,138 @@
+/**
+ * The image of `quorate.ranges` is a list of records. The first has the initial positions, and is the
+ * only one in version 1. The others are `Item`s, of which the last is the `end`.
+ */
+import type { Span } from "@quorate/ranges";
+import { checkBoolean, checkList } from "../check.ts";
+import { listField, messageCodec, objectField, unionField } from "../message-codec.ts";
+import { corruptImage, recordImage, recordRestore } from "../record-image.ts";
+import type { Image, Restore } from "../state-machine.ts";
+import { tupleCodec } from "../tuple-codec.ts";
+import type { Claim } from "./claims.ts";
+import { ATTEMPTS_SINCE, attemptField, machineSpanField } from "./commands.ts";
+import {
+  boundField,
+  checkAddress,
+  checkAnyBytes,
+  checkGroup,
+  checkId,
+  checkMs,
+  checkNatural,
+  nullableField,
+  spanField,
+} from "./fields.ts";
+import type { Holding } from "./ownership.ts";
+import { checkOwnedPositions, type KeptOutcome, outcomeField } from "./queries.ts";
+import { type Intent, type MachineChanges, RangesState, type Upload } from "./ranges-state.ts";
+import type { Forward } from "./shardable.ts";
+import type { MachineAccess } from "./span-index.ts";
+
+type Item =
+  | { readonly kind: "place"; readonly machine: string; readonly span: Span; readonly holding: Holding }
+  | (Intent & { readonly kind: "intent" })
+  | { readonly kind: "outcome"; readonly outcome: KeptOutcome }
+  | (Claim & { readonly kind: "claim" })
+  | (Upload & { readonly kind: "upload"; readonly id: string })
+  | { readonly kind: "pause"; readonly id: string; readonly untilMs: number }
+  | (Pick<RangesState, "attemptsFrom" | "readsFrom" | "isClosed" | "isEntangled" | "imageRevision"> & {
+      readonly kind: "end";
+    });
+
+const positionsCodec = tupleCodec(checkOwnedPositions);
+const accesses = listField(
+  objectField<MachineAccess>({ machine: checkAddress, span: spanField, writes: checkBoolean }),
+  Infinity,
+);
+const changes = listField(objectField<MachineChanges>({ machine: checkAddress, bytes: checkAnyBytes }), Infinity);
+const holding = nullableField(objectField<Forward>({ group: checkGroup, revision: checkNatural }));
+const itemCodec = messageCodec(
+  unionField<Item>({
+    place: [1, { machine: checkAddress, span: spanField, holding }],
+    intent: [
+      2,
+      {
+        attempt: attemptField,
+        revision: checkNatural,
+        logTimeMs: checkMs,
+        claim: checkId,
+        slice: nullableField(machineSpanField),
+        accesses,
+        changes,
+      },
+    ],
+    outcome: [3, { outcome: outcomeField }],
+    claim: [4, { id: boundField, sinceMs: checkMs, untilMs: checkMs, accesses }],
+    upload: [5, { id: checkId, untilMs: checkMs, pieces: checkList(checkAnyBytes, Infinity) }],
+    pause: [6, { id: checkId, untilMs: checkMs }],
+    end: [
+      7,
+      {
+        attemptsFrom: checkNatural,
+        readsFrom: checkNatural,
+        isClosed: checkBoolean,
+        isEntangled: checkBoolean,
+        imageRevision: checkNatural,
+      },
+    ],
+  }),
+);
+
+/** @param revision - that of the log. */
+export function rangesImage(state: RangesState, version: number, revision: number): Image {
+  return recordImage(encodeRecords(state, version < ATTEMPTS_SINCE ? [] : [...listItems(state, revision)]));
+}
+
+function* encodeRecords({ ownership }: RangesState, items: readonly Item[]): Generator<Uint8Array> {
+  yield positionsCodec.encode(ownership.initial);
+  for (const item of items) yield itemCodec.encode(item);
+}
+
+function* listItems(state: RangesState, imageRevision: number): Generator<Item> {
+  for (const [machine, map] of state.ownership.moved)
+    for (const interval of map.all) yield { kind: "place", machine, span: interval, holding: interval.value };
+  for (const intent of state.intents.values()) yield { ...intent, kind: "intent" };
+  for (const outcome of state.outcomes.values()) yield { kind: "outcome", outcome };
+  for (const claim of state.claims.values()) yield { ...claim, kind: "claim" };
+  for (const [id, upload] of state.uploads) yield { ...upload, kind: "upload", id };
+  for (const [id, untilMs] of state.pauses) yield { kind: "pause", id, untilMs };
+  const { attemptsFrom, readsFrom, isClosed, isEntangled } = state;
+  yield { kind: "end", attemptsFrom, readsFrom, isClosed, isEntangled, imageRevision };
+}
+
+export function restoreRanges<M>(version: number, make: (state: RangesState) => M): Restore<M> {
+  let state: RangesState | null = null;
+  let isComplete = version < ATTEMPTS_SINCE;
+  return recordRestore(
+    (record) => {
+      if (state === null) return void (state = new RangesState(positionsCodec.decode(record)));
+      const item = itemCodec.decode(record);
+      addItem(state, item);
+      isComplete = item.kind === "end";
+    },
+    () => {
+      if (state === null || !isComplete) throw corruptImage("it does not say which keys the log owns");
+      return make(state);
+    },
+  );
+}
+
+function addItem(state: RangesState, item: Item): unknown {
+  switch (item.kind) {
+    case "place":
+      return state.ownership.set(item.machine, item.span, item.holding);
+    case "intent":
+      return state.intents.set(item.attempt.id, item);
+    case "outcome":
+      return state.outcomes.set(item.outcome.id, item.outcome);
+    case "claim":
+      return state.claims.restore(item);
+    case "upload":
+      return state.uploads.set(item.id, item);
+    case "pause":
+      return state.pauses.set(item.id, item.untilMs);
+    case "end": {
+      const { kind: _kind, ...facts } = item;
+      return Object.assign(state, facts);
+    }
+  }
+}

@@ -1,0 +1,285 @@
+import type { Settlement } from "../composite.ts";
+import { concatenate } from "../concatenate.ts";
+import { reasonOf } from "../describe-thrown.ts";
+import type { RequestId } from "../errors.ts";
+import { CallFailure, type MachineCall, skippedCall } from "../machine-calls.ts";
+import { abortSettlement, earlierAbort, type LocalAbort, mayPass } from "./aborts.ts";
+import {
+  type AbortCause,
+  type Attempt,
+  type Claimant,
+  RANGES_MACHINE,
+  type RangesCommand,
+  type RangesResult,
+  rangesResults,
+  type Vote,
+} from "./commands.ts";
+import type { Intent, MachineChanges, RangesState } from "./ranges-state.ts";
+import type { MachineAccess } from "./span-index.ts";
+import { Aborted, findObstacle, findShardable, SkippedPart, Staging, type StepHost } from "./staging.ts";
+
+type Command<K extends RangesCommand["kind"]> = Extract<RangesCommand, { kind: K }>;
+
+/** An upload is deleted if its next piece takes longer. */
+const UPLOAD_MS = 8_000;
+const DONE: RangesResult = { kind: "done" };
+const DECLINED: RangesResult = { kind: "declined" };
+
+/** Applies one command of `quorate.ranges`. */
+export class RangesStep {
+  readonly #host: StepHost;
+  readonly #state: RangesState;
+  readonly #request: RequestId;
+  readonly #staging: Staging;
+
+  constructor(host: StepHost, state: RangesState, request: RequestId) {
+    this.#host = host;
+    this.#state = state;
+    this.#request = request;
+    this.#staging = new Staging(host, state, request);
+  }
+
+  /** @throws CallFailure if the command can neither succeed nor be refused (rule 28). */
+  apply(command: RangesCommand): Settlement {
+    const { position, calls } = this.#host;
+    try {
+      const bytes = rangesResults.encode(this.#run(command));
+      return { error: "", bytes, revision: position.revision, logTimeMs: position.logTimeMs };
+    } catch (error) {
+      if (error instanceof Aborted) return abortSettlement(error.abort, position.logTimeMs);
+      if (error instanceof SkippedPart) return this.settleSkipped(calls.current);
+      throw error instanceof CallFailure ? error : new CallFailure(calls.current, error);
+    }
+  }
+
+  /** Returns the settlement of the command if the replicas skip a call of one of its parts. */
+  settleSkipped(call: MachineCall): Settlement {
+    return abortSettlement(this.#staging.skip(call), this.#host.position.logTimeMs);
+  }
+
+  #run(command: RangesCommand): RangesResult {
+    if (command.kind === "reserve") return this.#reserve(command);
+    if (command.kind === "decide") return this.#decide(command);
+    const { position } = this.#host;
+    const { outcomes, claims, pauses } = this.#state;
+    position.revision++;
+    this.#beginChange();
+    switch (command.kind) {
+      case "reserve-slice":
+        return this.#reserveSlice(command);
+      case "upload":
+        return this.#upload(command);
+      case "import":
+        return this.#import(command);
+      case "resolve":
+        return this.#resolve(command);
+      case "inquire":
+        return this.#inquire(command.attempt);
+      case "forget":
+        // A participant's image may still have the intent (rule 43).
+        if (pauses.size > 0) return DECLINED;
+        for (const id of command.ids) outcomes.delete(id);
+        return DONE;
+      case "claim":
+        claims.add(
+          command.claimant,
+          command.spans.map((each) => ({ ...each, writes: false })),
+          position.logTimeMs,
+        );
+        return DONE;
+      case "unclaim":
+        claims.delete(command.id);
+        return DONE;
+      case "pause":
+        pauses.set(command.id, position.logTimeMs + command.ttlMs);
+        return DONE;
+      case "resume":
+        return pauses.delete(command.id) ? DONE : DECLINED;
+    }
+  }
+
+  #reserve({ attempt, claimant, parts }: Command<"reserve">): RangesResult {
+    const { accesses, changes, results } = this.#staging;
+    const abort = catchAbort(() => {
+      this.#staging.admit(parts, claimant);
+      this.#staging.run();
+    });
+    this.#beginChange();
+    // The claim outlives the intent, in case another group aborts this attempt.
+    this.#updateClaim(claimant, accesses, abort === null || mayPass(abort));
+    if (abort !== null) throw new Aborted(abort);
+    this.#addIntent(attempt, claimant, { accesses, changes, slice: null });
+    return { kind: "reserved", results };
+  }
+
+  #decide(command: Command<"decide">): RangesResult {
+    const { attempt, claimant, parts, votes } = command;
+    const staging = this.#staging;
+    const ownAbort = catchAbort(() => {
+      staging.admit(parts, claimant);
+      // An earlier part that fails here is what the caller must learn.
+      if (command.abort === null || staging.part < command.abort.part) staging.run();
+    });
+    this.#beginChange();
+    const results = [...command.results, ...staging.results];
+    const result: RangesResult = { kind: "committed", id: attempt.id, votes, results };
+    const abort =
+      earlierAbort<LocalAbort>(ownAbort, command.abort) ??
+      this.#findCommitObstacle(attempt, votes) ??
+      this.#findOversize(result);
+    this.#updateClaim(claimant, staging.accesses, abort !== null && mayPass(abort));
+    if (abort !== null) throw new Aborted(abort);
+    this.#commit(staging.changes);
+    this.#keepOutcome(attempt, votes);
+    return result;
+  }
+
+  #findCommitObstacle({ beganAt }: Attempt, votes: readonly Vote[]): LocalAbort | null {
+    if (votes.length === 0) return null;
+    // A participant may have been told that the attempt has aborted (rule 35).
+    if (beganAt < this.#state.attemptsFrom) return abortFor("late");
+    // A participant's image may lack the intent (rule 43).
+    if (this.#state.pauses.size > 0) return abortFor("blocked");
+    return null;
+  }
+
+  #findOversize(result: RangesResult): LocalAbort | null {
+    const fits = rangesResults.encode(result).length <= this.#host.machines.resultBytesMax;
+    return fits ? null : abortFor("TOO_LARGE", "its results are too large");
+  }
+
+  #reserveSlice({ attempt, claimant, slice, endsSessions }: Command<"reserve-slice">): RangesResult {
+    const { shardable, version } = findShardable(this.#host.machines, slice.machine, 0);
+    const accesses = [{ ...slice, writes: true }];
+    const obstacle = findObstacle(this.#host, this.#state, accesses, claimant);
+    // Sessions belong to this group (rule 42).
+    const isPinned = !endsSessions && (shardable!.findPinned?.(slice.span) ?? null) !== null;
+    this.#updateClaim(claimant, accesses, obstacle === "blocked" && !isPinned);
+    if (isPinned) throw new Aborted(abortFor("pinned"));
+    if (obstacle !== null) throw new Aborted(abortFor(obstacle));
+    this.#addIntent(attempt, null, { accesses, changes: [], slice });
+    return { kind: "slice-reserved", version };
+  }
+
+  #upload({ id, offset, bytes }: Command<"upload">): RangesResult {
+    const pieces = this.#state.uploads.get(id)?.pieces ?? [];
+    if (pieces.reduce((sum, piece) => sum + piece.length, 0) !== offset) return DECLINED;
+    this.#state.uploads.set(id, { pieces: [...pieces, bytes], untilMs: this.#host.position.logTimeMs + UPLOAD_MS });
+    return DONE;
+  }
+
+  #import({ attempt, slice, source, version, uploaded, rest }: Command<"import">): RangesResult {
+    const { position, machines, calls } = this.#host;
+    const state = this.#state;
+    const exported = concatenate([...(state.uploads.get(attempt.id)?.pieces ?? []), rest]);
+    state.uploads.delete(attempt.id);
+    // An older version could not read the keys (rule 39).
+    const active = findShardable(machines, `${slice.machine}@${version}`, 0);
+    const obstacle = this.#findCommitObstacle(attempt, [source]);
+    if (obstacle !== null) throw new Aborted(obstacle);
+    if (exported.length !== uploaded + rest.length) throw new Aborted(abortFor("late"));
+    // The slice may be on its way back, while this group has not resolved the move that took it.
+    const places = state.ownership.of(slice.machine).overlapping(slice.span);
+    if (state.isClosed || places.some(({ value }) => value === null)) throw new Aborted(abortFor("blocked"));
+    // The revisions of a key must keep growing (rule 39).
+    position.revision = Math.max(position.revision, source.revision + 1);
+    this.#host.noteChange(slice.machine);
+    try {
+      active.shardable!.importSpan(slice.span, exported, this.#host.at(active));
+    } catch (error) {
+      calls.refuseResourceFailure(error);
+      this.#host.reportFault(calls.current, this.#request, error);
+      throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: reasonOf(error) });
+    }
+    state.ownership.set(slice.machine, slice.span, null);
+    this.#keepOutcome(attempt, [source]);
+    return { kind: "committed", id: attempt.id, votes: [source], results: [] };
+  }
+
+  #resolve({ id, committedAt }: Command<"resolve">): RangesResult {
+    const state = this.#state;
+    const intent = state.intents.get(id);
+    if (intent === undefined) return DONE;
+    // The coordinator's image may be older than its decision (rule 43).
+    if (committedAt > 0 && state.pauses.size > 0) return DECLINED;
+    state.intents.delete(id);
+    if (committedAt === 0) return DONE;
+    state.claims.delete(intent.claim);
+    this.#commit(intent.changes);
+    if (intent.slice === null) return DONE;
+    const { machine, span } = intent.slice;
+    const active = this.#host.machines.get(machine);
+    const forward = { group: intent.attempt.coordinator, revision: committedAt };
+    state.ownership.set(machine, span, forward);
+    this.#host.noteChange(machine);
+    active.shardable!.dropSpan(span, forward, this.#host.at(active));
+    return DONE;
+  }
+
+  #inquire({ id, beganAt }: Attempt): RangesResult {
+    const state = this.#state;
+    if (state.isClosed) return DECLINED;
+    const outcome = state.outcomes.get(id);
+    if (outcome !== undefined) return { kind: "verdict", committedAt: outcome.revision };
+    // The answer must stay true if `decide` is still on its way (rule 35).
+    state.attemptsFrom = Math.max(state.attemptsFrom, beganAt + 1);
+    // If this log has lost entries, new attempts would otherwise begin below that bound.
+    this.#host.position.revision = Math.max(this.#host.position.revision, state.attemptsFrom);
+    state.uploads.delete(id);
+    return { kind: "verdict", committedAt: 0 };
+  }
+
+  #addIntent(
+    attempt: Attempt,
+    claimant: Claimant | null,
+    content: Pick<Intent, "accesses" | "changes" | "slice">,
+  ): void {
+    const { revision, logTimeMs } = this.#host.position;
+    this.#state.intents.set(attempt.id, { attempt, revision, logTimeMs, claim: claimant?.id ?? "", ...content });
+    this.#state.isEntangled = true;
+  }
+
+  /** Participants ask for the outcome until they have resolved their intents (rule 36). */
+  #keepOutcome({ id }: Attempt, votes: readonly Vote[]): void {
+    if (votes.length === 0) return;
+    const participants = votes.map(({ group }) => group);
+    this.#state.outcomes.set(id, { id, revision: this.#host.position.revision, participants });
+    this.#state.isEntangled = true;
+  }
+
+  #commit(changes: readonly MachineChanges[]): void {
+    for (const { machine, bytes } of changes) {
+      const active = this.#host.machines.get(machine);
+      this.#host.noteChange(machine);
+      active.shardable!.commit(bytes, this.#host.at(active));
+    }
+  }
+
+  #updateClaim(claimant: Claimant | null, accesses: readonly MachineAccess[], isNeeded: boolean): void {
+    if (claimant === null) return;
+    if (isNeeded) this.#state.claims.add(claimant, accesses, this.#host.position.logTimeMs);
+    else this.#state.claims.delete(claimant.id);
+  }
+
+  /** Begins the call in which the state changes. If it is skipped, the command is refused as a whole. */
+  #beginChange(): void {
+    if (this.#host.begin(RANGES_MACHINE, "apply", "", this.#request)) return;
+    const error = skippedCall();
+    this.#host.reportFault(this.#host.calls.current, this.#request, error);
+    throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: error.message });
+  }
+}
+
+function abortFor(cause: AbortCause, reason: string = ""): LocalAbort {
+  return { cause, part: 0, reason };
+}
+
+function catchAbort(run: () => void): LocalAbort | null {
+  try {
+    run();
+    return null;
+  } catch (error) {
+    if (error instanceof Aborted) return error.abort;
+    throw error;
+  }
+}
