@@ -1,32 +1,38 @@
 import { once } from "node:events";
 
+import type { Client } from "@quorate/client";
 import { escapeControls, replaceFile } from "@quorate/io";
-import type { KvEntry, KvRange } from "@quorate/kv";
-import type { Quorate } from "@quorate/sdk";
+import { type Kv, type KvEntry, type KvRange, scanWithLogTime } from "@quorate/kv";
+import { keyspaceRoutes } from "@quorate/sdk";
 
+import { isKeyspace, type Store } from "./kv-store.ts";
 import { jsonValue } from "./kv-value.ts";
 import { printMessage } from "./output.ts";
 import { KeyProgress } from "./progress.ts";
 
-type Exported = Pick<Quorate, "kv" | "client">;
+/** An entry, and the present log time of its group if it expires. */
+type TimedEntry = readonly [entry: KvEntry, logTimeMs: number];
 
 const BATCH_CHARACTERS = 64 * 1024;
 
 /**
- * Exports all keys of a range at one revision to a new file, or to standard output if `file` is `-`.
- * Each line is a JSON object. Returns the number of exported keys.
+ * Exports all keys of a range to a new file, or to standard output if `file` is `-`: those of the main
+ * store at one revision. Each line is a JSON object. Returns the number of exported keys.
  */
-export async function exportKeys(quorate: Exported, range: KvRange, file: string, timeoutMs: number): Promise<number> {
-  const { kv } = quorate;
+export async function exportKeys(
+  store: Store,
+  client: Client,
+  range: KvRange,
+  file: string,
+  timeoutMs: number,
+): Promise<number> {
   let [keys, ephemeralKeys] = [0, 0];
   const writeAll = async (write: (lines: readonly string[]) => Promise<unknown>): Promise<void> => {
-    const { count } = await kv.count(range, { timeoutMs });
+    const { count } = await store.count(range, { timeoutMs });
     const progress = new KeyProgress("exported");
-    let [lines, characters, logTimeMs] = [[] as string[], 0, 0];
+    let [lines, characters] = [[] as string[], 0];
     try {
-      for await (const entry of kv.scan(range, { timeoutMs })) {
-        if (entry.expiresAtMs !== 0 && logTimeMs === 0)
-          logTimeMs = await presentLogTimeMs(quorate, entry.key, timeoutMs);
+      for await (const [entry, logTimeMs] of scan(store, client, range, timeoutMs)) {
         lines.push(lineOf(entry, logTimeMs));
         characters += lines.at(-1)!.length;
         keys += 1;
@@ -50,12 +56,28 @@ export async function exportKeys(quorate: Exported, range: KvRange, file: string
   return keys;
 }
 
+async function* scan(store: Store, client: Client, range: KvRange, timeoutMs: number): AsyncGenerator<TimedEntry> {
+  if (isKeyspace(store)) {
+    for await (const page of scanWithLogTime(keyspaceRoutes(client), store, range, { timeoutMs }, warnOfOldLogTime))
+      for (const entry of page.entries) yield [entry, page.logTimeMs];
+    return;
+  }
+  let logTimeMs = 0;
+  for await (const entry of store.scan(range, { timeoutMs })) {
+    if (entry.expiresAtMs !== 0 && logTimeMs === 0)
+      logTimeMs = await presentLogTimeMs(store, client, entry.key, timeoutMs);
+    yield [entry, logTimeMs];
+  }
+}
+
 /** A read has the log time of the last entry, which is old in an idle cluster. Opening a session adds an entry. */
-async function presentLogTimeMs({ kv, client }: Exported, key: string, timeoutMs: number): Promise<number> {
-  await client.session({ timeoutMs }).catch((error: Error) => {
-    printMessage(`the times to live count from the cluster's last write, because it takes no writes: ${error.message}`);
-  });
+async function presentLogTimeMs(kv: Kv, client: Client, key: string, timeoutMs: number): Promise<number> {
+  await client.session({ timeoutMs }).catch(warnOfOldLogTime);
   return (await kv.read(key, { timeoutMs })).logTimeMs;
+}
+
+function warnOfOldLogTime(error: Error): void {
+  printMessage(`the times to live count from the cluster's last write, because it takes no writes: ${error.message}`);
 }
 
 /** Log time means nothing to another cluster, so the line has the time that is left. */

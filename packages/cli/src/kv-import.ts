@@ -2,17 +2,27 @@ import { statSync } from "node:fs";
 
 import { inputError, inputName, readLines } from "@quorate/io";
 import { converted, fields, flag, nullish, readJson, type Refuse, text, unknown } from "@quorate/io/json";
-import type { Kv } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
+import { KV_LIMITS, operation } from "@quorate/kv";
+import { PARTS_MAX, QuorateError } from "@quorate/machine";
 
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
-import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { isKeyspace, type Store, type StoreOptions, withStore } from "./kv-store.ts";
+import { timeoutOf } from "./options.ts";
 import { KeyProgress } from "./progress.ts";
 
 /** The longest value takes 6 MiB if JSON escapes each of its bytes. */
 const LINE_BYTES_MAX = 8 * 2 ** 20;
-/** Highest number of concurrent puts. */
-const PUTS_MAX = 64;
+
+/** A batch is one write. It is full at `keysMax` keys or `bytesMax` bytes. */
+interface BatchLimits {
+  readonly keysMax: number;
+  readonly bytesMax: number;
+  readonly concurrentMax: number;
+}
+
+/** In the main store, each key gets a revision of its own. */
+const SINGLE_PUTS: BatchLimits = { keysMax: 1, bytesMax: Infinity, concurrentMax: 64 };
+const TRANSACTIONS: BatchLimits = { keysMax: PARTS_MAX, bytesMax: 256 << 10, concurrentMax: 8 };
 
 interface ImportedKey {
   readonly key: string;
@@ -37,6 +47,7 @@ const lineFields = fields({
   type: nullish(converted(text, (type, refuse) => type === "put" || refuse(`must be "put"`))),
   revision: nullish(unknown()),
   modRevision: nullish(unknown()),
+  cursor: nullish(unknown()),
 });
 
 const lineSchema = converted(lineFields, (given, refuse: Refuse) => ({
@@ -51,7 +62,7 @@ const lineSchema = converted(lineFields, (given, refuse: Refuse) => ({
  *
  * @throws QuorateError that says which lines were imported.
  */
-export async function importKeys(file: string, options: CommonOptions): Promise<ImportResult> {
+export async function importKeys(file: string, options: StoreOptions): Promise<ImportResult> {
   const stats = file === "-" ? undefined : statSync(file, { throwIfNoEntry: false });
   const writer = new KeyWriter(inputName(file), timeoutOf(options).timeoutMs);
   const progress = new KeyProgress("imported");
@@ -63,7 +74,7 @@ export async function importKeys(file: string, options: CommonOptions): Promise<
     // Connect only when there is a key, so that a slow pipe does not count as a cluster that is silent.
     const first = await entries.next();
     if (first.done === true) return { keys: 0, skipped };
-    await withCluster(options, async ({ kv }) => {
+    await withStore(options, async (kv) => {
       try {
         for (let next = first as IteratorResult<ImportedKey, void>; next.done !== true;) {
           if (!(await writer.put(kv, next.value))) break;
@@ -87,6 +98,11 @@ export async function importKeys(file: string, options: CommonOptions): Promise<
 async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<ImportedKey, void, undefined> {
   const name = inputName(file);
   for await (const { text: content, number: line, endOffset } of readLines(file, LINE_BYTES_MAX)) {
+    const exported = parseExportedText(content);
+    if (exported !== null) {
+      yield { key: exported.key, value: Buffer.from(exported.value), ttlMs: 0, line, endOffset };
+      continue;
+    }
     if (/^\s*(?:\/\/[^\r]*)?$/.test(content)) continue;
     if (/^\s*(?:\[|\{\s*$)/.test(content)) {
       throw inputError(name, line, "each line must be one whole JSON object, as jq -c writes it");
@@ -100,13 +116,38 @@ async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<Im
   }
 }
 
-/** Puts keys concurrently, and knows which of them were written. */
+/**
+ * Returns the fields of a valid line that is exactly as `kv export` writes a text without expiry; otherwise
+ * null. That is several times faster than `readJson`, which finds and explains the faults of all other lines.
+ */
+function parseExportedText(content: string): { readonly key: string; readonly value: string } | null {
+  if (!content.startsWith('{"key":"')) return null;
+  let given: { readonly key?: unknown; readonly value?: unknown };
+  try {
+    given = JSON.parse(content) as typeof given;
+  } catch {
+    return null;
+  }
+  const { key: name, value } = given;
+  if (typeof name !== "string" || typeof value !== "string" || name === "") return null;
+  const fits = Buffer.byteLength(name) <= KV_LIMITS.keyBytesMax && Buffer.byteLength(value) <= KV_LIMITS.valueBytesMax;
+  // JSON writes half of a surrogate pair as an escape.
+  return fits && !content.includes("\\ud") && JSON.stringify({ key: name, value }) === content
+    ? { key: name, value }
+    : null;
+}
+
+/** Writes batches of keys concurrently, and knows which of them were written. */
 class KeyWriter {
   keys = 0;
   readonly #file: string;
   readonly #timeoutMs: number;
-  readonly #pending = new Map<string, Promise<void>>();
-  readonly #failures: { readonly line: number; readonly keysBefore: number; readonly error: QuorateError }[] = [];
+  readonly #pending = new Set<Promise<void>>();
+  readonly #pendingByKey = new Map<string, Promise<void>>();
+  readonly #failures: { line: number; keysBefore: number; keys: number; error: QuorateError }[] = [];
+  /** The keys that were not sent yet. */
+  #batch: ImportedKey[] = [];
+  #batchBytes = 0;
   #sent = 0;
   #onFailed = (): void => undefined;
 
@@ -119,25 +160,52 @@ class KeyWriter {
     return this.#failures.length > 0;
   }
 
-  /** Resolves when the put was sent. Sends nothing, and returns false, after a put has failed. */
-  async put(kv: Kv, { key: name, value, ttlMs, line }: ImportedKey): Promise<boolean> {
-    // The last line of a key must win, and concurrent puts have no order.
-    await this.#pending.get(name);
-    if (this.#pending.size >= PUTS_MAX) await this.#pending.values().next().value;
-    if (this.hasFailed) return false;
-    const keysBefore = this.#sent++;
-    const put = kv.put(name, value, { ttlMs, timeoutMs: this.#timeoutMs }).then(
-      () => void (this.keys += 1),
-      (error: QuorateError) => {
-        this.#failures.push({ line, keysBefore, error });
-        this.#onFailed();
-      },
-    );
-    this.#pending.set(
-      name,
-      put.then(() => void this.#pending.delete(name)),
-    );
-    return true;
+  /** Resolves when there is room for the next key. Sends nothing, and returns false, after a write has failed. */
+  async put(store: Store, entry: ImportedKey): Promise<boolean> {
+    // The last line of a key must win, and concurrent writes have no order.
+    while (this.#pendingByKey.has(entry.key)) await this.#pendingByKey.get(entry.key);
+    const { keysMax, bytesMax, concurrentMax } = isKeyspace(store) ? TRANSACTIONS : SINGLE_PUTS;
+    this.#batch.push(entry);
+    this.#batchBytes += entry.key.length + entry.value.length;
+    const isFull = this.#batch.length >= keysMax || this.#batchBytes >= bytesMax;
+    if (isFull && this.#pending.size >= concurrentMax) await this.#pending.values().next().value;
+    if (isFull || this.#pending.size === 0) this.#send(store);
+    return !this.hasFailed;
+  }
+
+  #send(store: Store): void {
+    const batch = this.#batch;
+    if (batch.length === 0 || this.hasFailed) return;
+    [this.#batch, this.#batchBytes] = [[], 0];
+    const keysBefore = this.#sent;
+    this.#sent += batch.length;
+    const written: Promise<void> = this.#write(store, batch)
+      .then(
+        () => void (this.keys += batch.length),
+        (error: QuorateError) => {
+          this.#failures.push({ line: batch[0]!.line, keysBefore, keys: batch.length, error });
+          this.#onFailed();
+        },
+      )
+      .then(() => {
+        this.#pending.delete(written);
+        for (const { key: name } of batch) this.#pendingByKey.delete(name);
+        // A batch that is not full waits only for other writes, because the next line of a pipe may never come.
+        if (this.#pending.size === 0) this.#send(store);
+      });
+    this.#pending.add(written);
+    for (const { key: name } of batch) this.#pendingByKey.set(name, written);
+  }
+
+  #write(store: Store, batch: readonly ImportedKey[]): Promise<unknown> {
+    const timeoutMs = this.#timeoutMs;
+    const [first] = batch;
+    if (batch.length === 1) return store.put(first!.key, first!.value, { ttlMs: first!.ttlMs, timeoutMs });
+    const puts = batch.map(({ key: name, value, ttlMs }) => operation.put(name, value, { ttlMs }));
+    return store
+      .transaction()
+      .do(...puts)
+      .commit({ timeoutMs });
   }
 
   /** Ends the input as soon as a put fails, because the next line of a pipe may never come. */
@@ -150,14 +218,17 @@ class KeyWriter {
   }
 
   async settled(): Promise<void> {
-    await Promise.all(this.#pending.values());
+    while (this.#pending.size > 0) await Promise.all(this.#pending);
   }
 
   /** Adds what was imported to the first failed put, or else to `stop`, which ended the input. */
   explain(stop: QuorateError | null): QuorateError {
     const [failure] = stop?.code === "NO_REPLICA" ? [] : this.#failures.toSorted((a, b) => a.keysBefore - b.keysBefore);
     const error = failure?.error ?? stop!;
-    const unknownKeys = this.#failures.filter((each) => each.error.outcome === "unknown").length;
+    const unknownKeys = this.#failures.reduce(
+      (sum, each) => sum + (each.error.outcome === "unknown" ? each.keys : 0),
+      0,
+    );
     const keysBefore = failure?.keysBefore ?? this.keys;
     const sentences = [
       (failure === undefined ? error.message : `${this.#file}, line ${failure.line}: ${error.message}`).replace(

@@ -1,8 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
-import type { Kv, KvChange, KvRange } from "@quorate/kv";
+import { shellWord } from "@quorate/io";
+import type { Keyspace, KvChange, KvRange } from "@quorate/kv";
 
+import { isKeyspace, type Store } from "./kv-store.ts";
 import { jsonValue, lineOf } from "./kv-value.ts";
 import { printJson, printMessage, printRow } from "./output.ts";
 
@@ -10,6 +12,8 @@ import { printJson, printMessage, printRow } from "./output.ts";
 export interface WatchCommandOptions {
   readonly json: boolean;
   readonly fromRevision: number;
+  /** Where the watch of a keyspace resumes. */
+  readonly cursor?: string | undefined;
   /** Command to run for each change, one at a time. If it is empty, changes are printed. */
   readonly command: readonly string[];
 }
@@ -19,12 +23,13 @@ export interface WatchCommandOptions {
  * it. Returns the exit code of the failed command, 1 if changes were missed, or otherwise 0.
  */
 export async function watchKeys(
-  kv: Kv,
+  kv: Store,
   range: KvRange,
-  { json, fromRevision, command }: WatchCommandOptions,
+  options: WatchCommandOptions,
   signal: AbortSignal,
 ): Promise<number> {
-  const watch = kv.watch(range, { fromRevision, signal });
+  if (isKeyspace(kv)) return watchKeyspace(kv, range, options, signal);
+  const watch = kv.watch(range, { fromRevision: options.fromRevision, signal });
   const revisionBefore = await watch.started();
   printMessage(`watching from revision ${revisionBefore + 1}`);
   for await (const event of watch) {
@@ -32,20 +37,61 @@ export async function watchKeys(
       printMessage(`the cluster no longer has the changes up to revision ${event.revision}: read the keys again`);
       return 1;
     }
-    if (event.kind !== "changes") continue;
-    for (const change of event.changes) {
-      if (command.length > 0) {
-        const code = await runCommand(change, event.revision, command);
-        if (code !== 0) return code;
-      } else if (json) printJson(toJson(change, event.revision));
-      else if (change.kind === "put") printRow("put", change.key, lineOf(change.entry));
-      else printRow("delete", change.key, change.cause);
-    }
+    const code = event.kind === "changes" ? await report(event, options) : 0;
+    if (code !== 0) return code;
   }
   return 0;
 }
 
-function toJson(change: KvChange, revision: number): unknown {
+async function watchKeyspace(
+  keyspace: Keyspace,
+  range: KvRange,
+  options: WatchCommandOptions,
+  signal: AbortSignal,
+): Promise<number> {
+  const watch = keyspace.watch(range, {
+    signal,
+    progress: true,
+    ...(options.cursor === undefined ? {} : { cursor: options.cursor }),
+  });
+  // The cursor after the last event that was reported whole; empty if the watch cannot resume.
+  let cursor = await watch.started();
+  printMessage("watching");
+  try {
+    for await (const event of watch) {
+      if (event.kind === "compacted") {
+        cursor = "";
+        printMessage("the cluster no longer has all changes after the cursor: read the keys again");
+        return 1;
+      }
+      const code = event.kind === "changes" ? await report(event, options, watch.cursor) : 0;
+      if (code !== 0) return code;
+      cursor = watch.cursor;
+    }
+    return 0;
+  } finally {
+    if (cursor !== "") printMessage(`to resume, add --cursor ${shellWord(cursor)}`);
+  }
+}
+
+/** Returns the exit code of a command that has failed; otherwise 0. In JSON, the last change has the cursor. */
+async function report(
+  { changes, revision }: { readonly changes: readonly KvChange[]; readonly revision: number },
+  { json, command }: WatchCommandOptions,
+  cursor?: string,
+): Promise<number> {
+  for (const change of changes) {
+    if (command.length > 0) {
+      const code = await runCommand(change, revision, command);
+      if (code !== 0) return code;
+    } else if (json) printJson({ ...toJson(change, revision), cursor: change === changes.at(-1) ? cursor : undefined });
+    else if (change.kind === "put") printRow("put", change.key, lineOf(change.entry));
+    else printRow("delete", change.key, change.cause);
+  }
+  return 0;
+}
+
+function toJson(change: KvChange, revision: number): object {
   const { kind: type, key } = change;
   return change.kind === "put"
     ? { type, key, ...jsonValue(change.entry), revision }

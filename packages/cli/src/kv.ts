@@ -4,24 +4,25 @@ import type { ExpectedState } from "@quorate/kv";
 import { QuorateError } from "@quorate/machine";
 
 import { exportKeys } from "./kv-export.ts";
+import { revisionField, revisionWords, type StoreOptions, withStore, withStoreOptions } from "./kv-store.ts";
 import { jsonValue, lineOf, printValue, valueFrom } from "./kv-value.ts";
 import { watchKeys } from "./kv-watch.ts";
-import { type CommonOptions, durationWithWarning, timeoutOf, wholeNumber, withCluster } from "./options.ts";
+import { durationWithWarning, timeoutOf, wholeNumber } from "./options.ts";
 import { print, printJson, printMessage, printRow } from "./output.ts";
 
 type WithCommon = (command: Command) => Command;
 
-interface PutOptions extends CommonOptions {
+interface PutOptions extends StoreOptions {
   readonly ttl?: number;
 }
 
-interface GetOptions extends CommonOptions {
+interface GetOptions extends StoreOptions {
   readonly at?: number;
   readonly rev?: number;
   readonly raw: boolean;
 }
 
-interface RangeOptions extends CommonOptions {
+interface RangeOptions extends StoreOptions {
   readonly limit: number;
   readonly rev?: number;
 }
@@ -32,8 +33,9 @@ interface CasOptions extends PutOptions {
   readonly wasRev?: number;
 }
 
-interface WatchOptions extends CommonOptions {
+interface WatchOptions extends StoreOptions {
   readonly rev?: number;
+  readonly cursor?: string;
   readonly exact: boolean;
 }
 
@@ -56,9 +58,10 @@ const parseRevision = wholeNumber(1, Number.MAX_SAFE_INTEGER);
 /** Adds the commands of `quorate kv`. */
 export function addKv(program: Command, withCommon: WithCommon): void {
   const group = program.command("kv");
-  addReads(group, withCommon);
-  addWrites(group, withCommon);
-  addTransfers(group, withCommon);
+  const withAll: WithCommon = (command) => withStoreOptions(withCommon(command));
+  addReads(group, withAll);
+  addWrites(group, withAll);
+  addTransfers(group, withAll);
 }
 
 function addReads(group: Command, withCommon: WithCommon): void {
@@ -79,6 +82,7 @@ function addReads(group: Command, withCommon: WithCommon): void {
     .argument("[command...]", "command to run for each change; see below")
     .option("--exact", "watch only this key, not all keys that start with it", false)
     .option("--rev <revision>", "start at this revision (default: now)", parseRevision)
+    .option("--cursor <cursor>", "in a keyspace: resume after the cursor that an earlier watch has printed")
     .addHelpText(
       "after",
       `
@@ -103,7 +107,7 @@ function addWrites(group: Command, withCommon: WithCommon): void {
     .option(...ttlOption)
     .action(async (key: string, value: string, options: PutOptions) => {
       const bytes = await valueFrom(value);
-      const written = await withCluster(options, ({ kv }) => kv.put(key, bytes, writeOptions(options)));
+      const written = await withStore(options, (kv) => kv.put(key, bytes, writeOptions(options)));
       if (options.json) printJson({ key, revision: written.revision });
       else print(`revision ${written.revision}`);
     });
@@ -134,9 +138,11 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
   withCommon(group.command("export").description("write keys to a file, one JSON object per line"))
     .argument("<file>", "new file; - writes to standard output")
     .argument("[prefix]", "only keys that start with this text (default: all keys)", "")
-    .action(async (file: string, prefix: string, options: CommonOptions) => {
+    .action(async (file: string, prefix: string, options: StoreOptions) => {
       const { timeoutMs } = timeoutOf(options);
-      const keys = await withCluster(options, (quorate) => exportKeys(quorate, keysUnder(prefix), file, timeoutMs));
+      const keys = await withStore(options, (store, { client }) =>
+        exportKeys(store, client, keysUnder(prefix), file, timeoutMs),
+      );
       if (file === "-") return;
       if (options.json) printJson({ file, keys });
       else print(`exported ${keys} keys to ${file}`);
@@ -145,7 +151,7 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
   withCommon(group.command("import").description("write all keys of an exported file"))
     .argument("<file>", "exported file; - reads standard input")
     .addHelpText("after", IMPORT_HELP)
-    .action(async (file: string, options: CommonOptions) => {
+    .action(async (file: string, options: StoreOptions) => {
       const { importKeys } = await import("./kv-import.ts");
       const { keys, skipped } = await importKeys(file, options);
       if (skipped > 0) printMessage(`skipped ${skipped} ephemeral keys, which only their own clients can write again`);
@@ -159,7 +165,7 @@ async function get(key: string, options: GetOptions): Promise<void> {
     ...(options.at === undefined ? {} : { at: options.at, level: "stale" as const }),
     ...(options.rev === undefined ? {} : { atRevision: options.rev }),
   };
-  const readResult = await withCluster(options, ({ kv }) => kv.read(key, { ...timeoutOf(options), ...readOptions }));
+  const readResult = await withStore(options, (kv) => kv.read(key, { ...timeoutOf(options), ...readOptions }));
   const { entry } = readResult;
   if (entry === null) process.exitCode = 1;
   if (options.json) {
@@ -171,7 +177,7 @@ async function get(key: string, options: GetOptions): Promise<void> {
 
 async function range(prefix: string, options: RangeOptions): Promise<void> {
   const { limit, rev } = options;
-  const page = await withCluster(options, ({ kv }) =>
+  const page = await withStore(options, async (kv) =>
     kv.range(keysUnder(prefix), {
       ...timeoutOf(options),
       limit,
@@ -184,7 +190,7 @@ async function range(prefix: string, options: RangeOptions): Promise<void> {
       ...jsonValue(entry),
       modRevision: entry.modRevision,
     }));
-    printJson({ revision: page.revision, entries, more: page.next !== "" });
+    printJson({ ...revisionField(page), entries, more: page.next !== "" });
     return;
   }
   for (const entry of page.entries) printRow(entry.key, lineOf(entry));
@@ -192,15 +198,15 @@ async function range(prefix: string, options: RangeOptions): Promise<void> {
 }
 
 async function watch(prefix: string, command: readonly string[], options: WatchOptions): Promise<void> {
-  const { json, exact, rev = 0 } = options;
+  const { json, exact, rev = 0, cursor } = options;
   const stopController = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stopController.abort());
   try {
-    process.exitCode = await withCluster(options, ({ kv }) =>
+    process.exitCode = await withStore(options, (kv) =>
       watchKeys(
         kv,
         exact ? { key: prefix } : keysUnder(prefix),
-        { json, fromRevision: rev, command },
+        { json, fromRevision: rev, cursor, command },
         stopController.signal,
       ),
     );
@@ -209,23 +215,23 @@ async function watch(prefix: string, command: readonly string[], options: WatchO
   }
 }
 
-async function del(key: string, options: CommonOptions & { readonly prefix: boolean }): Promise<void> {
+async function del(key: string, options: StoreOptions & { readonly prefix: boolean }): Promise<void> {
   const { json, prefix } = options;
   if (!prefix) {
-    const { deleted, revision: rev } = await withCluster(options, ({ kv }) => kv.delete(key, timeoutOf(options)));
+    const { deleted, revision: rev } = await withStore(options, (kv) => kv.delete(key, timeoutOf(options)));
     if (json) printJson({ key, deleted, revision: rev });
     else print(deleted ? `deleted, revision ${rev}` : `no key "${key}"`);
     return;
   }
-  const { deleted, rev } = await withCluster(options, async ({ kv }) => {
+  const { deleted, last } = await withStore(options, async (kv) => {
     for (let count = 0; ;) {
       const part = await kv.deleteRange({ prefix: key }, { ...timeoutOf(options), limit: 10_000 });
       count += part.count;
-      if (!part.more) return { deleted: count, rev: part.revision };
+      if (!part.more) return { deleted: count, last: part };
     }
   });
-  if (json) printJson({ prefix: key, deleted, revision: rev });
-  else print(`${deleted} keys deleted, revision ${rev}`);
+  if (json) printJson({ prefix: key, deleted, ...revisionField(last) });
+  else print(`${deleted} keys deleted${revisionWords(last)}`);
 }
 
 async function compareAndSet(key: string, value: string, options: CasOptions): Promise<void> {
@@ -235,7 +241,7 @@ async function compareAndSet(key: string, value: string, options: CasOptions): P
     swapped,
     found,
     revision: rev,
-  } = await withCluster(options, ({ kv }) => kv.compareAndSet(key, expected, bytes, writeOptions(options)));
+  } = await withStore(options, (kv) => kv.compareAndSet(key, expected, bytes, writeOptions(options)));
   if (!swapped) process.exitCode = 1;
   if (options.json) printJson({ key, swapped, found: found === null ? null : jsonValue(found), revision: rev });
   else if (swapped) print(`revision ${rev}`);
@@ -253,10 +259,10 @@ function parseExpectedState({ was, wasAbsent, wasRev }: CasOptions): ExpectedSta
   );
 }
 
-async function transact(file: string, options: CommonOptions): Promise<void> {
+async function transact(file: string, options: StoreOptions): Promise<void> {
   const { readTransaction, resultToJson } = await import("./kv-transaction.ts");
   const { when, operations, otherwise } = await readTransaction(file);
-  const result = await withCluster(options, ({ kv }) =>
+  const result = await withStore(options, async (kv) =>
     kv
       .transaction()
       .when(...when)
@@ -265,10 +271,10 @@ async function transact(file: string, options: CommonOptions): Promise<void> {
       .commit(timeoutOf(options)),
   );
   if (!result.succeeded) process.exitCode = 1;
-  const { succeeded, revision: rev } = result;
+  const { succeeded } = result;
   const results = result.results.map(resultToJson);
-  if (options.json) return printJson({ succeeded, revision: rev, results });
-  print(succeeded ? `done, revision ${rev}` : `the conditions do not hold, revision ${rev}`);
+  if (options.json) return printJson({ succeeded, ...revisionField(result), results });
+  print(`${succeeded ? "done" : "the conditions do not hold"}${revisionWords(result)}`);
   for (const one of results) printJson(one);
 }
 

@@ -8,3 +8,5 @@ export { type KeyspaceLimits, keyspaceMachine } from "./keyspace/machine/machine
 export { keyspaceCodecs, type KeyspaceShape } from "./keyspace/machine/messages.ts";
 export { KEYSPACE_MACHINE, parseRoutingKey, prefixSpan, tenantSpanOf } from "./keyspace/routing.ts";
 export type * from "./keyspace/client/keyspace.ts";
+export { scanWithLogTime } from "./keyspace/client/export.ts";
+export { refusalError } from "./keyspace/client/scope.ts";

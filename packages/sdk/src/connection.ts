@@ -1,6 +1,6 @@
 import type { ActorDefinition } from "@quorate/actor";
 import { type Client, createClient, type Dial } from "@quorate/client";
-import { type Kv, kv } from "@quorate/kv";
+import { type Keyspace, keyspaceClient, type Kv, kv, type Tenants, tenantsClient } from "@quorate/kv";
 import { lock, type LockClient } from "@quorate/lock";
 import {
   argument,
@@ -16,6 +16,7 @@ import type { ConnectOptions } from "./connect-options.ts";
 import { attachParts } from "./connection-parts.ts";
 import { clientEndpointOf } from "./endpoint.ts";
 import { type KeyedClient, keyedClient } from "./keyed-client.ts";
+import { keyspaceRouter } from "./keyspace-router.ts";
 import { type MachineClient, machineClient } from "./machine-client.ts";
 import { createProvingDial } from "./proving-dial.ts";
 
@@ -29,6 +30,14 @@ export interface Quorate extends AsyncClosable {
   readonly client: Client;
   /** Name of this client in lock listings: `host:pid`, or `browser:` and random digits. */
   readonly owner: string;
+  /**
+   * Returns a key-value store that is spread over many groups, in the order of its keys.
+   *
+   * @param name - 1 to 64 characters, without `/`.
+   */
+  keyspace(name: string): Keyspace;
+  /** Returns such a store with separate keys for each tenant. */
+  tenants(name: string): Tenants;
   /** Returns the typed client of one of the application's own state machines. */
   machine<S extends Shape>(definition: MachineDefinition<S>): MachineClient<S>;
   /** Returns the typed client of many small state machines, one for each key. */
@@ -83,11 +92,14 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
   });
   attachParts(client, clock, platform.idSeed ?? seed);
   const store = kv(client);
+  const keyspaces = keyspaceRouter(client, clock);
   return {
     kv: store,
     lock: lock(client, clock, { owner }),
     client,
     owner,
+    keyspace: (name) => keyspaceClient(keyspaces, name),
+    tenants: (name) => tenantsClient(keyspaces, name),
     machine: (definition) => machineClient(client, definition),
     keyed: (definition) => keyedClient(client, definition),
     actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),

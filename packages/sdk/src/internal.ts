@@ -3,6 +3,7 @@ export { clusterNameRule, endpointRule, type Rules } from "./arguments.ts";
 export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
 export { connectFrom, type Platform, type Quorate } from "./connection.ts";
 export { clientEndpointOf, endpointOf, isLoopback, isWildcard, parseHostAndPort } from "./endpoint.ts";
+export { keyspaceRoutes } from "./keyspace-router.ts";
 export { joinNodeIds, parseNodeIds } from "./node-ids.ts";
 export { isTransient, pauseAfter } from "./recipes/holding.ts";
 export { checkPeriod, PERIOD_MS_MIN } from "./recipes/period.ts";

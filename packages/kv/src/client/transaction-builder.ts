@@ -198,13 +198,13 @@ export function toOperationResult(done: OperationDone): OperationResult {
 }
 
 /** Builds a transaction: `kv.transaction().when(…).do(…).otherwise(…).commit()`. */
-export class TransactionBuilder<Result = TransactionResult> {
-  readonly #send: (transaction: Transaction, options: CallOptions) => Promise<Result>;
+export class TransactionBuilder {
+  readonly #send: (transaction: Transaction, options: CallOptions) => Promise<TransactionResult>;
   readonly #when: Condition[] = [];
   readonly #do: Operation[] = [];
   readonly #otherwise: Operation[] = [];
 
-  constructor(send: (transaction: Transaction, options: CallOptions) => Promise<Result>) {
+  constructor(send: (transaction: Transaction, options: CallOptions) => Promise<TransactionResult>) {
     this.#send = send;
   }
 
@@ -234,7 +234,7 @@ export class TransactionBuilder<Result = TransactionResult> {
    * KvError and changes nothing. The results of a transaction that writes may have at most 4 MiB in
    * all. A transaction that only reads, without nested transactions, has no such limit.
    */
-  async commit(options: CallOptions = {}): Promise<Result> {
+  async commit(options: CallOptions = {}): Promise<TransactionResult> {
     argument.checkArguments("transaction.commit", BUILDER_ARGUMENTS.commit, [options]);
     return this.#send(createTransaction(this.#when, this.#do, this.#otherwise), options);
   }

@@ -2,8 +2,7 @@
 import { type Span, spanOfKey, tenantPrefix } from "@quorate/ranges";
 import type { KeyRange } from "../machine/command.ts";
 
-/** The machine that stores all keyspaces, and the meta table. */
-export const KEYSPACE_MACHINE = "quorate.keyspace";
+export { KEYSPACE_MACHINE } from "@quorate/ranges";
 
 /** Maximum length of the name of a keyspace, and of a tenant, in UTF-16 code units. */
 export const KEYSPACE_NAME_LENGTH_MAX = 64;

@@ -4,7 +4,7 @@ import { type KvEntry, type KvRange, toEntries, toEntry, toKeyRange, type Value 
 import { toKvError } from "../../client/errors.ts";
 import { follow, type Loaded } from "../../client/follow.ts";
 import type { KvRead } from "../../client/kv.ts";
-import type { ExpectedState } from "../../client/transaction.ts";
+import type { ExpectedState, TransactionResult } from "../../client/transaction.ts";
 import {
   encodeRangeFlags,
   OPERATIONS,
@@ -33,6 +33,7 @@ import type {
   KeyspaceMap,
   KeyspacePage,
   KeyspaceRangeOptions,
+  KeyspaceTransaction,
   KeyspaceTransactionResult,
   KeyspaceWatch,
   KeyspaceWatchOptions,
@@ -191,8 +192,9 @@ class KeyspaceClient implements Methods {
     return { revision, bytes };
   }
 
-  transaction(): TransactionBuilder<KeyspaceTransactionResult> {
-    return new TransactionBuilder((transaction, options) => this.#commit(transaction, options));
+  transaction(): KeyspaceTransaction {
+    // The builder only passes the result on, so it needs no revision.
+    return new TransactionBuilder((...values) => this.#commit(...values) as Promise<TransactionResult>);
   }
 
   watch(range: KvRange, options: KeyspaceWatchOptions = {}): KeyspaceWatch {

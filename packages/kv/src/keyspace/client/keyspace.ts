@@ -3,7 +3,6 @@ import type { KvEntry, KvRange, LifetimeOptions, RangeOptions, Value } from "../
 import type { FollowedChange } from "../../client/followed-map.ts";
 import type { KvRead, WriteResult } from "../../client/kv.ts";
 import type { Condition, ExpectedState, Operation, OperationResult } from "../../client/transaction.ts";
-import type { TransactionBuilder } from "../../client/transaction-builder.ts";
 import type { KvChange, WatchOptions } from "../../client/watch.ts";
 
 /** Options of a write that sets how long a key lives. */
@@ -25,6 +24,14 @@ export interface KeyspaceTransactionResult {
   readonly succeeded: boolean;
   /** The results of the operations that ran, in order. */
   readonly results: readonly OperationResult[];
+}
+
+/** Builds a transaction like `TransactionBuilder`. Its result has no revision, because each group has its own. */
+export interface KeyspaceTransaction {
+  when(...conditions: readonly Condition[]): this;
+  do(...operations: readonly Operation[]): this;
+  otherwise(...operations: readonly Operation[]): this;
+  commit(options?: CallOptions): Promise<KeyspaceTransactionResult>;
 }
 
 /** Options of a watch of a keyspace. */
@@ -134,7 +141,7 @@ export interface Keyspace extends Transactional<Operation, OperationResult, Keys
   increment(key: string, by?: number, options?: CallOptions): Promise<WriteResult & { readonly value: number }>;
   append(key: string, tail: Value, options?: CallOptions): Promise<WriteResult & { readonly bytes: number }>;
   /** Starts a strictly serializable transaction of at most 1,000 conditions and operations, in any groups. */
-  transaction(): TransactionBuilder<KeyspaceTransactionResult>;
+  transaction(): KeyspaceTransaction;
   watch(range: KvRange, options?: KeyspaceWatchOptions): KeyspaceWatch;
   /** @param range - a range; a string selects all keys that begin with it. */
   follow(range: string | KvRange, options?: KeyspaceFollowOptions): Promise<KeyspaceMap>;

@@ -9,7 +9,7 @@ import type { KeyspaceRouter } from "./router.ts";
 import type { Scope } from "./scope.ts";
 
 export async function readKey(
-  router: KeyspaceRouter,
+  router: Pick<KeyspaceRouter, "ask">,
   scope: Scope,
   key: string,
   options: ReadOptions,
@@ -35,7 +35,7 @@ export interface Page extends PageAnswer {
 
 /** Reads the first page of `span`, which must not be empty. In descending order, that has the highest keys. */
 export async function readPage(
-  router: KeyspaceRouter,
+  router: Pick<KeyspaceRouter, "ask">,
   span: Span,
   limit: number,
   flags: number,
@@ -66,7 +66,7 @@ export async function readPage(
  * its way while the caller handles one.
  */
 export async function* readPages(
-  router: KeyspaceRouter,
+  router: Pick<KeyspaceRouter, "ask">,
   span: Span,
   limit: number,
   flags: number,
@@ -85,7 +85,11 @@ export async function* readPages(
   }
 }
 
-export async function hasKeys(router: KeyspaceRouter, span: Span | null, options: ReadOptions): Promise<boolean> {
+export async function hasKeys(
+  router: Pick<KeyspaceRouter, "ask">,
+  span: Span | null,
+  options: ReadOptions,
+): Promise<boolean> {
   if (span === null) return false;
   for await (const { count } of readPages(router, span, 1, FLAG_COUNT_ONLY, options)) if (count > 0) return true;
   return false;

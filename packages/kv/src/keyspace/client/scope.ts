@@ -18,6 +18,7 @@ import {
 import { KV_LIMITS } from "../../machine/limits.ts";
 import { isDescending } from "../../machine/range.ts";
 import { findInvalidKeySize } from "../../machine/step.ts";
+import { parseReason } from "../machine/refusal-reason.ts";
 import { prefixSpan, spanOfRange } from "../routing.ts";
 
 /** An operation that keyspaces have. */
@@ -131,4 +132,10 @@ export function unsupported(what: string, instead: string): QuorateError {
     "not-applied",
     `Keyspaces do not support ${what}. ${instead}. Nothing was sent.`,
   );
+}
+
+/** Returns the error for the reason with which a keyspace has refused a part of a transaction. */
+export function refusalError(reason: string): QuorateError {
+  const refusal = parseReason(reason);
+  return refusal === null ? new QuorateError("REFUSED", "not-applied", reason) : toKvError(refusal);
 }
