@@ -15,6 +15,9 @@
 // npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- killed-leader [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
+// npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
+// npm run bench -- scale [--nodes N,...] [--rate CALLS_PER_NODE] [--groups N] [--warm-up N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
 // npm run bench -- recover [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- memory [--nodes N] [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
@@ -46,6 +49,9 @@ import { measureRepair } from "./repair.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
 import { measureSilentLeader } from "./silent-leader.ts";
 import { simRates } from "./sim.ts";
+import { measureSites } from "./sites/acceptance.ts";
+import { projectNines } from "./sites/nines.ts";
+import { measureScale } from "./sites/scale.ts";
 import { snapshotStall } from "./snapshot.ts";
 import { startTimes } from "./start.ts";
 import { fileSystemOf } from "./sync-rate.ts";
@@ -68,6 +74,10 @@ const { values, positionals } = parseArgs({
     rest: { type: "string" },
     "load-percent": { type: "string" },
     "repair-after": { type: "string" },
+    rtt: { type: "string" },
+    calls: { type: "string" },
+    rate: { type: "string" },
+    "warm-up": { type: "string" },
     only: { type: "string" },
     against: { type: "string" },
     checkout: { type: "string", default: THIS_CHECKOUT },
@@ -141,6 +151,32 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     return { gaps: await measureKilledLeader(checkouts, folder, numberOr("rounds", 7)) };
   },
   "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
+  sites: () =>
+    measureSites({
+      folder,
+      groups,
+      rttsMs: (values.rtt ?? "80,150").split(",").map(Number),
+      calls: numberOr("calls", 11),
+      seconds: numberOr("seconds", 240),
+      only: values.only?.split(",") ?? [],
+    }),
+  nines: () =>
+    projectNines({
+      folder,
+      groups: numberOr("groups", 8),
+      rttMs: numberOr("rtt", 80),
+      rounds: numberOr("rounds", 20),
+      only: values.only?.split(",") ?? [],
+    }),
+  scale: () =>
+    measureScale({
+      folder,
+      groups,
+      sizes: (values.nodes ?? "3,6,12").split(",").map(Number),
+      rate: numberOr("rate", 60),
+      warmUpSeconds: numberOr("warm-up", 20),
+      seconds: numberOr("seconds", 10),
+    }),
   wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
   recover: async () => ({
     writes,

@@ -27,3 +27,13 @@ test("quorate bench measures puts, gets and lock rounds, and leaves nothing behi
   while (left.size > 0) await new Promise<void>((resolve) => (changed = resolve));
   assert.match((await command(args)).stdout, /^ +per second +half within[^]*\nputs, one by one +\d+/);
 });
+
+test("quorate bench --availability says how many nines its calls can show", async () => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  const args = ["bench", "--endpoints", cluster.endpoints.join(","), "--availability"];
+  const { code, stdout, stderr } = await command([...args, "1s"]);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /of \d+ calls (was down. So many calls can show at most|were down: .* or) [\d.]+ nines/);
+  assert.match((await command([...args, "60"])).stderr, /needs a unit/);
+  assert.match((await command([...args, "1s", "--callers", "8"])).stderr, /cannot be used with/);
+});

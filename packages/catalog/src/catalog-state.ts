@@ -1,5 +1,4 @@
 import type { RangeCatalog } from "./range-state.ts";
-import type { SiteSettings } from "./sites.ts";
 
 /** Identifies a node and the disk that it uses. A node that has lost its disk gets a new one. */
 export interface NodeDisk {
@@ -37,6 +36,14 @@ export interface CatalogNode extends NodeDisk {
 export interface CatalogGroup {
   /** The members with which the group began, in the order of their node ids. They never change. */
   readonly firstMembers: readonly NodeDisk[];
+}
+
+/** What an operator has chosen by `quorate site set`. A setting that was never chosen is missing. */
+export interface SiteSettings {
+  /** The number of voters of each keyed group. The main group gets at least as many. */
+  readonly replicas?: number;
+  /** The sites whose nodes should lead all groups. Empty means all sites. */
+  readonly leaders?: readonly string[];
 }
 
 /** The state of the catalog. Properties from version 2 are optional, so an upgrade changes nothing. */

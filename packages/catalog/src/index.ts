@@ -1,6 +1,6 @@
 export { catalogMachine, type CatalogQuery, REMOVED_MAX } from "./catalog.ts";
 export { type CatalogCommand, type CatalogResult, ZONE_LENGTH_MAX } from "./catalog-command.ts";
-export type { CatalogNode, CatalogState, NodeDisk, CatalogGroup, NodeState } from "./catalog-state.ts";
+export type { CatalogNode, CatalogState, NodeDisk, CatalogGroup, NodeState, SiteSettings } from "./catalog-state.ts";
 export { chooseFirstMembers, FIRST_MEMBER_COUNT, zoneWithSite } from "./first-members.ts";
 export { MOVE_TEXT_LENGTH_MAX } from "./range-checks.ts";
 export { countRootRanges, type RangeCommand } from "./range-commands.ts";
@@ -17,11 +17,4 @@ export type {
   RepairPlan,
   RepairReport,
 } from "./range-state.ts";
-export {
-  explainMissingSites,
-  isSiteName,
-  nodesBySite,
-  REPLICA_COUNTS,
-  SITE_NAME_RULE,
-  type SiteSettings,
-} from "./sites.ts";
+export { explainMissingSites, isSiteName, nodesBySite, REPLICA_COUNTS, SITE_NAME_RULE } from "./sites.ts";

@@ -1,5 +1,5 @@
 import { type Check, checkList, nameNodes } from "@quorate/machine";
-import type { CatalogNode, CatalogState } from "./catalog-state.ts";
+import type { CatalogNode, CatalogState, SiteSettings } from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
 
 /** What {@link isSiteName} accepts, in words. */
@@ -7,14 +7,6 @@ export const SITE_NAME_RULE = "1 to 64 letters, digits, dots, hyphens and unders
 /** The values of `SiteSettings.replicas`. */
 export const REPLICA_COUNTS: readonly number[] = [3, 5];
 const SITES_MAX = 1_023;
-
-/** What an operator has chosen by `quorate site set`. A setting that was never chosen is missing. */
-export interface SiteSettings {
-  /** The number of voters of each keyed group. The main group gets at least as many. */
-  readonly replicas?: number;
-  /** The sites whose nodes should lead all groups. Empty means all sites. */
-  readonly leaders?: readonly string[];
-}
 
 /** Changes the settings in `change`, and keeps the others. */
 export interface SetSites {

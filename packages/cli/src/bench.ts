@@ -1,6 +1,7 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 
 import type { Quorate } from "@quorate/sdk";
+import { benchAvailability } from "./bench-availability.ts";
 import { Load, type Measurement, pause } from "./load.ts";
 import { type CommonOptions, parseDurationMs, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
@@ -9,6 +10,7 @@ interface BenchOptions extends CommonOptions {
   readonly callers: number;
   readonly valueBytes: number;
   readonly duration: number;
+  readonly availability?: number;
 }
 
 /** Before each measurement, the same load runs for this many milliseconds. */
@@ -24,7 +26,10 @@ the lines with many callers show how much the cluster can do.
 
 Puts and lock rounds wait until a majority of the nodes has them on disk, so their times are mostly
 those of your disks and your network. Do not run this command while others need the cluster, because it
-sends as many requests as possible. At the end, it deletes everything that it has written.`;
+sends as many requests as possible. At the end, it deletes everything that it has written.
+
+--availability is light enough for production. It sends ten writes a second on a fixed schedule, to one
+group after the other, and changes no data. A call is down if it fails or takes over a second.`;
 
 /** Adds the command `quorate bench`, which measures how fast the user's cluster is. */
 export function addBench(program: Command, withCommon: (command: Command) => Command): void {
@@ -36,8 +41,14 @@ export function addBench(program: Command, withCommon: (command: Command) => Com
         .argParser(parseDurationMs)
         .default(2_000, "2s"),
     )
+    .addOption(
+      new Option("--availability <duration>", "measure the availability instead, for a time such as 24h")
+        .argParser(parsePeriod)
+        .conflicts(["callers", "valueBytes", "duration"]),
+    )
     .addHelpText("after", HELP)
     .action(async (options: BenchOptions) => {
+      if (options.availability !== undefined) return benchAvailability(options.availability, options);
       const seconds = Math.ceil((6 * (WARM_UP_MS + options.duration)) / 1_000);
       if (!options.json) process.stderr.write(`measuring for ${seconds} s …\n`);
       const rows = await withCluster(options, (quorate) => measureAll(quorate, options));
@@ -54,6 +65,12 @@ export function addBench(program: Command, withCommon: (command: Command) => Com
       const { error } = rows.find(({ error }) => error !== "") ?? { error: "" };
       if (error !== "") for (const line of ["", `The first failure: ${error}`]) print(line);
     });
+}
+
+function parsePeriod(text: string): number {
+  const ms = parseDurationMs(text);
+  if (ms < 1_000) throw new InvalidArgumentError("it must be at least a second, and needs a unit: 60s, 24h");
+  return ms;
 }
 
 /** One line of the result. Times are in milliseconds. */

@@ -1,0 +1,51 @@
+import { pause } from "../../packages/cli/src/load.ts";
+import type { LocalSites } from "./local-sites.ts";
+
+/** A kind of fault, with the rate and the duration that the projection assumes. */
+export interface Fault {
+  readonly name: string;
+  readonly per: "node" | "site" | "link";
+  readonly timesAYear: number;
+  /** How long the fault lasts. Counts as down only in a layout that does not survive it. */
+  readonly minutes: number;
+  /** Begins the fault at a target of the kind `per`. Returns the function that ends it. */
+  begin(cluster: LocalSites, target: string): Promise<() => Promise<void>>;
+}
+
+/** Returns the `begin` of a fault that two actions of the live page begin and end. */
+function actions(begin: string, end: string): Fault["begin"] {
+  return async (cluster, target) => {
+    cluster.act(begin, target);
+    // The nodes need a moment to learn of a cut.
+    await pause(10);
+    return () => Promise.resolve(cluster.act(end, target));
+  };
+}
+
+/** Returns the `begin` of a fault that ends the process of a node. */
+function restart(isOrderly: boolean): Fault["begin"] {
+  return async (cluster, target) => {
+    const replica = cluster.processes.replicas.find(({ id }) => `${id}` === target)!;
+    if (isOrderly) await replica.stop();
+    else cluster.act("kill", target);
+    return () => cluster.restart([replica]);
+  };
+}
+
+/** A machine or site that loses power resets no connection, so these faults freeze processes. */
+export const FAULTS: readonly Fault[] = [
+  { name: "kill", per: "node", timesAYear: 4, minutes: 1, begin: restart(false) },
+  { name: "silent node", per: "node", timesAYear: 2, minutes: 60, begin: actions("freeze", "resume") },
+  { name: "upgrade", per: "node", timesAYear: 12, minutes: 1, begin: restart(true) },
+  { name: "cut link", per: "link", timesAYear: 4, minutes: 30, begin: actions("cut", "mend") },
+  { name: "lost site", per: "site", timesAYear: 0.5, minutes: 240, begin: actions("freeze-site", "resume-site") },
+];
+
+/** Returns all nodes, sites or links of a cluster, as the actions of the live page name them. */
+export function targetsOf({ processes }: LocalSites, per: Fault["per"]): readonly string[] {
+  const sites = [...new Set(processes.processes.map(({ site }) => site!))];
+  if (per === "node") return processes.replicas.map(({ id }) => `${id}`);
+  return per === "site"
+    ? sites
+    : sites.flatMap((one, index) => sites.slice(index + 1).map((other) => `${one},${other}`));
+}

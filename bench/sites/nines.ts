@@ -1,0 +1,124 @@
+import { type AvailabilityMeter, ninesOf } from "../../packages/cli/src/availability.ts";
+import { pause } from "../../packages/cli/src/load.ts";
+import { type Fault, FAULTS, targetsOf } from "./faults.ts";
+import { LocalSites, type LocalSitesOptions } from "./local-sites.ts";
+
+/** Options of {@link projectNines}. */
+export interface NinesOptions {
+  readonly folder: string;
+  readonly groups: number;
+  readonly rttMs: number;
+  /** How often each fault is injected. */
+  readonly rounds: number;
+  /** The names of the layouts and faults to run; all if it names none of a kind. */
+  readonly only: readonly string[];
+}
+
+const LAYOUTS: Readonly<Record<string, Omit<LocalSitesOptions, "folder" | "groups">>> = {
+  "one-site": { sites: "east=3" },
+  "three-sites": { sites: "east,west,north" },
+};
+
+const INTERVAL_MS = 25;
+/** Calls are up again once so many in a row were: those of a second. */
+const UP_CALLS = 1_000 / INTERVAL_MS;
+/** If calls are still down after this time, the layout does not survive the fault. */
+const SURVIVED_MS_MAX = 25_000;
+const YEAR_SECONDS = 365.25 * 86_400;
+
+interface FaultResult {
+  readonly layout: string;
+  readonly fault: string;
+  readonly rounds: number;
+  /** The rounds in which the outage lasted as long as the fault. They count with the assumed duration. */
+  readonly notSurvived: number;
+  readonly slowestMs: number;
+  readonly downSecondsEach: number;
+  readonly timesAYear: number;
+}
+
+/**
+ * Projects the availability of each layout: the measured outage of each fault, times an assumed yearly rate. The
+ * layouts run at the same time, because they mostly wait.
+ */
+export async function projectNines(options: NinesOptions): Promise<object> {
+  const chosen = <T>(all: readonly T[], nameOf: (each: T) => string): readonly T[] => {
+    const named = all.filter((each) => options.only.includes(nameOf(each)));
+    return named.length > 0 ? named : all;
+  };
+  const layouts = chosen(Object.keys(LAYOUTS), (name) => name);
+  const faults = chosen(FAULTS, ({ name }) => name);
+  const unknown = options.only.find((name) => !layouts.includes(name) && faults.every((fault) => fault.name !== name));
+  if (unknown !== undefined) throw new Error(`there is no layout or fault "${unknown}"`);
+  const results = await Promise.all(layouts.map((layout) => measureLayout(layout, faults, options)));
+  return {
+    note: "A projection, not a measurement. It leaves out faults that overlap, bugs, and mistakes of operators.",
+    rttMs: options.rttMs,
+    assumed: faults.map(({ name, per, timesAYear, minutes }) => ({ fault: name, timesAYear, per, minutes })),
+    measured: results.flat(),
+    projected: results.map((rows, index) => {
+      const seconds = rows.reduce((sum, row) => sum + row.downSecondsEach * row.timesAYear, 0);
+      // No measurement can tell less than one down call from none.
+      const nines = ninesOf(Math.max(seconds, INTERVAL_MS / 1_000) / YEAR_SECONDS);
+      return { layout: layouts[index], downSecondsAYear: Number(seconds.toFixed(1)), nines };
+    }),
+  };
+}
+
+async function measureLayout(layout: string, faults: readonly Fault[], options: NinesOptions): Promise<FaultResult[]> {
+  const { folder, groups, rttMs, rounds } = options;
+  await using cluster = await LocalSites.start({ folder, groups, rtt: rttMs, ...LAYOUTS[layout]! });
+  const results: FaultResult[] = [];
+  for (const fault of faults) {
+    const targets = targetsOf(cluster, fault.per);
+    const measured: Round[] = [];
+    // A target whose fault is not survived would give the same result in each round.
+    const fatal = new Map<string, Round>();
+    for (let round = 0; targets.length > 0 && round < rounds; round++) {
+      const target = targets[round % targets.length]!;
+      const result = fatal.get(target) ?? (await measureRound(cluster, fault, target));
+      if (!result.isSurvived) fatal.set(target, result);
+      measured.push(result);
+    }
+    if (measured.length === 0) continue;
+    const seconds = measured.map(({ isSurvived, downMs }) => (isSurvived ? downMs / 1_000 : fault.minutes * 60));
+    results.push({
+      layout,
+      fault: fault.name,
+      rounds,
+      notSurvived: measured.filter(({ isSurvived }) => !isSurvived).length,
+      slowestMs: Math.max(...measured.map(({ slowestMs }) => slowestMs)),
+      downSecondsEach: Number((seconds.reduce((sum, each) => sum + each) / rounds).toFixed(3)),
+      timesAYear: fault.timesAYear * targets.length,
+    });
+  }
+  return results;
+}
+
+interface Round {
+  readonly isSurvived: boolean;
+  /** The calls that were down, as the time in which they were sent. */
+  readonly downMs: number;
+  readonly slowestMs: number;
+}
+
+/** The end of a fault may cause an outage, too. */
+async function measureRound(cluster: LocalSites, fault: Fault, target: string): Promise<Round> {
+  await cluster.untilWhole();
+  const meter = cluster.startMeter(INTERVAL_MS);
+  const end = await fault.begin(cluster, target);
+  const isSurvived = await untilUp(meter);
+  await end();
+  await cluster.untilWhole();
+  await untilUp(meter);
+  const { down, slowestMs } = await meter.stop();
+  return { isSurvived, downMs: down * INTERVAL_MS, slowestMs };
+}
+
+/** Returns whether calls that are sent from now on are soon up. */
+async function untilUp(meter: AvailabilityMeter): Promise<boolean> {
+  meter.upInRow = 0;
+  for (const endMs = performance.now() + SURVIVED_MS_MAX; performance.now() < endMs; await pause(INTERVAL_MS))
+    if (meter.upInRow >= UP_CALLS) return true;
+  return false;
+}
