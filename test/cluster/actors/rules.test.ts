@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { actorsMachine } from "@quorate/sdk";
 import { COUNTER, SESSION_MS, setUp } from "./setup.ts";
 
 test("Q1: another worker takes over within the session lifetime, with the state and a higher token", async (t) => {
@@ -42,6 +43,12 @@ test("Q1: the machine refuses every command with an old token", async (t) => {
     });
   assert.equal((await key.read()).state, null);
   await assert.rejects(key.call({ kind: "save", token }), { code: "BAD_COMMAND" });
+});
+
+test("a stored actor cannot be part of a transaction, which has no session", () => {
+  const { reducer } = actorsMachine();
+  const at = { revision: 1, logTimeMs: 1, session: 0, version: 1 };
+  assert.throws(() => reducer.apply(reducer.initial, { kind: "renew", token: 1 }, at), /transaction/);
 });
 
 test("Q2: no reply comes before the save is acknowledged", async (t) => {

@@ -1,4 +1,4 @@
-import { type At, fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import { type At, fromReducer, keyed, type KeyedMachineDefinition, refuse } from "@quorate/machine";
 import { type Acquire, checkCommand, type Command, type Result } from "./command.ts";
 import { addResult, dropOldResults, NO_RESULTS, RESULT_LIFETIME_MS, type Results } from "./results.ts";
 
@@ -37,11 +37,12 @@ export function actorsMachine(): KeyedMachineDefinition<StoredActor | undefined,
         stored?.owner?.session === session ? { ...stored, owner: { ...stored.owner, session: 0 } } : stored,
       timer: { dueMs: (stored) => dueMsOf(stored!), fire: (stored, at) => withoutOwner(stored!, at) },
     }),
+    { endsSessionsOnMove: true },
   );
 }
 
 function apply(stored: StoredActor, command: Command, at: At): readonly [StoredActor | undefined, Result] {
-  if (at.session === 0) throw new TypeError("Actors cannot be part of a transaction.");
+  if (at.session === 0) refuse("Actors cannot be part of a transaction.");
   if (command.kind === "acquire") return acquire(stored, command, at);
   if (stored.owner === null || stored.owner.token !== command.token) return [stored, FENCED];
   if (command.kind === "release") return [withoutOwner(stored, at), DONE];

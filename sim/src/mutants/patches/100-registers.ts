@@ -10,8 +10,8 @@ export const registerBugs: readonly Mutant[] = [
     "100",
     "A read of a register returns a value that fewer than W stores have.",
     "registers.ts",
-    '    await call.wait("w", copies);\n',
-    "    void Promise.allSettled(copies);\n",
+    "isOlder(answer.record, newest) ? store.write([[key, newest]], call.left) : answer",
+    "answer",
   ),
   bug(
     "101",

@@ -46,7 +46,11 @@ export const actorBugs: readonly Mutant[] = [
     "112",
     "A worker keeps an actor after a save without an answer.",
     ["worker/ownership.ts", "throw this.#lose(error as QuorateError);", "throw error;"],
-    ["worker/ownership.ts", "call, result }, this.#parts.leaseMs);", "call, result }, this.#parts.leaseMs / 5);"],
+    [
+      "worker/ownership.ts",
+      'await this.#send({ kind: "save", token: this.token, state, call, result }, this.#parts.leaseMs);',
+      'this.results = addResult(this.results, call, result, 0);\nawait this.#send({ kind: "save", token: this.token, state, call, result }, 100);',
+    ],
   ),
   bug(
     "113",
@@ -55,9 +59,11 @@ export const actorBugs: readonly Mutant[] = [
     ["worker/mailbox.ts", " || ownership.sessionEndsInMs() <= intervalMs", ""],
     ["worker/activation.ts", "ownership.keepRenewing()", "ignore"],
   ),
-  bug("114", "An actor is free as soon as the session of its owner has ended.", [
-    "machine/machine.ts",
-    "{ ...stored.owner, session: 0 }",
-    "{ ...stored.owner, session: 0, leaseEndMs: 0 }",
-  ]),
+  bug(
+    "114",
+    "An actor is free as soon as the session of its owner has ended.",
+    ["machine/machine.ts", "{ ...stored.owner, session: 0 }", "{ ...stored.owner, session: 0, leaseEndMs: 0 }"],
+    // As after a move, the owner does not notice the end.
+    ["worker/mailbox.ts", " || ownership.sessionEndsInMs() <= intervalMs", ""],
+  ),
 ];

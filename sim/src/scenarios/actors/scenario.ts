@@ -9,12 +9,14 @@ import type { Scenario, ScenarioRun, Strike, Strikes } from "../scenario.ts";
 import { type CounterMessage, counterModel, nextCount } from "./counter.ts";
 import { type Fate, PROMPT, WorkerNetwork } from "./worker-network.ts";
 
-const LOAD_MS = 10_000;
+const LOAD_MS = 8_000;
 const SESSION_MS = 1_000;
-const KEYS = ["a", "b", "c"];
+const KEYS = ["a", "b"];
 const HEALED_MS = 40_000;
 
-type Counters = ActorDefinition<number, CounterMessage, number>;
+/** A counter is the list of the calls that have raised it. */
+type Counters = ActorDefinition<readonly number[], Message, number>;
+type Message = readonly [kind: CounterMessage, call: number];
 
 /** Three callers use counters that are actors, while their workers die, pause and lose the cluster. */
 export const actors: Scenario = {
@@ -30,33 +32,50 @@ export const actors: Scenario = {
     const workers = new Workers(run, cluster, sizes.pick([150, 60_000]));
     await Promise.all([0, 1].map((place) => workers.start(place)));
     const history = new CallHistory();
-    const callers = [cluster.connect(), cluster.connect(), cluster.connect()];
-    const call = (client: VirtualClient, key: string, message: CounterMessage, timeoutMs: number) =>
-      history.record(message, key, null, () => workers.clientOf(client).at(key).call(message, { timeoutMs }));
-    // The first caller keeps its list of workers, as one that has lost the cluster does.
+    const callers = [workers.hermit, cluster.connect(), cluster.connect()];
+    /** How often each call may have raised its counter. */
+    const effects: (readonly number[])[] = [];
+    const call = async (client: VirtualClient, key: string, kind: CounterMessage, timeoutMs: number) => {
+      const number = effects.push([0, 1]) - 1;
+      const error = await history.record(kind, key, null, async () => {
+        const count = await workers.clientOf(client).at(key).call([kind, number], { timeoutMs });
+        effects[number] = [nextCount(count, kind) - count];
+        return count;
+      });
+      if (error?.outcome === "not-applied") effects[number] = [0];
+      return error;
+    };
     await call(callers[0]!, "a", "read", HEALED_MS);
     const reconnect = run.world.cut(callers[0]!, cluster.nodes);
     const endMs = run.world.nowMs + LOAD_MS;
-    const faults = { ...nodeFaults(cluster.nodes), ...clientFaults(callers) };
+    const faults = sizes.pick([{}, { ...nodeFaults(cluster.nodes), ...clientFaults(callers) }]);
     await Promise.all([
-      run.disturb({ ms: LOAD_MS, faults, always: workers.faults(), gapMs: 600 }),
+      run.disturb({ ms: LOAD_MS, faults, always: workers.faults(), gapMs: 700 }),
       ...callers.map(async (client) => {
         const random = run.random(client.owner);
         client.process.clocks.jumpWallClock(random.pick([0, 0, -3_600_000, 3_600_000]));
-        const reads: CounterMessage[] = client === callers[0] ? ["read", "read", "read", "read"] : ["read"];
+        const isHermit = client === workers.hermit;
         while (run.world.nowMs < endMs) {
-          const message = random.pick<CounterMessage>([...reads, "add", "add-to-even"]);
-          const error = await call(client, random.pick(KEYS), message, random.pick([300, 1500]));
+          const kind = isHermit ? "read" : random.pick<CounterMessage>(["read", "add", "add-to-even"]);
+          const error = await call(client, random.pick(KEYS), kind, isHermit ? 50 : random.pick([300, 1500]));
           if (error?.outcome !== "not-applied")
             run.hit(error === null ? "call answered" : "call with an unknown outcome");
-          await new Promise<void>((resolve) => client.process.clock.after(random.below(120), resolve));
+          await new Promise<void>((resolve) => client.process.clock.after(random.below(isHermit ? 60 : 120), resolve));
         }
       }),
     ]);
     reconnect();
+    // Until the last late copy has arrived.
+    await run.world.sleep(2000);
     for (const key of KEYS) {
       const error = await call(callers[1]!, key, "read", HEALED_MS);
       if (error !== null) run.fail("K1", `after healing: ${error.message}`);
+    }
+    const raisers = [...workers.lastStates.values()].flat();
+    for (const [number, allowed] of effects.entries()) {
+      const times = raisers.filter((raiser) => raiser === number).length;
+      if (!allowed.includes(times))
+        run.fail("Y9", `call ${number} took effect ${times} times, not ${allowed.join(" or ")}`);
     }
     history.judge(run, "Y9", counterModel);
   },
@@ -64,6 +83,12 @@ export const actors: Scenario = {
 
 /** Two places for workers, each with its own URL. */
 class Workers {
+  /** A caller that only reads. It has lost the cluster, so it keeps its first list of workers. */
+  readonly hermit: VirtualClient;
+  /** By key: the state that the latest run of `handle` got. */
+  readonly lastStates = new Map<string, readonly number[]>();
+  /** The URLs that only the hermit reaches. */
+  readonly #hidden = new Set<string>();
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
   readonly #idleMs: number;
@@ -79,14 +104,22 @@ class Workers {
     this.#cluster = cluster;
     this.#idleMs = idleMs;
     this.#network = new WorkerNetwork(run.world.time);
+    this.hermit = cluster.connect();
+    const random = run.random("http");
+    const share = random.pick([0, 0.05, 0.15]);
+    this.#network.fateOf = () => (run.world.nowMs < LOAD_MS && random.fraction() < share ? badFate(random) : PROMPT);
   }
 
-  clientOf(client: VirtualClient): ReturnType<typeof client.actor<number, CounterMessage, number, undefined>> {
-    return client.actor(this.#define(client), { send: this.#network.sendFrom(client.process) });
+  clientOf(client: VirtualClient): ReturnType<typeof client.actor<readonly number[], Message, number, undefined>> {
+    const send = this.#network.sendFrom(client.process);
+    return client.actor(this.#define(client), {
+      send: (url, ...request) =>
+        client !== this.hermit && this.#hidden.has(url) ? Promise.reject(new Error("no route")) : send(url, ...request),
+    });
   }
 
   async start(place: number): Promise<void> {
-    const url = `http://worker-${place}/`;
+    const url = urlOf(place);
     const client = this.#cluster.connect({ sessionTtlMs: SESSION_MS });
     const onError = (error: QuorateError): void => {
       if (error.code === "ASSERTION") this.#run.fail("X1", error.message);
@@ -107,12 +140,12 @@ class Workers {
     const { world } = this.#run;
     const { nodes } = this.#cluster;
     const onWorker =
-      (begin: (client: VirtualClient, worker: ActorWorker, random: Random) => (() => void) | "replace"): Strike =>
+      (begin: (client: VirtualClient, worker: ActorWorker, url: string) => (() => void) | "replace"): Strike =>
       (random, run) => {
         const place = random.below(this.#running.length);
         const running = this.#running[place];
         if (running === null || running === undefined) return null;
-        const end = begin(running.client, running.worker, random);
+        const end = begin(running.client, running.worker, urlOf(place));
         if (end === "replace") this.#running[place] = null;
         return { target: `worker ${place}`, end: end === "replace" ? () => run.spawn(this.start(place)) : end };
       };
@@ -124,10 +157,11 @@ class Workers {
       "worker-pause": onWorker(({ process }) => (process.stop(), () => process.resume())),
       "worker-cut": onWorker((client) => world.cut(client, nodes)),
       "worker-deaf": onWorker((client) => world.cut(nodes, client, { isOneWay: true })),
-      "bad-http": (random) => {
-        this.#network.fateOf = () => (random.fraction() < 0.6 ? PROMPT : badFate(random));
-        return { target: "all callers", end: () => void (this.#network.fateOf = () => PROMPT) };
-      },
+      "worker-apart": onWorker((client, _, url) => {
+        const reconnect = world.cut(client, nodes);
+        this.#hidden.add(url);
+        return () => (reconnect(), void this.#hidden.delete(url));
+      }),
     };
   }
 
@@ -136,9 +170,10 @@ class Workers {
     const random = run.random(`handler of ${client.owner}`);
     return actor({
       name: "counters",
-      initial: 0,
+      initial: [] as readonly number[],
       timeoutMs: 400,
-      handle: async (count: number, message: CounterMessage, { key, token, callId, signal }) => {
+      handle: async (calls: readonly number[], [kind, call]: Message, { key, token, callId, signal }) => {
+        this.lastStates.set(key, calls);
         const holder = this.#holders.get(`${key} ${token}`) ?? { client, isBusy: false };
         this.#holders.set(`${key} ${token}`, holder);
         if (holder.client !== client || holder.isBusy) run.fail("Y11", `the token ${token} of ${key} is used twice`);
@@ -151,10 +186,14 @@ class Workers {
         await new Promise<void>((resolve) => client.process.clock.after(fate === 0 ? 700 : fate % 10, resolve));
         holder.isBusy = false;
         if (fate === 1 || signal.aborted) throw new Error("on purpose");
-        return [nextCount(count, message), count];
+        return [nextCount(calls.length, kind) > calls.length ? [...calls, call] : calls, calls.length];
       },
     });
   }
+}
+
+function urlOf(place: number): string {
+  return `http://worker-${place}/`;
 }
 
 function badFate(random: Random): Fate {

@@ -6,7 +6,6 @@ import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { clientFaults, nodeFaults } from "../faults.ts";
 import { CallHistory } from "../history.ts";
-import type { Random } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { backUp, restore } from "./restore.ts";
 
@@ -14,6 +13,27 @@ const NAME = "r";
 const LOAD_MS = 8_000;
 const KEYS = ["a", "b"];
 const MAJORITIES = { w: 2, r: 2 };
+/**
+ * For each user, how long its requests take to the store that may be lost, and to the two others. The first user
+ * writes most, and the others read different majorities while its writes are under way.
+ */
+const LAYOUTS = [
+  [
+    [0, 400, 1200],
+    [0, 900, 0],
+    [900, 0, 0],
+  ],
+  [
+    [0, 400, 1200],
+    [0, 900, 0],
+    [60, 0, 900],
+  ],
+  [
+    [0, 5, 60],
+    [20, 0, 600],
+    [150, 600, 0],
+  ],
+];
 
 /** A process with one connection for each store. */
 interface User {
@@ -36,7 +56,14 @@ export const leaderless: Scenario = {
     const backups = [await backUp(victim)];
     await operator.registers.repair();
     backups.push(await backUp(victim));
-    const users = [0, 1, 2].map((number) => placeUser(run, stores, quorums, run.random(`user ${number}`)));
+    const byDistance = [victim, ...stores.filter((store) => store !== victim)];
+    const users = plan.pick(LAYOUTS).map((delaysMs) => {
+      const user = connect(stores, quorums);
+      for (const [index, store] of byDistance.entries())
+        run.world.delay(user.connections, store.nodes, delaysMs[index]!, { isOneWay: true });
+      user.connections[0]!.process.clocks.jumpWallClock(plan.pick([0, 50, -5000, 3_600_000]));
+      return user;
+    });
     const history = new CallHistory();
     const endMs = run.world.nowMs + LOAD_MS;
     const loses = quorums.w > 1 && plan.fraction() < 0.7;
@@ -44,9 +71,9 @@ export const leaderless: Scenario = {
     const faults = { ...nodeFaults(nodes), ...clientFaults(users.flatMap(({ connections }) => connections)) };
     await Promise.all([
       run.disturb({ ms: LOAD_MS, faults }),
-      loses && loseStore(run, victim, plan.pick(backups), operator, plan.below(LOAD_MS / 2) + 1000),
+      loses && loseStore(run, victim, plan.pick(backups), operator, users[0]!),
       ...users.flatMap((user, number) =>
-        KEYS.map((key) => work(run, history, user, key, run.random(`user ${number} ${key}`), endMs)),
+        KEYS.map((key) => work(run, history, user, key, number === 0 ? 0.9 : plan.pick([0, 0.03, 0.3]), endMs)),
       ),
     ]);
     await repair(run, operator);
@@ -65,22 +92,6 @@ function connect(stores: readonly VirtualCluster[], quorums: Quorums): User {
   return { connections, registers: registers({ name: NAME, stores: connections, ...quorums }) };
 }
 
-/** Each user has its own distances to the stores, and its own clock. */
-function placeUser(run: ScenarioRun, stores: readonly VirtualCluster[], quorums: Quorums, random: Random): User {
-  const user = connect(stores, quorums);
-  const distances = random.pick([
-    [0, 5, 600],
-    [0, 150, 600],
-    [0, 20, 60],
-  ]);
-  const turn = random.below(3);
-  const direction = random.pick([1, 2]);
-  for (const [index, connection] of user.connections.entries())
-    run.world.delay(connection, stores[index]!.nodes, distances[(turn + direction * index) % 3]!, { isOneWay: true });
-  user.connections[0]!.process.clocks.jumpWallClock(random.pick([0, 50, -5000, 3_600_000]));
-  return user;
-}
-
 async function read(user: User, key: string): Promise<string | null> {
   return (await user.registers.get(key, { timeoutMs: 3000 }))?.text ?? null;
 }
@@ -90,10 +101,10 @@ async function work(
   history: CallHistory,
   user: User,
   key: string,
-  random: Random,
+  writes: number,
   endMs: number,
 ): Promise<void> {
-  const writes = random.pick([0.05, 0.5]);
+  const random = run.random(`${user.connections[0]!.owner} ${key}`);
   for (let count = 0; run.world.nowMs < endMs; count++) {
     const value = random.fraction() < 0.1 ? null : `${user.connections[0]!.address}.${count}`;
     const write = async (): Promise<null> => {
@@ -114,16 +125,25 @@ async function loseStore(
   store: VirtualCluster,
   backup: Backup,
   operator: User,
-  afterMs: number,
+  writer: User,
 ): Promise<void> {
-  await run.world.sleep(afterMs);
+  const { world } = run;
+  await world.sleep(1000 + run.random("loss").below(LOAD_MS / 2));
   // Just after a write, when the other stores may not have it yet.
-  const { replica } = store.node(1).assembled;
-  const { appliedTo } = replica!.state();
-  const latestMs = run.world.nowMs + 1000;
-  await run.world.until(() => replica!.state().appliedTo > appliedTo || run.world.nowMs > latestMs);
-  await run.world.sleep(5);
+  const writes = world.record(
+    (packet) =>
+      packet.kind === "request" &&
+      packet.frame.kind === "call" &&
+      packet.frame.machine === "kv" &&
+      packet.to === store.node(1) &&
+      writer.connections.some((connection) => connection === packet.from),
+  );
+  const latestMs = world.nowMs + 2000;
+  await world.until(() => writes.packets.length > 0 || world.nowMs > latestMs);
+  writes.end();
+  await world.sleep(20);
   await restore(store, backup);
+  await world.sleep(run.random("operator").pick([0, 2000]));
   await repair(run, operator);
 }
 
