@@ -236,7 +236,9 @@ export class KeyedGroups {
       if (command !== null && !signal.aborted) await this.#call(command);
       await this.#save();
       this.#replicas.findStopped();
-      if (!signal.aborted && this.#watch?.hasChanged !== true) await this.#pause(command === null);
+      // A host that has failed closes the watch, and `#update` never reads it again.
+      const isChanged = this.#watch?.hasChanged === true && this.#host!.status().state === "formed";
+      if (!signal.aborted && !isChanged) await this.#pause(command === null);
     }
     await this.#save();
   }
