@@ -91,7 +91,15 @@ export const rooms: Readonly<Record<string, Room>> = {
   },
   sdk: {
     folder: "packages/sdk",
-    arrows: ["@quorate/actor", "@quorate/client", "@quorate/kv", "@quorate/lock", "@quorate/machine", "@quorate/net"],
+    arrows: [
+      "@quorate/actor",
+      "@quorate/client",
+      "@quorate/kv",
+      "@quorate/lock",
+      "@quorate/machine",
+      "@quorate/net",
+      "@quorate/ranges",
+    ],
     ...pure,
   },
   cluster: {

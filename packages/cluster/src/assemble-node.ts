@@ -18,6 +18,7 @@ import { answerTopics } from "./node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
 import { statusFields } from "./status-fields.ts";
+import { NodeTransactions } from "./transactions/node-transactions.ts";
 import { describeWaitReason, watchWaitReason } from "./wait-reason.ts";
 
 /**
@@ -40,6 +41,7 @@ export class AssembledNode {
   readonly keyedGroups: KeyedGroups;
   readonly placement: NodePlacement;
   readonly ranges: NodeRanges;
+  readonly transactions: NodeTransactions;
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
@@ -56,8 +58,15 @@ export class AssembledNode {
     const { clock, hooks } = options;
     this.#options = options;
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
+    this.transactions = new NodeTransactions({
+      clock,
+      seed: random48Bits(options.seed, "attempts"),
+      definitions: () => this.machines.definitions,
+      connect: () => this.connectInProcess(),
+    });
     this.machines = new GroupMachines({
       ...options,
+      onUnfinished: (group) => this.transactions.noteUnfinished(group),
       onFault: (group, fault) => {
         hooks.onMachineFault?.(group, fault);
         this.#machineErrors.add(group, fault);
@@ -126,6 +135,7 @@ export class AssembledNode {
     const replica = this.#replica;
     this.#replica = null;
     this.#stopUpkeep();
+    void this.transactions.close();
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
     const checkpointError = replica?.state().checkpointError ?? null;
@@ -200,6 +210,7 @@ export class AssembledNode {
         ...groupTopics(this.keyedGroups),
         ...this.placement.topics,
         ...this.ranges.topics,
+        ...this.transactions.topics,
       }),
       clock,
       limits: portLimits,
@@ -218,7 +229,7 @@ export class AssembledNode {
       machines: this.machines,
       upgradesAutomatically,
       beforeOpen: (options) => this.#completeOptions(options),
-      observe: hooks.serve,
+      observe: (replica) => this.transactions.serve(replica, hooks.serve(replica)),
       connect: () => this.connectInProcess(),
       warn: (what) => hooks.onWarning?.(what),
       report: hooks.onGroupFailed,

@@ -16,3 +16,6 @@ export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
 export { changeSiteSettings } from "./site-settings.ts";
 export { delay } from "./timers.ts";
+export type { NodeTransactions } from "./transactions/node-transactions.ts";
+export { NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
+export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";

@@ -5,7 +5,15 @@
 export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
 export type { Quorate } from "./connection.ts";
 export * from "./recipes/index.ts";
-export { type KeyClient, type KeyedClient, keyedClient } from "./keyed-client.ts";
+export {
+  type KeyClient,
+  type KeyedClient,
+  keyedClient,
+  type KeysOptions,
+  type RoomInTransaction,
+} from "./keyed-client.ts";
+export type { Atomic, AtomicResult } from "./transactions/atomic.ts";
+export type { Transaction } from "./transactions/transact.ts";
 export { type MachineClient, machineClient, type RequestArguments, type WatchRequest } from "./machine-client.ts";
 export {
   type AsyncClosable,
@@ -23,7 +31,9 @@ export {
   type KeyedAskQuery,
   type KeyedListQuery,
   type KeyedMachineDefinition,
+  type KeyedOptions,
   type KeyedShape,
+  refuse,
   type LockKeeper,
   type MachineDefinition,
   type MachineContext,

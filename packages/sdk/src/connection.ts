@@ -1,10 +1,11 @@
 import type { ActorDefinition } from "@quorate/actor";
-import { type Client, createClient, type Dial } from "@quorate/client";
+import { type Client, createClient, keyedInteger, routerOf, type Dial } from "@quorate/client";
 import { type Keyspace, keyspaceClient, type Kv, kv, type Tenants, tenantsClient } from "@quorate/kv";
 import { lock, type LockClient } from "@quorate/lock";
 import {
   argument,
   type AsyncClosable,
+  type CallOptions,
   type Clock,
   type KeyedMachineDefinition,
   type MachineDefinition,
@@ -19,6 +20,8 @@ import { type KeyedClient, keyedClient } from "./keyed-client.ts";
 import { keyspaceRouter } from "./keyspace-router.ts";
 import { type MachineClient, machineClient } from "./machine-client.ts";
 import { createProvingDial } from "./proving-dial.ts";
+import { type Atomic, createAtomic } from "./transactions/atomic.ts";
+import { transact, type Transaction } from "./transactions/transact.ts";
 
 /**
  * A connection to a cluster: its key-value store, its locks, and the application's own state
@@ -49,6 +52,20 @@ export interface Quorate extends AsyncClosable {
     definition: ActorDefinition<State, Message, Result, Resource>,
     options?: ActorClientOptions,
   ): ActorClient<Message, Result>;
+  /** Begins a transaction over rooms and keyspaces. Nothing is sent before its `commit`. */
+  atomic(): Atomic;
+  /**
+   * Calls `run`, and commits its writes if nothing that it has read has changed. Otherwise calls it again,
+   * until `timeoutMs`. So `run` must have no other effects.
+   *
+   * @example
+   * await q.transact(async (tx) => {
+   *   const { balance } = await tx.in(accounts.at("ann")).read();
+   *   tx.in(accounts.at("ben")).call({ add: balance });
+   *   tx.in(accounts.at("ann")).call({ add: -balance });
+   * });
+   */
+  transact<T>(run: (transaction: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T>;
   /**
    * Ends the session, then closes the connections. Ephemeral keys are deleted immediately. Locks
    * that were not released become free after their lock delay, a second by default.
@@ -92,6 +109,12 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
   });
   attachParts(client, clock, platform.idSeed ?? seed);
   const store = kv(client);
+  let transactionCount = 0;
+  const transactions = {
+    router: routerOf(client),
+    clock,
+    draw: () => keyedInteger(platform.idSeed ?? seed, -1, ++transactionCount),
+  };
   const keyspaces = keyspaceRouter(client, clock);
   return {
     kv: store,
@@ -103,6 +126,8 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     machine: (definition) => machineClient(client, definition),
     keyed: (definition) => keyedClient(client, definition),
     actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),
+    atomic: () => createAtomic(transactions),
+    transact: (run, callOptions) => transact(transactions, run, callOptions),
     close: () => client.close(),
     [Symbol.asyncDispose]: () => client.close(),
   };

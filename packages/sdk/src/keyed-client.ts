@@ -1,17 +1,29 @@
-import type { Client, KeyLocation } from "@quorate/client";
+import { CALLER_ARGUMENTS, type Client, type KeyLocation, routerOf } from "@quorate/client";
 import {
   type Caller,
   type CallOptions,
-  KEY_LIST_MAX,
+  argument,
+  KEY_LENGTH_MAX,
+  machineAddress,
+  PARTICIPANT,
+  type Participant,
+  type PlannedCommand,
+  type ReadCheck,
+  type Transactional,
   type KeyedMachineDefinition,
   type KeyedShape,
   type ReadOptions,
 } from "@quorate/machine";
-import { machineClient, type RequestArguments } from "./machine-client.ts";
-import { mergeKeys, type ReadKeys } from "./merge-keys.ts";
+import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { machineClient, prepare, type RequestArguments } from "./machine-client.ts";
+import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
 
 /** Typed client of the state machine of one key. */
-export interface KeyClient<State, Command, Result, Query, Answer> {
+export interface KeyClient<State, Command, Result, Query, Answer> extends Transactional<
+  Command,
+  Result,
+  RoomInTransaction<Command, Query, Answer>
+> {
   readonly key: string;
   /**
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
@@ -47,18 +59,34 @@ export interface KeyedClient<State, Command, Result, Query, Answer> {
   at(key: string): KeyClient<State, Command, Result, Query, Answer>;
   /**
    * Yields the keys whose state is no longer the initial one, in the order of their UTF-16 code
-   * units. Keys that are added or removed during the iteration may be missing.
+   * units. Keys that are added or removed during the iteration may be missing. The time limit applies
+   * to each page.
    */
-  keys(options?: ReadOptions): AsyncIterable<string>;
+  keys(options?: KeysOptions): AsyncIterable<string>;
+  /** Like `keys`, but yields each key with the answer to `query`. */
+  entries(options: KeysOptions & { readonly query: Query }): AsyncIterable<[key: string, answer: Answer]>;
+  /** Like `keys`, but yields each key with its state. */
+  entries(options?: KeysOptions): AsyncIterable<[key: string, state: State]>;
 }
 
-/**
- * The keys are spread over many groups, and `keys()` reads them in pages from each group. It keeps
- * about this many keys in memory. So with more groups, the pages are smaller, but they have at
- * least `PAGE_MIN` keys.
- */
-const BUFFERED_KEYS = 4_000;
-const PAGE_MIN = 16;
+/** Options of `keys` and `entries`. */
+export interface KeysOptions extends ReadOptions {
+  /** Only keys that begin with this. */
+  readonly prefix?: string;
+  /** Only keys after this one. To continue an iteration, pass the last key that it has yielded. */
+  readonly after?: string;
+}
+
+/** A room within `transact`. */
+export interface RoomInTransaction<Command, Query, Answer> {
+  read(...query: null extends Query ? [query?: Query] : [query: Query]): Promise<Answer>;
+  /** Applies a command at the commit. If the room refuses it, `transact` throws `REFUSED`. */
+  call(command: Command): void;
+}
+
+const KEYS_ARGUMENTS = {
+  options: argument.options({ prefix: argument.text(0, KEY_LENGTH_MAX), after: argument.text(0, KEY_LENGTH_MAX) }),
+};
 
 /** Creates a typed client of the state machines that `definition` defines. */
 export function keyedClient<State, Command, Result, Query, Answer>(
@@ -69,11 +97,26 @@ export function keyedClient<State, Command, Result, Query, Answer>(
   const endsWithClient = reducer.sessionEnded !== undefined;
   const typedClient = (caller: Caller): ReturnType<typeof machineClient<Shape>> => machineClient(caller, definition);
   type Shape = KeyedShape<State, Command, Result, Query, Answer>;
+  async function* list(method: "keys" | "entries", given: KeysOptions = {}): ReturnType<typeof listRooms> {
+    argument.checkArguments(method, KEYS_ARGUMENTS, [given]);
+    const { prefix = "", after = "", query, ...options } = given as KeysOptions & { readonly query?: Query };
+    argument.checkArguments(method, { options: CALLER_ARGUMENTS.read["options"]! }, [options]);
+    const router = routerOf({ groups });
+    const content = method === "keys" ? "keys" : query === undefined ? "states" : { query };
+    const read: Listing["read"] = (group, page) =>
+      typedClient(router.callerOf(group)).read(page as Shape["query"], options);
+    yield* listRooms({ router, machine: name, options, prefix, content, read }, [ALL_KEYS], after);
+  }
   return {
     at(key) {
-      const machine = typedClient(groups.callerOf(name, key, { endsWithClient }));
+      const caller = groups.callerOf(name, key, { endsWithClient });
+      const machine = typedClient(caller);
       return {
         key,
+        [PARTICIPANT]: {
+          plan: (command) => roomParticipant(definition, key, caller).plan(command),
+          view: (scope) => roomParticipant(definition, key, caller).view(scope),
+        },
         call: (command, options) => machine.call([key, command], options),
         async read(...request) {
           const [query = null, options = {}] = request;
@@ -86,18 +129,38 @@ export function keyedClient<State, Command, Result, Query, Answer>(
       };
     },
     async *keys(options = {}) {
-      const callers = await groups.callersOf(name, options);
-      const limit = Math.min(KEY_LIST_MAX, Math.max(PAGE_MIN, Math.floor(BUFFERED_KEYS / callers.length)));
-      yield* mergeKeys(
-        callers.map((caller): ReadKeys => {
-          const machine = typedClient(caller);
-          return async (after) => {
-            const reply = await machine.read({ kind: "list", after, limit }, options);
-            if (reply.kind !== "list") throw new TypeError(`asked for keys, and got ${reply.kind}`);
-            return reply;
-          };
-        }),
-      );
+      for await (const [key] of list("keys", options)) yield key;
     },
+    entries: (options?: KeysOptions) => list("entries", options) as AsyncIterable<[string, never]>,
+  };
+}
+
+function roomParticipant<State, Command, Result, Query, Answer>(
+  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  key: string,
+  caller: Caller,
+): Participant<Command, Result, RoomInTransaction<Command, Query, Answer>> {
+  const { name, codecs } = definition;
+  const span = spanOfKey(routingKeyOfRoom(key));
+  const plan = (command: Command): PlannedCommand<Result> => {
+    const bytes = prepare(name, "command", () => codecs.command.encode([key, command]));
+    const address = prepare(name, "command", () => machineAddress(definition, [key, command]));
+    return { address, span, encode: () => bytes, decode: ([result]) => codecs.result.decode(result!) };
+  };
+  const peek = async (query: Query, options: ReadOptions): Promise<{ value: Answer; checks: ReadCheck[] }> => {
+    const encoded = prepare(name, "query", () => codecs.query.encode({ kind: "peek", key, query }));
+    const { bytes, revision } = await caller.read(name, encoded, options).catch((error: unknown) => {
+      throw isUnknownQuery(error, "peek") ? needsNewerNodes("transact", error) : error;
+    });
+    const reply = codecs.answer.decode(bytes);
+    if (reply.kind !== "peek") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
+    return { value: reply.answer, checks: [{ span, keys: reply.isStored ? 1 : 0, revision }] };
+  };
+  return {
+    plan,
+    view: (scope) => ({
+      read: (...[query = null]) => scope.read(name, span, (options) => peek(query as Query, options)),
+      call: (command) => scope.write(plan(command)),
+    }),
   };
 }

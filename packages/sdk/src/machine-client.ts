@@ -81,7 +81,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
 }
 
 /** Runs code of `machine` on a request that is about to be sent. Its errors become `BAD_COMMAND`. */
-function prepare<T>(machine: string, what: string, run: () => T): T {
+export function prepare<T>(machine: string, what: string, run: () => T): T {
   try {
     return run();
   } catch (cause) {

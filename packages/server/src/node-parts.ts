@@ -305,6 +305,7 @@ export class NodeParts {
       counters: this.#counters(),
       certificateEndsMs: this.#security.certificateEndsMs(),
       groups: this.#node.keyedGroups.counts,
+      transactions: this.#node.transactions,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };
   }

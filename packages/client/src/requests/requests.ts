@@ -7,7 +7,9 @@ import {
   nameNodes,
   onAbort,
   QuorateError,
+  reasonInMessage,
   type Reply,
+  RESERVED_WORDS,
 } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "./final-codes.ts";
@@ -27,6 +29,9 @@ import {
 import { RequestQueue } from "./request-queue.ts";
 import type { Session } from "../sessions/session.ts";
 import type { Settlement } from "./settlement.ts";
+
+/** The pauses of a call whose key is reserved. They stay short, because its claim holds up transactions. */
+const RESERVED_PAUSES = { retryMsMin: 2, retryMsMax: 64 };
 
 /** What `Requests` needs from the other parts of the client. */
 export interface RequestsOptions {
@@ -293,6 +298,10 @@ export class Requests implements RequestOwner {
     const { links, wakeAt } = this.#options;
     const { endpoints } = links;
     if (request.isOver) return void this.#waiting.delete(request.serial);
+    if (request.content.kind === "call" && request.number === 0) {
+      this.#waiting.delete(request.serial);
+      return this.#unnumbered.add(request);
+    }
     const responder = chooseResponder(request.content);
     const link = chooseLink(links, responder);
     if (link === null) {
@@ -322,6 +331,7 @@ export class Requests implements RequestOwner {
     if ((isOverloadRefusal || hasSessionEnded) && !request.isInternal && session !== null) {
       session.markFinished(number);
       request.clearNumber();
+      if (frame.message.includes(RESERVED_WORDS)) return this.#waitForKey(request, link);
       this.#unnumbered.add(request);
       if (isOverloadRefusal) links.calls.pauseAfterRefusal(link, frame);
       return wakeAt(0);
@@ -329,7 +339,17 @@ export class Requests implements RequestOwner {
     links.calls.handleReply(link);
     // Nodes of older releases answer `not-applied` even if the log may have applied an earlier copy.
     const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
-    this.#finish(request, requestError(request, code, outcome, `ended: ${frame.message}`), null);
+    const detail = code === "REFUSED" ? { reason: reasonInMessage(frame.message) } : {};
+    this.#finish(request, requestError(request, code, outcome, `ended: ${frame.message}`, "", detail), null);
+  }
+
+  /** Delays only this call. It then gets a new number. */
+  #waitForKey(request: Request, link: Link): void {
+    const { clock, limits, links, seed, wakeAt } = this.#options;
+    links.calls.handleReply(link);
+    request.pauseAfterRefusal(clock.nowMs(), { ...limits, ...RESERVED_PAUSES }, seed);
+    this.#waiting.set(request.serial, request);
+    wakeAt(0);
   }
 
   /**
@@ -389,9 +409,9 @@ export class Requests implements RequestOwner {
    */
   #finish(request: Request, error: QuorateError | null, reply: Reply | null): void {
     this.#unfinished.delete(request.serial);
-    this.#waiting.delete(request.serial);
+    const wasWaiting = this.#waiting.delete(request.serial) !== undefined;
     if (request.number > 0 && error?.outcome !== "unknown") request.session?.markFinished(request.number);
-    const wasUnnumbered = !request.isOver && request.content.kind === "call" && request.number === 0;
+    const wasUnnumbered = !request.isOver && !wasWaiting && request.content.kind === "call" && request.number === 0;
     request.end(error, reply);
     if (wasUnnumbered) this.#unnumbered.removeEnded();
     if (this.#unnumbered.size > 0) this.#sendUnnumbered();

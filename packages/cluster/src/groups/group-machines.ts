@@ -28,6 +28,8 @@ export interface GroupMachinesOptions {
   readonly tracer?: CallTracer | undefined;
   /** Called when a machine threw an error. */
   readonly onFault: (group: number, fault: MachineFault) => void;
+  /** See `ComposeOptions.onUnfinished`. */
+  readonly onUnfinished?: (group: number) => void;
 }
 
 /** Creates the state machines of each group. */
@@ -85,6 +87,7 @@ export class GroupMachines {
       limits: sessionLimits,
       skippedRequests,
       onFault: (fault) => onFault(group, fault),
+      onUnfinished: () => this.#options.onUnfinished?.(group),
       onlyIfPresent,
       auditedOften: machines.map(({ name }) => name),
       ...(tracer === undefined ? {} : { tracer }),

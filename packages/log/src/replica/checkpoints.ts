@@ -5,6 +5,7 @@ import { isCheckpointDue } from "../snapshot/checkpoint.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Applier } from "./applier.ts";
 import type { Counters } from "./counters.ts";
+import { type CapturedState, HeldSnapshots } from "./held-snapshots.ts";
 import { ImageReader } from "./image-reader.ts";
 import type { Inbox } from "./inbox.ts";
 import type { MembershipHistory } from "./membership-history.ts";
@@ -45,6 +46,7 @@ export interface CheckpointParts {
  * one of these operations runs at a time.
  */
 export class Checkpoints {
+  readonly held: HeldSnapshots;
   readonly #parts: CheckpointParts;
   #isSaving = false;
   /** Called when the checkpoint in progress has ended, because `saveFinal` may wait for it. */
@@ -82,6 +84,7 @@ export class Checkpoints {
 
   constructor(parts: CheckpointParts, { base, memberships }: DurableState) {
     this.#parts = parts;
+    this.held = new HeldSnapshots(parts.context);
     this.#membersSlot = memberships[0]!.slot;
     this.savedTo = base;
     this.#savedFormats = parts.applier.composite.describeFormats();
@@ -127,7 +130,7 @@ export class Checkpoints {
   #isNeeded(): boolean {
     const { context, applier, snapshotRequests } = this.#parts;
     const { entriesSinceCheckpoint, bytesSinceCheckpoint, composite } = applier;
-    if (this.#isRequested) return true;
+    if (this.#isRequested || this.held.frozen !== null) return true;
     if (entriesSinceCheckpoint === 0) return false;
     const snapshotBytes = context.snapshots.bytes(context.group);
     return (
@@ -138,17 +141,45 @@ export class Checkpoints {
 
   /** Starts a checkpoint if one is needed. */
   turn(nowMs: number): void {
-    const { context, applier } = this.#parts;
+    const { context } = this.#parts;
     const { checkpointQueue, group } = context;
-    const head = nowMs >= this.#startMs ? this.#createHead() : null;
+    if (this.held.frozen !== null && !this.#isSaving) this.#dropIfCovered(this.held.frozen);
+    const head = nowMs >= this.#startMs ? (this.held.frozen?.head ?? this.#createHead()) : null;
     if (head === null) return this.stopWaiting();
     if (!checkpointQueue.enter(group)) return;
     this.#isSaving = true;
+    const state = this.held.frozen ?? this.#begin(head);
+    this.held.frozen = null;
+    this.#write(state, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
+  }
+
+  /** Makes the present state the next checkpoint, and returns its slot; null if that is not possible now. */
+  freeze(): number | null {
+    const head = this.held.frozen === null && !this.isInstalling ? this.#createHead() : null;
+    if (head !== null) this.held.add(this.#begin(head));
+    return head?.slot ?? null;
+  }
+
+  /** A checkpoint of the same slot, or a snapshot from a peer, may have come first. */
+  #dropIfCovered({ head, image }: CapturedState): void {
+    if ((this.#parts.context.snapshots.latest(head.group)?.slot ?? 0) < head.slot) return;
+    image.release();
+    this.held.frozen = null;
+    this.held.settle(head.slot);
+  }
+
+  #begin(head: SnapshotHead): CapturedState {
+    const { context, applier } = this.#parts;
     this.#isRequested = false;
     applier.entriesSinceCheckpoint = 0;
     applier.bytesSinceCheckpoint = 0;
     context.observer?.checkpointing(head, applier.composite);
-    this.#write(head, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
+    return this.#capture(head);
+  }
+
+  #capture(head: SnapshotHead): CapturedState {
+    const { composite } = this.#parts.applier;
+    return { head, image: composite.image(), formats: composite.describeFormats() };
   }
 
   /** Lets other groups take their checkpoints, if this one was waiting to begin its own. */
@@ -186,7 +217,7 @@ export class Checkpoints {
     const savedTo = context.snapshots.latest(context.group)?.slot ?? 0;
     const head = this.#isWorthSaving(applier.appliedTo - savedTo) && !this.#isInstalling ? this.#createHead() : null;
     if (head === null) return done();
-    this.#write(head, (error) => {
+    this.#write(this.#capture(head), (error) => {
       this.error = error;
       done();
     });
@@ -201,10 +232,8 @@ export class Checkpoints {
     return entries > 0 && hasUpgraded;
   }
 
-  #write(head: SnapshotHead, done: (error: QuorateError | null) => void): void {
-    const { context, applier } = this.#parts;
-    const image = applier.composite.image();
-    const formats = applier.composite.describeFormats();
+  #write({ head, image, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
+    const { context } = this.#parts;
     const abortableImage: Image = {
       next: (bytesMax) => {
         if (context.clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(context.group);
@@ -217,6 +246,7 @@ export class Checkpoints {
       this.writingTo = null;
       context.checkpointQueue.leave(context.group);
       if (error === null) this.#savedFormats = formats;
+      this.held.settle(head.slot);
       const onWritten = this.#onWritten;
       this.#onWritten = () => undefined;
       done(error);

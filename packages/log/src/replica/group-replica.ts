@@ -124,8 +124,30 @@ export class GroupReplica implements Replica {
   snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void {
     const { callbacks, clock, wake } = this.#context;
     if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
-    if (slot > 0) return this.#parts.snapshotRequests.read(slot, position, done);
+    if (slot > 0) return this.#readSnapshot(slot, position, done);
     this.#parts.snapshotRequests.add(minRevision, position, clock.nowMs(), done);
+    wake();
+  }
+
+  #readSnapshot(slot: number, position: number, done: Done<SnapshotChunk>): void {
+    const { snapshotRequests, checkpoints } = this.#parts;
+    checkpoints.held.whenSettled(slot, () =>
+      snapshotRequests.read(slot, position, (error, chunk) => {
+        if (error === null && position + chunk.bytes.length >= chunk.bytesTotal) checkpoints.held.release(slot);
+        done(error, chunk);
+      }),
+    );
+  }
+
+  freeze(done: Done<number>): void {
+    const { callbacks, group, wake } = this.#context;
+    const slot = this.#refusal === null ? this.#parts.checkpoints.freeze() : null;
+    if (slot !== null) callbacks.add(done, null, slot);
+    else
+      callbacks.refuse(
+        done,
+        this.#refusal ?? new QuorateError("TOO_STALE", "not-applied", `group ${group} is busy with another snapshot`),
+      );
     wake();
   }
 
@@ -395,6 +417,7 @@ export class GroupReplica implements Replica {
     upgrades.stopLeading();
     entrySupplier.close();
     checkpoints.stopWaiting();
+    checkpoints.held.close();
     inbox.close();
     this.#reportLeader();
     // The host must tell the other nodes that this replica no longer leads.

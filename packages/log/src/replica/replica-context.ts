@@ -30,6 +30,8 @@ export interface ReplicaSnapshots {
   bytes(group: number): number;
   /** Reads part of the snapshot of `slot`, for a client; `null` if it was deleted. */
   readPart(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void;
+  /** Keeps the snapshot of `slot` until the returned function is called. */
+  retain(group: number, slot: number): () => void;
   /** Offers the newest snapshot to a peer that lacks entries which the log no longer has. */
   offer(group: number, to: number): void;
   /** Whether a snapshot is arriving from a peer. */

@@ -157,6 +157,11 @@ export interface Replica {
    */
   snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void;
   /**
+   * Freezes the present state, and returns the slot at which `snapshot` reads it. It is kept for up to an
+   * hour, until its last part was read. Errors: `TOO_STALE` if no state can be frozen now.
+   */
+  freeze?(done: Done<number>): void;
+  /**
    * Starts a change of the group's members.
    *
    * `done` reports success as soon as the engine has accepted the first step. The change is

@@ -37,8 +37,10 @@ export function abortSettlement({ cause, part, reason, thrown }: LocalAbort, log
 }
 
 /** Returns the abort if `error` stems from `abortSettlement`; otherwise null. */
-export function readAbort({ code, message }: QuorateError): Abort | null {
-  const match = code === "REFUSED" ? /^(\S+) (\d+) (.*)$/su.exec(reasonInMessage(message)) : null;
+export function readAbort({ code, message, detail }: QuorateError): Abort | null {
+  // A client adds a full stop to the message.
+  const text = String(detail["reason"] ?? reasonInMessage(message));
+  const match = code === "REFUSED" ? /^(\S+) (\d+) (.*)$/su.exec(text) : null;
   return match === null
     ? null
     : { cause: match[1] as AbortCause, part: Number(match[2]), reason: clipReason(match[3]!) };

@@ -1,7 +1,7 @@
 import type { Host, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
-import type { GroupCounts } from "@quorate/cluster";
+import type { GroupCounts, NodeTransactions } from "@quorate/cluster";
 import { RELEASE } from "@quorate/machine";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
@@ -21,6 +21,7 @@ export interface MetricSources {
   /** When the certificate of the node expires, in milliseconds since 1970; `null` without TLS. */
   readonly certificateEndsMs: number | null;
   readonly groups: GroupCounts;
+  readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   /** The state of each replica of a keyed group. */
   readonly keyedReplicas: readonly ReplicaState[];
   /** The numbers of sessions and locks; `null` while no replica serves. */
@@ -103,6 +104,18 @@ export const METRICS: readonly Metric[] = [
     type: "histogram",
     help: "Time that the disk takes to make one write to the log durable.",
     read: ({ observation }) => histogramSamples("quorate_log_sync_duration_seconds", observation.disk.syncs),
+  },
+  {
+    name: "quorate_transaction_attempts_total",
+    type: "counter",
+    help: "Attempts of transactions that this node has coordinated, by outcome: committed, or the cause of the abort.",
+    read: ({ transactions }) => samplesBy("outcome", new Map([["committed", 0], ...transactions.outcomes])),
+  },
+  {
+    name: "quorate_transactions_recovered_total",
+    type: "counter",
+    help: "Intents and commits that this node has finished because their driver did not.",
+    read: ({ transactions }) => singleSample(transactions.recovered),
   },
   {
     name: "quorate_reads_total",

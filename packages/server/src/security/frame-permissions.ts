@@ -2,7 +2,8 @@ import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import { machineNameOf, RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests, machineNameOf, RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
+import { commitPermissions } from "./commit-permissions.ts";
 import {
   keyspaceCommandPermissions,
   keyspaceQueryPermissions,
@@ -60,6 +61,10 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
   // The catalog decides which nodes keep data. Clients get the map of the groups from the nodes.
   [catalogMachine.name, ADMIN_ONLY],
   [RANGES_MACHINE, ADMIN_ONLY],
+  [
+    COMMIT_ADDRESS,
+    { ...ADMIN_ONLY, command: (bytes) => commitPermissions(commitRequests.decode(bytes), partPermissions) },
+  ],
 ]);
 
 /**
@@ -103,6 +108,10 @@ function lookupPermissions(content: Uint8Array): readonly Permission[] {
   } catch {
     return ADMIN;
   }
+}
+
+function partPermissions(address: string, command: Uint8Array): readonly Permission[] {
+  return machineNameOf(address) === COMMIT_ADDRESS ? ADMIN : machinePermissions(address, "command", command);
 }
 
 function machinePermissions(address: string, kind: keyof MachinePermissions, bytes: Uint8Array): readonly Permission[] {

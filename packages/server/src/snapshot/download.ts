@@ -1,5 +1,6 @@
 import { catalogMachine } from "@quorate/catalog";
-import { delay, readClusterView } from "@quorate/cluster";
+import { randomUUID } from "node:crypto";
+import { delay, freezeGroups, type FrozenGroup, readClusterView } from "@quorate/cluster";
 import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
@@ -14,15 +15,22 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  */
 const FIRST_PART_MS_MAX = 600_000;
 
-/** Returns, for each group, the function that downloads its snapshot (see `saveSnapshot`). */
+/**
+ * Returns, for each group, the function that downloads its snapshot (see `saveSnapshot`).
+ *
+ * @param pauses - whether to freeze the keyed groups together first, as transactions and moves require.
+ */
 export async function planDownloads(
   quorate: Quorate,
   clock: Clock,
   options: SaveSnapshotOptions,
+  pauses: boolean = false,
 ): Promise<readonly WriteSnapshot[]> {
   const { timeoutMs = 10_000 } = options;
   const { revision } = await quorate.kv.read("quorate/snapshot", { timeoutMs });
   const groupCount = await countKeyedGroups(quorate, timeoutMs);
+  const keyedGroups = Array.from({ length: groupCount }, (_, index) => FIRST_KEYED_GROUP + index);
+  const frozen = pauses ? await freezeGroups(quorate, keyedGroups, randomUUID()) : null;
   const download = createDownload(quorate, clock, options, timeoutMs);
   const saveMainGroup: WriteSnapshot = async (writer) => {
     const note = await download(MAIN_GROUP, revision, writer);
@@ -35,13 +43,12 @@ export async function planDownloads(
       "the cluster has just created groups for keyed machines: save it again",
     );
   };
-  const saveKeyedGroups = Array.from(
-    { length: groupCount },
+  const saveKeyedGroups = keyedGroups.map((group, index): WriteSnapshot => async (writer) => {
     // The revision can be 0: a snapshot of these groups always has all acknowledged writes.
-    (_, index): WriteSnapshot =>
-      (writer) =>
-        download(FIRST_KEYED_GROUP + index, 0, writer),
-  );
+    if (frozen === null) return download(group, 0, writer);
+    await downloadFrom(quorate, frozen[index]!, { group, minRevision: 0, timeoutMs }, writer);
+    return describeSource(quorate, clock, frozen[index]!.endpoint, timeoutMs);
+  });
   return [saveMainGroup, ...saveKeyedGroups];
 }
 
@@ -97,14 +104,8 @@ function createDownload(
       const others = client.endpoints().map(({ endpoint }) => endpoint);
       for (const endpoint of new Set([...endpoints.map((address) => endpointOf(address)), ...others])) {
         try {
-          await downloadFrom(quorate, endpoint, { group, minRevision, timeoutMs }, writer);
-          const { cluster, node } = await client.status(endpoint, { timeoutMs });
-          return {
-            cluster: String(cluster),
-            node: Number(node),
-            savedAt: new Date(clock.wallMs()).toISOString(),
-            chosenTo: 0,
-          };
+          await downloadFrom(quorate, { endpoint, slot: 0 }, { group, minRevision, timeoutMs }, writer);
+          return await describeSource(quorate, clock, endpoint, timeoutMs);
         } catch (error) {
           if (!(error instanceof QuorateError) || isFinal(error, file)) throw error;
           refusals.push(error);
@@ -124,7 +125,18 @@ function createDownload(
   };
 }
 
-function isFinal({ code, detail }: QuorateError, file: string): boolean {
+async function describeSource(
+  { client }: Quorate,
+  clock: Clock,
+  endpoint: string,
+  timeoutMs: number,
+): ReturnType<WriteSnapshot> {
+  const { cluster, node } = await client.status(endpoint, { timeoutMs });
+  return { cluster: String(cluster), node: Number(node), savedAt: new Date(clock.wallMs()).toISOString(), chosenTo: 0 };
+}
+
+/** Whether another try cannot help. */
+export function isFinal({ code, detail }: QuorateError, file: string): boolean {
   // A replica may have a full disk too, or may be closed. Its errors name its endpoint.
   if (code === "DISK_FULL") return detail["file"] === file;
   if (code === "CLOSED") return detail["endpoint"] === undefined;
@@ -159,14 +171,14 @@ function hasMajority({ voters }: GroupState): boolean {
 
 async function downloadFrom(
   { client }: Quorate,
-  endpoint: string,
+  { endpoint, slot: firstSlot }: FrozenGroup,
   { group, minRevision, timeoutMs }: { group: number; minRevision: number; timeoutMs: number },
   writer: SnapshotWriter,
 ): Promise<void> {
-  let slot = 0;
+  let slot = firstSlot;
   let position = 0;
   for (;;) {
-    const limit = { timeoutMs: slot === 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
+    const limit = { timeoutMs: position === 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
     const part = await client.snapshotPart(endpoint, { group, slot, position, minRevision }, limit);
     await writer.write(part.bytes);
     slot = part.slot;

@@ -1,11 +1,15 @@
+import { NEEDS_PAUSE_WORDS } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node/clock";
-import { argument } from "@quorate/machine";
+import { argument, QuorateError } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { SAVE_SNAPSHOT_ARGUMENTS } from "../arguments.ts";
-import { planDownloads } from "./download.ts";
+import { isFinal, planDownloads } from "./download.ts";
 import { type SavedCluster, toSavedCluster } from "./saved-cluster.ts";
 import { writeSavedFile } from "./saved-file.ts";
 import type { SaveSnapshotOptions } from "./snapshot-options.ts";
+
+/** How often a save with a pause may begin. */
+const PAUSED_TRIES_MAX = 3;
 
 /**
  * Saves the whole state of a running cluster to a file. The snapshot has everything that was
@@ -13,7 +17,7 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  *
  * If the cluster has machines made by `keyed`, the file has one snapshot for each group that shares
  * their keys. Each is consistent in itself. But the snapshots are made one after the other, so a
- * later one may have writes that are newer than an earlier one.
+ * later one may have writes that are newer than an earlier one. A transaction is saved fully or not at all.
  *
  * @throws QuorateError `NO_REPLICA` if no endpoint sent a snapshot. The message has the reason for
  * each endpoint, or names the groups of which no majority runs. `BAD_OPTION` if an option is invalid
@@ -23,6 +27,14 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  */
 export async function saveSnapshot(quorate: Quorate, options: SaveSnapshotOptions): Promise<SavedCluster> {
   argument.checkArguments("saveSnapshot", SAVE_SNAPSHOT_ARGUMENTS, [quorate, options]);
-  const downloads = await planDownloads(quorate, createNodeClock(), options);
-  return toSavedCluster(await writeSavedFile(options.file, downloads));
+  // Without a pause, a download can move on to another replica. So the groups are paused only if one asks for it.
+  for (let tries = 0; ; tries++) {
+    try {
+      const downloads = await planDownloads(quorate, createNodeClock(), options, tries > 0);
+      return toSavedCluster(await writeSavedFile(options.file, downloads));
+    } catch (error) {
+      if (!(error instanceof QuorateError) || tries === PAUSED_TRIES_MAX) throw error;
+      if (tries === 0 ? !error.message.includes(NEEDS_PAUSE_WORDS) : isFinal(error, options.file)) throw error;
+    }
+  }
 }

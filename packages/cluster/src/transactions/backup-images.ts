@@ -1,0 +1,47 @@
+import type { Replica } from "@quorate/log";
+import {
+  checkInt,
+  type Codec,
+  decodeReport,
+  QuorateError,
+  RANGES_MACHINE,
+  rangesQueries,
+  tupleCodec,
+} from "@quorate/machine";
+import { probeRead, type ServedReplica } from "@quorate/net";
+
+/** The node request that freezes the state of a group. It has the group, and its answer the slot of the snapshot. */
+export const FREEZE_TOPIC = "freeze-group";
+export const freezeCodec: Codec<number> = tupleCodec(checkInt(0, Number.MAX_SAFE_INTEGER));
+/** In the refusal of a snapshot that was requested without a pause. */
+export const NEEDS_PAUSE_WORDS = "was part of transactions or moves";
+
+const STATUS_QUERY = rangesQueries.encode({ kind: "status" });
+
+/** The frozen state has everything that the group has acknowledged before the call. */
+export async function freezeReplica(replica: Replica | undefined, group: number): Promise<Uint8Array> {
+  if (replica === undefined)
+    throw new QuorateError("NO_LEADER", "not-applied", `this node has no replica of group ${group}`);
+  return new Promise((resolve, reject) => {
+    probeRead(replica, (probeError) => {
+      if (probeError !== null) return reject(probeError);
+      replica.freeze!((error, slot) => (error === null ? resolve(freezeCodec.encode(slot)) : reject(error)));
+    });
+  });
+}
+
+/** Snapshots of different moments could have half a transaction, or a key twice (rule 43). */
+export function refusingUnpaused(replica: Replica, snapshot: ServedReplica["snapshot"]): ServedReplica["snapshot"] {
+  return (slot, position, minRevision, done) => {
+    if (slot > 0 || !replica.state().versions.has(RANGES_MACHINE)) return snapshot(slot, position, minRevision, done);
+    // The flag never clears, so it is read after the snapshot was made.
+    snapshot(slot, position, minRevision, (error, chunk) => {
+      if (error !== null) return done(error, chunk);
+      replica.read("stale", 0, RANGES_MACHINE, STATUS_QUERY, (readError, reply) => {
+        if (readError !== null || !decodeReport("status", reply.bytes).isEntangled) return done(readError, chunk);
+        const message = `group ${replica.group} ${NEEDS_PAUSE_WORDS}, which this program cannot save. Save the cluster with the release that its nodes run`;
+        done(new QuorateError("BAD_OPTION", "not-applied", message), chunk);
+      });
+    });
+  };
+}

@@ -1,0 +1,130 @@
+import type { Done } from "@quorate/log";
+import {
+  type Abort,
+  type Attempt,
+  type CommitRequest,
+  earlierAbort,
+  type GroupParts,
+  mayPass,
+  type PartResult,
+  type QuorateError,
+  type RangesCommand,
+  rangesResults,
+  readAbort,
+  type Reply,
+  type Vote,
+} from "@quorate/machine";
+import type { CleanUp } from "./clean-up.ts";
+import { abortOf, type GroupCalls } from "./group-calls.ts";
+
+export type Commit = Extract<CommitRequest, { kind: "commit" }>;
+
+export interface DriverContext {
+  readonly calls: GroupCalls;
+  readonly cleanUp: CleanUp;
+  /** Submits a command to the coordinator once, under the client's request id (rule 32). */
+  readonly submit: (command: RangesCommand, done: Done<Reply>) => void;
+  /** Gets "committed", or the cause of the abort. */
+  readonly count: (outcome: string) => void;
+}
+
+/** What the participants have answered to `reserve`. */
+interface Ballots {
+  readonly votes: Vote[];
+  readonly results: PartResult[];
+  /** The groups that have an intent, or may get one. */
+  readonly holders: number[];
+  abort: Abort | null;
+}
+
+/** Runs one attempt of a transaction on the leader of its coordinator, and answers the client. */
+export class Driver {
+  readonly #context: DriverContext;
+  readonly #attempt: Attempt;
+  readonly #commit: Commit;
+  readonly #ballots: Ballots = { votes: [], results: [], holders: [], abort: null };
+
+  constructor(context: DriverContext, attempt: Attempt, commit: Commit) {
+    this.#context = context;
+    this.#attempt = attempt;
+    this.#commit = commit;
+  }
+
+  /** @param mayReserve - false if `decide` will be refused anyway. */
+  run(mayReserve: boolean, done: Done<Reply>): void {
+    const others = this.#commit.groups.slice(1);
+    if (others.length > 0 && mayReserve)
+      return void Promise.all(others.map((each) => this.#reserve(each))).then(() => this.#decide(done));
+    if (others.length > 0) this.#ballots.abort = { cause: "blocked", part: 0, reason: "" };
+    this.#decide(done);
+  }
+
+  async #reserve({ group, parts }: GroupParts): Promise<void> {
+    const attempt = this.#attempt;
+    const ballots = this.#ballots;
+    try {
+      const result = await this.#context.calls.call(
+        group,
+        { kind: "reserve", attempt, claimant: this.#commit.claimant, parts },
+        attempt.patienceMs,
+      );
+      ballots.holders.push(group);
+      ballots.votes.push({ group, revision: result.revision });
+      if (result.kind === "reserved") ballots.results.push(...result.results);
+    } catch (error) {
+      const abort = abortOf(error, group, parts[0]!.index);
+      if (abort.cause === "silent") ballots.holders.push(group);
+      ballots.abort = earlierAbort(ballots.abort, abort);
+    }
+  }
+
+  /** An abort is submitted too, because an earlier copy of the call may have committed (rule 32). */
+  #decide(done: Done<Reply>): void {
+    const { votes, results, abort } = this.#ballots;
+    const { groups, claimant } = this.#commit;
+    const decide = {
+      kind: "decide",
+      attempt: this.#attempt,
+      claimant,
+      parts: groups[0]!.parts,
+      votes,
+      results: abort === null ? results : [],
+      abort,
+    } as const;
+    this.#context.submit(decide, (error, reply) => {
+      if (error !== null) return this.#handleError(error, done);
+      this.#handleCommit(reply);
+      done(null, reply);
+    });
+  }
+
+  #handleCommit({ bytes, revision }: Reply): void {
+    const { calls, cleanUp, count } = this.#context;
+    const { id, coordinator } = this.#attempt;
+    const participants = this.#ballots.holders;
+    const result = rangesResults.decode(bytes);
+    // The stored result may be that of another driver for the same call (rule 32).
+    if (result.kind !== "committed" || result.id !== id)
+      return void calls.resolve(participants, id, 0).then(() => this.#unclaim());
+    count("committed");
+    if (participants.length > 0) void cleanUp.finishCommit(coordinator, { id, revision, participants });
+  }
+
+  #handleError(error: QuorateError, done: Done<Reply>): void {
+    const { calls, count } = this.#context;
+    // If `decide` may still be applied, only the coordinator can tell the participants (rule 33).
+    if (error.outcome === "not-applied") void calls.resolve(this.#ballots.holders, this.#attempt.id, 0);
+    const abort = readAbort(error);
+    if (abort === null) return done(error, undefined as never);
+    count(abort.cause);
+    if (!mayPass(abort)) this.#unclaim();
+    done(null, { bytes: rangesResults.encode({ kind: "aborted", abort }), revision: 0, logTimeMs: 0 });
+  }
+
+  #unclaim(): void {
+    const { claimant, groups } = this.#commit;
+    if (claimant === null) return;
+    for (const { group } of groups.slice(1))
+      void this.#context.calls.tryCall(group, { kind: "unclaim", id: claimant.id });
+  }
+}

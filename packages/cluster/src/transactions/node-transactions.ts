@@ -1,0 +1,177 @@
+import type { Done, Replica } from "@quorate/log";
+import {
+  ATTEMPTS_SINCE,
+  type Clock,
+  COMMIT_ADDRESS,
+  type CommitRequest,
+  commitRequests,
+  type MachineDefinition,
+  PARTS_MAX,
+  QuorateError,
+  RANGES_ADDRESS,
+  RANGES_MACHINE,
+  type RangesCommand,
+  rangesCommands,
+  reasonOf,
+  type Reply,
+  type Shape,
+} from "@quorate/machine";
+import { probeRead, type ServedReplica } from "@quorate/net";
+import { FIRST_KEYED_GROUP, GROUPS_MAX } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import type { AnswerTopic } from "../node-requests.ts";
+import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
+import { CleanUp } from "./clean-up.ts";
+import { Driver } from "./driver.ts";
+import { GroupCalls } from "./group-calls.ts";
+import { type MoveRequest, type MoveResult, SliceMove } from "./slice-move.ts";
+
+export interface NodeTransactionsContext {
+  readonly clock: Clock;
+  /** A random integer, new at each start. */
+  readonly seed: number;
+  readonly definitions: () => readonly MachineDefinition<Shape>[];
+  readonly connect: () => Quorate;
+}
+
+/** Runs the transactions that this node coordinates as a leader, and the moves that it is asked for. */
+export class NodeTransactions {
+  /** The attempts of transactions that this node has driven: "committed", or by the cause of their abort. */
+  readonly outcomes: Map<string, number> = new Map();
+  /** The intents and outcomes that this node has finished for a driver. */
+  recovered = 0;
+  readonly #context: NodeTransactionsContext;
+  readonly #replicas = new Map<number, Replica>();
+  readonly #calls: GroupCalls;
+  readonly #cleanUp: CleanUp;
+  #attemptCount = 0;
+
+  constructor(context: NodeTransactionsContext) {
+    const { clock, connect } = context;
+    this.#context = context;
+    this.#calls = new GroupCalls(clock, connect);
+    this.#cleanUp = new CleanUp({
+      clock,
+      calls: this.#calls,
+      findReplica: (group) => this.#replicas.get(group),
+      onRecovered: () => this.recovered++,
+    });
+  }
+
+  get topics(): Readonly<Record<string, AnswerTopic>> {
+    return {
+      [FREEZE_TOPIC]: (content) => {
+        const group = freezeCodec.decode(content);
+        return freezeReplica(this.#replicas.get(group), group);
+      },
+    };
+  }
+
+  /** Must be called when a replica of `group` has intents or outcomes. */
+  noteUnfinished(group: number): void {
+    if (this.#replicas.has(group)) this.#cleanUp.flag(group);
+  }
+
+  /** Returns `served` for a keyed group, which also takes calls to `COMMIT_ADDRESS`. */
+  serve(replica: Replica, served: ServedReplica): ServedReplica {
+    const { group } = replica;
+    this.#replicas.set(group, replica);
+    replica.followLeader(() => {
+      if (this.#replicas.get(group) === replica && replica.state().error !== null) this.#replicas.delete(group);
+    });
+    this.#cleanUp.flag(group);
+    return {
+      ...served,
+      snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
+      submit: (request, releasedTo, machine, command, done) => {
+        if (machine !== COMMIT_ADDRESS) return served.submit(request, releasedTo, machine, command, done);
+        this.#handle(
+          replica,
+          command,
+          (each, submitted) =>
+            served.submit(request, releasedTo, RANGES_ADDRESS, rangesCommands.encode(each), submitted),
+          done,
+        );
+      },
+      read: (level, minRevision, machine, query, done) => {
+        if (level === "linearizable" || level === "lease") return served.read(level, minRevision, machine, query, done);
+        confirmWrongGroup(replica, (answered) => served.read(level, minRevision, machine, query, answered), done);
+      },
+      watch: (minRevision, machine, request, wake, done) =>
+        confirmWrongGroup(replica, (opened) => served.watch(minRevision, machine, request, wake, opened), done),
+    };
+  }
+
+  /** Moves about the first 256 KiB of a span to another group. Retries conflicts for some seconds. */
+  moveSlice(request: MoveRequest): Promise<MoveResult> {
+    const { clock, definitions } = this.#context;
+    const endsSessions =
+      definitions().find(({ name }) => name === request.machine)?.sharding?.endsSessionsOnMove === true;
+    return new SliceMove(
+      { clock, calls: this.#calls, cleanUp: this.#cleanUp, createId: () => this.#createId(), endsSessions },
+      request,
+    ).run();
+  }
+
+  close(): Promise<void> {
+    this.#cleanUp.close();
+    return this.#calls.close();
+  }
+
+  #handle(
+    replica: Replica,
+    bytes: Uint8Array,
+    submit: (command: RangesCommand, done: Done<Reply>) => void,
+    done: Done<Reply>,
+  ): void {
+    let request: CommitRequest;
+    try {
+      request = decodeRequest(bytes, replica.group);
+    } catch (cause) {
+      const error = new QuorateError("BAD_COMMAND", "not-applied", `this is not a transaction: ${reasonOf(cause)}`);
+      return this.#context.clock.endOfTurn(() => done(error, undefined as never));
+    }
+    if (request.kind !== "commit") return submit(request, done);
+    const { revision, openBallot, versions } = replica.state();
+    const attempt = {
+      id: this.#createId(),
+      coordinator: replica.group,
+      beganAt: revision,
+      patienceMs: request.patienceMs,
+    };
+    const count = (outcome: string): void => void this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
+    const mayReserve = openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
+    new Driver({ calls: this.#calls, cleanUp: this.#cleanUp, submit, count }, attempt, request).run(mayReserve, done);
+  }
+
+  #createId(): string {
+    return `${this.#context.seed.toString(36)}-${(++this.#attemptCount).toString(36)}`;
+  }
+}
+
+function decodeRequest(bytes: Uint8Array, coordinator: number): CommitRequest {
+  const request = commitRequests.decode(bytes);
+  if (request.kind !== "commit") return request;
+  const { groups } = request;
+  if (groups[0]?.group !== coordinator) throw new TypeError(`its first group must be ${coordinator}`);
+  if (
+    groups.some(
+      ({ group }, index) => group <= (groups[index - 1]?.group ?? 0) || group >= FIRST_KEYED_GROUP + GROUPS_MAX,
+    )
+  )
+    throw new TypeError("it must name keyed groups in ascending order");
+  if (
+    groups.some(({ parts }) => parts.length === 0) ||
+    groups.reduce((sum, { parts }) => sum + parts.length, 0) > PARTS_MAX
+  )
+    throw new TypeError(`it must have parts in each group, and at most ${PARTS_MAX}`);
+  return request;
+}
+
+/** A lagging replica of a key's new owner would send an old client away, to wait for a map that never comes. */
+function confirmWrongGroup<T>(replica: Replica, run: (done: Done<T>) => void, done: Done<T>): void {
+  run((error, value) => {
+    if (error?.code !== "WRONG_GROUP") return done(error, value);
+    probeRead(replica, (probeError) => (probeError === null ? run(done) : done(probeError, value)));
+  });
+}

@@ -1,0 +1,121 @@
+import type { RangeRouter } from "@quorate/client";
+import { KEY_LIST_MAX, type KeyedPageQuery, type KeyedShape, QuorateError, type ReadOptions } from "@quorate/machine";
+import { positionsOfSpan, type RangeHint, type Span, intersect } from "@quorate/ranges";
+
+/** About this many rooms are in memory. With more groups, the pages are smaller, down to `PAGE_MIN`. */
+const BUFFERED_KEYS = 4_000;
+const PAGE_MIN = 16;
+
+type AnyShape = KeyedShape<unknown, unknown, unknown, unknown, unknown>;
+type Entry = readonly [key: string, value: unknown];
+type Page = Extract<AnyShape["answer"], { kind: "page" }>;
+
+export interface Listing extends Pick<KeyedPageQuery<unknown>, "prefix" | "content"> {
+  readonly router: RangeRouter;
+  readonly machine: string;
+  readonly options: ReadOptions;
+  read(group: number, query: AnyShape["query"]): Promise<AnyShape["answer"]>;
+}
+
+/** Yields the rooms in `spans` whose keys follow `after`, in key order, and each once even if it moves. */
+export async function* listRooms(
+  listing: Listing,
+  spans: readonly Span[],
+  after: string,
+  buffered: number = BUFFERED_KEYS,
+): AsyncGenerator<Entry, void> {
+  const { router, machine, options } = listing;
+  const byGroup = new Map<number, RangeHint[]>();
+  for (const span of spans) {
+    for (const range of await router.owners(machine, span, options)) {
+      if (!byGroup.has(range.group)) byGroup.set(range.group, []);
+      byGroup.get(range.group)!.push({ ...range, ...intersect(range, span) });
+    }
+  }
+  const limit = Math.min(KEY_LIST_MAX, Math.max(PAGE_MIN, Math.floor(buffered / byGroup.size)));
+  yield* merge([...byGroup.values()].map((ranges) => listGroup(listing, ranges, after, limit)));
+}
+
+async function* listGroup(
+  listing: Listing,
+  ranges: readonly RangeHint[],
+  first: string,
+  limitMax: number,
+): AsyncGenerator<Entry, void> {
+  const { router, machine, prefix, content } = listing;
+  const positions = ranges.map(positionsOfSpan).map(({ from, end }) => [from, end] as const);
+  let limit = limitMax;
+  for (let after: string | null = first; after !== null;) {
+    let page: Page;
+    try {
+      page = await readPage(listing, ranges[0]!.group, { kind: "page", positions, prefix, after, limit, content });
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      if (error.code === "TOO_LARGE" && limit > 1) {
+        limit = Math.ceil(limit / 4);
+        continue;
+      }
+      if (error.code !== "WRONG_GROUP") throw error;
+      for (const range of ranges) router.refused(machine, range);
+      return yield* listRooms(listing, ranges, after, limitMax);
+    }
+    for (const [index, key] of page.keys.entries()) yield [key, page.values[index]];
+    after = page.next;
+  }
+}
+
+async function readPage(listing: Listing, group: number, query: KeyedPageQuery<unknown>): Promise<Page> {
+  try {
+    return (await listing.read(group, query)) as Page;
+  } catch (cause) {
+    if (!isUnknownQuery(cause, "page")) throw cause;
+    // A cluster with such a node has no moves either.
+    if (query.content !== "keys") throw needsNewerNodes("entries", cause);
+  }
+  const { after, limit, prefix } = query;
+  const { keys, more } = (await listing.read(group, { kind: "list", after, limit })) as Extract<
+    AnyShape["answer"],
+    { kind: "list" }
+  >;
+  return {
+    kind: "page",
+    keys: keys.filter((key) => key.startsWith(prefix)),
+    values: [],
+    next: more ? keys.at(-1)! : null,
+  };
+}
+
+/** Whether a node of an older release has refused a query of this kind. */
+export function isUnknownQuery(error: unknown, kind: string): boolean {
+  return (
+    error instanceof QuorateError &&
+    error.code === "BAD_COMMAND" &&
+    new RegExp(`expected a query of kind .*, not ${kind}`, "u").test(error.message)
+  );
+}
+
+export function needsNewerNodes(method: string, cause: unknown): QuorateError {
+  const message = `${method} needs a newer release on all nodes. To see which lack it, run: quorate upgrade status`;
+  return new QuorateError("NOT_ACTIVE", "not-applied", message, {}, null, cause);
+}
+
+async function* merge(sources: readonly AsyncGenerator<Entry, void>[]): AsyncGenerator<Entry, void> {
+  /** The next entry of each source, the highest key first. */
+  const heads: (readonly [Entry, AsyncGenerator<Entry, void>])[] = [];
+  const advance = async (source: AsyncGenerator<Entry, void>): Promise<void> => {
+    const { done, value } = await source.next();
+    if (done === true) return;
+    let low = 0;
+    for (let high = heads.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if (heads[middle]![0][0] > value[0]) low = middle + 1;
+      else high = middle;
+    }
+    heads.splice(low, 0, [value, source]);
+  };
+  await Promise.all(sources.map(advance));
+  for (let head = heads.pop(); head !== undefined; head = heads.pop()) {
+    yield head[0];
+    await advance(head[1]);
+  }
+}

@@ -1,0 +1,34 @@
+import {
+  argument,
+  PARTICIPANT,
+  type Participant,
+  QuorateError,
+  type Signature,
+  type Transactional,
+} from "@quorate/machine";
+
+const { abortSignal, callback, duration, options } = argument;
+const callOptions = options({ timeoutMs: duration, signal: abortSignal });
+
+function primitive(value: unknown): string {
+  return value === null || !["object", "function", "symbol"].includes(typeof value) ? "" : "a primitive value";
+}
+
+export const CALL_ARGUMENTS: Signature = { options: options({ expect: primitive }) };
+export const COMMIT_ARGUMENTS: Signature = { options: callOptions };
+export const TRANSACT_ARGUMENTS: Signature = { run: callback, options: callOptions };
+
+export function participantOf<Command, Result, View, Condition>(
+  method: string,
+  target: Transactional<Command, Result, View, Condition>,
+): Participant<Command, Result, View, Condition> {
+  const participant = (target as Partial<typeof target> | null | undefined)?.[PARTICIPANT];
+  if (participant !== undefined) return participant;
+  throw misuse(
+    `${method}: the target must be a room or a keyspace. q.kv, locks and machines without keys cannot take part.`,
+  );
+}
+
+export function misuse(words: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `${words} Nothing was sent.`);
+}

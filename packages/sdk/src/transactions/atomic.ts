@@ -1,0 +1,168 @@
+import {
+  argument,
+  type CallOptions,
+  encodeCbor,
+  mayPass,
+  type PlannedCommand,
+  type Transactional,
+} from "@quorate/machine";
+import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
+import { abortError, Contest, type TransactionContext } from "./contest.ts";
+import { requireFewParts, type Step, type Tried, tryCommit } from "./try-commit.ts";
+
+export type AtomicResult<Results extends readonly unknown[]> =
+  /** `results` has one item for each `call`, and for each operation of `do`. */
+  | { readonly succeeded: true; readonly results: Results }
+  | {
+      readonly succeeded: false;
+      /** Counts calls, conditions and operations in the order in which they were added, from 0. */
+      readonly failedPart: number;
+      /** The argument of `refuse`, "the condition is false", or "the result is not the expected one". */
+      readonly reason: string;
+      /** The results of `otherwise`; empty if it did not run. */
+      readonly results: readonly unknown[];
+    };
+
+/**
+ * A transaction over rooms and keyspaces in any groups. It applies all its parts or none.
+ *
+ * @example
+ * await q.atomic().call(players.at("ann"), { take: "sword" }).call(players.at("ben"), { give: "sword" }).commit();
+ */
+export interface Atomic<Results extends readonly unknown[] = []> {
+  /** Adds a command for a room. With `expect`, any other result aborts the transaction. */
+  call<Command, Result>(
+    room: Transactional<Command, Result, unknown>,
+    command: NoInfer<Command>,
+    options?: { readonly expect?: NoInfer<Result> & (string | number | boolean | bigint | null) },
+  ): Atomic<[...Results, Result]>;
+  /** Adds conditions on a keyspace. They see the state before all calls and operations. */
+  when<Condition>(
+    keyspace: Transactional<never, unknown, unknown, Condition>,
+    ...conditions: readonly NoInfer<Condition>[]
+  ): this;
+  /** Adds operations on a keyspace. Each sees the changes of those before it. */
+  do<Command, Result>(
+    keyspace: Transactional<Command, Result, unknown>,
+    ...operations: readonly NoInfer<Command>[]
+  ): Atomic<[...Results, ...Result[]]>;
+  /** Adds operations, or commands for a room, that run instead of all others if a condition is false. */
+  otherwise<Command>(
+    target: Transactional<Command, unknown, unknown>,
+    ...operations: readonly NoInfer<Command>[]
+  ): this;
+  /**
+   * Retries conflicts until `timeoutMs`. On a QuorateError, `outcome` says whether the transaction was
+   * applied.
+   */
+  commit(options?: CallOptions): Promise<AtomicResult<Results>>;
+}
+
+interface AddedPart {
+  readonly command: PlannedCommand<unknown>;
+  /** See `AtomicResult.failedPart`. */
+  readonly place: number;
+}
+
+interface Plan {
+  readonly conditions: readonly AddedPart[];
+  readonly commands: readonly AddedPart[];
+  readonly otherwise: readonly AddedPart[];
+}
+
+export function createAtomic(context: TransactionContext): Atomic {
+  const conditions: AddedPart[] = [];
+  const commands: AddedPart[] = [];
+  const otherwise: AddedPart[] = [];
+  const add = (parts: AddedPart[], planned: readonly PlannedCommand<unknown>[]): never => {
+    for (const command of planned)
+      parts.push({ command, place: conditions.length + commands.length + otherwise.length });
+    return atomic as never;
+  };
+  const plan = <Command>(
+    method: string,
+    target: Transactional<Command, unknown, unknown>,
+    added: readonly Command[],
+  ): PlannedCommand<unknown>[] => {
+    const participant = participantOf(`atomic.${method}`, target);
+    return added.map((command) => participant.plan(command));
+  };
+  const atomic: Atomic = {
+    call(room, command, options) {
+      argument.checkArguments("atomic.call", CALL_ARGUMENTS, [options]);
+      const expected = options?.expect === undefined ? {} : { expected: encodeCbor(options.expect) };
+      return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);
+    },
+    when(keyspace, ...added) {
+      const participant = participantOf("atomic.when", keyspace);
+      if (participant.planCondition === undefined)
+        throw misuse("atomic.when: a room has no conditions. Use refuse or expect.");
+      return add(
+        conditions,
+        added.map((condition) => participant.planCondition!(condition)),
+      );
+    },
+    do: (keyspace, ...operations) => add(commands, plan("do", keyspace, operations)),
+    otherwise: (target, ...operations) => add(otherwise, plan("otherwise", target, operations)),
+    async commit(options = {}) {
+      argument.checkArguments("atomic.commit", COMMIT_ARGUMENTS, [options]);
+      requireFewParts(conditions.length + commands.length + otherwise.length);
+      if (otherwise.length > 0 && conditions.length === 0) throw misuse("atomic.commit: otherwise needs a condition.");
+      if (conditions.length + commands.length === 0) return { succeeded: true, results: [] };
+      const contest = new Contest(context, options);
+      try {
+        return (await commitPlan(contest, {
+          conditions: [...conditions],
+          commands: [...commands],
+          otherwise: [...otherwise],
+        })) as AtomicResult<[]>;
+      } finally {
+        contest.end();
+      }
+    },
+  };
+  return atomic;
+}
+
+async function commitPlan(
+  contest: Contest,
+  { conditions, commands, otherwise }: Plan,
+): Promise<AtomicResult<readonly unknown[]>> {
+  const parts = [...conditions, ...commands];
+  for (;;) {
+    const tried = await tryCommit(contest, parts);
+    if (tried.abort === undefined) return { succeeded: true, results: tried.results.slice(conditions.length) };
+    const { abort, span } = tried;
+    if (mayPass(abort)) {
+      await contest.pauseAfter(abort);
+      continue;
+    }
+    const { command, place } = parts[abort.part]!;
+    if (abort.cause !== "refused" && abort.cause !== "unmet") throw abortError({ ...abort, part: place });
+    const isFalse = abort.cause === "unmet" && abort.part < conditions.length;
+    const reason = isFalse
+      ? "the condition is false"
+      : abort.cause === "unmet"
+        ? "the result is not the expected one"
+        : abort.reason;
+    if (!isFalse || otherwise.length === 0) return { succeeded: false, failedPart: place, reason, results: [] };
+    const results = await tryOtherwise(contest, { ...command, span }, otherwise);
+    if (results !== null) return { succeeded: false, failedPart: place, reason, results };
+  }
+}
+
+/** Runs `otherwise` if the condition is still false. Returns null if the transaction must start again. */
+async function tryOtherwise(
+  contest: Contest,
+  condition: PlannedCommand<unknown>,
+  otherwise: readonly AddedPart[],
+): Promise<readonly unknown[] | null> {
+  const negated: Step = { command: condition, isNegated: true };
+  const tried: Tried = await tryCommit(contest, [negated, ...otherwise]);
+  if (tried.abort === undefined) return tried.results.slice(1);
+  const { abort } = tried;
+  if (!mayPass(abort) && abort.cause !== "unmet")
+    throw abortError({ ...abort, part: otherwise[abort.part - 1]?.place ?? 0 });
+  await contest.pauseAfter(abort);
+  return null;
+}

@@ -1,0 +1,144 @@
+import {
+  type Abort,
+  type CommitRequest,
+  commitRequests,
+  machineNameOf,
+  type Part,
+  PARTS_MAX,
+  type PlannedCommand,
+  QuorateError,
+  type ReadCheck,
+  type Span,
+  TRANSACTION_BYTES_MAX,
+} from "@quorate/machine";
+import { intersect, MAIN_GROUP, type RangeHint } from "@quorate/ranges";
+import type { Contest } from "./contest.ts";
+
+/** What `decide` has besides the parts. */
+const OVERHEAD_BYTES = 256;
+
+/** A part before it is cut at the bounds of ranges. */
+export type Step =
+  | { readonly command: PlannedCommand<unknown>; readonly isNegated?: boolean }
+  | { readonly machine: string; readonly check: ReadCheck };
+
+export type Tried =
+  /** One result for each step; undefined for a read. */
+  | { readonly results: readonly unknown[]; readonly abort?: undefined }
+  /** `abort.part` is the index of the step, and `span` the piece of it that has failed. */
+  | { readonly abort: Abort; readonly span: Span };
+
+interface Piece {
+  readonly step: number;
+  readonly range: RangeHint;
+  readonly span: Span;
+}
+
+/** Sends the steps as one transaction, once. */
+export async function tryCommit(contest: Contest, steps: readonly Step[]): Promise<Tried> {
+  const { router } = contest;
+  requireFewParts(steps.length);
+  const pieces = await cut(contest, steps);
+  requireFewParts(pieces.length);
+  // The count of a read cannot be divided between two owners (rule 37).
+  const divided = pieces.find(({ step }, index) => "check" in steps[step]! && pieces[index + 1]?.step === step);
+  if (divided !== undefined) return { abort: { cause: "changed", part: divided.step, reason: "" }, span: divided.span };
+  const request = createRequest(contest, steps, pieces);
+  const result = await contest.send(request.groups[0]!.group, request, encodeWithinLimit(request));
+  if (result === null) return tryCommit(contest, steps);
+  if (result.kind === "aborted") {
+    const { step, span, range } = pieces[result.abort.part]!;
+    if (result.abort.cause === "moved")
+      for (const each of pieces)
+        if (each.range.group === range.group) router.refused(machineOf(steps[each.step]!), each.range);
+    return { abort: { ...result.abort, part: step }, span };
+  }
+  if (result.kind !== "committed") throw new TypeError(`sent a transaction, and got ${result.kind}`);
+  // A read of level `session` then finds the intent or its changes.
+  for (const { group, revision } of [...result.votes, { group: request.groups[0]!.group, revision: result.revision }])
+    router.noteRevision(group, revision);
+  const encoded = steps.map((): Uint8Array[] => []);
+  for (const { index, bytes } of result.results.toSorted((one, other) => one.index - other.index))
+    encoded[pieces[index]!.step]!.push(bytes);
+  return {
+    results: steps.map((step, index) => ("command" in step ? step.command.decode(encoded[index]!) : undefined)),
+  };
+}
+
+export function requireFewParts(parts: number): void {
+  if (parts <= PARTS_MAX) return;
+  throw new QuorateError(
+    "TOO_LARGE",
+    "not-applied",
+    `The transaction has more than ${PARTS_MAX} parts, so it was not sent. Split it.`,
+    { parts, partsMax: PARTS_MAX },
+  );
+}
+
+async function cut({ router, remaining }: Contest, steps: readonly Step[]): Promise<Piece[]> {
+  const pieces: Piece[] = [];
+  for (const [index, step] of steps.entries()) {
+    const machine = machineOf(step);
+    const { span } = "check" in step ? step.check : step.command;
+    // An empty span has no owner, but its command still has a result.
+    const ranges =
+      span.from < span.end
+        ? await router.owners(machine, span, remaining())
+        : [await router.locate(machine, span.from, remaining())];
+    for (const range of ranges) {
+      if (range.group === MAIN_GROUP) {
+        const message = `The rooms of machine "${machine}" stem from a release without groups, and cannot take part in transactions. Copy them to a new machine.`;
+        throw new QuorateError("BAD_OPTION", "not-applied", message, { machine });
+      }
+      const piece = ranges.length === 1 ? span : intersect(span, range);
+      const last = pieces.at(-1);
+      if (last?.step !== index || last.range.group !== range.group) pieces.push({ step: index, range, span: piece });
+      else
+        pieces[pieces.length - 1] = {
+          ...last,
+          range: { ...last.range, end: range.end },
+          span: { from: last.span.from, end: piece.end },
+        };
+    }
+  }
+  return pieces;
+}
+
+function createRequest(
+  { claimant, patienceMs }: Contest,
+  steps: readonly Step[],
+  pieces: readonly Piece[],
+): Extract<CommitRequest, { kind: "commit" }> {
+  const byGroup = new Map<number, Part[]>();
+  for (const [index, { step, range, span }] of pieces.entries()) {
+    if (!byGroup.has(range.group)) byGroup.set(range.group, []);
+    byGroup.get(range.group)!.push(toPart(steps[step]!, index, span));
+  }
+  const groups = [...byGroup].sort(([one], [other]) => one - other).map(([group, parts]) => ({ group, parts }));
+  return { kind: "commit", groups, claimant, patienceMs };
+}
+
+function toPart(step: Step, index: number, piece: Span): Part {
+  if ("check" in step) return { kind: "read", index, machine: step.machine, ...step.check };
+  const { command, isNegated = false } = step;
+  return {
+    kind: "command",
+    index,
+    address: command.address,
+    command: command.encode(piece),
+    expected: command.expected ?? null,
+    isNegated,
+  };
+}
+
+function encodeWithinLimit(request: CommitRequest): Uint8Array {
+  const bytes = commitRequests.encode(request);
+  const bytesMax = TRANSACTION_BYTES_MAX - OVERHEAD_BYTES;
+  if (bytes.length <= bytesMax) return bytes;
+  const message = `The transaction has ${bytes.length} bytes, and the limit is ${bytesMax}, so it was not sent. Split it.`;
+  throw new QuorateError("TOO_LARGE", "not-applied", message, { bytes: bytes.length, bytesMax });
+}
+
+function machineOf(step: Step): string {
+  return "check" in step ? step.machine : machineNameOf(step.command.address);
+}
