@@ -83,7 +83,8 @@ test("after a lost reply, a repeated call gets its first result, and an abandone
   const committing = transfer(bank).commit({ timeoutMs: 60_000 });
   await world.sleep(200);
   lost.end();
-  (await bank.cluster.leader(2)).kill();
+  // The client repeats a call only if its connection ends.
+  await bank.cluster.nodes.find(({ address }) => address === sent.packets[0]!.to.address)!.restart();
   assert.deepEqual(await committing, { succeeded: true, results: [40, 20, 40] });
   assert.ok(sent.packets.length > 1);
   await bank.balances();
