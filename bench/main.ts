@@ -14,6 +14,8 @@
 // npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- killed-leader [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
+// npm run bench -- ranges [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
+// npm run bench -- spread [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
@@ -44,6 +46,7 @@ import { measureLogSize } from "./log-size.ts";
 import { memoryUse } from "./memory.ts";
 import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
+import { measureRanges } from "./ranges.ts";
 import { recoverTimes } from "./recover.ts";
 import { measureRepair } from "./repair.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
@@ -53,6 +56,7 @@ import { measureSites } from "./sites/acceptance.ts";
 import { projectNines } from "./sites/nines.ts";
 import { measureScale } from "./sites/scale.ts";
 import { snapshotStall } from "./snapshot.ts";
+import { measureSpread } from "./spread.ts";
 import { startTimes } from "./start.ts";
 import { fileSystemOf } from "./sync-rate.ts";
 import { measureTimers } from "./timers.ts";
@@ -71,6 +75,7 @@ const { values, positionals } = parseArgs({
     keys: { type: "string" },
     groups: { type: "string" },
     rounds: { type: "string" },
+    mebibytes: { type: "string" },
     rest: { type: "string" },
     "load-percent": { type: "string" },
     "repair-after": { type: "string" },
@@ -150,6 +155,15 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     const checkouts = values.against === undefined ? [THIS_CHECKOUT] : [THIS_CHECKOUT, resolve(values.against)];
     return { gaps: await measureKilledLeader(checkouts, folder, numberOr("rounds", 7)) };
   },
+  ranges: () =>
+    measureRanges({
+      folder,
+      groups,
+      seconds: numberOr("seconds", 4),
+      mebibytes: numberOr("mebibytes", 64),
+      against: values.against,
+    }),
+  spread: () => measureSpread(folder, numberOr("mebibytes", 1_024)),
   "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
   sites: () =>
     measureSites({

@@ -1,12 +1,14 @@
 import type { Command } from "commander";
 
+import { type CatalogState, rangesOf } from "@quorate/catalog";
 import { nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, lacksVoters, type MemberState } from "@quorate/placement";
-import { FIRST_KEYED_GROUP, initialPositions } from "@quorate/ranges";
+import { FIRST_KEYED_GROUP, GROUPS_MAX, initialPositions } from "@quorate/ranges";
 import type { ClusterView } from "@quorate/cluster";
 import { readAvailableView } from "./available-view.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
-import { print, printJson, printTable } from "./output.ts";
+import { print, printJson, printMessage, printTable } from "./output.ts";
+import { operate } from "./range.ts";
 import { showBytes, showDuration, showShare } from "./units.ts";
 
 /** The argument `<group>` of commands for one group. */
@@ -19,7 +21,7 @@ export const GROUP_ARGUMENT: readonly [name: string, description: string, parse:
 const LIST_HELP = `
 The size is that of the newest snapshot. A group with little data has none yet.`;
 
-/** Adds the commands `quorate group list` and `show`. */
+/** Adds the commands `quorate group list`, `show` and `add`. */
 export function addGroup(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("group");
   withCommon(group.command("list"))
@@ -49,7 +51,7 @@ export function addGroup(program: Command, withCommon: (command: Command) => Com
       const leader = shown.leader === 0 ? "no node leads it" : `node ${shown.leader} leads it`;
       print(`group ${number}: ${leader}${shown.leader === 0 ? "" : `, for ${showDuration(shown.leadingMs)}`}`);
       if (lacksVoters(shown)) print(`only ${shown.voters.length} of ${shown.wantedVoters} copies exist`);
-      print(`keys: ${describeKeys(number, catalog.groups.length)}`);
+      print(`keys: ${describeKeys(number, catalog)}`);
       printTable(
         ["node", "member", "state"],
         [...shown.voters, ...shown.nonVoters].map((member) => [
@@ -59,6 +61,16 @@ export function addGroup(program: Command, withCommon: (command: Command) => Com
         ]),
       );
     });
+  withCommon(group.command("add").description("add keyed groups, each of which takes half of a largest group"))
+    .option("--count <count>", "number of new groups", wholeNumber(1, GROUPS_MAX), 1)
+    .action((options: CommonOptions & { readonly count: number }) =>
+      operate(options, async (operator) => {
+        const added = await operator.addGroups(options.count);
+        for (const machine of added.fixed)
+          printMessage(`the rooms of ${machine} stay until: quorate range allow-moves ${machine}`);
+        return [added, `added ${options.count === 1 ? "group" : "groups"} ${added.groups.join(", ")}`];
+      }),
+    );
 }
 
 function readView(options: CommonOptions): Promise<ClusterView> {
@@ -126,8 +138,10 @@ function describeMember({ health, hasCaughtUp, arriving, isLeaving }: MemberStat
   return isLeaving ? `${state}; the node is leaving` : state;
 }
 
-function describeKeys(group: number, count: number): string {
+function describeKeys(group: number, catalog: CatalogState): string {
   if (group < FIRST_KEYED_GROUP) return "the key-value store, the locks, and all machines that are not keyed";
-  const { from, end } = initialPositions(group, count);
+  const { initialCount, changedAt } = rangesOf(catalog);
+  if (changedAt > 0 || group >= FIRST_KEYED_GROUP + initialCount) return "see quorate range list";
+  const { from, end } = initialPositions(group, initialCount);
   return `positions ${from} to ${end - 1} of all keyed machines`;
 }

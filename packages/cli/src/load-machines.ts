@@ -25,7 +25,7 @@ export function actorsOption(): Option {
 
 /** Returns the option `--groups <count>`. */
 export function groupsOption(): Option {
-  const description = "number of groups for keyed state machines; cannot be changed later (default: 64)";
+  const description = "number of keyed groups that a new cluster begins with (default: one per voter)";
   return new Option("--groups <count>", description).argParser(wholeNumber(1, GROUPS_MAX));
 }
 

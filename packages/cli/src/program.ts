@@ -44,8 +44,13 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "group",
-    summary: "show the groups that share the data of keyed state machines",
+    summary: "show and add the groups that share keyspaces and rooms",
     load: async () => (await import("./group.ts")).addGroup,
+  },
+  {
+    name: "range",
+    summary: "show, split and merge the ranges of keyspaces and rooms",
+    load: async () => (await import("./range.ts")).addRange,
   },
   {
     name: "placement",

@@ -26,6 +26,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...differencesIn(answers),
         ...haltsIn(answers),
         ...groupProblemsIn(answers),
+        ...rangeProblemsIn(answers),
         ...lostVotesIn(answers),
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
@@ -73,6 +74,18 @@ function groupProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap(({ node, groupProblem = "" }) =>
     groupProblem === "" ? [] : [`keyed state machines on node ${node}: ${groupProblem}`],
   );
+}
+
+function rangeProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const hasReport = answers.some(({ repairReport }) => repairReport === 1);
+  return [
+    ...(hasReport
+      ? ["keyed groups were repaired, and may have lost changes. See: quorate range report [--clear]"]
+      : []),
+    ...answers.flatMap(({ node, rangeProblem = "" }) =>
+      rangeProblem === "" ? [] : [`ranges on node ${node}: ${rangeProblem}`],
+    ),
+  ];
 }
 
 function haltsIn(answers: readonly NodeAnswer[]): readonly string[] {

@@ -74,7 +74,7 @@ export class AssembledNode {
     });
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
-    this.ranges = new NodeRanges({ clock, groups: this.keyedGroups, connect: () => this.connectInProcess() });
+    this.ranges = this.#createRanges();
     this.clients = this.#createClientPort();
   }
 
@@ -112,6 +112,7 @@ export class AssembledNode {
       stopWaiting();
     }
     this.placement.start(this.#host!);
+    this.ranges.start(replica);
     const stopAdjusting = leaseMs === undefined ? undefined : adjustLease(clock, replica, leaseMs);
     const stopReporting = reportCheckpointErrors(clock, replica, hooks.onError);
     this.#stopUpkeep = () => {
@@ -136,6 +137,7 @@ export class AssembledNode {
     this.#replica = null;
     this.#stopUpkeep();
     void this.transactions.close();
+    void this.ranges.close();
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
     const checkpointError = replica?.state().checkpointError ?? null;
@@ -144,7 +146,7 @@ export class AssembledNode {
 
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null = this.#replica): ReplicaReport {
-    const fields = { ...this.#options.hooks.moreStatus?.(), ...this.keyedGroups.status() };
+    const fields = { ...this.#options.hooks.moreStatus?.(), ...this.keyedGroups.status(), ...this.ranges.status() };
     return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups.replicas);
   }
 
@@ -229,7 +231,8 @@ export class AssembledNode {
       machines: this.machines,
       upgradesAutomatically,
       beforeOpen: (options) => this.#completeOptions(options),
-      observe: (replica) => this.transactions.serve(replica, hooks.serve(replica)),
+      observe: (replica) =>
+        this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, hooks.serve(replica))),
       connect: () => this.connectInProcess(),
       warn: (what) => hooks.onWarning?.(what),
       report: hooks.onGroupFailed,
@@ -245,6 +248,21 @@ export class AssembledNode {
         .map(({ slot, index }) => ({ slot, index })),
       isTrusted: trustedGroups.includes(options.group),
       onProblem: hooks.onError,
+    });
+  }
+
+  #createRanges(): NodeRanges {
+    const { id, clock, rangeLimits = {}, busyMs = (): number => 0 } = this.#options;
+    return new NodeRanges({
+      node: id,
+      clock,
+      limits: rangeLimits,
+      groups: this.keyedGroups,
+      definitions: this.machines.definitions,
+      connect: () => this.connectInProcess(),
+      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      moveSlice: (order) => this.transactions.moveSlice(order),
+      busyMs,
     });
   }
 

@@ -19,3 +19,6 @@ export { delay } from "./timers.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
+export type { RangeCounts } from "./ranges/node-ranges.ts";
+export { type Moved, RangeOperator } from "./ranges/operations.ts";
+export { type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";

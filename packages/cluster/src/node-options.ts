@@ -2,7 +2,7 @@ import type { Dial, StatusFields } from "@quorate/client";
 import type { Disk, HostOptions, Replica, ReplicaOptions, Transport } from "@quorate/log";
 import type { Clock, MachineCall, MachineFault, QuorateError } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
-import type { startStep } from "@quorate/placement";
+import type { RangeLimits, startStep } from "@quorate/placement";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
 
 /** Options of `assembleNode`. Those without a comment are described at `NodeOptions` of `createNode`. */
@@ -34,6 +34,9 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly trustedGroups?: readonly number[] | undefined;
   readonly hostLimits: Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol" | "isMemoryFull">;
   readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
+  readonly rangeLimits?: Partial<RangeLimits>;
+  /** Returns for how many milliseconds the process has been busy. Without it, no group splits by load. */
+  readonly busyMs?: () => number;
   readonly hooks: NodeHooks;
 }
 

@@ -99,3 +99,4 @@ export {
 export { clipReason, reasonInMessage } from "./refuse.ts";
 export { encodeTimelineBatch } from "./timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./ranges/aborts.ts";
+export { closeOffline } from "./ranges/close-offline.ts";

@@ -116,6 +116,10 @@ class RangesMachine implements StateMachine<RangesShape> {
     this.#state.expire(logTimeMs);
   }
 
+  entriesLost({ revision }: At, lastRevision: number): void {
+    if (this.#version >= ATTEMPTS_SINCE) this.#state.close({ at: revision, lastRevision, mayLackEntries: true });
+  }
+
   upgrade({ version }: At): void {
     this.#version = version;
   }

@@ -33,3 +33,19 @@ export {
   type View,
   type ViewedNode,
 } from "./view.ts";
+export { chooseCut, chooseMiddlePosition, countPositions, weightOf } from "./ranges/choose-cut.ts";
+export { RANGE_LIMITS, type RangeLimits } from "./ranges/limits.ts";
+export { LoadHistory } from "./ranges/load-history.ts";
+export { planRanges, type RangePlanView, type RangeStep } from "./ranges/plan-ranges.ts";
+export { type ClosedGroup, planRepair } from "./ranges/plan-repair.ts";
+export {
+  bytesOf,
+  type GroupRanges,
+  type MoveProgress,
+  RANGE_TOPICS,
+  rangeCodecs,
+  type RangeReport,
+  type Segment,
+  type SizedRange,
+  type SurveyRequest,
+} from "./ranges/report.ts";

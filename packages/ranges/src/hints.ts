@@ -1,6 +1,6 @@
 import { FIRST_KEYED_GROUP, type GroupMap, initialPositions } from "./group-map.ts";
 import { IntervalMap } from "./interval-map.ts";
-import { intersect, type Span, spanOfPositions, spanOfPrefix } from "./span.ts";
+import { ROUTING_END, type Span, spanOfPositions, spanOfPrefix } from "./span.ts";
 
 /** The machine that stores all keyspaces, and the meta table. Its ranges are not in the group map. */
 export const KEYSPACE_MACHINE = "quorate.keyspace";
@@ -42,13 +42,15 @@ export function mergeHints(hints: readonly RangeHint[]): readonly RangeHint[] {
   return merged.all.map(({ from, end, value }) => ({ from, end, group: value.group, revision: value.revision }));
 }
 
-/** Returns the parts of `hints` that are in `span`. */
-export function clipHints(hints: readonly RangeHint[], span: Span): readonly RangeHint[] {
-  return hints.map((hint) => ({ ...hint, ...intersect(hint, span) })).filter(({ from, end }) => from < end);
-}
-
 /** Returns all routing keys of the tenant of a key in a keyspace; null for a bound outside of tenants. */
 export function tenantOf(key: string): Span | null {
   const prefix = /^[\da-f]{4}\/[^/]+\/[^/]*\//u.exec(key)?.[0];
   return prefix === undefined ? null : spanOfPrefix(prefix);
+}
+
+/** Returns a bound for people: a position as four hexadecimal digits, and a key with its tenant. */
+export function showBound(bound: string): string {
+  if (bound === "") return "start";
+  if (bound === ROUTING_END) return "end";
+  return bound.replace(/^([\da-f]{4})\/$/u, "$1").replace(/\0$/u, "+");
 }

@@ -34,12 +34,12 @@ export {
   tenantPrefix,
 } from "./span.ts";
 export {
-  clipHints,
   hintsOfMap,
   initialHints,
   KEYSPACE_MACHINE,
   mergeHints,
   META_KEYS,
   type RangeHint,
+  showBound,
   tenantOf,
 } from "./hints.ts";

@@ -23,3 +23,4 @@ export { createProvingDial } from "./proving-dial.ts";
 export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send } from "@quorate/actor";
 export { type ActorWorker, serveActors } from "./actors/serve-actors.ts";
 export { type Quorums, registers, type Registers } from "./registers/registers.ts";
+export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";

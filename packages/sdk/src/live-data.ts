@@ -20,6 +20,34 @@ export interface LiveData {
   readonly tables: LiveTables | null;
   /** The replicas of this node. The list is empty if the cluster has only the main group. */
   readonly replicas: readonly LiveReplica[];
+  /** Missing on nodes of older releases. */
+  readonly ranges?: LiveRanges;
+}
+
+/** The ranges of the groups that one node leads, and the moves that it runs. */
+export interface LiveRanges {
+  readonly owned: readonly LiveRange[];
+  readonly moves: readonly LiveMove[];
+}
+
+export interface LiveRange {
+  readonly machine: string;
+  /** Routing keys. */
+  readonly from: string;
+  readonly end: string;
+  readonly group: number;
+  readonly revision: number;
+  readonly keys: number;
+  readonly bytes: number;
+}
+
+/** A move between two groups, of about `bytes` bytes. */
+export interface LiveMove {
+  readonly from: number;
+  readonly to: number;
+  readonly why: string;
+  readonly bytes: number;
+  readonly moved: number;
 }
 
 /** What `quorate up --sites` tells the live page, at the path `/sites` below `LiveData.control`. */

@@ -5,6 +5,7 @@ import { GroupsPanel } from "./groups-panel.ts";
 import { NodesPanel } from "./nodes-panel.ts";
 import { ObservedCluster, readNode } from "./observed.ts";
 import { Plot } from "./plot.ts";
+import { RangesPanel } from "./ranges-panel.ts";
 import { Rates } from "./rates.ts";
 import { SiteReader } from "./site-reader.ts";
 import { SitesPanel } from "./sites-panel.ts";
@@ -143,6 +144,7 @@ const nodesPanel = new NodesPanel((action, node) => {
 const siteReader = new SiteReader(quorate, cluster);
 const sitesPanel = new SitesPanel((action, target) => void attempt(() => cluster.control(action, target)));
 const groupsPanel = new GroupsPanel();
+const rangesPanel = new RangesPanel();
 const rates = new Rates(
   new Plot("rate-plot", "", ["--accent"]),
   new Plot("latency-plot", " ms", ["--accent", "--soft"]),
@@ -158,6 +160,7 @@ for (let update = 0; ; update++) {
     sitesPanel.show(cluster, siteReader.status);
     nodesPanel.show(cluster);
     groupsPanel.show(cluster);
+    rangesPanel.show(cluster);
     showData(cluster);
     setText(byId("cluster"), cluster.leader?.report?.cluster ?? "");
     byId("traffic").hidden = cluster.processes === null;

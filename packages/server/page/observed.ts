@@ -1,6 +1,7 @@
 import {
   LIVE_PATH,
   type LiveData,
+  type LiveRanges,
   type LiveReplica,
   type LiveSites,
   type LiveSlot,
@@ -22,6 +23,7 @@ export interface ObservedNode {
   tables: LiveTables | null;
   /** The replicas of the node; none if the cluster has only one group. */
   replicas: readonly LiveReplica[];
+  ranges?: LiveRanges | undefined;
 }
 
 /** The state of a node's process, if `quorate up` started the node. */
@@ -133,7 +135,7 @@ export class ObservedCluster {
     }
   }
 
-  #storeState({ control, endpoints, report, slots, tables, replicas }: LiveData, endpoint: string): void {
+  #storeState({ control, endpoints, report, slots, tables, replicas, ranges }: LiveData, endpoint: string): void {
     if (control !== "") this.#controlUrl = control;
     const node = this.#findOrAddNode(report.node, endpoint);
     node.report = report;
@@ -143,6 +145,7 @@ export class ObservedCluster {
     node.slotLast = slots.at(-1)?.slot ?? 0;
     node.tables = tables;
     node.replicas = replicas;
+    node.ranges = ranges;
     for (const [id, address] of Object.entries(endpoints)) {
       const other = this.#findOrAddNode(Number(id), address);
       // A silent node may have a new address.

@@ -18,3 +18,4 @@ export type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } 
 export { REVISION_JUMP } from "./snapshot/restored-revision.ts";
 export type { MemoryUse } from "./memory-meter.ts";
 export type { MemoryLimits } from "./node-limits.ts";
+export type { RangeLimits } from "@quorate/placement";

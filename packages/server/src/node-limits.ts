@@ -8,6 +8,7 @@ import {
 } from "@quorate/log";
 import { QuorateError } from "@quorate/machine";
 import { NET_LIMITS, type PerClientLimits } from "@quorate/net";
+import { RANGE_LIMITS, type RangeLimits } from "@quorate/placement";
 
 /** The limit for the memory of a node. */
 export interface MemoryLimits {
@@ -24,7 +25,7 @@ export interface MemoryLimits {
  * All numeric limits of a node: those of its replicas, its write-ahead log, its snapshots and its
  * clients.
  */
-export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimits & MemoryLimits;
+export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimits & MemoryLimits & Partial<RangeLimits>;
 
 const { connectionsPerAddressMax, inFlightBytesMax } = NET_LIMITS;
 
@@ -33,6 +34,7 @@ export const NODE_LIMITS: NodeLimits = {
   ...LOG_LIMITS,
   ...WAL_DEFAULTS,
   ...SNAPSHOT_DEFAULTS,
+  ...RANGE_LIMITS,
   connectionsPerAddressMax,
   inFlightBytesMax,
   memoryBytesMax: 0,

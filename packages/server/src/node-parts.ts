@@ -196,6 +196,8 @@ export class NodeParts {
       repairAfterMs,
       upgradesAutomatically: upgrades !== "manual",
       hostLimits,
+      rangeLimits: limits,
+      busyMs: () => performance.eventLoopUtilization().active,
       portLimits: connectionLimits(this.#options, this.#settings),
       hooks: this.#createHooks(),
     });
@@ -288,6 +290,7 @@ export class NodeParts {
       hasCaughtUp: () => this.#node.placement.hasCaughtUp(),
       status: () => this.status(this.#node.replica),
       replicas: () => this.#node.placement.liveReplicas(),
+      ranges: () => this.#node.ranges.live(),
       metrics: () => this.#metricSources(),
       mayRead: (permissions, request) => this.#security.mayRead(permissions, request),
     });
@@ -305,6 +308,7 @@ export class NodeParts {
       counters: this.#counters(),
       certificateEndsMs: this.#security.certificateEndsMs(),
       groups: this.#node.keyedGroups.counts,
+      ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };

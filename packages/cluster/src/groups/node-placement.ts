@@ -71,7 +71,7 @@ export class NodePlacement {
     const { node, clock, repairAfterMs, connect } = context;
     this.#context = context;
     this.#catchUp = new CatchUp(node);
-    this.#roundTrips = new RoundTripMeter(clock, (to, topic, content) => this.#ask(to, topic, content));
+    this.#roundTrips = new RoundTripMeter(clock, (to, topic, content) => this.ask(to, topic, content));
     this.#controller = new PlacementController({
       node,
       clock,
@@ -79,7 +79,7 @@ export class NodePlacement {
         const quorate = connect();
         return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
       },
-      ask: (to, topic, content) => this.#ask(to, topic, content),
+      ask: (to, topic, content) => this.ask(to, topic, content),
       ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
     });
   }
@@ -111,7 +111,7 @@ export class NodePlacement {
     if (this.#hasCaughtUp || this.#host === null) return this.#hasCaughtUp;
     const nodes = new Set([this.#context.node, ...this.#host.leaders().values()]);
     const entries = [...nodes].map((node) => ({ ...UNREGISTERED, node }));
-    const view = await readView({ nodes: entries }, (node, topic, content) => this.#ask(node, topic, content));
+    const view = await readView({ nodes: entries }, (node, topic, content) => this.ask(node, topic, content));
     this.#hasCaughtUp =
       view.nodes.every(({ report }) => report !== null) && this.#catchUp.findIncomplete(view).length === 0;
     return this.#hasCaughtUp;
@@ -136,7 +136,7 @@ export class NodePlacement {
     [TOPICS.echo]: () => new Uint8Array(0),
     [TOPICS.forward]: (bytes) => {
       const { node, topic, content } = forwardedRequestCodec.decode(bytes);
-      return this.#ask(node, topic, content);
+      return this.ask(node, topic, content);
     },
   };
 
@@ -152,7 +152,8 @@ export class NodePlacement {
     );
   }
 
-  #ask(node: number, topic: string, content: Uint8Array): Promise<Uint8Array> {
+  /** Sends a request to a node, with a time limit. */
+  ask(node: number, topic: string, content: Uint8Array): Promise<Uint8Array> {
     const { clock, port } = this.#context;
     return new Promise((resolve, reject) => {
       const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () => {

@@ -1,35 +1,132 @@
+import { catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { LOCATE_TOPIC, locateCodecs } from "@quorate/client";
-import type { Clock } from "@quorate/machine";
-import type { Quorate } from "@quorate/sdk";
+import type { Replica } from "@quorate/log";
+import type { Clock, MachineDefinition, Shape } from "@quorate/machine";
+import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
+import type { LiveRanges, Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
 import type { AnswerTopic } from "../node-requests.ts";
 import { Locator } from "./locator.ts";
+import { Mover, type MoveSlice } from "./mover.ts";
 import { OwnClient } from "./own-client.ts";
+import { RangeController } from "./range-controller.ts";
+import { RangeReporter } from "./range-reporter.ts";
 
 /** What {@link NodeRanges} needs from its node. */
 export interface NodeRangesContext {
+  readonly node: number;
   readonly clock: Clock;
+  readonly limits: Partial<RangeLimits>;
   readonly groups: KeyedGroups;
+  readonly definitions: readonly MachineDefinition<Shape>[];
   /** Returns a new client that is connected to this node without a network. */
   readonly connect: () => Quorate;
+  readonly ask: AskNode;
+  readonly moveSlice: MoveSlice;
+  /** See `AssembleNodeOptions.busyMs`. */
+  readonly busyMs: () => number;
 }
 
-/** The work of one node on ranges. */
+/** Figures about ranges for the metrics of one node. */
+export interface RangeCounts {
+  /** What this node has moved since it started. */
+  readonly slices: number;
+  readonly bytes: number;
+  /** The keyed groups and the ordered moves in the cluster. */
+  readonly groups: number;
+  readonly moves: number;
+  readonly hasRepairReport: boolean;
+}
+
+/** The work of one node on ranges: it answers lookups, reports its groups, runs moves, and may control them. */
 export class NodeRanges {
+  readonly reporter: RangeReporter;
+  readonly #context: NodeRangesContext;
+  readonly #closing = new AbortController();
   readonly #client: OwnClient;
   readonly #locator: Locator;
+  readonly #mover: Mover;
+  readonly #controller: RangeController;
+  #main: Replica | null = null;
 
-  constructor({ clock, groups, connect }: NodeRangesContext) {
-    this.#client = new OwnClient(clock, connect);
-    this.#locator = new Locator(clock, groups, this.#client);
+  constructor(context: NodeRangesContext) {
+    const { clock, groups, connect, definitions, ask, moveSlice } = context;
+    const client = new OwnClient(clock, connect);
+    const shared = { clock, client, limits: { ...RANGE_LIMITS, ...context.limits }, signal: this.#closing.signal };
+    this.#context = context;
+    this.#client = client;
+    this.#locator = new Locator(clock, groups, client);
+    this.reporter = new RangeReporter(clock, () => groups.replicas, definitions);
+    const leads = (group: number): boolean =>
+      groups.replicas.some((replica) => replica.group === group && replica.state().openBallot !== 0);
+    this.#mover = new Mover({ ...shared, moveSlice, leads, catalog: () => groups.catalog });
+    this.#controller = new RangeController({ ...shared, ask, catalogIfLeading: () => this.#catalogIfLeading() });
+  }
+
+  /** Must be called once the node serves. */
+  start(main: Replica): void {
+    const wake = (): void => {
+      this.#mover.wake();
+      this.#controller.wake();
+    };
+    this.#main = main;
+    this.#context.groups.onCatalog = wake;
+    main.followLeader(() => this.#controller.wake());
+    wake();
   }
 
   close(): Promise<void> {
+    this.#closing.abort();
     return this.#client.close();
+  }
+
+  get counts(): RangeCounts {
+    const { catalog } = this.#context.groups;
+    const { moves = [], report = null } = catalog?.ranges ?? {};
+    return {
+      ...this.#mover.totals,
+      groups: catalog?.groups.length ?? 0,
+      moves: moves.length,
+      hasRepairReport: report !== null,
+    };
+  }
+
+  /** Returns fields for the status of the node; none while all is well. */
+  status(): Readonly<Record<string, string | number>> {
+    const problem = this.#controller.problem || (this.#mover.progress[0]?.problem ?? "");
+    return {
+      ...(this.counts.hasRepairReport ? { repairReport: 1 } : {}),
+      ...(problem === "" ? {} : { rangeProblem: problem }),
+    };
+  }
+
+  /** Returns the ranges that this node leads, and the moves that it runs, for the live page. */
+  async live(): Promise<LiveRanges> {
+    const { catalog } = this.#context.groups;
+    const ordered = catalog === null ? [] : rangesOf(catalog).moves;
+    const groups = await this.reporter.report(true);
+    return {
+      owned: groups.flatMap(({ group, revision, ranges }) => ranges.map((range) => ({ ...range, group, revision }))),
+      moves: this.#mover.progress.flatMap(({ id, bytes: moved }) =>
+        ordered.filter((move) => move.id === id).map(({ from, to, why, bytes }) => ({ from, to, why, bytes, moved })),
+      ),
+    };
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [LOCATE_TOPIC]: async (content) =>
       locateCodecs.answer.encode(await this.#locator.locate(locateCodecs.request.decode(content))),
+    [RANGE_TOPICS.report]: async (content) => {
+      const { node, busyMs } = this.#context;
+      const groups = await this.reporter.report(rangeCodecs.measures.decode(content));
+      return rangeCodecs.report.encode({ node, busyMs: busyMs(), groups, moves: this.#mover.progress });
+    },
+    [RANGE_TOPICS.survey]: async (content) =>
+      rangeCodecs.segments.encode(await this.reporter.survey(rangeCodecs.survey.decode(content))),
   };
+
+  #catalogIfLeading(): CatalogState | null {
+    const { openBallot, versions } = this.#main!.state();
+    return openBallot !== 0 && (versions.get(catalogMachine.name) ?? 0) >= 2 ? this.#context.groups.catalog : null;
+  }
 }

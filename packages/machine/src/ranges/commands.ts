@@ -5,6 +5,7 @@ import type { Codec } from "../codec.ts";
 import type { Code } from "../errors.ts";
 import { type Conversion, listField, messageCodec, objectField, unionField } from "../message-codec.ts";
 import {
+  boundField,
   checkAddress,
   checkAnyBytes,
   checkGroup,
@@ -154,7 +155,16 @@ export type RangesCommand =
   | { readonly kind: "claim"; readonly claimant: Claimant; readonly spans: readonly MachineSpan[] }
   | { readonly kind: "unclaim"; readonly id: string }
   | { readonly kind: "pause"; readonly id: string; readonly ttlMs: number }
-  | { readonly kind: "resume"; readonly id: string };
+  | { readonly kind: "resume"; readonly id: string }
+  /** See `Closing`. By default, `lastRevision` is the present one. */
+  | { readonly kind: "close"; readonly lastRevision: number | null; readonly mayLackEntries: boolean }
+  /** Opens the group if it was closed at `closedAt`. The intents that `commits` does not name abort. */
+  | {
+      readonly kind: "repair";
+      readonly closedAt: number;
+      readonly commits: readonly { readonly id: string; readonly committedAt: number }[];
+      readonly assignments: readonly (Span & { readonly machine: string; readonly group: number })[];
+    };
 
 export type RangesResult =
   | { readonly kind: "done" }
@@ -263,6 +273,18 @@ export const rangesCommands: Codec<RangesCommand> = messageCodec(
     unclaim,
     pause: [11, { id: checkId, ttlMs: checkPatience }],
     resume: [12, { id: checkId }],
+    close: [20, { lastRevision: checkNullable(checkNatural), mayLackEntries: checkBoolean }],
+    repair: [
+      21,
+      {
+        closedAt: checkNatural,
+        commits: listField(objectField({ id: checkId, committedAt: checkNatural }), Infinity),
+        assignments: listField(
+          objectField({ machine: checkAddress, from: boundField, end: boundField, group: checkGroup }),
+          Infinity,
+        ),
+      },
+    ],
   }),
 );
 

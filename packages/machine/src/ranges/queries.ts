@@ -44,6 +44,19 @@ export interface KeptOutcome {
   readonly participants: readonly number[];
 }
 
+/** Why a group serves nothing until it is repaired (rule 44). */
+export interface Closing {
+  /** The revision at which it was closed. */
+  readonly at: number;
+  /** The last revision that survived; 0 if nothing has. */
+  readonly lastRevision: number;
+  readonly mayLackEntries: boolean;
+}
+
+export const closingField: Conversion<Closing | null> = nullableField(
+  objectField<Closing>({ at: checkNatural, lastRevision: checkNatural, mayLackEntries: checkBoolean }),
+);
+
 export interface MachineSize {
   readonly machine: string;
   readonly keys: number;
@@ -82,6 +95,7 @@ export type RangesReport =
       readonly pauses: number;
       /** Whether the group waits for a repair. */
       readonly isClosed: boolean;
+      readonly closing: Closing | null;
       /** Whether the group was ever part of an attempt over groups. */
       readonly isEntangled: boolean;
     }
@@ -146,6 +160,7 @@ const reportField = unionField<RangesReport>({
       uploads: checkNatural,
       pauses: checkNatural,
       isClosed: checkBoolean,
+      closing: closingField,
       isEntangled: checkBoolean,
     },
   ],

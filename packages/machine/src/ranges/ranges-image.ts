@@ -22,7 +22,7 @@ import {
   spanField,
 } from "./fields.ts";
 import type { Holding } from "./ownership.ts";
-import { checkOwnedPositions, type KeptOutcome, outcomeField } from "./queries.ts";
+import { checkOwnedPositions, closingField, type KeptOutcome, outcomeField } from "./queries.ts";
 import { type Intent, type MachineChanges, RangesState, type Upload } from "./ranges-state.ts";
 import type { Forward } from "./shardable.ts";
 import type { MachineAccess } from "./span-index.ts";
@@ -34,7 +34,7 @@ type Item =
   | (Claim & { readonly kind: "claim" })
   | (Upload & { readonly kind: "upload"; readonly id: string })
   | { readonly kind: "pause"; readonly id: string; readonly untilMs: number }
-  | (Pick<RangesState, "attemptsFrom" | "readsFrom" | "isClosed" | "isEntangled" | "imageRevision"> & {
+  | (Pick<RangesState, "attemptsFrom" | "readsFrom" | "closing" | "isEntangled" | "imageRevision"> & {
       readonly kind: "end";
     });
 
@@ -69,7 +69,7 @@ const itemCodec = messageCodec(
       {
         attemptsFrom: checkNatural,
         readsFrom: checkNatural,
-        isClosed: checkBoolean,
+        closing: closingField,
         isEntangled: checkBoolean,
         imageRevision: checkNatural,
       },
@@ -95,8 +95,8 @@ function* listItems(state: RangesState, imageRevision: number): Generator<Item> 
   for (const claim of state.claims.values()) yield { ...claim, kind: "claim" };
   for (const [id, upload] of state.uploads) yield { ...upload, kind: "upload", id };
   for (const [id, untilMs] of state.pauses) yield { kind: "pause", id, untilMs };
-  const { attemptsFrom, readsFrom, isClosed, isEntangled } = state;
-  yield { kind: "end", attemptsFrom, readsFrom, isClosed, isEntangled, imageRevision };
+  const { attemptsFrom, readsFrom, closing, isEntangled } = state;
+  yield { kind: "end", attemptsFrom, readsFrom, closing, isEntangled, imageRevision };
 }
 
 export function restoreRanges<M>(version: number, make: (state: RangesState) => M): Restore<M> {

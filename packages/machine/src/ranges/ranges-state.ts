@@ -3,7 +3,7 @@ import { refusedRequest, wrongGroup } from "../refusals.ts";
 import { KEY_RESERVED } from "./aborts.ts";
 import { Claims } from "./claims.ts";
 import { Ownership } from "./ownership.ts";
-import type { KeptOutcome, OpenIntent, OwnedPositions } from "./queries.ts";
+import type { Closing, KeptOutcome, OpenIntent, OwnedPositions } from "./queries.ts";
 import type { Access, OwnedRanges } from "./shardable.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
 
@@ -38,7 +38,7 @@ export class RangesState implements OwnedRanges {
   attemptsFrom = 0;
   /** A read of a lower revision may show a write that a restore or a repair has lost (rule 37). */
   readsFrom = 0;
-  isClosed = false;
+  closing: Closing | null = null;
   isEntangled = false;
   /** The revision of the log in the image that this state was read from. */
   imageRevision = 0;
@@ -52,6 +52,16 @@ export class RangesState implements OwnedRanges {
   /** Whether the positions with which the log began decide alone about a message. */
   get isPlain(): boolean {
     return this.ownership.moved.size === 0 && !this.hasReserved && this.claims.size === 0;
+  }
+
+  get isClosed(): boolean {
+    return this.closing !== null;
+  }
+
+  /** A second loss before the repair does not make the data newer. */
+  close(closing: Closing): void {
+    const { lastRevision, mayLackEntries } = this.closing ?? closing;
+    this.closing = { at: closing.at, lastRevision, mayLackEntries: mayLackEntries || closing.mayLackEntries };
   }
 
   get hasReserved(): boolean {

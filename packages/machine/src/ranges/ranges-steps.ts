@@ -1,3 +1,4 @@
+import { intersect } from "@quorate/ranges";
 import type { Settlement } from "../composite.ts";
 import { concatenate } from "../concatenate.ts";
 import { reasonOf } from "../describe-thrown.ts";
@@ -95,6 +96,14 @@ export class RangesStep {
         return DONE;
       case "resume":
         return pauses.delete(command.id) ? DONE : DECLINED;
+      case "close": {
+        const { revision } = position;
+        const { lastRevision, mayLackEntries } = command;
+        this.#state.close({ at: revision, lastRevision: lastRevision ?? revision, mayLackEntries });
+        return DONE;
+      }
+      case "repair":
+        return this.#repair(command);
     }
   }
 
@@ -227,6 +236,32 @@ export class RangesStep {
     this.#host.position.revision = Math.max(this.#host.position.revision, state.attemptsFrom);
     state.uploads.delete(id);
     return { kind: "verdict", committedAt: 0 };
+  }
+
+  /** Rule 44. */
+  #repair({ closedAt, commits, assignments }: Command<"repair">): RangesResult {
+    const { machines, position } = this.#host;
+    const state = this.#state;
+    if (state.closing?.at !== closedAt) return DECLINED;
+    state.pauses.clear();
+    for (const commit of commits) this.#resolve({ kind: "resolve", ...commit });
+    for (const { attempt } of [...state.intents.values()]) state.intents.delete(attempt.id);
+    for (const { machine, group, ...span } of assignments) {
+      const forward = group === machines.group ? null : { group, revision: 0 };
+      const owned = state.ownership
+        .of(machine)
+        .overlapping(span)
+        .filter(({ value }) => value === null);
+      const active = machines.find(machine);
+      state.ownership.set(machine, span, forward);
+      if (forward === null || active === undefined) continue;
+      this.#host.noteChange(machine);
+      for (const part of owned) active.shardable?.dropSpan(intersect(part, span), forward, this.#host.at(active));
+    }
+    // A driver from before the closing may still run, and its intents are gone.
+    state.attemptsFrom = state.readsFrom = position.revision;
+    state.closing = null;
+    return DONE;
   }
 
   #addIntent(

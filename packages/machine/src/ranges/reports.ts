@@ -42,6 +42,7 @@ export function report(
         uploads: state.uploads.size,
         pauses: state.pauses.size,
         isClosed: state.isClosed,
+        closing: state.closing,
         isEntangled: state.isEntangled,
       };
     case "unfinished":

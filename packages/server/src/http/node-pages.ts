@@ -29,6 +29,7 @@ export interface NodePagesContext {
   readonly status: () => ReplicaReport;
   /** Returns the replicas of this node, of all groups. */
   readonly replicas: LiveViewOptions["replicas"];
+  readonly ranges: LiveViewOptions["ranges"];
   readonly metrics: () => Omit<MetricSources, "state"> | null;
   readonly mayRead: PagesOptions["mayRead"];
 }

@@ -1,6 +1,6 @@
 import type { ReplicaReport } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import type { LiveData, LiveReplica, LiveSlot } from "@quorate/sdk";
+import type { LiveData, LiveRanges, LiveReplica, LiveSlot } from "@quorate/sdk";
 import type { LogTrace, TracedSlot } from "./log-trace.ts";
 import { TableReader } from "./table-reader.ts";
 
@@ -24,6 +24,7 @@ export interface LiveViewOptions {
   readonly replica: () => Replica | null;
   readonly status: () => ReplicaReport;
   readonly replicas: () => readonly LiveReplica[];
+  readonly ranges: () => Promise<LiveRanges>;
 }
 
 /**
@@ -63,6 +64,7 @@ export class LiveView {
       // A failed replica refuses reads. The report contains its error.
       tables: serving === null || serving.state().error !== null ? null : await this.#tables.read(serving),
       replicas: replicas(),
+      ranges: await this.#options.ranges(),
     };
     return JSON.stringify(data);
   }

@@ -1,7 +1,7 @@
 import type { Host, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
-import type { GroupCounts, NodeTransactions } from "@quorate/cluster";
+import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
 import { RELEASE } from "@quorate/machine";
 import type { MemoryGuard } from "../memory-guard.ts";
 import { BUCKET_BOUNDS_MS, type Histogram } from "./histogram.ts";
@@ -21,6 +21,7 @@ export interface MetricSources {
   /** When the certificate of the node expires, in milliseconds since 1970; `null` without TLS. */
   readonly certificateEndsMs: number | null;
   readonly groups: GroupCounts;
+  readonly ranges: RangeCounts;
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   /** The state of each replica of a keyed group. */
   readonly keyedReplicas: readonly ReplicaState[];
@@ -292,7 +293,10 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Open watches of clients on this node.",
     read: ({ replica, keyedReplicas }) =>
-      singleSample(keyedReplicas.reduce((sum, { watchers }) => sum + watchers, replica?.state().watchers ?? 0)),
+      // The node itself watches the catalog.
+      singleSample(
+        keyedReplicas.reduce((sum, { watchers }) => sum + watchers, Math.max(0, (replica?.state().watchers ?? 0) - 1)),
+      ),
   },
   {
     name: "quorate_sessions",
@@ -359,5 +363,35 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Memory of the process, in bytes.",
     read: () => singleSample(process.memoryUsage.rss()),
+  },
+  {
+    name: "quorate_keyed_groups",
+    type: "gauge",
+    help: "Keyed groups in the cluster, including empty ones.",
+    read: ({ ranges }) => singleSample(ranges.groups),
+  },
+  {
+    name: "quorate_range_moves",
+    type: "gauge",
+    help: "Moves of ranges that run or wait in the cluster.",
+    read: ({ ranges }) => singleSample(ranges.moves),
+  },
+  {
+    name: "quorate_moved_slices_total",
+    type: "counter",
+    help: "Slices of ranges that this node has moved between groups.",
+    read: ({ ranges }) => singleSample(ranges.slices),
+  },
+  {
+    name: "quorate_moved_bytes_total",
+    type: "counter",
+    help: "Bytes in these slices.",
+    read: ({ ranges }) => singleSample(ranges.bytes),
+  },
+  {
+    name: "quorate_repair_report",
+    type: "gauge",
+    help: "1 while quorate range report names possible losses.",
+    read: ({ ranges }) => flagSample(ranges.hasRepairReport),
   },
 ];

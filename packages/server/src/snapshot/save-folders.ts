@@ -9,7 +9,7 @@ import {
   SNAPSHOT_DEFAULTS,
 } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
-import { argument, type Composite, QuorateError } from "@quorate/machine";
+import { argument, ATTEMPTS_SINCE, closeOffline, type Composite, QuorateError, RANGES_MACHINE } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 
 import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";
@@ -87,8 +87,8 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
     const group = FIRST_KEYED_GROUP + index;
     const composite = groupMachines.composeKeyedGroup(group, { map: map!, groups });
     const salvaged = await readGroup(group, composite, groups[index]!.firstMembers);
-    if (salvaged !== null) return writeSalvaged(salvaged, writer);
-    return writeSalvaged({ ...main, ...createEmptyGroup(group, composite, main.head.membership) }, writer);
+    const state = salvaged ?? { ...main, ...createEmptyGroup(group, composite, main.head.membership) };
+    return writeSalvaged(closeForRepair(state, salvaged, main.composite), writer);
   };
   const snapshots = await writeSavedFile(file, [
     (writer) => writeSalvaged(main, writer),
@@ -99,6 +99,23 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
     ),
   ]);
   return { ...toSavedCluster(snapshots), incompleteGroups, missingGroups, failedSteps };
+}
+
+/**
+ * Lets a keyed group wait until the restored cluster has compared all groups. A complete group waits, too:
+ * another one may have lost the end of a move or a transaction in which it took part.
+ */
+function closeForRepair(state: Salvaged, salvaged: Salvaged | null, main: Composite): Salvaged {
+  const { composite, head } = state;
+  const canMove =
+    (main.versions.get(catalogMachine.name) ?? 0) >= 2 &&
+    (composite.versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
+  if (!canMove) return state;
+  closeOffline(composite, {
+    lastRevision: salvaged?.head.revision ?? 0,
+    mayLackEntries: salvaged?.isComplete !== true,
+  });
+  return { ...state, head: { ...head, revision: composite.revision, digest: composite.digest } };
 }
 
 /** Opens the folders, and checks that they belong to the same cluster. */

@@ -1,0 +1,168 @@
+import {
+  type CatalogState,
+  countRootRanges,
+  type MachineRange,
+  MOVE_TEXT_LENGTH_MAX,
+  type RangeMove,
+  rangesOf,
+  runnableMoves,
+} from "@quorate/catalog";
+import { type Abort, type Clock, QuorateError } from "@quorate/machine";
+import type { MoveProgress, RangeLimits } from "@quorate/placement";
+import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { delay } from "../timers.ts";
+import { changeRanges, type OwnClient, queryGroup } from "./own-client.ts";
+
+/** Moves the first slice of a span by two-phase commit. */
+export type MoveSlice = (order: {
+  readonly machine: string;
+  readonly span: Span;
+  readonly from: number;
+  readonly to: number;
+  readonly signal: AbortSignal;
+}) => Promise<
+  | { readonly kind: "moved"; readonly span: Span; readonly bytes: number }
+  | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null }
+>;
+
+/** What {@link Mover} needs from its node. */
+export interface MoverContext {
+  readonly clock: Clock;
+  readonly limits: RangeLimits;
+  readonly client: OwnClient;
+  readonly catalog: () => CatalogState | null;
+  readonly leads: (group: number) => boolean;
+  readonly moveSlice: MoveSlice;
+  readonly signal: AbortSignal;
+}
+
+/** How far a move has got on this node. */
+interface Run {
+  readonly move: RangeMove;
+  /** What is left, in the order in which it moves. */
+  readonly spans: MachineRange[];
+  bytes: number;
+  /** The number of spans that stay because of sessions. */
+  pinned: number;
+  problem: string;
+  progressMs: number;
+}
+
+/** While moves are ordered, a node checks this often whether it leads a target. */
+const POLL_MS = 100;
+const LIMIT = { timeoutMs: 5_000 };
+
+/**
+ * Carries out the moves in the catalog whose target this node leads, one at a time. A move has no state
+ * but the ownership in the two logs, so the next leader continues it.
+ */
+export class Mover {
+  readonly #context: MoverContext;
+  #isActive = false;
+  #run: Run | null = null;
+  /** The local catalog may still list a move that this node has ended. */
+  #lastEnded = 0;
+  /** The slices and bytes that this node has moved since it started. */
+  readonly totals = { slices: 0, bytes: 0 };
+
+  constructor(context: MoverContext) {
+    this.#context = context;
+  }
+
+  get progress(): readonly MoveProgress[] {
+    const run = this.#run;
+    return run === null ? [] : [{ id: run.move.id, bytes: run.bytes, problem: run.problem }];
+  }
+
+  /** Must be called after each change of the catalog. */
+  wake(): void {
+    if (!this.#isActive) void this.#work();
+  }
+
+  async #work(): Promise<void> {
+    const { clock, client, catalog, leads, signal, limits } = this.#context;
+    this.#isActive = true;
+    while (!signal.aborted && (catalog()?.ranges?.moves.length ?? 0) > 0) {
+      const own = runnableMoves(rangesOf(catalog()!)).filter(({ id, to }) => id !== this.#lastEnded && leads(to));
+      if (!own.some(({ id }) => id === this.#run?.move.id))
+        this.#run = own[0] === undefined ? null : begin(own[0], clock);
+      const run = this.#run;
+      const beganMs = clock.nowMs();
+      let restMs = POLL_MS;
+      try {
+        if (run !== null) {
+          await client.use((quorate) => this.#step(quorate, run));
+          restMs = Math.min(POLL_MS, ((clock.nowMs() - beganMs) * limits.moveRestPercent) / 100);
+        }
+      } catch (error) {
+        run!.problem = error instanceof Error ? error.message : String(error);
+      }
+      if (!signal.aborted) await delay(clock, restMs);
+    }
+    this.#run = null;
+    this.#isActive = false;
+  }
+
+  async #step(quorate: Quorate, run: Run): Promise<void> {
+    const { clock, limits } = this.#context;
+    const isStuck = run.problem !== "" && clock.nowMs() - run.progressMs > limits.moveRetryMs;
+    if (run.spans.length > 0 && !isStuck) {
+      await this.#moveNext(quorate, run);
+      run.problem = "";
+      run.progressMs = clock.nowMs();
+      return;
+    }
+    const pinned = run.pinned === 0 ? "" : "rooms stay because clients have sessions in them";
+    const problem = (run.spans.length > 0 ? run.problem : pinned)
+      .slice(0, MOVE_TEXT_LENGTH_MAX)
+      .replace(/[\uD800-\uDFFF]$/u, "");
+    await changeRanges(quorate, { kind: "end-move", id: run.move.id, problem }, LIMIT);
+    this.#lastEnded = run.move.id;
+  }
+
+  async #moveNext(quorate: Quorate, run: Run): Promise<void> {
+    const { moveSlice, catalog, signal } = this.#context;
+    const { move, spans } = run;
+    const rest = spans[0]!;
+    const { machine } = rest;
+    const continueAt = (from: string): void => void spans.splice(0, 1, ...(from < rest.end ? [{ ...rest, from }] : []));
+    const { places } = await queryGroup(quorate, move.from, { kind: "places", machine, span: rest }, LIMIT);
+    const place = places.find(({ state }) => state !== "forwarded");
+    if (place === undefined) return continueAt(rest.end);
+    if (place.state === "leaving")
+      throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
+    const span = intersect(place.span, rest);
+    const result = await moveSlice({ machine, span, from: move.from, to: move.to, signal });
+    if (result.kind === "moved") {
+      continueAt(result.span.end);
+      run.bytes += result.bytes;
+      this.totals.slices++;
+      this.totals.bytes += result.bytes;
+      return publish(quorate, move.to, { machine, ...result.span });
+    }
+    const { abort, pinned } = result;
+    if (pinned === null)
+      throw new QuorateError("REFUSED", "not-applied", `a slice did not move (${abort.cause}): ${abort.reason}`);
+    if (pinned.from > span.from)
+      return void spans.splice(0, 1, { ...rest, end: pinned.from }, { ...rest, from: pinned.from });
+    run.pinned++;
+    // Each gap takes two rows of the root table.
+    continueAt(2 * countRootRanges(catalog()!) < RANGES_MAX ? pinned.end : rest.end);
+  }
+}
+
+function begin(move: RangeMove, clock: Clock): Run {
+  return { move, spans: [...move.spans], bytes: 0, pinned: 0, problem: "", progressMs: clock.nowMs() };
+}
+
+/** Writes a moved slice into the root table at once, because clients of older releases follow no forwards. */
+async function publish(quorate: Quorate, group: number, slice: MachineRange): Promise<void> {
+  const { machine } = slice;
+  if (machine === KEYSPACE_MACHINE && !overlaps(slice, META_KEYS)) return;
+  const { places } = await queryGroup(quorate, group, { kind: "places", machine, span: slice }, LIMIT);
+  const ranges = places
+    .filter(({ state }) => state === "owned")
+    .map(({ span, revision }) => ({ ...span, group, revision }));
+  await changeRanges(quorate, { kind: "set-ranges", machine, ranges }, LIMIT);
+}

@@ -1,0 +1,170 @@
+import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
+import type { Clock } from "@quorate/machine";
+import { type AskNode, LoadHistory, planRanges, type RangeLimits, type RangeStep } from "@quorate/placement";
+import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { writeMetaTable } from "./meta-table.ts";
+import { changeRanges, type OwnClient } from "./own-client.ts";
+import { addEmptyGroups, findHalf, isComplete, rangesByMachine, type RangeView, readRangeView } from "./range-view.ts";
+import { repairGroups } from "./repair.ts";
+
+/** What {@link RangeController} needs from its node. */
+export interface RangeControllerContext {
+  readonly clock: Clock;
+  readonly limits: RangeLimits;
+  readonly client: OwnClient;
+  readonly ask: AskNode;
+  /** Returns null unless this node leads the main group, and version 2 of the catalog is in force. */
+  readonly catalogIfLeading: () => CatalogState | null;
+  readonly signal: AbortSignal;
+}
+
+const LIMIT = { timeoutMs: 5_000 };
+/** The pause after a change, and while a repair is needed. */
+const SOON_MS = 200;
+/** Rounds are almost the only work that idle groups cause, so a large cluster has fewer. */
+const ROUND_MS_PER_GROUP = 30;
+
+/**
+ * Repairs closed groups, keeps the root and meta tables up to date, and orders splits and merges. It is
+ * active on the leader of the main group. It needs no lock: the catalog refuses outdated plans.
+ */
+export class RangeController {
+  readonly #context: RangeControllerContext;
+  #history: LoadHistory | null = null;
+  /** The ranges that this controller has last written to the meta table. */
+  #metaRows = "";
+  /** The moves that had ended at the last round. */
+  #ended: ReadonlySet<number> = new Set();
+  /** By move: since when its target has had no leader. */
+  readonly #stalledMs = new Map<number, number>();
+  #cancel: (() => void) | null = null;
+  #isRunning = false;
+  #isWanted = false;
+  /** Why the last round failed; empty if it did not. */
+  problem = "";
+
+  constructor(context: RangeControllerContext) {
+    this.#context = context;
+    context.signal.addEventListener("abort", () => this.#cancel?.());
+  }
+
+  /** Runs the next round soon, and later ones regularly as long as this node leads. */
+  wake(): void {
+    this.#isWanted = true;
+    if (!this.#isRunning) this.#schedule(SOON_MS);
+  }
+
+  #schedule(pauseMs: number): void {
+    const { clock, signal } = this.#context;
+    this.#cancel?.();
+    if (!signal.aborted) this.#cancel = clock.after(pauseMs, () => void this.#run());
+  }
+
+  async #run(): Promise<void> {
+    const { catalogIfLeading, limits, ask } = this.#context;
+    const catalog = catalogIfLeading();
+    this.#isWanted = false;
+    this.#isRunning = true;
+    try {
+      if (catalog === null || catalog.groups.length === 0) [this.#history, this.#metaRows] = [null, ""];
+      else await this.#runRound(await readRangeView(catalog, ask, false));
+      this.problem = "";
+    } catch (error) {
+      this.problem = error instanceof Error ? error.message : String(error);
+    }
+    this.#isRunning = false;
+    const roundMs = Math.max(SOON_MS, limits.rangeRoundMs, (catalog?.groups.length ?? 0) * ROUND_MS_PER_GROUP);
+    this.#schedule(this.#isWanted ? SOON_MS : roundMs);
+  }
+
+  async #runRound(view: RangeView): Promise<void> {
+    const { clock, limits, client } = this.#context;
+    const { catalog } = view;
+    const ranges = rangesOf(catalog);
+    if (ranges.repair !== null || view.groups.some(({ isClosed }) => isClosed)) {
+      this.#isWanted = true;
+      this.#metaRows = "";
+      return client.use(repairGroups);
+    }
+    const nowMs = clock.nowMs();
+    const history = (this.#history ??= new LoadHistory(limits));
+    for (const { id, from, problem } of ranges.ended)
+      if (problem !== "" && !this.#ended.has(id)) history.rest(from, nowMs);
+    this.#ended = new Set(ranges.ended.map(({ id }) => id));
+    const groups = view.groups.map((group) => history.addGroup(group, nowMs));
+    const nodes = view.reports.map((report) => history.addNode(report, nowMs));
+    if (ranges.moves.length > 0) return this.#endStalledMoves(view, nowMs);
+    this.#stalledMs.clear();
+    // A new group would begin with versions that the others lack, and could not give ranges back.
+    const mayAddGroup = isComplete(view) && !view.groups.some(({ isUpgrading }) => isUpgrading);
+    const step = planRanges(
+      { ...ranges, groups, nodes, mayAddGroup, mayMove: (name) => mayMove(catalog, name) },
+      limits,
+    );
+    // A table that cannot be written must not prevent a merge, which may be the cure.
+    try {
+      if (step !== null) await client.use((quorate) => this.#begin(quorate, view, step, history));
+    } finally {
+      if (ranges.changedAt > 0) await this.#updateTables(view);
+    }
+  }
+
+  async #begin(quorate: Quorate, view: RangeView, step: RangeStep, history: LoadHistory): Promise<void> {
+    const plannedAt = rangesOf(view.catalog).changedAt;
+    if (step.kind === "move")
+      return void (await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT));
+    const { from, to, by } = step;
+    const half = await findHalf(
+      view,
+      this.#context.ask,
+      view.groups.find(({ group }) => group === from)!,
+      by,
+    );
+    if (half.spans.length === 0) return history.rest(from, this.#context.clock.nowMs());
+    if (to === null) return addEmptyGroups(quorate, view, { count: 1, isKept: false }, LIMIT);
+    const order = { from, to, ...half, why: `group ${from} is too ${by === "size" ? "large" : "busy"}` };
+    await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
+    if (by === "load") history.forgetNodes();
+  }
+
+  /** Only the leader of its target runs a move. Without one, it would prevent all other moves. */
+  async #endStalledMoves({ catalog, groups }: RangeView, nowMs: number): Promise<void> {
+    const { client, limits } = this.#context;
+    for (const { id, to } of runnableMoves(rangesOf(catalog))) {
+      if (groups.some(({ group }) => group === to)) this.#stalledMs.delete(id);
+      else if (!this.#stalledMs.has(id)) this.#stalledMs.set(id, nowMs);
+      else if (nowMs - this.#stalledMs.get(id)! > limits.moveRetryMs)
+        await client.use((quorate) =>
+          changeRanges(quorate, { kind: "end-move", id, problem: `group ${to} has no leader` }, LIMIT),
+        );
+    }
+  }
+
+  async #updateTables(view: RangeView): Promise<void> {
+    if (view.groups.some(({ isMoving }) => isMoving)) return;
+    const { client } = this.#context;
+    const { root, initialCount } = rangesOf(view.catalog);
+    for (const [machine, owned] of rangesByMachine(view)) {
+      const hints = owned.map(({ from, end, group, revision }) => ({ from, end, group, revision }));
+      const listed = root.find((entry) => entry.machine === machine)?.ranges;
+      if (!coverAllKeys(hints) || (listed === undefined && describe(hints) === describe(initialHints(initialCount))))
+        continue;
+      const isMeta = machine === KEYSPACE_MACHINE;
+      const ranges = isMeta ? hints.filter((hint) => overlaps(hint, META_KEYS)) : hints;
+      if (describe(ranges) !== describe(listed ?? []))
+        await client.use((quorate) => changeRanges(quorate, { kind: "set-ranges", machine, ranges }, LIMIT));
+      if (!isMeta || describe(hints) === this.#metaRows) continue;
+      await client.use((quorate) => writeMetaTable(quorate, hints, LIMIT));
+      this.#metaRows = describe(hints);
+    }
+  }
+}
+
+function coverAllKeys(hints: readonly RangeHint[]): boolean {
+  return hints.at(-1)?.end === ROUTING_END && hints.every(({ from }, index) => from === (hints[index - 1]?.end ?? ""));
+}
+
+function describe(hints: readonly RangeHint[]): string {
+  return JSON.stringify(hints.map(({ from, end, group }) => [from, end, group]));
+}

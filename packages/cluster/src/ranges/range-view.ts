@@ -1,0 +1,116 @@
+import { type CatalogState, FIRST_MEMBER_COUNT, type MachineRange, mayMove, type MoveOrder } from "@quorate/catalog";
+import {
+  type AskNode,
+  chooseCut,
+  chooseMiddlePosition,
+  type GroupRanges,
+  RANGE_TOPICS,
+  rangeCodecs,
+  type RangeReport,
+  type Segment,
+  type SizedRange,
+  type SurveyRequest,
+  weightOf,
+} from "@quorate/placement";
+import { ALL_KEYS, intersect, KEYSPACE_MACHINE, overlaps, tenantOf } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { changeRanges } from "./own-client.ts";
+
+/** The ranges of a cluster, as the leaders of its groups report them. */
+export interface RangeView {
+  readonly catalog: CatalogState;
+  /** The reports of the nodes that answered. */
+  readonly reports: readonly RangeReport[];
+  /** In ascending order. Groups without a leader are missing. */
+  readonly groups: readonly GroupRanges[];
+}
+
+export interface OwnedRange extends SizedRange {
+  readonly group: number;
+  readonly leader: number;
+  readonly revision: number;
+}
+
+/** With fewer keys, the sizes of a machine say little about where its next keys will be. */
+const TYPICAL_KEYS_MIN = 64;
+
+export async function readRangeView(catalog: CatalogState, ask: AskNode, measures: boolean): Promise<RangeView> {
+  const request = rangeCodecs.measures.encode(measures);
+  const nodes = catalog.nodes.filter(({ state }) => state !== "removed");
+  const answers = await Promise.allSettled(nodes.map(({ node }) => ask(node, RANGE_TOPICS.report, request)));
+  const reports = answers.flatMap((answer) =>
+    answer.status === "fulfilled" ? [rangeCodecs.report.decode(answer.value)] : [],
+  );
+  // A leader that was cut off has a lower revision than its successor.
+  const all = reports
+    .flatMap(({ groups }) => groups)
+    .sort((one, other) => one.group - other.group || one.revision - other.revision);
+  return { catalog, reports, groups: [...new Map(all.map((group) => [group.group, group])).values()] };
+}
+
+export function isComplete({ catalog, groups }: RangeView): boolean {
+  return groups.length === catalog.groups.length;
+}
+
+/** Returns the ranges of each machine in ascending order. */
+export function rangesByMachine({ groups }: RangeView): ReadonlyMap<string, readonly OwnedRange[]> {
+  const all = groups.flatMap(({ group, leader, revision, ranges }) =>
+    ranges.map((range) => ({ ...range, group, leader, revision })),
+  );
+  all.sort((one, other) => (one.from < other.from ? -1 : one.from > other.from ? 1 : 0));
+  const machines = [...new Set(all.map(({ machine }) => machine))].sort();
+  return new Map(machines.map((machine) => [machine, all.filter((range) => range.machine === machine)]));
+}
+
+export async function survey(ask: AskNode, leader: number, request: SurveyRequest): Promise<readonly Segment[]> {
+  return rangeCodecs.segments.decode(await ask(leader, RANGE_TOPICS.survey, rangeCodecs.survey.encode(request)));
+}
+
+/**
+ * Returns the lower half of each machine of a group. Ascending writes stay at the source, so the move ends.
+ *
+ * @param by - `share` is by size, but also divides the positions of machines with few keys.
+ */
+export async function findHalf(
+  { catalog }: RangeView,
+  ask: AskNode,
+  { group, leader, ranges }: GroupRanges,
+  by: "size" | "load" | "share",
+): Promise<Pick<MoveOrder, "spans" | "bytes">> {
+  const spans: MachineRange[] = [];
+  let bytes = 0;
+  for (const machine of new Set(ranges.map((range) => range.machine))) {
+    const own = ranges.filter((range) => range.machine === machine);
+    const keys = own.reduce((sum, range) => sum + range.keys, 0);
+    if (!mayMove(catalog, machine) || (keys === 0 && by !== "share")) continue;
+    const request = { machine, ...ALL_KEYS, group, by: by === "load" ? by : "size" } as const;
+    const isByPosition = by === "share" && keys < TYPICAL_KEYS_MIN;
+    const segments = isByPosition ? [] : await survey(ask, leader, request);
+    const cut = isByPosition ? chooseMiddlePosition(own) : chooseCut(segments, machine === KEYSPACE_MACHINE);
+    if (cut === null) continue;
+    const half = { from: machine === KEYSPACE_MACHINE && by !== "share" ? findStart(segments, cut) : "", end: cut };
+    spans.push(...own.filter((range) => overlaps(range, half)).map((range) => ({ machine, ...intersect(range, half) })));
+    bytes += Math.round(own.reduce((sum, range) => sum + range.bytes, 0) / 2);
+  }
+  return { spans, bytes };
+}
+
+/** If a large tenant is cut, only its keys move. So the group keeps its share of future tenants. */
+function findStart(segments: readonly Segment[], cut: string): string {
+  const start = tenantOf(cut)?.from ?? "";
+  const inTenant = segments.filter(({ from, end }) => from < cut && end > start);
+  return start < cut && 4 * weightOf(inTenant) >= weightOf(segments) ? start : "";
+}
+
+/** Adds empty groups to the catalog, on nodes that answer if there are enough. */
+export async function addEmptyGroups(
+  quorate: Quorate,
+  { catalog, reports }: RangeView,
+  { count, isKept }: { readonly count: number; readonly isKept: boolean },
+  limit: { readonly timeoutMs: number },
+): Promise<void> {
+  const present = catalog.nodes.filter(({ state }) => state === "up" || state === "drained").map(({ node }) => node);
+  const running = present.filter((node) => reports.some((report) => report.node === node));
+  const nodes = running.length >= FIRST_MEMBER_COUNT ? running : present;
+  await changeRanges(quorate, { kind: "add-groups", count, existing: catalog.groups.length, nodes, isKept }, limit);
+}

@@ -1,0 +1,36 @@
+/** When ranges split and merge. Only the values on the leader of the main group count, except `moveRestPercent`. */
+export interface RangeLimits {
+  /** A group with more bytes gives half of them away. The default is 256 MiB. */
+  readonly splitBytes: number;
+  /** The busiest group of a node that is busier than this for `splitAfterMs` is split. The default is 70. */
+  readonly splitBusyPercent: number;
+  /** A split by load needs a node that is less busy than this. The default is 35. */
+  readonly splitIdlePercent: number;
+  /** The default is 60,000. */
+  readonly splitAfterMs: number;
+  /** Groups merge after `mergeAfterMs` below this size and below `mergeCommandsPerSecond`. The default is 64 MiB. */
+  readonly mergeBytes: number;
+  /** The default is 100. */
+  readonly mergeCommandsPerSecond: number;
+  /** The default is 600,000. */
+  readonly mergeAfterMs: number;
+  /** A move ends after this time without progress, and its source is left alone as long. The default is 60,000. */
+  readonly moveRetryMs: number;
+  /** After each slice, a move rests for this part of the time that the slice took. The default is 50. */
+  readonly moveRestPercent: number;
+  /** Milliseconds between two plans. The default is 5,000. */
+  readonly rangeRoundMs: number;
+}
+
+export const RANGE_LIMITS: RangeLimits = {
+  splitBytes: 256 << 20,
+  splitBusyPercent: 70,
+  splitIdlePercent: 35,
+  splitAfterMs: 60_000,
+  mergeBytes: 64 << 20,
+  mergeCommandsPerSecond: 100,
+  mergeAfterMs: 600_000,
+  moveRetryMs: 60_000,
+  moveRestPercent: 50,
+  rangeRoundMs: 5_000,
+};

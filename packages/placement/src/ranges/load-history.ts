@@ -1,0 +1,80 @@
+import type { RangeLimits } from "./limits.ts";
+import type { PlannedGroup, PlannedNode } from "./plan-ranges.ts";
+import { bytesOf, type GroupRanges, type RangeReport } from "./report.ts";
+
+/** A counter at the last round, its rate until then, and since when a condition has held. */
+interface Trend {
+  readonly source: number;
+  readonly count: number;
+  readonly atMs: number;
+  readonly perMs: number;
+  readonly sinceMs: number | null;
+}
+
+/** Turns the counters in the reports of successive rounds into rates and durations. */
+export class LoadHistory {
+  readonly #limits: RangeLimits;
+  readonly #groups = new Map<number, Trend>();
+  readonly #nodes = new Map<number, Trend>();
+  readonly #restsUntilMs = new Map<number, number>();
+
+  constructor(limits: RangeLimits) {
+    this.#limits = limits;
+  }
+
+  /** Leaves a group alone for `moveRetryMs`. */
+  rest(group: number, nowMs: number): void {
+    this.#restsUntilMs.set(group, nowMs + this.#limits.moveRetryMs);
+  }
+
+  /** The load of a node before a split says nothing about that after it. */
+  forgetNodes(): void {
+    this.#nodes.clear();
+  }
+
+  addGroup(report: GroupRanges, nowMs: number): PlannedGroup {
+    const { group, leader, ranges, commands } = report;
+    const { mergeBytes, mergeCommandsPerSecond } = this.#limits;
+    const isQuiet = (perMs: number): boolean => bytesOf(report) < mergeBytes && perMs * 1_000 < mergeCommandsPerSecond;
+    const { perMs, sinceMs } = this.#follow(
+      this.#groups,
+      group,
+      { source: leader, count: commands, atMs: nowMs },
+      isQuiet,
+    );
+    const isResting = nowMs < (this.#restsUntilMs.get(group) ?? -Infinity);
+    return { group, leader, ranges, commandsPerSecond: perMs * 1_000, quietMs: durationOf(sinceMs, nowMs), isResting };
+  }
+
+  addNode({ node, busyMs }: RangeReport, nowMs: number): PlannedNode {
+    const isOverloaded = (perMs: number): boolean => perMs * 100 > this.#limits.splitBusyPercent;
+    const { perMs, sinceMs } = this.#follow(
+      this.#nodes,
+      node,
+      { source: node, count: busyMs, atMs: nowMs },
+      isOverloaded,
+    );
+    return { node, busyPercent: perMs * 100, overloadedMs: durationOf(sinceMs, nowMs) };
+  }
+
+  #follow(
+    trends: Map<number, Trend>,
+    id: number,
+    now: Pick<Trend, "source" | "count" | "atMs">,
+    holds: (perMs: number) => boolean,
+  ): Trend {
+    const last = trends.get(id);
+    // A counter of another process says nothing about the rate, and a short interval says too little.
+    const isSame = last?.source === now.source && last.count <= now.count;
+    const isEarly = isSame && now.atMs - last.atMs < this.#limits.rangeRoundMs / 2;
+    const perMs =
+      isSame && !isEarly ? (now.count - last.count) / Math.max(1, now.atMs - last.atMs) : (last?.perMs ?? 0);
+    const trend = { ...(isEarly ? last : now), perMs, sinceMs: holds(perMs) ? (last?.sinceMs ?? now.atMs) : null };
+    trends.set(id, trend);
+    return trend;
+  }
+}
+
+function durationOf(sinceMs: number | null, nowMs: number): number {
+  return sinceMs === null ? -1 : nowMs - sinceMs;
+}

@@ -1,0 +1,184 @@
+import type { Cut, MachineRange, MoveOrder } from "@quorate/catalog";
+import { GROUPS_MAX, intersect, KEYSPACE_MACHINE, tenantOf } from "@quorate/ranges";
+import { countPositions } from "./choose-cut.ts";
+import type { RangeLimits } from "./limits.ts";
+import { bytesOf, type SizedRange } from "./report.ts";
+
+export interface PlannedGroup {
+  readonly group: number;
+  readonly leader: number;
+  readonly ranges: readonly SizedRange[];
+  readonly commandsPerSecond: number;
+  /** For how long it has been below `mergeBytes` and `mergeCommandsPerSecond`; -1 if it is not now. */
+  readonly quietMs: number;
+  /** Whether its keys could not be divided or moved within the last `moveRetryMs`. */
+  readonly isResting: boolean;
+}
+
+export interface PlannedNode {
+  readonly node: number;
+  readonly busyPercent: number;
+  /** For how long it has been above `splitBusyPercent`; -1 if it is not now. */
+  readonly overloadedMs: number;
+}
+
+/** The cluster as `planRanges` sees it. No move is under way. */
+export interface RangePlanView {
+  /** The groups that have a leader. */
+  readonly groups: readonly PlannedGroup[];
+  readonly nodes: readonly PlannedNode[];
+  readonly mayAddGroup: boolean;
+  /** See `RangeCatalog`. */
+  readonly groupsMin: number;
+  readonly cuts: readonly Cut[];
+  readonly mayMove: (machine: string) => boolean;
+}
+
+export type RangeStep =
+  /** Gives half of `from` to `to`, or to a new group if that is null. A survey then finds the cut. */
+  | { readonly kind: "split"; readonly from: number; readonly to: number | null; readonly by: "size" | "load" }
+  | { readonly kind: "move"; readonly order: MoveOrder };
+
+/** Returns the next change of the ranges; null if nothing has to move. */
+export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  return splitBySize(view, limits) ?? splitByLoad(view, limits) ?? joinTenant(view, limits) ?? merge(view, limits);
+}
+
+function splitBySize(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const large = view.groups.filter((group) => bytesOf(group) > limits.splitBytes && maySplit(view, group));
+  const source = least(large, (group) => -bytesOf(group));
+  return source === undefined ? null : split(view, source, "size", findSpare(view, limits, source));
+}
+
+function splitByLoad(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const idle = view.nodes.filter(({ busyPercent }) => busyPercent < limits.splitIdlePercent);
+  if (idle.length === 0) return null;
+  for (const { node, overloadedMs } of view.nodes) {
+    if (overloadedMs < limits.splitAfterMs) continue;
+    const led = view.groups.filter(({ leader }) => leader === node);
+    const source = least(led, ({ commandsPerSecond }) => -commandsPerSecond);
+    const total = led.reduce((sum, { commandsPerSecond }) => sum + commandsPerSecond, 0);
+    // Otherwise it is enough to hand over the node's other groups, which the placement does.
+    if (source === undefined || 2 * source.commandsPerSecond <= total || !maySplit(view, source)) continue;
+    // The node is busy with something else, and the halves would merge again.
+    if (source.commandsPerSecond < 4 * limits.mergeCommandsPerSecond) continue;
+    const spare = findSpare(view, limits, source);
+    const onIdleNodes = spare.filter(({ leader }) => idle.some((other) => other.node === leader));
+    return split(view, source, "load", onIdleNodes.length > 0 ? onIdleNodes : spare);
+  }
+  return null;
+}
+
+function maySplit({ mayMove }: RangePlanView, { ranges, isResting }: PlannedGroup): boolean {
+  return !isResting && ranges.some(({ machine, keys }) => keys > 1 && mayMove(machine));
+}
+
+/** Returns the nearly empty groups that may take keys of `source`. */
+function findSpare(view: RangePlanView, limits: RangeLimits, source: PlannedGroup): readonly PlannedGroup[] {
+  const bytesMax = Math.min(limits.mergeBytes, limits.splitBytes / 4);
+  return view.groups.filter(
+    (group) =>
+      group !== source &&
+      bytesOf(group) <= bytesMax &&
+      group.commandsPerSecond < limits.mergeCommandsPerSecond &&
+      !areCutApart(view, source.ranges, group),
+  );
+}
+
+function split(
+  view: RangePlanView,
+  source: PlannedGroup,
+  by: "size" | "load",
+  spare: readonly PlannedGroup[],
+): RangeStep | null {
+  const ledBytes = ({ leader }: PlannedGroup): number =>
+    view.groups.reduce((sum, group) => sum + (group.leader === leader ? bytesOf(group) : 0), 0);
+  const to = least(spare, ledBytes)?.group ?? null;
+  if (to === null && (!view.mayAddGroup || view.groups.length >= GROUPS_MAX)) return null;
+  return { kind: "split", from: source.group, to, by };
+}
+
+/** Undoes a cut inside a tenant that has shrunk, also if the number of groups must stay. */
+function joinTenant(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const pieces = findQuiet(view, limits).flatMap((group) =>
+    group.ranges.filter(({ machine }) => machine === KEYSPACE_MACHINE).map((range) => ({ group, range })),
+  );
+  const byEnd = new Map(pieces.map((piece) => [piece.range.end, piece]));
+  for (const upper of pieces) {
+    const lower = byEnd.get(upper.range.from);
+    const tenant = tenantOf(upper.range.from);
+    if (lower === undefined || tenant === null || tenant.from === upper.range.from) continue;
+    const [small, large] = bytesOf(upper.group) <= bytesOf(lower.group) ? [upper, lower] : [lower, upper];
+    for (const [{ group, range }, { group: target }] of [
+      [small, large],
+      [large, small],
+    ] as const) {
+      const span = { machine: KEYSPACE_MACHINE, ...intersect(range, tenant) };
+      if (!mayJoin(view, limits, group, [span], target)) continue;
+      const why = "a tenant has become small";
+      return { kind: "move", order: { from: group.group, to: target.group, spans: [span], bytes: range.bytes, why } };
+    }
+  }
+  return null;
+}
+
+function merge(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const mayEmptyAny = hasSurplus(view);
+  const isCut = ({ machine, from, end }: MachineRange): boolean =>
+    view.cuts.some((cut) => cut.machine === machine && (cut.key === from || cut.key === end));
+  // Of equal groups, the later one gives way, so that the initial ranges return.
+  const quiet = [...findQuiet(view, limits)].sort(
+    (one, other) => bytesOf(one) - bytesOf(other) || other.group - one.group,
+  );
+  for (const source of quiet) {
+    const spans = source.ranges.map(({ machine, from, end }) => ({ machine, from, end }));
+    if (!mayEmptyAny && (countPositions(spans) > 0 || spans.some(isCut))) continue;
+    if (!spans.every(({ machine }) => view.mayMove(machine))) continue;
+    const targets = quiet.filter((group) => group !== source && mayJoin(view, limits, source, spans, group));
+    const target = targets.find(({ ranges }) => sharedBounds(spans, ranges).length > 0) ?? targets[0];
+    if (target === undefined) continue;
+    const why = `groups ${source.group} and ${target.group} are small`;
+    return { kind: "move", order: { from: source.group, to: target.group, spans, bytes: bytesOf(source), why } };
+  }
+  return null;
+}
+
+function findQuiet({ groups }: RangePlanView, { mergeAfterMs }: RangeLimits): readonly PlannedGroup[] {
+  return groups.filter(({ quietMs, ranges }) => quietMs >= mergeAfterMs && ranges.length > 0);
+}
+
+/** A group that has only a part of a tenant gets no new rooms or tenants, so it does not count. */
+function hasSurplus({ groups, groupsMin, cuts }: RangePlanView): boolean {
+  return groups.filter(({ ranges }) => countPositions(ranges) > 0).length > groupsMin + cuts.length;
+}
+
+function mayJoin(
+  view: RangePlanView,
+  limits: RangeLimits,
+  source: PlannedGroup,
+  spans: readonly MachineRange[],
+  target: PlannedGroup,
+): boolean {
+  return (
+    !source.isResting && bytesOf(source) + bytesOf(target) <= limits.splitBytes / 2 && !areCutApart(view, spans, target)
+  );
+}
+
+function areCutApart({ cuts }: RangePlanView, spans: readonly MachineRange[], { ranges }: PlannedGroup): boolean {
+  if (cuts.length === 0) return false;
+  return sharedBounds(spans, ranges).some(({ machine, key }) =>
+    cuts.some((cut) => cut.machine === machine && cut.key === key),
+  );
+}
+
+function sharedBounds(some: readonly MachineRange[], others: readonly MachineRange[]): readonly Cut[] {
+  return some.flatMap(({ machine, from, end }) =>
+    [from, end]
+      .filter((key) => others.some((other) => other.machine === machine && (other.end === key || other.from === key)))
+      .map((key) => ({ machine, key })),
+  );
+}
+
+function least<T>(items: readonly T[], measure: (item: T) => number): T | undefined {
+  return items.map((item) => ({ item, value: measure(item) })).sort((one, other) => one.value - other.value)[0]?.item;
+}

@@ -1,0 +1,178 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rangesOf } from "@quorate/catalog";
+import { GROUP_MAP_TOPIC, groupMapAnswer, routerOf } from "@quorate/client";
+import { fromReducer, keyed } from "@quorate/machine";
+import { ALL_KEYS, groupOf, KEYSPACE_MACHINE, positionBound, positionOf, tenantPrefix } from "@quorate/ranges";
+import { readMetaTable } from "../../../packages/cluster/src/ranges/meta-table.ts";
+import { collect, counter, COUNTERS, names, ORDERS, startRanges } from "./range-cluster.ts";
+
+const FAST = { rangeRoundMs: 300, mergeAfterMs: 500, mergeCommandsPerSecond: 1_000 };
+
+test("the first lookup of a keyspace creates one group for each voter", async (t) => {
+  const { quorate, operator } = await startRanges(t, { machines: [], groups: undefined });
+  assert.equal((await operator.read()).catalog.groups.length, 0);
+  await quorate.keyspace("orders").put("a", "1");
+  assert.equal((await operator.read()).catalog.groups.length, 3);
+});
+
+test("added groups take only their share, and calls, watches and the map follow the rooms", async (t) => {
+  const { cluster, quorate, operator, eventually } = await startRanges(t);
+  const rooms = quorate.keyed(counter);
+  const keys = names(200);
+  await Promise.all(keys.map((key) => rooms.at(key).call(1)));
+  const locate = () => Promise.all(keys.map(async (key) => (await rooms.at(key).location()).group));
+  const before = await locate();
+  const watches = keys.slice(0, 20).map((key) => rooms.at(key).watch()[Symbol.asyncIterator]());
+  await Promise.all(watches.map((watch) => watch.next()));
+  const added = await operator.addGroups(1);
+  assert.deepEqual([added.groups, added.problems], [[4], []]);
+  assert.deepEqual(new Set(await Promise.all(keys.map((key) => rooms.at(key).call(1)))), new Set([2]));
+  for (const watch of watches) while ((await watch.next()).value !== 2);
+  const after = await locate();
+  const moved = after.filter((group, index) => group !== before[index]);
+  assert.ok(
+    moved.length > 35 && moved.length < 70 && moved.every((group) => group === 4),
+    `${moved.length} have moved`,
+  );
+  for (const node of cluster.nodes) node.losePower();
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  const reader = cluster.connect();
+  assert.deepEqual(await collect(reader.keyed(counter).keys()), keys);
+  await eventually(async () => {
+    const map = groupMapAnswer.decode(await reader.client.askNode(null, GROUP_MAP_TOPIC, new Uint8Array(0)))!;
+    return keys.every((key, index) => groupOf(map, "counter", key) === after[index]);
+  });
+});
+
+test("a manual cut outlives automatic merges, until it is merged by hand", async (t) => {
+  const { world, quorate, operator, rangesIn } = await startRanges(t, { rangeLimits: FAST });
+  const orders = quorate.keyspace("orders");
+  await Promise.all(names(40).map((key) => orders.put(key, key)));
+  await operator.split(ORDERS, `${ORDERS.from}key-0030`);
+  await world.sleep(2_000);
+  assert.deepEqual((await rangesIn(ORDERS)).at(-1)!.keys, 10);
+  await operator.split(ORDERS);
+  assert.equal((await rangesIn(ORDERS)).length, 3);
+  await assert.rejects(operator.merge(ORDERS, `${ORDERS.from}other`), /no range begins/u);
+  await operator.merge(ORDERS);
+  assert.equal((await rangesIn(ORDERS)).length, 1);
+  assert.deepEqual(
+    (await collect(orders.scan({ prefix: "" }))).map(({ text }) => text),
+    names(40),
+  );
+  assert.deepEqual(
+    (await operator.split(COUNTERS)).orders.map(({ to }) => to),
+    [4],
+    "an empty group is reused",
+  );
+  await assert.rejects(operator.split({ ...COUNTERS, machine: "other" }), { code: "UNKNOWN_MACHINE" });
+});
+
+test("a growing keyspace spreads over five nodes, and returns to one range when it is deleted", async (t) => {
+  const rangeLimits = { ...FAST, splitBytes: 100_000, mergeBytes: 25_000 };
+  const { cluster, quorate, operator, rangesIn, eventually } = await startRanges(t, {
+    nodes: 5,
+    machines: [],
+    groups: undefined,
+    rangeLimits,
+  });
+  const orders = quorate.keyspace("orders");
+  const keys = names(100);
+  await Promise.all(keys.map((key) => orders.put(key, "x".repeat(5_000))));
+  await eventually(async () => {
+    const ranges = await rangesIn(ORDERS);
+    return ranges.length > 5 && ranges.every(({ bytes }) => bytes <= 100_000);
+  });
+  const groups = (await rangesIn(ORDERS)).map(({ group }) => group);
+  for (const node of cluster.nodes) assert.ok(groups.some((group) => node.replica(group) !== null));
+  const all = { machine: KEYSPACE_MACHINE, ...ALL_KEYS };
+  const bounds = (ranges) => JSON.stringify(ranges.map(({ from, group }) => [from, group]));
+  await eventually(async () => bounds(await readMetaTable(quorate, {})) === bounds(await rangesIn(all)));
+  const fresh = cluster.connect().keyspace("orders");
+  assert.deepEqual(
+    (await collect(fresh.scan({ prefix: "" }))).map(({ key }) => key),
+    keys,
+  );
+  await Promise.all(keys.map((key) => orders.delete(key)));
+  await eventually(async () => {
+    const owners = (await operator.read()).groups.filter(({ ranges }) => ranges.length > 0);
+    return (await rangesIn(ORDERS)).length === 1 && owners.length === 5;
+  });
+});
+
+test("the busiest group of an overloaded node splits at the middle of its load", async (t) => {
+  let busyNode = 0;
+  const { cluster, world, quorate, rangesIn, eventually } = await startRanges(t, {
+    rangeLimits: { rangeRoundMs: 300, splitAfterMs: 600, mergeCommandsPerSecond: 10 },
+    perNode: ({ id, clock }) => ({ busyMs: () => (id === busyNode ? clock.nowMs() : 0) }),
+  });
+  const orders = quorate.keyspace("orders");
+  await Promise.all(names(100).map((key) => orders.put(key, "")));
+  busyNode = (await cluster.leader((await rangesIn(ORDERS))[0]!.group)).id;
+  const state = { isOver: false };
+  const load = (async () => {
+    for (; !state.isOver; await world.sleep(50)) await Promise.all(names(10).map((key) => orders.put(key, "hot")));
+  })();
+  await eventually(async () => (await rangesIn(ORDERS)).length > 1);
+  state.isOver = true;
+  await load;
+  assert.match((await rangesIn(ORDERS))[1]!.from, /key-000[4-6]$/u);
+});
+
+for (const victim of ["source", "target", "main"] as const) {
+  test(`a move of many slices ends although the leader of the ${victim} group dies`, async (t) => {
+    const { cluster, world, quorate, operator, rangesIn } = await startRanges(t, {
+      limits: { commandBytesMax: 1 << 20, segmentBytes: 4 << 20, unitBytesMax: 3 << 20 },
+    });
+    const orders = quorate.keyspace("orders");
+    const keys = names(24);
+    for (const key of keys) await orders.put(key, key.padEnd(40_000));
+    const source = (await rangesIn(ORDERS))[0]!.group;
+    const split = operator.split(ORDERS, `${ORDERS.from}key-0001`);
+    await world.until(() => cluster.nodes.some((node) => node.assembled!.ranges.counts.slices > 0));
+    (await cluster.leader({ source, target: 4, main: 1 }[victim])).kill();
+    assert.deepEqual((await split).problems, []);
+    assert.equal((await rangesIn(ORDERS)).at(-1)!.keys, 23);
+    assert.deepEqual(
+      (await collect(orders.scan({ prefix: "" }))).map(({ text }) => text.trim()),
+      keys,
+    );
+  });
+}
+
+test("a room with a session stays, and the others move", async (t) => {
+  const chat = keyed(
+    fromReducer<number, null, null>({
+      name: "chat",
+      version: 1,
+      initial: 0,
+      apply: (count) => [count + 1, null],
+      sessionEnded: (count) => count,
+    }),
+  );
+  const { cluster, quorate, operator, rangesIn } = await startRanges(t, { machines: [chat], groups: 1 });
+  const visitor = cluster.connect();
+  await Promise.all(names(10).map((key) => visitor.keyed(chat).at(key).call(null)));
+  await visitor.close();
+  await quorate.keyed(chat).at("key-0005").call(null);
+  const within = { machine: "chat", ...ALL_KEYS };
+  const { problems } = await operator.split(within, positionBound(1));
+  assert.match(problems.join(), /sessions/u);
+  const kept = (await rangesIn(within)).filter(({ group, keys }) => group === 2 && keys > 0);
+  assert.deepEqual(
+    kept.map(({ from, keys }) => [from, keys]),
+    [[positionBound(positionOf("key-0005")), 1]],
+  );
+  assert.equal(rangesOf((await operator.read()).catalog).moves.length, 0);
+});
+
+test("a lookup reveals no bound inside another tenant", async (t) => {
+  const { cluster, quorate, operator } = await startRanges(t, { groups: 1 });
+  await quorate.keyspace("orders").put("a", "1");
+  await operator.split(ORDERS, `${ORDERS.from}secret`);
+  for (const tenant of ["ann", "ben", "cy", "dee"]) {
+    const range = await routerOf(cluster.connect().client).locate(KEYSPACE_MACHINE, tenantPrefix("mail", tenant));
+    assert.doesNotMatch(range.from + range.end, /orders/u);
+  }
+});
