@@ -73,7 +73,8 @@ test("merges end, keep manual cuts and the least number of groups, and cause no 
       (all, groupsMin, keys) => {
         const owners = ownersOf(all);
         const cuts = keys.filter((key) => owners.find(key)!.from === key);
-        const count = (): number => new Set(owners.all.filter((span) => countPositions([span]) > 0).map(({ value }) => value.owner)).size;
+        const count = (): number =>
+          new Set(owners.all.filter((span) => countPositions([span]) > 0).map(({ value }) => value.owner)).size;
         const floor = Math.min(count(), groupsMin);
         for (let steps = 0; ; steps++) {
           const step = planRanges(viewOf(owners, groupsMin, cuts), limits);

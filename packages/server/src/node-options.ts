@@ -39,9 +39,8 @@ export interface NodeOptions {
   /** Adds the keyed machine that stores actors. Must be the same on every node. The default is false. */
   readonly actors?: boolean;
   /**
-   * Number of groups for the keys of machines made by `keyed`, 1 … 2,000. The default is 64. The
-   * cluster creates these groups once all its nodes run with the same keyed machines. After that,
-   * their number cannot change, and this option has no effect.
+   * Number of groups that keyspaces and machines made by `keyed` begin with, 1 … 2,000. The default is
+   * one per voter. Once the groups exist, this option has no effect: they split and merge by themselves.
    */
   readonly groups?: number;
   /**

@@ -89,7 +89,9 @@ export async function findHalf(
     const cut = isByPosition ? chooseMiddlePosition(own) : chooseCut(segments, machine === KEYSPACE_MACHINE);
     if (cut === null) continue;
     const half = { from: machine === KEYSPACE_MACHINE && by !== "share" ? findStart(segments, cut) : "", end: cut };
-    spans.push(...own.filter((range) => overlaps(range, half)).map((range) => ({ machine, ...intersect(range, half) })));
+    spans.push(
+      ...own.filter((range) => overlaps(range, half)).map((range) => ({ machine, ...intersect(range, half) })),
+    );
     bytes += Math.round(own.reduce((sum, range) => sum + range.bytes, 0) / 2);
   }
   return { spans, bytes };
