@@ -115,7 +115,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     clock,
     draw: () => keyedInteger(platform.idSeed ?? seed, -1, ++transactionCount),
   };
-  const keyspaces = keyspaceRouter(client, clock);
+  const keyspaces = keyspaceRouter(client, transactions);
   return {
     kv: store,
     lock: lock(client, clock, { owner }),

@@ -1,6 +1,8 @@
 import { type Client, routerOf } from "@quorate/client";
-import { KEYSPACE_MACHINE, type KeyspaceRouter } from "@quorate/kv";
-import { type Clock, QuorateError } from "@quorate/machine";
+import { KEYSPACE_MACHINE, type KeyspaceRouter, type OperationResult, refusalError } from "@quorate/kv";
+import { QuorateError } from "@quorate/machine";
+import { createAtomic } from "./transactions/atomic.ts";
+import type { TransactionContext } from "./transactions/contest.ts";
 
 /** Sends the requests of keyspaces to the groups that the client's range cache names. */
 export function keyspaceRoutes(client: Client): Pick<KeyspaceRouter, "ask" | "callerOf"> {
@@ -11,11 +13,29 @@ export function keyspaceRoutes(client: Client): Pick<KeyspaceRouter, "ask" | "ca
   };
 }
 
-export function keyspaceRouter(client: Client, clock: Clock): KeyspaceRouter {
-  const message = "The keys are in several groups, and this client has no transactions over groups.";
+export function keyspaceRouter(client: Client, context: TransactionContext): KeyspaceRouter {
   return {
     ...keyspaceRoutes(client),
-    commit: () => Promise.reject(new QuorateError("NOT_ACTIVE", "not-applied", message)),
-    nowMs: () => clock.nowMs(),
+    commit: (...values) => commitOverGroups(context, ...values),
+    nowMs: () => context.clock.nowMs(),
   };
+}
+
+/** Runs a transaction of a keyspace by `atomic`, with the results and errors that it has in one group. */
+async function commitOverGroups(
+  context: TransactionContext,
+  ...[keyspace, { when, operations, otherwise }, options]: Parameters<KeyspaceRouter["commit"]>
+): ReturnType<KeyspaceRouter["commit"]> {
+  const result = await createAtomic(context)
+    .when(keyspace, ...when.map((compare) => ({ compare })))
+    .do(keyspace, ...operations.map((command) => ({ command })))
+    .otherwise(keyspace, ...(when.length === 0 ? [] : otherwise).map((command) => ({ command })))
+    .commit(options)
+    .catch((error: unknown) => {
+      throw error instanceof QuorateError && error.code === "REFUSED"
+        ? refusalError(`${error.detail["reason"]}`)
+        : error;
+    });
+  if (!result.succeeded && result.reason !== "the condition is false") throw refusalError(result.reason);
+  return { succeeded: result.succeeded, results: result.results as readonly OperationResult[] };
 }
