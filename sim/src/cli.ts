@@ -12,7 +12,9 @@ import { parseArgs } from "node:util";
 import { type CampaignOptions, type CampaignResult, runCampaign, type Share } from "./campaign/campaign.ts";
 import { missedByScenario, runScenarioCampaign } from "./campaign/scenario-campaign.ts";
 import { endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
+import { MOMENT_PREFIX } from "./facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
+import { AIMS, MOMENTS } from "./faults/aims.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
 import { replayRepro } from "./report/replay-repro.ts";
 import type { Repro } from "./report/repro.ts";
@@ -33,6 +35,8 @@ const USAGE = `npm run sim -- [options]
   --faults 3,7      with --scenario: only these faults strike; "none" for none
   --nodes N         number of voters, 1 to 9 (default: drawn from the seed)
   --without FAULT   excludes a kind of fault; can be repeated. Kinds: ${FAULT_KINDS.join(", ")}
+  --aim NAME        makes all runs aim at a rare moment or event: ${Object.keys(AIMS).join(", ")}
+  --plain           short runs get no low limits and no aim
   --plant NAME      plants a bug that the simulator must find: sync-does-nothing, reads-are-stale
   --shrink N        maximum number of runs for shrinking a failure (default 400; 0: no shrinking)
   --out FOLDER      folder for repro-….json, trace-….txt, trace-….html and shiviz-….log (default: the current one)
@@ -49,6 +53,8 @@ const FLAGS = {
   share: { type: "string" },
   nodes: { type: "string" },
   without: { type: "string", multiple: true, default: [] as string[] },
+  plain: { type: "boolean", default: false },
+  aim: { type: "string" },
   plant: { type: "string", default: "none" },
   shrink: { type: "string", default: "400" },
   out: { type: "string", default: "." },
@@ -60,7 +66,7 @@ const FLAGS = {
 } as const;
 
 /** The flags that a scenario does not have. */
-const DEFAULT_RUN_FLAGS = /^--(?:seconds|calm|nodes|without|plant|out)\b/u;
+const DEFAULT_RUN_FLAGS = /^--(?:seconds|calm|nodes|without|aim|plain|plant|out)\b/u;
 
 /** Wrong usage of the command line. The message is shown with the usage text. */
 class UsageError extends Error {}
@@ -101,6 +107,11 @@ function parseFaultKind(text: string): FaultKind {
   return kind;
 }
 
+function parseAim(aim?: string): Pick<CampaignOptions, "aim"> {
+  if (aim !== undefined && !Object.hasOwn(AIMS, aim)) throw new UsageError(`--aim ${aim}: there is no such aim`);
+  return aim === undefined ? {} : { aim };
+}
+
 function parsePlant(text: string): PlantedBug {
   const plant = PLANTED_BUGS.find((each) => each === text);
   if (plant === undefined) throw new UsageError(`--plant ${text}: known are ${PLANTED_BUGS.join(", ")}`);
@@ -112,10 +123,14 @@ function showProgress(line: string): void {
   if (process.stderr.isTTY) process.stderr.write(`\r${line}\u001B[K`);
 }
 
-function showRepro({ invariant, sentence, witness, seed, faultList }: Repro): string {
+function showRepro({ invariant, sentence, witness, seed, faultList, config }: Repro): string {
   const faults =
     faultList.length === 0 ? "  (the failure needs no fault)" : faultList.map((line) => `  ${line}`).join("\n");
-  return `seed ${seed}: ${invariant}: ${sentence}\n  ${witness}\nFaults:\n${faults}`;
+  const rare = [
+    ...(config.moment === undefined ? [] : [`\nMoment: ${config.moment}`]),
+    ...Object.entries(config.lowLimits ?? {}).map(([name, value]) => `\nLimit: ${name} = ${value}`),
+  ];
+  return `seed ${seed}: ${invariant}: ${sentence}\n  ${witness}\nFaults:\n${faults}${rare.join("")}`;
 }
 
 function showScenarioFailure({ scenario, seed, invariant, witness, faults, minimal }: ScenarioFailure): string {
@@ -150,7 +165,8 @@ async function replay(file: string): Promise<number> {
   return isSame ? 0 : 1;
 }
 
-function describe(result: CampaignResult): string {
+function describe(result: CampaignResult, moments: readonly string[]): string {
+  const unreached = moments.filter((moment) => !(MOMENT_PREFIX + moment in result.coverage));
   const rate = (result.simulatedSeconds / result.wallSeconds).toFixed(1);
   const hits = Object.entries(result.coverage).map(([name, count]) => `  ${name}: ${count}`);
   return [
@@ -158,6 +174,7 @@ function describe(result: CampaignResult): string {
     `${result.violations} violations; ${result.repeatedRuns} runs repeated, ${result.divergedRuns} of them differed`,
     "Coverage:",
     ...hits,
+    ...(unreached.length === 0 ? [] : [`Moments not reached (see --aim): ${unreached.join(", ")}`]),
     ...result.missed.map((name) => `MISSED: ${name}`),
   ].join("\n");
 }
@@ -179,6 +196,8 @@ async function main(words: readonly string[]): Promise<number> {
     ...parseDurations(values.seconds, values.calm),
     nodes: values.nodes === undefined ? 0 : parseNumber("nodes", values.nodes, 1, 9),
     without: values.without.map(parseFaultKind),
+    ...parseAim(values.aim),
+    isPlain: values.plain,
     plant: parsePlant(values.plant),
     forMs: forText === null ? Infinity : parseDurationMs(forText),
     shrink: {
@@ -208,7 +227,9 @@ async function main(words: readonly string[]): Promise<number> {
       : await run(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
   if (values.scenario !== undefined) result = { ...result, missed: missedByScenario(result) };
   if (process.stderr.isTTY) process.stderr.write("\n");
-  console.log(values.json ? JSON.stringify(result) : describe(result));
+  console.log(
+    values.json ? JSON.stringify(result) : describe(result, values.scenario === undefined ? Object.keys(MOMENTS) : []),
+  );
   return result.violations + result.divergedRuns + result.missed.length === 0 ? 0 : 1;
 }
 

@@ -36,10 +36,12 @@ const UNIT_FOLDERS = [
   "lock",
   "log",
   "machine",
+  "mutation",
   "net",
   "paxos",
   "placement",
   "ranges",
+  "reach",
   "sim",
 ];
 

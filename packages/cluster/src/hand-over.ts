@@ -15,12 +15,12 @@ export async function handOverAll(
 ): Promise<void> {
   let cancelTimeout = (): void => undefined;
   const hasTimedOut = new Promise<void>((resolve) => (cancelTimeout = clock.after(timeoutMs, resolve)));
-  await Promise.race([Promise.all(replicas.map((replica) => handOver(node, replica))), hasTimedOut]);
+  await Promise.race([Promise.all(replicas.map((replica) => handOver(clock, node, replica))), hasTimedOut]);
   cancelTimeout();
 }
 
 /** Resolves once another node leads, or if no other voter can take over. */
-async function handOver(node: number, replica: Replica): Promise<void> {
+async function handOver(clock: Clock, node: number, replica: Replica): Promise<void> {
   const { group, role, membership } = replica.state();
   const { slot: plannedAtSlot } = membership;
   if (role !== "leader") return;
@@ -36,6 +36,8 @@ async function handOver(node: number, replica: Replica): Promise<void> {
     const error = await new Promise<QuorateError | null>((resolve) =>
       replica.transferTo(successor.node, resolve, { plannedAtSlot }),
     );
-    if (error === null) return hasEnded;
+    if (error !== null) continue;
+    clock.reached?.("hand-over-offered");
+    return hasEnded;
   }
 }

@@ -28,6 +28,11 @@ export interface Clock {
   after(ms: number, run: () => void, isBackground?: boolean): () => void;
   /** Calls `run` once, after all input of this turn of the event loop was handled. */
   endOfTurn(run: () => void): void;
+  /**
+   * Tells the simulator that this process has reached a rare branch, or a moment at which a fault is
+   * dangerous. Real clocks lack it.
+   */
+  reached?(moment: string): void;
 }
 
 /**

@@ -1,3 +1,5 @@
+import type { Clock } from "@quorate/machine";
+
 /** Counts events by name, for example refused connections and dropped frames. */
 export interface Counters {
   add(name: string, by?: number): void;
@@ -6,10 +8,11 @@ export interface Counters {
 }
 
 /** Creates counters that start at zero. */
-export function createCounters(): Counters {
+export function createCounters(clock?: Clock): Counters {
   const counts = new Map<string, number>();
   return {
     add(name, by = 1) {
+      clock?.reached?.(name);
       counts.set(name, (counts.get(name) ?? 0) + by);
     },
     read: () => Object.fromEntries([...counts].sort(([a], [b]) => (a < b ? -1 : 1))),

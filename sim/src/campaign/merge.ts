@@ -10,7 +10,9 @@ export function mergeResults(results: readonly CampaignResult[], options: Config
   const sum = (value: (part: CampaignResult) => number): number =>
     results.reduce((total, part) => total + value(part), 0);
   const coverage = new Map(
-    Object.keys(results[0]!.coverage).map((name) => [name, sum((part) => part.coverage[name] ?? 0)]),
+    results
+      .flatMap((part) => Object.keys(part.coverage))
+      .map((name) => [name, sum((part) => part.coverage[name] ?? 0)]),
   );
   const simulatedSeconds = Math.round(sum((part) => part.simulatedSeconds) * 1000) / 1000;
   return {

@@ -112,11 +112,17 @@ async function watch(world: World, client: SimulatedClient, group: number, key: 
   const wasCalm = checks?.calm.isCalm === true;
   const abort = new AbortController();
   const cancelAbort = client.process.clock.after(WATCH_MS_MAX, () => abort.abort());
+  // An event that fills a pull has no revision of its own, and carries that of the previous event.
+  const { lowLimits = {} } = world.config;
+  const mayLackRevision = "port.pullBytes" in lowLimits || "client.watchWindowBytes" in lowLimits;
+  let lastRevision = 0;
   let changedAt = 0;
   try {
     for await (const event of caller.watch(TALLY_MACHINE, () => codecs.watch.encode(key), { signal: abort.signal })) {
       const bytes = codecs.answer.encode({ kind: "ask", answer: codecs.event.decode(event.bytes) });
-      checks?.queryAnswered(who, TALLY_MACHINE, query, { ...event, bytes });
+      if (!mayLackRevision || event.revision > lastRevision)
+        checks?.queryAnswered(who, TALLY_MACHINE, query, { ...event, bytes });
+      lastRevision = event.revision;
       changedAt ||= (await caller.call(TALLY_MACHINE, commandCodec.encode([key, { kind: "add", amount: 1 }]))).revision;
       if (event.revision >= changedAt) return world.coverage.hit("change of a key watched");
     }

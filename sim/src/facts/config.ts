@@ -156,6 +156,13 @@ export interface RunConfig {
    */
   readonly wire: boolean;
   /**
+   * Further limits that are far below their defaults, by names such as `log.readsMax`. A quarter of the
+   * processes of nodes ignore them, so they differ between nodes and change at restarts.
+   */
+  readonly lowLimits?: Readonly<Record<string, number>>;
+  /** The named moment at which the fault `at-moment` strikes. */
+  readonly moment?: string;
+  /**
    * Calls that clients leave out. The list is empty at first. To shrink a failure, the simulator
    * tries to leave out calls that the failure may not need.
    *
@@ -182,6 +189,10 @@ export interface ConfigOptions {
   readonly calmSeconds?: number;
   /** Number of voters. 0 means that the seed determines it. */
   readonly nodes: number;
+  /** Whether runs keep the default limits and have no aim, unless `aim` names one. The default is false. */
+  readonly isPlain?: boolean;
+  /** A rare moment or event that every run aims at. By default, a quarter of the short runs aim at one each. */
+  readonly aim?: string;
   readonly without: readonly FaultKind[];
   readonly plant: PlantedBug;
 }

@@ -73,6 +73,7 @@ export const COVERAGE_EVENTS = [
   "step skipped that failed on all replicas",
   "step failed on some replicas only",
   "impure replica took a snapshot",
+  "fault at a named moment",
 ] as const;
 
 /** One of the {@link COVERAGE_EVENTS}. */
@@ -95,12 +96,21 @@ export function uncoveredEvents(
   return COVERAGE_EVENTS.filter((name) => (counts.get(name) ?? 0) === 0);
 }
 
+/** Marks the named moments among the counts of a run. */
+export const MOMENT_PREFIX = "moment ";
+
 /** Counts how often each event was reached. */
 export class Coverage {
-  readonly #counts = new Map<CoverageEvent, number>(COVERAGE_EVENTS.map((name) => [name, 0]));
+  readonly #counts = new Map<string, number>(COVERAGE_EVENTS.map((name) => [name, 0]));
+  readonly #moments = new Map<string, number>();
 
   hit(name: CoverageEvent): void {
     this.#counts.set(name, this.#counts.get(name)! + 1);
+  }
+
+  /** Counts a moment that production code has named. */
+  reach(moment: string): void {
+    this.#moments.set(moment, (this.#moments.get(moment) ?? 0) + 1);
   }
 
   count(name: CoverageEvent): number {
@@ -108,6 +118,7 @@ export class Coverage {
   }
 
   all(): Readonly<Record<string, number>> {
-    return Object.fromEntries(this.#counts);
+    const moments = [...this.#moments].map(([moment, count]) => [MOMENT_PREFIX + moment, count] as const);
+    return Object.fromEntries([...this.#counts, ...moments]);
   }
 }

@@ -7,6 +7,7 @@ export const POWER_LOSSES: readonly FaultKind[] = [
   "leader-crash",
   "members-crash",
   "blackout",
+  "at-moment",
 ];
 
 /** Faults that make syncs fail. */
@@ -44,4 +45,12 @@ export const MEMBERSHIP_CHANGES: readonly FaultKind[] = [
 export const TRANSFERS: readonly FaultKind[] = ["transfer", "step-down", ...MEMBERSHIP_CHANGES];
 
 /** Faults that interrupt the connection between two nodes. */
-export const CUT_LINKS: readonly FaultKind[] = ["one-way", "partial", "isolate", "split", "flap", "leader-cut-off"];
+export const CUT_LINKS: readonly FaultKind[] = [
+  "one-way",
+  "partial",
+  "isolate",
+  "split",
+  "flap",
+  "leader-cut-off",
+  "at-moment",
+];

@@ -65,6 +65,7 @@ export const FAULT_KINDS = [
   "candidate-removed",
   "short-stack",
   "impure-machine",
+  "at-moment",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

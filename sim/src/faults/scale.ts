@@ -15,6 +15,8 @@ export interface Scale {
   readonly nodes: readonly number[];
   readonly spares: readonly number[];
   readonly groups: readonly number[];
+  /** Whether runs may have low limits and an aim. Both would slow down a long run, or disturb its calm phase. */
+  readonly seeksRareCases?: boolean;
 }
 
 const SMALL: Scale = {
@@ -25,6 +27,7 @@ const SMALL: Scale = {
   nodes: [1, 3, 3, 3, 3, 3, 3, 3, 4, 5],
   spares: [0, 0, 1, 1, 2],
   groups: [1, 1, 1, 1, 1, 2, 2, 3],
+  seeksRareCases: true,
 };
 
 const MEDIUM: Scale = {

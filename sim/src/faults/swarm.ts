@@ -1,7 +1,9 @@
 import type { ConfigOptions, RunConfig } from "../facts/config.ts";
-import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { hashText, keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
+import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
+import { WEIGHTED_AIMS, withAim } from "./aims.ts";
 import { type Scale, scaleOf } from "./scale.ts";
 
 /**
@@ -241,8 +243,8 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   const allowed = FAULT_KINDS.filter((kind) => !without.includes(kind));
   const kinds = FAULT_KINDS.filter((kind, index) => {
     if (without.includes(kind)) return false;
-    // This fault turns off some checks of a group, so other themes leave it out.
-    if (kind === "impure-machine") return theme.kinds.includes(kind);
+    // The first turns off some checks of a group, and the second needs an aim.
+    if (kind === "impure-machine" || kind === "at-moment") return theme.kinds.includes(kind);
     return theme.kinds.includes(kind) || keyedFraction(seed, Purpose.swarm, 100 + index) < theme.otherKindsProbability;
   });
   const ignoresTheme = allowed.length <= FEW_KINDS || kinds.length === 0;
@@ -259,6 +261,27 @@ const FORMING_TIMEOUTS = 3;
  * and others, "Swarm testing", 2012).
  */
 export function configOf(seed: number, options: ConfigOptions): RunConfig {
+  let config = plainConfigOf(seed, options);
+  let { aim } = options;
+  if (scaleOf(seed, options).seeksRareCases === true && config.calmSeconds === 0 && options.isPlain !== true) {
+    config = { ...config, lowLimits: lowLimitsOf(seed) };
+    if (pick(seed, 95, [true, false, false, false])) aim ??= pick(seed, 96, WEIGHTED_AIMS);
+  }
+  if (aim === undefined) return config;
+  const aimed = withAim(config, aim);
+  const kinds = aimed.kinds.filter((kind) => !options.without.includes(kind));
+  if (options.aim === undefined && kinds.length < aimed.kinds.length) return config;
+  return { ...aimed, kinds, nodes: options.nodes === 0 ? aimed.nodes : options.nodes };
+}
+
+/** Lowers none, a quarter or most of the limits. */
+function lowLimitsOf(seed: number): LowLimits {
+  const share = pick(seed, 97, [0, 0.25, 0.25, 0.75]);
+  const lowered = [...LOW_VALUES].filter(([name]) => keyedFraction(seed, Purpose.swarm, hashText(name), 1) < share);
+  return Object.fromEntries(lowered.map(([name, values]) => [name, pick(seed, hashText(name), values)]));
+}
+
+function plainConfigOf(seed: number, options: ConfigOptions): RunConfig {
   const theme = themeOf(seed);
   const scale = { ...scaleOf(seed, options), ...theme.scale };
   const kinds = kindsOf(seed, theme, options.without);

@@ -10,6 +10,7 @@ import * as leader from "./leader.ts";
 import * as link from "./link.ts";
 import * as machine from "./machine.ts";
 import * as members from "./members.ts";
+import * as moment from "./moment.ts";
 import * as partition from "./partition.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
 import { type FaultDefinition, type InvolvedNodes, type TargetNames, strengthOf, type Undo } from "./strike.ts";
@@ -78,6 +79,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "candidate-removed": members.candidateRemoved,
   "short-stack": machine.shortStack,
   "impure-machine": machine.impureMachine,
+  "at-moment": moment.atMoment,
 };
 
 /** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */

@@ -20,6 +20,8 @@ export interface StepObserver {
   settled(request: RequestId, settlement: Settlement, revisionBefore: number): void;
   /** Called after a step that brought a new version of a machine into force. */
   upgraded(): void;
+  /** Called when a watch opens or closes. */
+  watchChanged(machine: string, watch: object, isOpen: boolean): void;
 }
 
 /** The state machines of one replica, wrapped so that each step is reported. */
@@ -100,7 +102,15 @@ export class ObservedComposite implements Composite {
   }
 
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
-    return this.#inner.watch(machine, request, wake);
+    const watcher = this.#inner.watch(machine, request, wake);
+    this.#observer.watchChanged(machine, watcher, true);
+    return {
+      pull: (bytesMax) => watcher.pull(bytesMax),
+      close: () => {
+        this.#observer.watchChanged(machine, watcher, false);
+        watcher.close();
+      },
+    };
   }
 
   describeFormats(): string {

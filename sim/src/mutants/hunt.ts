@@ -9,11 +9,8 @@ import type { Mutant } from "./mutant.ts";
 import { type Patch, withPlanted } from "./plant.ts";
 import { digestOfSources } from "./sources.ts";
 
-/**
- * Simulated seconds of load and faults in each run of a hunt, the search for one planted bug. Most
- * bugs show within a few seconds, so many short runs find more than a few long ones.
- */
-export const HUNT_SECONDS = 10;
+/** Simulated seconds of load and faults in each run of a hunt, the search for one planted bug. 0 lets the seed decide. */
+export const HUNT_SECONDS = 0;
 
 /** Options of a hunt. */
 export interface HuntOptions {
@@ -118,15 +115,16 @@ export async function shrinkKill(mutant: Mutant, result: HuntResult, options: Hu
  */
 export async function runControl(mutant: Mutant, result: HuntResult, options: HuntOptions): Promise<HuntResult> {
   const seeds = Math.max(CONTROL_SEEDS_MIN, 2 * result.kill!.seeds);
-  return { ...result, control: await runSeeds(mutant.patches, seeds, faultsOmittedInControl(mutant), options) };
+  return { ...result, control: await runPatched(mutant.patches, seeds, faultsOmittedInControl(mutant), options) };
 }
 
 /** Runs the unpatched sources for `seeds` seeds. There must be no violation. */
 export function runUnmodified(seeds: number, options: HuntOptions): Promise<Control> {
-  return runSeeds([], seeds, [], options);
+  return runPatched([], seeds, [], options);
 }
 
-async function runSeeds(
+/** Runs patched sources for `seeds` seeds, or until the first violation. */
+export async function runPatched(
   patches: readonly Patch[],
   seeds: number,
   without: readonly FaultKind[],

@@ -29,7 +29,7 @@ import { MUTANTS } from "./patches/index.ts";
 import { isAsExpected, nextStep, type Step, type PlanOptions } from "./plan.ts";
 import { readResults, type Results, withResult, writeResults } from "./results.ts";
 import { digestOfSources } from "./sources.ts";
-import { missingOf, summaryOf, tableOf } from "./table.ts";
+import { missingOf, pageOf, summaryOf, tableOf } from "./table.ts";
 
 const USAGE = `npm run sim:mutants -- [options]
   --only 7,12b        rows or single mutants to hunt, in this order (default: all); "clean": the unmodified sources
@@ -42,6 +42,7 @@ const USAGE = `npm run sim:mutants -- [options]
   --resume FILE       saves each result to this file, and skips steps whose result it already has
   --anew              ignores earlier results of the selected mutants
   --table FILE        writes the kill table of all results, with runs and CPU times
+  --page FILE         writes the kill table without figures, as docs/kill-table.md has it
   --json              prints results as JSON lines`;
 
 /** The function that carries out each step of the work on a mutant. */
@@ -88,6 +89,8 @@ interface Settings {
   readonly ignoresEarlierResults: boolean;
   /** The file for the kill table; empty if it is not written. */
   readonly table: string;
+  /** The same for the table without figures. */
+  readonly page: string;
   readonly isJson: boolean;
 }
 
@@ -103,6 +106,7 @@ function parseSettings(): Settings | null {
       jobs: { type: "string", default: "1" },
       resume: { type: "string", default: "" },
       table: { type: "string", default: "" },
+      page: { type: "string", default: "" },
       anew: { type: "boolean", default: false },
       quick: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
@@ -126,6 +130,7 @@ function parseSettings(): Settings | null {
     file: values.resume === "" ? "" : resolve(values.resume),
     ignoresEarlierResults: values.anew,
     table: values.table,
+    page: values.page,
     isJson: values.json,
   };
 }
@@ -215,12 +220,13 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
-  const { selected, only, table } = settings;
+  const { selected, only, table, page } = settings;
   const campaign = new Campaign(settings);
   await campaign.hunt();
   if (only.length === 0 || only.includes("clean")) await campaign.runUnmodified();
   const { results, failed } = campaign;
   if (table !== "") writeFileSync(table, tableOf(MUTANTS, results, digestOfSources()));
+  if (page !== "") writeFileSync(page, pageOf(MUTANTS, results));
   const summary =
     only.length > 0
       ? summaryOf(selected, results, [...new Set(selected.map(({ id }) => rowOf(id)))])

@@ -163,3 +163,23 @@ ${mutants.map((mutant) => lineOf(mutant, currentResults.get(mutant.id))).join("\
 ${[...new Set(violatedInvariants)].sort().join("\n")}
 `;
 }
+
+/** Creates the page `docs/kill-table.md`. */
+export function pageOf(mutants: readonly Mutant[], results: Results): string {
+  const currentResults = resultsOf(mutants, results);
+  const rows = mutants.map(({ id, what, scenario }) => {
+    const result = currentResults.get(id);
+    const verdict = result === undefined ? "not hunted" : (result.kill?.invariant ?? "**survived**");
+    return `| ${id} | ${what} | ${verdict}${scenario === undefined ? "" : ` (${scenario})`} |`;
+  });
+  return `# The kill table
+
+Each row is a bug that similar systems have had. A [patch](../sim/src/mutants/patches) plants it into a copy of the
+sources, and the usual campaign, or that of the scenario in brackets, runs on that copy until an
+[invariant](simulator.md) fails. \`npm run sim:kill-table\` generates this page.
+
+| Row | What is wrong | Invariant |
+| --- | --- | --- |
+${rows.join("\n")}
+`;
+}

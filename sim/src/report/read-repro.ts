@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS } from "../facts/fault.ts";
+import { LOW_VALUES } from "../facts/low-limits.ts";
 import { configOf } from "../faults/swarm.ts";
 import { INVARIANTS } from "../facts/catalogue.ts";
 import { PLANTED_BUGS, QUORUMS, type RunConfig } from "../facts/config.ts";
@@ -87,6 +88,13 @@ function parseRepro(text: string, file: string): Repro {
   const fields: Json = { backupClients: 0, ...(config as Json) };
   for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
   must(((config as Json)["nodes"] as number) <= 9, `"config.nodes" must be 9 at most`);
+  const { lowLimits = {}, moment = "" } = fields;
+  must(
+    isObject(lowLimits) &&
+      Object.entries(lowLimits).every(([name, value]) => LOW_VALUES.has(name) && Number(value) >= 0),
+    `"config.lowLimits" must have known limits, each a number of 0 or more`,
+  );
+  must(typeof moment === "string", `"config.moment" must be a text`);
   must(Array.isArray(schedule), `"schedule" must be a list of faults`);
   for (const [index, fault] of (schedule as readonly unknown[]).entries()) mustBeFault(index, fault, must);
   return repro as Repro;

@@ -12,6 +12,7 @@ import type { SimulatedNode } from "../world/simulated-node.ts";
 import { logBytesMaxOf } from "../world/node-limits.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { World } from "../world/world.ts";
+import { findBusyGauge } from "./at-rest.ts";
 import { describeNode, GRACE_MS, hasConverged, isMember, isCoreServing } from "./calm.ts";
 import { chooseCore, disableOutsideCore } from "./core.ts";
 import { drain, type PromiseWatch } from "./drain.ts";
@@ -41,6 +42,7 @@ const BUDGET_MS_MAX = 60_000;
 const SEARCH_EVERY = 10;
 /** Time between two comparisons of whole states, while an impure replica awaits its repair. */
 const REPAIR_POLL_MS = 250;
+const REST_POLL_MS = 20;
 
 /**
  * The phases of one run: load with faults, healing, an optional calm phase, and the final checks.
@@ -96,6 +98,7 @@ export class Phases {
     if (this.#world.violation === null) await this.#readBack(endMs + RECOVERY_MS_MAX);
     if (this.#world.violation === null) await this.#checkRegistrations();
     if (this.#world.violation === null) await this.#checkRetainedState();
+    if (this.#world.violation === null) await this.#checkRest();
     if (this.#world.violation === null && this.#world.groups.length > 1) await this.#testIdleGroup();
     this.#world.checks?.sessions.countUnknownOutcomes();
     const report = (invariant: InvariantId, witness: string): void => this.#world.report(invariant, witness);
@@ -247,13 +250,26 @@ export class Phases {
     });
   }
 
-  /** Ends all clients, and tests a group that is idle then. */
-  async #testIdleGroup(): Promise<void> {
+  /** Ends all clients, and checks that the queues, windows and quotas of the nodes return to their idle values (K3). */
+  async #checkRest(): Promise<void> {
+    const { groups, time, report } = this.#world;
+    // The leader of an idle group produces no output, so K1 would consider it lost.
+    for (const { checks } of groups) checks?.liveness.end();
     for (const client of this.#clients) {
       if (!client.process.isAlive) continue;
       client.process.end();
       this.#world.observer.processDied(client.id);
     }
+    const findProblem = (): string | undefined =>
+      this.#core.map(findBusyGauge).find((problem) => problem !== undefined);
+    const endMs = time.nowMs + RECOVERY_MS_MAX;
+    while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== undefined)
+      await this.#runUntil(time.nextMs + REST_POLL_MS, () => false);
+    const problem = findProblem();
+    if (problem !== undefined) report("K3", `${RECOVERY_MS_MAX} ms after the last client has ended, ${problem}`);
+  }
+
+  async #testIdleGroup(): Promise<void> {
     await new IdleGroupTest(this.#world, this.#core, (endMs, isMet) => this.#runUntil(endMs, isMet)).run();
   }
 

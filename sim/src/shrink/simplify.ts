@@ -23,7 +23,7 @@ const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
   ["keys", 1],
 ];
 
-/** Reduces the number of clients, nodes and keys. */
+/** Reduces the number of clients, nodes, keys and low limits. */
 export async function reduceLoad(attempts: Attempts): Promise<void> {
   for (const [size, value] of SMALLER_SIZES) {
     const { config } = attempts.best;
@@ -33,6 +33,17 @@ export async function reduceLoad(attempts: Attempts): Promise<void> {
     if (attempts.systemUnderTestFor(smaller).programs.length > 0)
       await attempts.try({ ...attempts.best, config: smaller });
   }
+  await restoreLimits(attempts, Object.keys(attempts.best.config.lowLimits ?? {}));
+}
+
+/** Gives these low limits their defaults again, except those that the failure needs. */
+async function restoreLimits(attempts: Attempts, names: readonly string[]): Promise<void> {
+  if (names.length === 0 || attempts.isOver) return;
+  const { config } = attempts.best;
+  const lowLimits = Object.fromEntries(Object.entries(config.lowLimits!).filter(([name]) => !names.includes(name)));
+  if ((await attempts.try({ ...attempts.best, config: { ...config, lowLimits } })) || names.length === 1) return;
+  await restoreLimits(attempts, names.slice(0, names.length >> 1));
+  await restoreLimits(attempts, names.slice(names.length >> 1));
 }
 
 /**

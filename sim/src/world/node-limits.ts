@@ -4,6 +4,7 @@ import type { NetLimits } from "@quorate/net";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import type { RunConfig } from "../facts/config.ts";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
 
 /**
  * Limits of a client port. They are so low that the clients of a run reach them. Connections that
@@ -72,6 +73,7 @@ export function hostLimitsOf(
   config: RunConfig,
   seed: number,
   id: number,
+  low: LowLimits = {},
 ): Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol"> {
   const { segmentBytes, electionTimeoutMs, turnRoundsMax, windowSlots, messageEntriesMax } = config;
   // A batch must fit into one write unit.
@@ -87,25 +89,27 @@ export function hostLimitsOf(
       turnRoundsMax,
       logBytesMax: logBytesMaxOf(config),
       supplyBytesPerTurn: 16 * 1024,
+      ...limitsOfPart("log", low),
     },
-    walLimits: walLimitsOf(config),
+    walLimits: { ...walLimitsOf(config), ...limitsOfPart("wal", low) },
     snapshotLimits: {
       ...SNAPSHOT_DEFAULTS,
       chunkBytes: config.chunkBytes,
       sendBytesPerSecond: config.snapshotBytesPerSecond,
+      ...limitsOfPart("snapshot", low),
     },
     protocol: {
       ...ENGINE_DEFAULTS,
       electionTimeoutMs,
       heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT,
-      limits: { ...ENGINE_DEFAULTS.limits, windowSlots, messageEntriesMax },
+      limits: { ...ENGINE_DEFAULTS.limits, windowSlots, messageEntriesMax, ...limitsOfPart("engine", low) },
     },
   };
 }
 
 /** Returns the limits of the client port. */
-export function portLimitsOf({ tightLimits }: RunConfig): Partial<NetLimits> {
-  return tightLimits ? TIGHT_LIMITS : {};
+export function portLimitsOf({ tightLimits }: RunConfig, low: LowLimits = {}): Partial<NetLimits> {
+  return { ...(tightLimits ? TIGHT_LIMITS : {}), ...limitsOfPart("port", low) };
 }
 
 /** Returns the limits of the transport between nodes. The low ones make it split and shed frames. */

@@ -51,6 +51,8 @@ export interface NodeProcessWorld extends NodeReplicasWorld, PeerSocketsWorld {
   readonly coverage: Coverage;
   readonly peers: MemoryNetwork;
   readonly relays: RelayLedger;
+  /** Called when a node reaches a named moment. */
+  reached(node: number, moment: string): void;
   /** Called when a node hands a message to its transport. */
   sent(node: number, sender: Sender, to: readonly number[], message: PeerMessage, group: number): void;
 }
@@ -89,6 +91,8 @@ export class NodeProcess {
     const { config } = world;
     const { node: id, process, disk, addresses, joins, start } = options;
     const seed = keyedSeed(world.seed, Purpose.nodeSeed, id, start);
+    const lowLimits = seed % 4 === 0 ? {} : config.lowLimits;
+    process.onReached = (moment) => world.reached(id, moment);
     const node = (): AssembledNode => this.node;
     this.#sockets = config.wire ? createSocketTransport(world, { id, process, seed, addresses, node }) : null;
     const runLater = (run: () => void): void => world.time.after(0.5, () => process.enter(run));
@@ -117,8 +121,8 @@ export class NodeProcess {
       leaseMs: config.leaseMs,
       upgradesAutomatically: true,
       ...(world.placement === null ? {} : PLACEMENT_SETTINGS),
-      hostLimits: hostLimitsOf(config, world.seed, id),
-      portLimits: portLimitsOf(config),
+      hostLimits: hostLimitsOf(config, world.seed, id, lowLimits),
+      portLimits: portLimitsOf(config, lowLimits),
       hooks: this.#createHooks(),
     });
     this.node.start().then(

@@ -13,6 +13,9 @@ import { ObservedReplica } from "./observed-replica.ts";
 import { quorumZoneOf, ruleOf } from "./quorum-rule.ts";
 import type { ShortStacks } from "./short-stacks.ts";
 
+/** The machines that nodes watch themselves. */
+const WATCHED_BY_NODES = /^(?:lock$|quorate\.)/u;
+
 /** The parts of the simulated world that the replicas of a node use. */
 export interface NodeReplicasWorld {
   readonly config: RunConfig;
@@ -38,6 +41,7 @@ export interface NodeReplicasOptions {
 export class NodeReplicas {
   readonly #world: NodeReplicasWorld;
   readonly #options: NodeReplicasOptions;
+  readonly #ownWatches = new Map<number, Set<object>>();
   readonly #observed = new Map<number, ObservedReplica>();
   readonly #serving = new Map<number, Replica>();
   /** The batch that a replica of this process applied last. */
@@ -74,6 +78,8 @@ export class NodeReplicas {
     const observed = new ObservedReplica(node, group, observer);
     this.#observed.set(group, observed);
     let highestSlot = 0;
+    const ownWatches = new Set<object>();
+    this.#ownWatches.set(group, ownWatches);
     const machine = new ObservedComposite(options.machine, {
       began: (bytes, slot) => {
         this.#batch = bytes;
@@ -85,6 +91,10 @@ export class NodeReplicas {
       settled: (request, settlement, revisionBefore) => {
         // After a failed step, the replica may apply earlier slots again to rebuild its state.
         if (this.#slots.get(group) === highestSlot) observer.settled(node, request, settlement, revisionBefore, group);
+      },
+      watchChanged: (name, watch, isOpen) => {
+        if (isOpen && WATCHED_BY_NODES.test(name)) ownWatches.add(watch);
+        else ownWatches.delete(watch);
       },
       upgraded: () => {
         const replica = this.find(group);
@@ -103,6 +113,11 @@ export class NodeReplicas {
     this.#serving.set(replica.group, replica);
     this.#options.onServing();
     return servedOf(replica, this.#world.config.plant === "reads-are-stale");
+  }
+
+  /** Returns the number of open watches in a group that may belong to nodes. */
+  ownWatchCount(group: number): number {
+    return this.#ownWatches.get(group)?.size ?? 0;
   }
 
   reportFault(fault: MachineFault): void {

@@ -25,6 +25,8 @@ const doNothing = (): void => undefined;
 export class Process {
   readonly clocks: MachineClocks;
   readonly clock: Clock;
+  /** Called when production code reaches a named moment. */
+  onReached: (moment: string) => void = doNothing;
   readonly #time: VirtualTime;
   /**
    * Callbacks that run at the end of a turn, in order. `#turnEndsAdded` is their number; the first
@@ -46,6 +48,7 @@ export class Process {
       wallMs: () => clocks.wallMs(),
       uptimeMs: () => clocks.uptimeMs(),
       after: (ms, run) => this.#after(ms, run),
+      reached: (moment) => this.onReached(moment),
       endOfTurn: (run) => {
         this.#turnEndCallbacks[this.#turnEndsAdded++] = run;
         time.after(0, this.#runTurnEnd);

@@ -6,6 +6,7 @@ import type { Observer } from "../facts/observer.ts";
 import type { Checks } from "../invariants/checks.ts";
 import { type DialledWorld, endpointOf, createSocketOpener } from "./client-sockets.ts";
 import { keyedBits, keyedSeed, Purpose } from "../facts/keyed-random.ts";
+import { limitsOfPart } from "../facts/low-limits.ts";
 import { type CallLedger, OmittedCall } from "./call-ledger.ts";
 import { ObservedCaller } from "./observed-caller.ts";
 import { observedDial } from "./observed-dial.ts";
@@ -32,7 +33,7 @@ const ONE_NODE_CLIENT_EVERY = 3;
 
 /** The parts of the simulated world that a client uses. */
 interface ClientWorld extends DialledWorld {
-  readonly config: Pick<RunConfig, "nodes" | "kinds" | "oneNodeClients" | "keyedSessionTtlMs">;
+  readonly config: Pick<RunConfig, "nodes" | "kinds" | "oneNodeClients" | "keyedSessionTtlMs" | "lowLimits">;
   readonly areFaultsActive: boolean;
   /** The nodes that must work after healing. */
   readonly calmCore: readonly { readonly id: number }[];
@@ -178,7 +179,7 @@ export class SimulatedClient {
 
   /** @param index - distinguishes the clients of this process. */
   #createClient(index: number, sessionTtlMs: number): Client {
-    const { seed } = this.#world;
+    const { seed, config } = this.#world;
     return createClient({
       endpoints: this.endpoints,
       staysAtOneNode: this.#isLimited,
@@ -186,7 +187,7 @@ export class SimulatedClient {
       clock: this.process.clock,
       seed: keyedSeed(seed, Purpose.clientSeed, this.#number, index),
       sessionTtlMs,
-      limits: { ...CLIENT_LIMITS, timeoutMs: 5000 },
+      limits: { ...CLIENT_LIMITS, timeoutMs: 5000, ...limitsOfPart("client", config.lowLimits) },
     });
   }
 

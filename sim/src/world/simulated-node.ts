@@ -295,6 +295,11 @@ export class SimulatedNode {
     return this.#nodeProcess?.replicas.openBallotIn(group) ?? 0;
   }
 
+  /** See `NodeReplicas.ownWatchCount`. */
+  ownWatchCount(group: number): number {
+    return this.#nodeProcess?.replicas.ownWatchCount(group) ?? 0;
+  }
+
   /** Whether the process has noticed that the disk is full. */
   get isDiskFull(): boolean {
     return this.running?.host!.status().diskFull ?? false;

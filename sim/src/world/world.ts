@@ -103,6 +103,7 @@ export class World {
   readonly #framesTrigger = new Trigger<{ readonly sender: SimulatedNode; readonly parts: readonly FramePart[] }>();
   /** Fires when a node's disk begins an operation. */
   readonly #operationsTrigger = new Trigger<{ readonly node: SimulatedNode; readonly operation: DiskOperation }>();
+  readonly #momentsTrigger = new Trigger<{ readonly node: SimulatedNode; readonly moment: string }>();
   readonly #loadEnds: (() => void)[] = [];
   #isFormed = false;
   #haveAllLogsBegun = false;
@@ -249,6 +250,22 @@ export class World {
       run(node);
       return true;
     });
+  }
+
+  /** Calls `run` once, when a node reaches a named moment, unless the returned function is called first. */
+  whenReached(awaited: string, run: (node: SimulatedNode) => void): () => void {
+    const reportHit = this.#hitReporter();
+    return this.#momentsTrigger.arm(({ node, moment }) => {
+      if (moment !== awaited) return false;
+      reportHit(node);
+      run(node);
+      return true;
+    });
+  }
+
+  reached(node: number, moment: string): void {
+    this.coverage.reach(moment);
+    if (this.#momentsTrigger.isArmed) this.#momentsTrigger.fire({ node: this.nodes[node - 1]!, moment });
   }
 
   /**

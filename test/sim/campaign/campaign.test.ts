@@ -25,7 +25,10 @@ test("a campaign counts its runs, takes some of them twice, and tells what they 
   assert.equal(result.divergedRuns, 0);
   assert.ok(result.simulatedSeconds >= 9);
   assert.ok(result.events > 1000 && result.operations > 0);
-  assert.deepEqual(Object.keys(result.coverage), [...COVERAGE_EVENTS]);
+  assert.deepEqual(
+    Object.keys(result.coverage).filter((name) => !name.startsWith("moment ")),
+    [...COVERAGE_EVENTS],
+  );
 });
 
 test("a long campaign misses what it never hit, unless it is short or was kept from it", () => {

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, FAULT_KINDS, type FaultKind } from "@quorate/sim";
+import { LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
+import { MOMENTS } from "../../../sim/src/faults/aims.ts";
 
 function kindsOf(seed: number, ...kinds: readonly FaultKind[]): readonly FaultKind[] {
   const without = FAULT_KINDS.filter((kind) => !kinds.includes(kind));
@@ -55,4 +57,23 @@ test("no run copies a long history of large values every few entries, but some t
   ).filter(({ valueBytes, historyRevisionsMax }) => valueBytes > 0 && historyRevisionsMax > 100);
   assert.ok(large.every(({ checkpointEntries, thinkMs }) => checkpointEntries >= (thinkMs === 20 ? 1000 : 20)));
   assert.ok(large.some(({ checkpointEntries }) => checkpointEntries <= 40));
+});
+
+test("short runs lower every listed limit and have every aim, within what the options allow", () => {
+  const configsOf = (options) =>
+    Array.from({ length: 1500 }, (_, seed) =>
+      configOf(seed, { seconds: 0, nodes: 0, without: [], plant: "none", ...options }),
+    );
+  const configs = configsOf({});
+  assert.deepEqual(
+    new Set(configs.flatMap(({ lowLimits = {} }) => Object.keys(lowLimits))),
+    new Set(LOW_VALUES.keys()),
+  );
+  assert.deepEqual(new Set(configs.flatMap(({ moment }) => moment ?? [])), new Set(Object.keys(MOMENTS)));
+  assert.ok(
+    configsOf({ nodes: 5, without: ["kill"] }).every(({ nodes, kinds }) => nodes === 5 && !kinds.includes("kill")),
+  );
+  assert.ok(
+    configsOf({ aim: "removed" }).every(({ moment, kinds }) => moment === "removed" && kinds.includes("at-moment")),
+  );
 });

@@ -70,7 +70,7 @@ export function createReplicaParts(
 ): ReplicaParts {
   const { group, node, limits, callbacks, log, directory, observer } = context;
   const view = new EngineView(node, durable, context.clock.nowMs());
-  const counters = new Counters();
+  const counters = new Counters(context.clock);
   const membershipHistory = new MembershipHistory(durable.memberships);
   const requests = new PendingRequests(callbacks);
   const digests = new Digests(limits.digestSlots);

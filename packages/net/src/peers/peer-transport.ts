@@ -114,7 +114,7 @@ class WebSocketTransport implements PeerTransport {
    * that size.
    */
   readonly #frameBytesMax: number;
-  readonly #counters: Counters = createCounters();
+  readonly #counters: Counters;
   readonly #peers = new Map<number, OutgoingFrames>();
   readonly #createLink: (node: number) => PeerLink;
   readonly #memberIncarnation: (node: number) => number;
@@ -144,6 +144,7 @@ class WebSocketTransport implements PeerTransport {
     const limits = { ...NET_LIMITS, ...options.limits };
     this.#self = { cluster, node, credential };
     this.#clock = clock;
+    this.#counters = createCounters(clock);
     this.#limits = limits;
     this.#frameBytesMax = limits.peerFrameBytesMax / 4;
     this.#addresses = new AddressBook({ node, configured: peers, saved: options.savedAddresses ?? [] });

@@ -2,7 +2,7 @@ import type { MemberChange, StatusFields } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
 import { type Clock, QuorateError } from "@quorate/machine";
 import { AddressCounts } from "../address-counts.ts";
-import { createCounters } from "../counters.ts";
+import { type Counters, createCounters } from "../counters.ts";
 import { CloseCode, type HandshakeRefusal } from "../handshake.ts";
 import { NET_LIMITS, type NetLimits } from "../limits.ts";
 import type { Socket, SocketEvents } from "../socket.ts";
@@ -110,7 +110,7 @@ export function createClientPort(options: ClientPortOptions): ClientPort {
 class WebSocketClientPort implements ClientPort {
   readonly #options: ClientPortOptions;
   readonly #limits: NetLimits;
-  readonly #counters = createCounters();
+  readonly #counters: Counters;
   /** The open connections, with the address that each comes from. */
   readonly #connections = new Map<ClientConnection, string>();
   readonly #addresses = new AddressCounts();
@@ -128,6 +128,7 @@ class WebSocketClientPort implements ClientPort {
   constructor(options: ClientPortOptions) {
     const { cluster, node, endpoints, replica, relays, clock, credential = "" } = options;
     this.#options = options;
+    this.#counters = createCounters(options.clock);
     this.#limits = { ...NET_LIMITS, ...options.limits };
     const counters = this.#counters;
     this.#leaders = new GroupLeaders(options.leaders ?? ((): Leaders => leaderOfMainGroup(replica(1))), clock);

@@ -1,0 +1,83 @@
+import type { RunConfig } from "../facts/config.ts";
+import type { FaultKind } from "../facts/fault.ts";
+
+/** What makes a rare moment likely. A run that aims at it replaces these parts of its configuration. */
+export interface Aim extends Partial<RunConfig> {
+  readonly kinds: readonly FaultKind[];
+  /** How often runs have this aim, relative to the others. The default is 1. */
+  readonly weight?: number;
+}
+
+const BUSY = { thinkMs: 20, valueBytes: 0 } as const;
+const LAGGING = { ...BUSY, checkpointEntries: 10, groups: 1, wire: false, kinds: ["isolate", "kill"] } as const;
+const RELAYING = { oneNodeClients: true, kvClients: 3 } as const;
+const KEYED = { groups: 2, keyedClients: 3, nodes: 3 } as const;
+
+/**
+ * The moments that runs aim at. Production code names a moment by `clock.reached`, or by a counter. The fault
+ * `at-moment` strikes there.
+ */
+export const MOMENTS: Readonly<Record<string, Aim>> = {
+  "hand-over-offered": { kinds: ["kill", "upgrade"] },
+  opened: { kinds: ["step-down", "transfer"] },
+  resigned: { kinds: ["transfer", "one-way", "isolate"] },
+  "members-changed": { kinds: ["members-add", "members-remove", "members-replace"], spares: 2 },
+  removed: { kinds: ["members-return", "leader-removed"] },
+  suspended: { kinds: ["sleep"], leaseMs: 300 },
+  checkpoints: { ...BUSY, kinds: ["delay"], checkpointEntries: 10 },
+  "checkpoint-failed-DISK_FULL": { ...BUSY, kinds: ["disk-full"], checkpointEntries: 10 },
+  "snapshots-installed": LAGGING,
+  "submit-again": { ...BUSY, kinds: ["client-reset", "disk-stall"] },
+  "submit-refused-OVERLOADED": { kinds: ["client-burst", "disk-stall"], lowLimits: { "log.waitingCommandsMax": 2 } },
+  "inbox-full": { ...BUSY, kinds: ["pause", "starve"], lowLimits: { "log.inboxMessagesMax": 8 } },
+  "steps-failed": { ...KEYED, kinds: ["short-stack"] },
+  "steps-skipped": { ...KEYED, kinds: ["short-stack"] },
+  "requests-passed-on": { ...RELAYING, kinds: ["leader-crash", "isolate"], weight: 3 },
+  "delayed-reads": { kinds: ["client-large", "client-slow"], lowLimits: { "port.readHighWaterBytes": 256 } },
+  "refused-in-flight": { kinds: ["client-burst"], lowLimits: { "port.inFlightMax": 2 } },
+  "links-opened": { kinds: ["kill"], wire: true },
+};
+
+/** Coverage events that runs aim at. They need no further fault. */
+const EVENTS: Readonly<Record<string, Aim>> = {
+  "promises of two values for one slot": {
+    ...BUSY,
+    kinds: ["leader-storm"],
+    electionTimeoutMs: 90,
+    leaseMs: 0,
+    groups: 1,
+    nodes: 3,
+    spares: 0,
+    wire: false,
+    gapMs: 500,
+    weight: 8,
+  },
+  "read lease expired while reading": {
+    ...BUSY,
+    kinds: ["pause"],
+    electionTimeoutMs: 90,
+    leaseMs: 100,
+    readClients: 3,
+    groups: 1,
+    weight: 4,
+  },
+};
+
+export const AIMS: Readonly<Record<string, Aim>> = { ...MOMENTS, ...EVENTS };
+
+/** The name of each aim, as often as its weight says. */
+export const WEIGHTED_AIMS: readonly string[] = Object.entries(AIMS).flatMap(([name, { weight = 1 }]) =>
+  Array.from({ length: weight }, () => name),
+);
+
+/** Changes a configuration so that its run is likely to reach an aim. */
+export function withAim(config: RunConfig, name: string): RunConfig {
+  const { weight: _weight, ...aim } = AIMS[name]!;
+  const aimed = {
+    ...config,
+    nodes: Math.max(3, config.nodes),
+    ...aim,
+    lowLimits: { ...config.lowLimits, ...aim.lowLimits },
+  };
+  return name in MOMENTS ? { ...aimed, moment: name, kinds: [...aim.kinds, "at-moment"] } : aimed;
+}

@@ -1,0 +1,23 @@
+import type { SimulatedNode } from "../world/simulated-node.ts";
+
+/**
+ * Names a queue, window or quota of a node that is not at its idle value; undefined if there is none. All clients must
+ * have ended.
+ */
+export function findBusyGauge(node: SimulatedNode): string | undefined {
+  const gauges: [name: string, excess: number][] = [];
+  for (const replica of node.replicas) {
+    const { group, role, leader, waiting, waitingBytes, undecided, watchers } = replica.state();
+    // A replica that its group has left behind may wait for ever.
+    if (role === "removed" || leader === 0) return undefined;
+    gauges.push(
+      [`waiting commands in group ${group}`, waiting],
+      [`bytes of waiting commands in group ${group}`, waitingBytes],
+      [`undecided batches in group ${group}`, undecided],
+      [`watchers of ended clients in group ${group}`, watchers - node.ownWatchCount(group)],
+    );
+  }
+  // A count below zero is wrong too, but more watches may be open than the replica still serves.
+  const busy = gauges.find(([name, excess]) => (name.startsWith("watchers") ? excess > 0 : excess !== 0));
+  return busy && `node ${node.id} has ${busy[1]} ${busy[0]}`;
+}
