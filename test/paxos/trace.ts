@@ -223,6 +223,10 @@ function showEvent(self: number, event: EngineEvent): string | null {
       return `switches to the membership of slot ${event.slot}, floor ${showBallot(event.floor)}`;
     case "change-given-up":
       return `gives the change of members up: node ${event.node}, ${event.why}`;
+    case "mark-requested":
+      return `asks the arbiter to store "${event.isInSync ? "in sync" : "out of sync"}"`;
+    case "fell-back":
+      return "continues without its standby";
     case "removed":
       return `may go: the set of slot ${event.slot} has everything`;
     case "ignored":

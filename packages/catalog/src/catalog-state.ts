@@ -1,4 +1,5 @@
 import type { RangeCatalog } from "./range-state.ts";
+import type { CatalogTimeline, StandbySettings } from "./standby.ts";
 
 /** Identifies a node and the disk that it uses. A node that has lost its disk gets a new one. */
 export interface NodeDisk {
@@ -36,6 +37,10 @@ export interface CatalogNode extends NodeDisk {
 export interface CatalogGroup {
   /** The members with which the group began, in the order of their node ids. They never change. */
   readonly firstMembers: readonly NodeDisk[];
+  /** The standby with which the group began, so that a failover cannot overlook its first writes. */
+  readonly standby?: Pick<StandbySettings, "mode" | "arbiter"> & { readonly replicas: readonly NodeDisk[] };
+  /** The timeline in which it began; missing before the first failover. */
+  readonly timeline?: number;
 }
 
 /** What an operator has chosen by `quorate site set`. A setting that was never chosen is missing. */
@@ -67,4 +72,8 @@ export interface CatalogState {
   readonly ranges?: RangeCatalog;
   /** Missing until an operator has changed a setting. */
   readonly sites?: SiteSettings;
+  /** Missing unless the cluster has a standby site. */
+  readonly standby?: StandbySettings;
+  /** Missing before the first failover. */
+  readonly timeline?: CatalogTimeline;
 }

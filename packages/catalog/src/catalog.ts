@@ -2,7 +2,7 @@ import { type At, fromReducer, type ReducerMachineDefinition } from "@quorate/ma
 import { type CatalogCommand, type CatalogResult, checkCatalogCommand } from "./catalog-command.ts";
 import type { CatalogNode, CatalogState, NodeDisk, NodeState } from "./catalog-state.ts";
 import { findExtension } from "./extensions.ts";
-import { chooseFirstMembers } from "./first-members.ts";
+import { createGroupRecords } from "./first-members.ts";
 import { rangesOf } from "./range-catalog.ts";
 
 /** The catalog keeps the entries of this many removed disks, and deletes the oldest ones. */
@@ -81,7 +81,7 @@ function createGroups(
     (node) => (node.state === "up" || node.state === "drained") && candidates.some((each) => isSameDisk(each, node)),
   );
   if (nodes.length < candidates.length) return [state, { kind: "groups", groups: [] }];
-  const groups = chooseFirstMembers(nodes, count);
+  const groups = createGroupRecords(state, nodes, count);
   const created = { ...state, groups, inMainGroup };
   return [
     at.version < 2 ? created : { ...created, ranges: { ...rangesOf(created), mayMoveAll: true } },

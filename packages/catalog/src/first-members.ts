@@ -1,4 +1,4 @@
-import type { CatalogGroup, CatalogNode, NodeDisk } from "./catalog-state.ts";
+import type { CatalogGroup, CatalogNode, CatalogState, NodeDisk } from "./catalog-state.ts";
 
 /** A new group has this many members, or one on each node if there are fewer nodes. */
 export const FIRST_MEMBER_COUNT = 3;
@@ -37,6 +37,30 @@ export function chooseFirstMembers(
     }
     return { firstMembers: members.sort(byNode).map(({ node, incarnation }) => ({ node, incarnation })) };
   });
+}
+
+/** Returns `count` new groups on `nodes`. With a standby, their voters are in the primary site. */
+export function createGroupRecords(
+  state: CatalogState,
+  nodes: readonly CatalogNode[],
+  count: number,
+): readonly CatalogGroup[] {
+  const { standby: settings, timeline } = state;
+  const inPrimary = nodes.filter(({ site }) => settings !== undefined && site === settings.primary);
+  const groups = chooseFirstMembers(inPrimary.length > 0 ? inPrimary : nodes, count, state.groups).map(
+    (group): CatalogGroup => (timeline === undefined ? group : { ...group, timeline: timeline.number }),
+  );
+  if (settings === undefined || inPrimary.length === 0) return groups;
+  const { mode, arbiter } = settings;
+  const inStandby = state.nodes.filter(
+    (node) => node.site === settings.standby && (node.state === "up" || node.state === "drained"),
+  );
+  const candidates = inStandby.length < FIRST_MEMBER_COUNT ? inStandby.slice(0, 1) : inStandby;
+  const standbys = chooseFirstMembers(candidates, count);
+  return groups.map((group, index) => ({
+    ...group,
+    standby: { mode, arbiter, replicas: standbys[index]!.firstMembers },
+  }));
 }
 
 /** Returns a name for the zone of a node that is unique in the cluster: two sites may each have a "rack1". */

@@ -18,3 +18,4 @@ export type {
   RepairReport,
 } from "./range-state.ts";
 export { explainMissingSites, isSiteName, nodesBySite, REPLICA_COUNTS, SITE_NAME_RULE } from "./sites.ts";
+export { type CatalogTimeline, FAILOVER_AFTER_MS, type StandbyCommand, type StandbySettings } from "./standby.ts";

@@ -15,7 +15,7 @@ import {
 } from "@quorate/ranges";
 import type { CatalogState } from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
-import { chooseFirstMembers } from "./first-members.ts";
+import { createGroupRecords } from "./first-members.ts";
 import { RANGE_COMMAND_CHECKS } from "./range-checks.ts";
 import { byMachine, mayMove, rangesOf } from "./range-catalog.ts";
 import type { Cut, MachineRange, MoveOrder, RangeCatalog, RepairPlan, RepairReport } from "./range-state.ts";
@@ -82,7 +82,7 @@ export const rangeCommands: CatalogExtension<RangeCommand, RangeResult> = {
     if (typeof change === "string") return [state, { ...result, refusal: change }];
     const changed = { ...state, ranges: { ...rangesOf(state), ...change } };
     if (command.kind !== "add-groups") return [changed, result];
-    const added = chooseFirstMembers(findCandidates(state, command), command.count, state.groups);
+    const added = createGroupRecords(state, findCandidates(state, command), command.count);
     return [{ ...changed, groups: [...state.groups, ...added] }, result];
   },
 };

@@ -63,7 +63,10 @@ export function nodesBySite<N extends Pick<CatalogNode, "site">>(
 /** Refuses settings that cannot work with the nodes that stay in the cluster. */
 function setSites(state: CatalogState, { change }: SetSites): readonly [CatalogState, SitesResult] {
   const nodes = state.nodes.filter((node) => node.state === "up" || node.state === "drained");
-  const refusal = explainBadReplicas(nodes, change) || explainBadLeaders(nodes, change);
+  const refusal =
+    explainBadReplicas(nodes, change) ||
+    explainBadLeaders(nodes, change) ||
+    explainConflict({ ...state, sites: change });
   if (refusal !== "") return [state, { kind: "sites", settings: state.sites ?? {}, refusal }];
   const settings = { ...state.sites, ...change };
   return [
@@ -104,4 +107,18 @@ export function explainMissingSites(nodes: readonly Pick<CatalogNode, "node" | "
   const ids = nodes.flatMap(({ node, site }) => (site === undefined ? [node] : [])).sort((one, other) => one - other);
   if (ids.length === 0) return "";
   return `${nameNodes(ids)} ${ids.length === 1 ? "has" : "have"} no site. Start each node with --site`;
+}
+
+/** Returns why the settings of the sites do not fit the standby; empty if they do, or if there is none. */
+export function explainConflict(state: CatalogState): string {
+  const { standby, sites: { replicas = 0, leaders = [] } = {} } = state;
+  if (standby === undefined) return "";
+  if (leaders.length > 0)
+    return "with a standby, all leaders are in the primary site. To lift the other choice, run: quorate site set --leaders '*'";
+  const count = state.nodes.filter(
+    (node) => node.site === standby.primary && (node.state === "up" || node.state === "drained"),
+  ).length;
+  return replicas > Math.max(3, count)
+    ? `${replicas} replicas need ${replicas} nodes in the primary site, and ${standby.primary} has ${count}`
+    : "";
 }

@@ -84,11 +84,11 @@ export function identityOf({
   return { ...(tls === undefined ? {} : { tls }), ...(token === "" ? {} : { token }) };
 }
 
-function readToken(file: string): string {
+export function readToken(file: string, flag: string = "--token-file"): string {
   try {
     return readTextFile(file).trim();
   } catch (cause) {
-    const message = `the token cannot be read: ${(cause as Error).message}. Check --token-file`;
+    const message = `the token cannot be read: ${(cause as Error).message}. Check ${flag}`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
   }
 }

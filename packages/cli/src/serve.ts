@@ -12,7 +12,7 @@ import {
   type QuorateNode,
 } from "@quorate/server";
 import { actorsOption, groupsOption, loadMachines, machineOption } from "./load-machines.ts";
-import { durationWithWarning, parseDurationMs, parsePath, splitList, wholeNumber } from "./options.ts";
+import { durationWithWarning, parseDurationMs, parsePath, readToken, splitList, wholeNumber } from "./options.ts";
 import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
 import { parseSite } from "./site-options.ts";
@@ -31,6 +31,8 @@ interface ServeOptions {
   readonly join: boolean;
   readonly tls?: string;
   readonly tokens?: string;
+  readonly arbiterTls?: string;
+  readonly arbiterTokenFile?: string;
   readonly insecure: boolean;
   readonly manualUpgrades: boolean;
   readonly origins?: readonly string[];
@@ -145,6 +147,8 @@ export function addServe(program: Command): void {
     .option("--manual-upgrades", "use new versions of state machines only after: quorate upgrade activate", false)
     .option("--tls <folder>", "certificates of this node: ca.crt, tls.crt and tls.key (quorate certs)", parsePath)
     .option("--tokens <file>", "tokens of clients and what they allow (quorate token)", parsePath)
+    .option("--arbiter-tls <folder>", "certificates for the arbiter of a standby site, if it uses TLS", parsePath)
+    .option("--arbiter-token-file <file>", "file with a token for the arbiter of a standby site", parsePath)
     .option("--insecure", "allow access from other machines without TLS; everybody there can then do everything", false)
     .option("--origins <list>", "web origins that may connect, such as https://admin.example.org", splitList)
     .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
@@ -279,6 +283,10 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     ...(listen === undefined ? {} : { listen }),
     ...(tls === undefined ? {} : { tls }),
     ...(tokens === undefined ? {} : { tokens }),
+    ...(options.arbiterTls === undefined ? {} : { arbiterTls: options.arbiterTls }),
+    ...(options.arbiterTokenFile === undefined
+      ? {}
+      : { arbiterToken: readToken(options.arbiterTokenFile, "--arbiter-token-file") }),
     ...(lease === undefined ? {} : { leaseMs: lease }),
     ...(origins === undefined ? {} : { origins }),
     ...(groups === undefined ? {} : { groups }),

@@ -1,13 +1,14 @@
 import type { Command } from "commander";
 
-import type { SiteSettings } from "@quorate/catalog";
+import type { SiteSettings, StandbySettings } from "@quorate/catalog";
 import { changeSiteSettings } from "@quorate/cluster";
 import { REPLICAS } from "@quorate/placement";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson } from "./output.ts";
 import { leadersOption, replicasOption } from "./site-options.ts";
+import { operatorOf, standbyChangeOf, type StandbyOptions, withStandbyOptions } from "./site-standby.ts";
 
-type SiteSetOptions = CommonOptions & SiteSettings;
+type SiteSetOptions = CommonOptions & SiteSettings & StandbyOptions;
 
 const HELP = `
 Give each node its site first: quorate serve --site <name>. Settings that you leave out stay as they are.
@@ -18,19 +19,36 @@ until there are that many, and takes away further votes while one site has half 
 
 /** Makes `command` the command `quorate site set`. */
 export function addSiteSet(command: Command): void {
-  command
-    .description("choose how many replicas each group has, and in which sites the leaders are")
+  withStandbyOptions(command)
+    .description("choose how many replicas each group has, in which sites the leaders are, or a standby site")
     .addOption(replicasOption())
     .addOption(leadersOption())
     .addHelpText("after", HELP)
     .action(async (options: SiteSetOptions) => {
       const change = changeOf(options);
+      const standbyChange = standbyChangeOf(options);
+      if (standbyChange === null || Object.keys(standbyChange).length > 0) {
+        if (Object.keys(change).length > 0)
+          command.error("error: set --replicas and --leaders by a command of their own");
+        return setStandby(standbyChange, options);
+      }
       if (Object.keys(change).length === 0) command.error("error: no setting given");
       const settings = await withCluster(options, (quorate) => changeSiteSettings(quorate, change, timeoutOf(options)));
       if (options.json) return printJson(settings);
       print(describeSettings(settings));
       print("The cluster moves replicas and leaders by itself. To see what it survives, run: quorate site status");
     });
+}
+
+async function setStandby(change: Partial<StandbySettings> | null, options: CommonOptions): Promise<void> {
+  const settings = await withCluster(options, async (quorate) => {
+    const operator = operatorOf(quorate, { timeout: timeoutOf(options).timeoutMs });
+    return change === null ? operator.remove().then(() => null) : operator.set(change);
+  });
+  if (options.json) return printJson(settings);
+  if (settings === null) return print("The cluster has no standby, and spreads its voters over all sites.");
+  print(`Site ${settings.primary} is the primary and ${settings.standby} its standby, in mode ${settings.mode}.`);
+  print("The cluster moves its replicas by itself. To see when the standby is ready, run: quorate site status");
 }
 
 /** Returns the settings as a sentence. */

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { createAskNode } from "@quorate/cluster";
-import { describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
+import { describeFailover, describeLoss, describeSurvival, readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { readAvailableCatalog } from "./available-view.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
@@ -36,7 +36,11 @@ function printStatus(status: SiteStatus): void {
         silent.join(" ") || "-",
         voters,
         leadsMainGroup ? `${leads} (main)` : leads,
-        describeLoss(ifLost, groups),
+        name === status.standby?.primary
+          ? describeFailover(status.standby)
+          : name === status.standby?.standby && status.standby.mode === "protection"
+            ? "calls wait"
+            : describeLoss(ifLost, groups),
       ]),
     );
     print("");

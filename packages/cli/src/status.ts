@@ -27,6 +27,9 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...haltsIn(answers),
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
+        ...answers.flatMap(({ node, standbyProblem = "" }) =>
+          standbyProblem === "" ? [] : [`node ${node}: ${standbyProblem}`],
+        ),
         ...lostVotesIn(answers),
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),

@@ -16,6 +16,7 @@ export type {
   ReplyFrame,
   Route,
   ServerFrame,
+  ServedTimeline,
   ServerHello,
   StatusFields,
   WatchFrame,

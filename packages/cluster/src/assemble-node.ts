@@ -17,6 +17,7 @@ import type { AssembleNodeOptions } from "./node-options.ts";
 import { answerTopics } from "./node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
+import { NodeStandby } from "./standby/node-standby.ts";
 import { statusFields } from "./status-fields.ts";
 import { NodeTransactions } from "./transactions/node-transactions.ts";
 import { describeWaitReason, watchWaitReason } from "./wait-reason.ts";
@@ -42,6 +43,7 @@ export class AssembledNode {
   readonly placement: NodePlacement;
   readonly ranges: NodeRanges;
   readonly transactions: NodeTransactions;
+  readonly standby: NodeStandby;
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
@@ -75,6 +77,7 @@ export class AssembledNode {
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
+    this.standby = this.#createStandby();
     this.clients = this.#createClientPort();
   }
 
@@ -113,6 +116,7 @@ export class AssembledNode {
     }
     this.placement.start(this.#host!);
     this.ranges.start(replica);
+    this.standby.start(this.#host!, replica);
     const stopAdjusting = leaseMs === undefined ? undefined : adjustLease(clock, replica, leaseMs);
     const stopReporting = reportCheckpointErrors(clock, replica, hooks.onError);
     this.#stopUpkeep = () => {
@@ -138,15 +142,18 @@ export class AssembledNode {
     this.#stopUpkeep();
     void this.transactions.close();
     void this.ranges.close();
+    const arbitersClosed = this.standby.close();
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
+    await arbitersClosed;
     const checkpointError = replica?.state().checkpointError ?? null;
     if (checkpointError !== null) this.#options.hooks.onError(checkpointError);
   }
 
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null = this.#replica): ReplicaReport {
-    const fields = { ...this.#options.hooks.moreStatus?.(), ...this.keyedGroups.status(), ...this.ranges.status() };
+    const parts = { ...this.keyedGroups.status(), ...this.ranges.status(), ...this.standby.status() };
+    const fields = { ...this.#options.hooks.moreStatus?.(), ...parts };
     return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups.replicas);
   }
 
@@ -205,12 +212,14 @@ export class AssembledNode {
       endpoints: peers.endpoints,
       replica: (group) => this.#findReplica(group),
       leaders: () => this.#host?.leaders() ?? new Map(),
+      timeline: () => this.standby.timelineForClients(),
       relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
       status: () => this.status(),
       changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
       answerNodeRequest: answerTopics({
         ...groupTopics(this.keyedGroups),
         ...this.placement.topics,
+        ...this.standby.topics,
         ...this.ranges.topics,
         ...this.transactions.topics,
       }),
@@ -248,6 +257,24 @@ export class AssembledNode {
         .map(({ slot, index }) => ({ slot, index })),
       isTrusted: trustedGroups.includes(options.group),
       onProblem: hooks.onError,
+      onMarkRequested: () => this.standby.wake(),
+    });
+  }
+
+  #createStandby(): NodeStandby {
+    const { id, cluster, clock, site, peers, connectArbiter, hooks } = this.#options;
+    return new NodeStandby({
+      node: id,
+      cluster,
+      clock,
+      hasSite: site !== undefined,
+      connectArbiter,
+      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      endpoints: () => [...peers.endpoints.values()],
+      replicas: () => this.#replicas,
+      openGroup: (group) => this.keyedGroups.openUnknown(group),
+      connect: () => this.connectInProcess(),
+      warn: (what) => hooks.onWarning?.(what),
     });
   }
 

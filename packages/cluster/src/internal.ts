@@ -22,3 +22,5 @@ export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts"
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export { type Moved, RangeOperator } from "./ranges/operations.ts";
 export { type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
+export type { FailoverResult } from "./standby/messages.ts";
+export { StandbyOperator } from "./standby/operator.ts";

@@ -4,6 +4,7 @@ import type { Clock, MachineCall, MachineFault, QuorateError } from "@quorate/ma
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { RangeLimits, startStep } from "@quorate/placement";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
+import type { ConnectArbiter } from "./standby/arbiter.ts";
 
 /** Options of `assembleNode`. Those without a comment are described at `NodeOptions` of `createNode`. */
 export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault"> {
@@ -24,6 +25,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   /** Empty if it is not set. */
   readonly zone: string;
   readonly site?: string | undefined;
+  /** Without it, the node cannot use the arbiter of a standby site. */
+  readonly connectArbiter?: ConnectArbiter;
   readonly groups?: number | undefined;
   readonly leaseMs?: number | undefined;
   readonly repairAfterMs?: number | undefined;

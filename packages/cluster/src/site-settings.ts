@@ -1,4 +1,4 @@
-import { catalogMachine, type SiteSettings } from "@quorate/catalog";
+import { type CatalogCommand, catalogMachine, type SiteSettings } from "@quorate/catalog";
 import { nameNodes, QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -16,17 +16,26 @@ export async function changeSiteSettings(
   limit: { readonly timeoutMs: number },
 ): Promise<SiteSettings> {
   const command = { kind: "set-sites", change } as const;
-  const unready = findUnreadyNodes(await readClusterView(quorate, limit), catalogMachine.versionFor!(command));
-  if (unready.length > 0) {
-    const message =
-      `the settings of the sites cannot change, because ${nameNodes(unready)} may run an older release, which would ignore them. ` +
-      `Start this release on every node, or remove the nodes that will not return`;
-    throw new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: unready.join(", ") });
-  }
+  await refuseOlderNodes(quorate, command, limit);
   const result = await quorate.machine(catalogMachine).call(command, limit);
   if (result.kind !== "sites") throw new TypeError(`the catalog answered "set-sites" with "${result.kind}"`);
   if (result.refusal === "") return result.settings;
   throw new QuorateError("BAD_OPTION", "not-applied", `the settings of the sites were not changed: ${result.refusal}`);
+}
+
+/** Throws `NOT_ACTIVE` unless all nodes support `command`. Returns the view that it has read. */
+export async function refuseOlderNodes(
+  quorate: Quorate,
+  command: CatalogCommand,
+  limit: { readonly timeoutMs: number },
+): Promise<ClusterView> {
+  const view = await readClusterView(quorate, limit);
+  const unready = findUnreadyNodes(view, catalogMachine.versionFor!(command));
+  if (unready.length === 0) return view;
+  const message =
+    `the settings of the sites cannot change, because ${nameNodes(unready)} may run an older release, which would ignore them. ` +
+    `Start this release on every node, or remove the nodes that will not return`;
+  throw new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: unready.join(", ") });
 }
 
 /**

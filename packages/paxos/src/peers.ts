@@ -59,6 +59,8 @@ export interface Peer {
   /** The process of the last report, and whether the host considers it alive (see `NodeReport`). */
   reportedLife: number;
   isAlive: boolean;
+  /** When its node was last heard, if a report in this node's ballot has called it dead; otherwise Infinity. */
+  silentSinceMs: number;
   /** The last ballot of this node for which the peer has confirmed the claim (see `NodeReport`). */
   confirmedBallot: Ballot;
 }
@@ -126,6 +128,7 @@ export class Peers {
     if (isAlive && hasReturned) peer.activeMs = Math.max(peer.activeMs, heardMs);
     peer.reportedLife = life;
     peer.isAlive = isAlive;
+    peer.silentSinceMs = isAlive ? Infinity : heardMs;
     peer.confirmedBallot = confirmedBallot;
   }
 
@@ -162,6 +165,7 @@ export class Peers {
       peer.acceptedToBefore = -1;
       peer.isFollowing = false;
       peer.confirmedBallot = 0;
+      peer.silentSinceMs = Infinity;
     }
   }
 
@@ -191,6 +195,7 @@ function newPeer(node: number, incarnation: number): Peer {
     activeMs: -Infinity,
     reportedLife: -1,
     isAlive: false,
+    silentSinceMs: Infinity,
     confirmedBallot: 0,
   };
 }

@@ -96,8 +96,10 @@ export function lacksVoters({ voters, wantedVoters }: GroupState): boolean {
 }
 
 /** A new node is a member of the main group before it has registered in the catalog. */
-function countStayingNodes({ present }: Nodes, main: ReportedGroup | undefined): number {
+function countStayingNodes({ present, primarySite }: Nodes, main: ReportedGroup | undefined): number {
   const registered = present.filter(({ state }) => state !== "leaving");
+  const inPrimary = registered.filter(({ site }) => primarySite !== undefined && site === primarySite);
+  if (inPrimary.length > 0) return inPrimary.length;
   const members = [...(main?.voters ?? []), ...(main?.nonVoters ?? [])].filter(({ isLeaving }) => !isLeaving);
   return new Set([...registered, ...members.map(({ member }) => member)].map(({ node }) => node)).size;
 }

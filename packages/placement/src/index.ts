@@ -5,7 +5,7 @@ export {
   PlacementController,
 } from "./controller/controller.ts";
 export { type AskNode, type CatalogClient, readView, TOPICS } from "./controller/read-cluster.ts";
-export { readSiteStatus } from "./controller/read-sites.ts";
+export { readSiteStatus, readStandbyReports, readStandbyStatus } from "./controller/read-sites.ts";
 export { RoundTripMeter } from "./controller/round-trip-meter.ts";
 export { type GroupState, groupsOf, lacksVoters, type MemberState } from "./groups.ts";
 export { LAG_SLOTS_MAX, REPLICAS } from "./limits.ts";
@@ -49,3 +49,6 @@ export {
   type SizedRange,
   type SurveyRequest,
 } from "./ranges/report.ts";
+export { membersField, membershipField } from "./messages/membership.ts";
+export { type StandbyGroupReport, type StandbyReport, standbyReportCodec } from "./messages/standby-report.ts";
+export { describeFailover, describeStandby, type StandbyStatus } from "./standby/standby-status.ts";

@@ -23,10 +23,13 @@ export class Nodes {
   readonly stableAfterMs: number;
   /** See `View.replicas`. */
   readonly replicas: number;
+  /** With a standby: the only site that has voters. */
+  readonly primarySite: string | undefined;
   readonly #all: readonly ViewedNode[];
   readonly #byId: ReadonlyMap<number, ViewedNode>;
 
-  constructor({ nodes, replicas, sites = {}, repairAfterMs = REPAIR_AFTER_MS }: View) {
+  constructor({ nodes, replicas, sites = {}, standby, repairAfterMs = REPAIR_AFTER_MS }: View) {
+    this.primarySite = standby?.primary;
     this.replicas = replicas;
     this.repairAfterMs = repairAfterMs;
     this.stableAfterMs = stableAfterMsOf(repairAfterMs);

@@ -7,6 +7,7 @@ import { repair } from "./rules/repair.ts";
 import { moveLeadersToSites, spreadOverSites } from "./rules/sites.ts";
 import { addMissingVoters, removeSurplusVoters } from "./rules/voter-count.ts";
 import { spreadOverZones } from "./rules/zones.ts";
+import { planWithStandby } from "./standby/with-standby.ts";
 import type { Plan, View } from "./view.ts";
 
 /**
@@ -17,11 +18,16 @@ import type { Plan, View } from "./view.ts";
  * The plan depends only on the view, not on earlier plans. For example, a replica moves in two
  * steps: first the new node joins the group as a non-voter, later it replaces a voter. Each step
  * leaves the group in a valid state. So if the controller stops, another one can continue.
- *
+ */
+export function plan(view: View): Plan {
+  return planWithStandby(view, planVoters);
+}
+
+/**
  * The calls below are in the order of their priority. Each group gets at most one step, from the
  * first function that has a step for it.
  */
-export function plan(view: View): Plan {
+function planVoters(view: View): Plan {
   const draft = new PlanDraft(view);
   finishMoves(draft);
   if (draft.outage === null) {

@@ -1,4 +1,4 @@
-import type { CatalogNode, SiteSettings } from "@quorate/catalog";
+import type { CatalogNode, CatalogTimeline, SiteSettings, StandbySettings } from "@quorate/catalog";
 import type { SupportedMachine } from "@quorate/machine";
 import { MAJORITY, type Members, type MembershipEpoch } from "@quorate/paxos";
 
@@ -89,6 +89,8 @@ export interface View {
   readonly nodes: readonly ViewedNode[];
   /** See `CatalogState.sites`. */
   readonly sites?: SiteSettings;
+  readonly standby?: StandbySettings;
+  readonly timeline?: CatalogTimeline;
   /**
    * If a node is silent for this many milliseconds, its replicas are replaced by copies on other
    * nodes. Must be longer than a restart. The default is 300,000.

@@ -34,6 +34,8 @@ const nodeRules: Rules<NodeOptions> = {
   insecure: optional(flag),
   tls: optional(text(1)),
   tokens: optional(text(1)),
+  arbiterTls: optional(text(1)),
+  arbiterToken: optional(text(1)),
   leaseMs: optional(wholeNumber(0, 60_000)),
   electionTimeoutMs: optional(wholeNumber(100, 60_000)),
   limits: limitsRule,

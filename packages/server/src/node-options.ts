@@ -78,6 +78,9 @@ export interface NodeOptions {
    * within a second, also to open connections. By default, no tokens are used.
    */
   readonly tokens?: string;
+  /** The options `tls` and `token` of `connect`, for the arbiter of a standby site. By default, it needs neither. */
+  readonly arbiterTls?: string;
+  readonly arbiterToken?: string;
   /**
    * Allows addresses other than loopback without TLS. Everybody who reaches them can then read and
    * change everything, so the network must be trusted. The default is false.

@@ -31,6 +31,7 @@ import { randomSeed } from "./random-seed.ts";
 import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
 import { AddressesFile } from "./saved-addresses.ts";
 import { watchSteps } from "./step-watchdog.ts";
+import { connect } from "./connect.ts";
 
 /** Number of heartbeats that a leader sends within one election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 6;
@@ -171,6 +172,7 @@ export class NodeParts {
     const { site, groups, leaseMs, repairAfterMs, skippedSteps, trustedGroups } = this.#options;
     const { initialNodes, zone, limits, electionTimeoutMs } = this.#settings;
     const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT };
+    const { arbiterTls: tls, arbiterToken: token } = this.#options;
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
     const hostLimits = { limits, walLimits: limits, snapshotLimits: limits, protocol, isMemoryFull };
     return assembleNode({
@@ -186,6 +188,8 @@ export class NodeParts {
       join,
       zone,
       site,
+      connectArbiter: (options) =>
+        connect({ ...options, ...(tls === undefined ? {} : { tls }), ...(token === undefined ? {} : { token }) }),
       machines,
       skippedRequests,
       skippedSteps,

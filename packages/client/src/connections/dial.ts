@@ -272,4 +272,13 @@ export type ServerFrame =
    * The leaders that the node knows, sent without a request after `ServerHello` and whenever they
    * have changed. A node that does not send this frame does not support the `Route` of requests.
    */
-  | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[] };
+  | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[] }
+  /** Precedes each `leaders` frame of a cluster that has a standby site, or has had a failover. */
+  | ({ readonly kind: "timeline" } & ServedTimeline);
+
+/** The timeline in which a node serves. A node of an older one has been left behind by a failover. */
+export interface ServedTimeline {
+  /** Only timelines with the same id can be compared. A restored cluster has another one. */
+  readonly clusterId: number;
+  readonly number: number;
+}

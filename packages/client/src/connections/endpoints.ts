@@ -49,6 +49,8 @@ export class Endpoints {
   current: Link;
   isClosed = false;
   #wasConnected = false;
+  /** The highest timeline that any node has reported, by `ServedTimeline.clusterId`. */
+  readonly #newestTimelines = new Map<number, number>();
   /** Cancels the timer of `keepConnected`; null if it is not set. */
   #cancelReconnect: (() => void) | null = null;
 
@@ -274,6 +276,17 @@ export class Endpoints {
       link.fail("refuses the calls to a group");
   }
 
+  /** An old primary that is only cut off from the new one may still answer, but its writes are lost. */
+  #leaveOlderTimelines(): void {
+    const newest = this.#newestTimelines;
+    const reporting = this.#links.flatMap((link) =>
+      link.isOpen && link.timeline !== null ? [{ link, ...link.timeline }] : [],
+    );
+    for (const { clusterId, number } of reporting) newest.set(clusterId, Math.max(number, newest.get(clusterId) ?? 0));
+    for (const { link, clusterId, number } of reporting)
+      if (number < newest.get(clusterId)! && link.isOpen) link.leave("a failover has left it behind");
+  }
+
   #add(endpoint: string, node: number): Link {
     const { dial, clock, seed, limits, connectionsChanged, wakeAt } = this.#options;
     const link: Link = new Link({
@@ -298,6 +311,7 @@ export class Endpoints {
         this.#overdue.handleAnswer(reporting);
         connectionsChanged();
       },
+      timelineReported: () => this.#leaveOlderTimelines(),
       ponged: (answering) => {
         this.#overdue.handleAnswer(answering);
         connectionsChanged();

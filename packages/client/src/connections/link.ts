@@ -1,5 +1,14 @@
 import { type Clock, IdMap } from "@quorate/machine";
-import type { ClientFrame, Connection, ConnectionEnd, Dial, NodeEndpoint, ServerFrame, ServerHello } from "./dial.ts";
+import type {
+  ClientFrame,
+  Connection,
+  ConnectionEnd,
+  Dial,
+  NodeEndpoint,
+  ServedTimeline,
+  ServerFrame,
+  ServerHello,
+} from "./dial.ts";
 import { choosePauseMs } from "../keyed-random.ts";
 import type { ClientLimits } from "../limits.ts";
 
@@ -49,6 +58,8 @@ export interface LinkOptions {
   endpointsReported(endpoints: readonly NodeEndpoint[]): void;
   /** Called when the replica has reported which node leads each group. */
   leadersReported(link: Link): void;
+  /** Called when the replica has reported `Link.timeline`. */
+  timelineReported?(): void;
   /** Called when the replica has answered a ping. */
   ponged?(link: Link): void;
   /**
@@ -61,6 +72,8 @@ export interface LinkOptions {
 
 /** One endpoint and its connection, if there is one. Matches replies to requests. */
 export class Link {
+  /** What the node has reported on the present connection. */
+  timeline: ServedTimeline | null = null;
   readonly endpoint: string;
   readonly index: number;
   node: number;
@@ -214,6 +227,7 @@ export class Link {
         this.state = "open";
         this.node = hello.node;
         this.why = "";
+        this.timeline = null;
         this.clientRefusal = "";
         this.openedMs = clock.nowMs();
         this.#roundTripMs = (this.openedMs - this.dialledAtMs) / 2;
@@ -237,6 +251,10 @@ export class Link {
         if (this.#probedMs !== Infinity) this.#endProbe();
         if (frame.kind === "pong") ponged?.(this);
         if (frame.kind === "endpoints") return endpointsReported(frame.endpoints);
+        if (frame.kind === "timeline") {
+          this.timeline = frame;
+          return this.#options.timelineReported?.();
+        }
         if (frame.kind === "leaders") {
           this.leaders = new Map(frame.leaders.map(({ group, node }) => [group, node]));
           this.leaderlessSinceMs = this.leaders.size > 0 ? Infinity : Math.min(this.leaderlessSinceMs, clock.nowMs());
@@ -283,7 +301,7 @@ export class Link {
 
   /** Returns the handler of a frame, if there is one. Removes it if the frame is the last for it. */
   #takeHandler(frame: ServerFrame): ResponseHandler | undefined {
-    if (frame.kind === "endpoints" || frame.kind === "leaders") return undefined;
+    if (frame.kind === "endpoints" || frame.kind === "leaders" || frame.kind === "timeline") return undefined;
     return frame.kind === "event" ? this.#handlers.get(frame.id) : this.#removeHandler(frame.id);
   }
 
@@ -409,6 +427,13 @@ export class Link {
     this.state = "idle";
     this.#endProbe();
     this.#handlers.clear();
+  }
+
+  /** Ends the connection to a node that must not be used, and dials it again after a pause. */
+  leave(why: string): void {
+    this.#connection?.close();
+    this.leaderlessSinceMs = 0;
+    this.#end("", why);
   }
 
   #end(code: ConnectionEnd["code"], why: string): void {

@@ -89,6 +89,14 @@ export interface ReplicaReport {
   readonly unresolvedPeers?: string;
   /** Why keyed state machines do not work on this node; empty if there is no problem. */
   readonly groupProblem?: string;
+  /** The number of the last failover. This field and the next four exist only if there is or was a standby site. */
+  readonly timeline?: number;
+  /** How far the standby lags in the groups that this node leads, and how many of them are out of sync. */
+  readonly standbyLagMs?: number;
+  readonly standbyLagEntries?: number;
+  readonly groupsOutOfSync?: number;
+  /** Why the arbiter cannot be used, or why a failover does not continue; empty if there is no problem. */
+  readonly standbyProblem?: string;
   /** How often a state machine threw an error here since the process started. */
   readonly machineErrors?: number;
   /** Description of the last error that a state machine threw here; empty if there was none. */

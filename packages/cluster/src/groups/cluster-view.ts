@@ -33,10 +33,10 @@ export async function addReports(quorate: Quorate, catalog: CatalogState): Promi
  * Returns a function that sends requests to nodes. It needs the addresses of the nodes, so `client`
  * must have been connected before.
  */
-export function createAskNode(client: Client): AskNode {
+export function createAskNode(client: Client, timeoutMs: number = REPORT_TIMEOUT_MS): AskNode {
   return (node, topic, content) => {
     const endpoint = client.endpoints().find((known) => known.node === node)?.endpoint;
-    if (endpoint !== undefined) return client.askNode(endpoint, topic, content, { timeoutMs: REPORT_TIMEOUT_MS });
+    if (endpoint !== undefined) return client.askNode(endpoint, topic, content, { timeoutMs });
     return Promise.reject(new QuorateError("NO_REPLICA", "not-applied", `no address of node ${node} is known`));
   };
 }

@@ -1,7 +1,8 @@
+import type { CatalogGroup } from "@quorate/catalog";
 import type { Done, Host, Replica, ReplicaOptions } from "@quorate/log";
 import type { Clock, QuorateError } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
-import { MAJORITY } from "@quorate/paxos";
+import { MAJORITY, type Members } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { delay } from "../timers.ts";
 import { electionPriorities } from "./election-priorities.ts";
@@ -117,13 +118,7 @@ export class GroupReplicas {
     const options = {
       group,
       machine: machines.composeKeyedGroup(group, knownGroups),
-      members: {
-        voters: record.firstMembers.map((member) => ({ ...member, zone: 0 })),
-        nonVoters: [],
-        quorum: MAJORITY,
-        // A group with leases is never idle, because the leader must renew its lease all the time.
-        leaseMs: 0,
-      },
+      members: firstMembersOf(record),
       upgradesAutomatically,
       priority: this.#priorities[group - FIRST_KEYED_GROUP]!,
       leavesWhenRemoved: true,
@@ -225,5 +220,17 @@ function withConfirmedRefusals(replica: ServedReplica): ServedReplica {
     },
     watch: (minRevision, machine, request, wake, done) =>
       confirm((end) => replica.watch(minRevision, machine, request, wake, end), done),
+  };
+}
+
+function firstMembersOf({ firstMembers, standby, timeline }: CatalogGroup): Members {
+  return {
+    voters: firstMembers.map((member) => ({ ...member, zone: 0 })),
+    nonVoters: standby?.replicas.map((member) => ({ ...member, zone: 0, isStandby: true })) ?? [],
+    quorum: MAJORITY,
+    // A group with leases is never idle, because the leader must renew its lease all the time.
+    leaseMs: 0,
+    ...(standby === undefined ? {} : { standby: { mode: standby.mode, arbiter: standby.arbiter } }),
+    ...(timeline === undefined ? {} : { timeline }),
   };
 }

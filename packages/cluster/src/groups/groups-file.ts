@@ -1,4 +1,4 @@
-import type { NodeDisk } from "@quorate/catalog";
+import type { CatalogGroup, NodeDisk } from "@quorate/catalog";
 import { type Disk, readWholeFile, replaceFile } from "@quorate/log";
 import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
 import { groupMapField, type RangeHint } from "@quorate/ranges";
@@ -9,7 +9,7 @@ import { initialCountOf, type KnownGroups } from "./known-groups.ts";
 export const GROUPS_FILE = "groups.json";
 
 /**
- * Version 2 may have added groups and `meta`. A file without them is written as version 1, so that a node
+ * Version 2 may have added groups, `meta` and `details`. A file without them is written as version 1, so that a node
  * can return to an older release.
  */
 const FORMAT_VERSIONS = [1, 2];
@@ -90,13 +90,19 @@ function groupsOfDisk(bytes: Uint8Array, incarnation: number): SavedGroups | nul
  * checksum is needed because a group that starts with wrong members could lose acknowledged data.
  */
 function encodeGroups({ incarnation, map, groups, meta, machines }: SavedGroups): string {
+  const details = groups.map(({ standby, timeline }) => ({
+    ...(standby === undefined ? {} : { standby }),
+    ...(timeline === undefined ? {} : { timeline }),
+  }));
+  const hasDetails = details.some((each) => Object.keys(each).length > 0);
   const saved = {
-    version: meta === undefined && groups.length === initialCountOf(map) ? 1 : 2,
+    version: meta === undefined && !hasDetails && groups.length === initialCountOf(map) ? 1 : 2,
     incarnation,
     map: groupMapField.encode(map),
     groups: groups.map(({ firstMembers }) => firstMembers.map((member) => [member.node, member.incarnation])),
     machines,
     ...(meta === undefined ? {} : { meta }),
+    ...(hasDetails ? { details } : {}),
   };
   return `${JSON.stringify({ checksum: checksumOf(saved), saved })}\n`;
 }
@@ -109,7 +115,8 @@ function decodeGroups(text: string): SavedGroups | null {
   return {
     incarnation,
     map: groupMapField.decode(map),
-    groups: groups.map((members) => ({
+    groups: groups.map((members, index) => ({
+      ...saved.details?.[index],
       firstMembers: members.map(([node, memberIncarnation]): NodeDisk => ({ node, incarnation: memberIncarnation })),
     })),
     machines,
@@ -123,6 +130,7 @@ interface EncodedGroups {
   readonly incarnation: number;
   readonly map: unknown;
   readonly meta?: readonly RangeHint[];
+  readonly details?: readonly Omit<CatalogGroup, "firstMembers">[];
   readonly groups: readonly (readonly (readonly [node: number, incarnation: number])[])[];
   readonly machines: readonly string[];
 }

@@ -320,10 +320,12 @@ export class KeyedGroups {
     const host = this.#host!;
     const { node } = this.#context;
     const storedGroups = new Map(host.storedGroups().map(({ group, hasLeft }) => [group, hasLeft]));
-    for (const [index, { firstMembers }] of knownGroups.groups.entries()) {
+    for (const [index, { firstMembers, standby }] of knownGroups.groups.entries()) {
       if (index < this.#openedCount) continue;
       const group = FIRST_KEYED_GROUP + index;
-      const isFirstMember = firstMembers.some((member) => member.node === node && member.incarnation === incarnation);
+      const isFirstMember = [...firstMembers, ...(standby?.replicas ?? [])].some(
+        (member) => member.node === node && member.incarnation === incarnation,
+      );
       const hasLeft = storedGroups.get(group) ?? !isFirstMember;
       if (!hasLeft) this.#replicas.open(host, group, knownGroups);
     }

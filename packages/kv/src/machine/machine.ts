@@ -181,6 +181,12 @@ export class KvMachine implements StateMachine<KvShape> {
     this.#deleteAll(this.#store.listSessionKeys(session), "session-ended", at);
   }
 
+  /** Clients may have seen changes that no longer exist, so no older watch may continue. */
+  entriesLost({ revision }: At): void {
+    this.#history.restoreBounds(revision, revision);
+    this.#watches.endAll();
+  }
+
   query(query: Query): Answer {
     switch (query.kind) {
       case "get":

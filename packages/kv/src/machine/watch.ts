@@ -65,6 +65,12 @@ export class Watches {
     for (const watcher of this.#rangeWatchers) watcher.reportProgress();
   }
 
+  /** Ends all watches with `compacted`. The history must be compacted up to its last revision. */
+  endAll(): void {
+    for (const watchers of [...this.#byKey.values(), this.#rangeWatchers])
+      for (const watcher of watchers) watcher.end();
+  }
+
   #remove(watcher: KvWatcher): void {
     this.#rangeWatchers.delete(watcher);
     const watching = this.#byKey.get(watcher.key);
@@ -121,6 +127,11 @@ class KvWatcher implements Watcher<Event> {
 
   reportProgress(): void {
     this.#mustReportProgress = true;
+    this.#wakeOnce();
+  }
+
+  end(): void {
+    this.#pendingFrom = this.#history.compactedTo;
     this.#wakeOnce();
   }
 

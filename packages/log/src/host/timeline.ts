@@ -8,6 +8,8 @@ export interface Timeline extends TimelineName {
   /** How the groups begin in this timeline; null while it is not open, and on nodes that joined later. */
   readonly takeover: {
     readonly start: TimelineStart;
+    /** The voters of each group that began before this timeline, but that no participant knew. */
+    readonly participants: readonly FormedMember[];
     /** See `Takeover`. */
     readonly groups: readonly {
       readonly group: number;
@@ -25,9 +27,8 @@ export const FIRST_TIMELINE: Timeline = { number: 0, id: 0, isOpen: true, takeov
 /** What a replica has, for the verdict on a failover. */
 export interface ReplicaHoldings extends Omit<KnownMembers, "isDurable"> {
   readonly group: number;
-  /** The last revision that the replica has applied, and the timeline of that state. */
+  /** The last revision that the replica has applied. */
   readonly revision: number;
-  readonly timeline: number;
   /** Whether all this is on disk, and can change only by a message of a peer. */
   readonly isSettled: boolean;
 }
@@ -56,9 +57,9 @@ export function obey(engine: Engine, group: number, { number, isOpen, takeover }
   if (!isOpen) return engine.pause();
   const plan = takeover?.groups.find((each) => each.group === group);
   engine.takeOver({
-    // If the failover did not know this group, all of its members are of the new timeline.
-    timeline: plan === undefined ? 0 : number,
-    voters: plan?.voters.map(({ node, incarnation }) => ({ node, incarnation, zone: 0 })) ?? [],
+    // A node that joined later is no voter in any membership of an older timeline.
+    timeline: takeover === null ? 0 : number,
+    voters: (plan?.voters ?? takeover?.participants ?? []).map((disk) => ({ ...disk, zone: 0 })),
     isComplete: plan?.isComplete ?? true,
     firstBatch: takeover === null ? new Uint8Array(0) : encodeTimelineBatch(number, takeover.start),
   });

@@ -225,11 +225,11 @@ export class GroupReplica implements Replica {
   }
 
   /** See `ReplicaHoldings`. */
-  get holdings(): Omit<KnownMembers, "isDurable"> & { revision: number; timeline: number; isSettled: boolean } {
+  get holdings(): Omit<KnownMembers, "isDurable"> & { revision: number; isSettled: boolean } {
     const { isDurable, ...members } = this.#engine.knownMembers;
-    const { revision, timeline = 0 } = this.#parts.applier.composite;
+    const { revision } = this.#parts.applier.composite;
     const isSettled = isDurable && this.#steeringCount === 0 && !this.isInstalling && !this.#engine.hasOutput;
-    return { ...members, revision, timeline, isSettled };
+    return { ...members, revision, isSettled };
   }
 
   /** Whether the state differs from that of the peers, so that they must not get a snapshot of it. */

@@ -293,6 +293,8 @@ function encodeServerItem(frame: ServerFrame): Item {
       return [ServerTag.pong, frame.id];
     case "endpoints":
       return [ServerTag.endpoints, encodeEndpoints(frame.endpoints)];
+    case "timeline":
+      return [ServerTag.timeline, NO_REQUEST_ID, frame.clusterId, frame.number];
     case "leaders":
       return [ServerTag.leaders, NO_REQUEST_ID, frame.leaders.map(({ group, node }) => [group, node])];
   }
@@ -362,6 +364,10 @@ function decodeServerItem(item: Item): ServerFrame | null {
     case ServerTag.endpoints:
       checkItemSize(item, 2);
       return { kind: "endpoints", endpoints: decodeEndpoints(item[1]) };
+    case ServerTag.timeline:
+      checkItemSize(item, 4);
+      expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
+      return { kind: "timeline", clusterId: readNatural(item[2]), number: readNatural(item[3]) };
     case ServerTag.leaders:
       checkItemSize(item, 3);
       expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);

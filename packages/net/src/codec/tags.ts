@@ -73,6 +73,7 @@ export const ServerTag = {
   snapshot: 7,
   endpoints: 8,
   leaders: 9,
+  timeline: 10,
 } as const;
 
 /**

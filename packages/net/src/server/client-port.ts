@@ -1,4 +1,4 @@
-import type { MemberChange, StatusFields } from "@quorate/client";
+import type { MemberChange, StatusFields, ServedTimeline } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
 import { type Clock, QuorateError } from "@quorate/machine";
 import { AddressCounts } from "../address-counts.ts";
@@ -42,6 +42,8 @@ export interface ClientPortOptions {
    * learn of changes within a second. By default, only the leader of group 1 is known.
    */
   readonly leaders?: () => ReadonlyMap<number, number>;
+  /** Returns the timeline in which this node serves. By default, clients are told none. */
+  readonly timeline?: () => ServedTimeline | null;
   /**
    * Carries requests to the leader, for clients that let this node pass them on. By default, this
    * node passes nothing on: while it does not lead, it refuses requests that only the leader can
@@ -131,7 +133,11 @@ class WebSocketClientPort implements ClientPort {
     this.#counters = createCounters(options.clock);
     this.#limits = { ...NET_LIMITS, ...options.limits };
     const counters = this.#counters;
-    this.#leaders = new GroupLeaders(options.leaders ?? ((): Leaders => leaderOfMainGroup(replica(1))), clock);
+    this.#leaders = new GroupLeaders(
+      options.leaders ?? ((): Leaders => leaderOfMainGroup(replica(1))),
+      clock,
+      options.timeline,
+    );
     this.#leaderCheck = new LeaderCheck(
       (group) => replica(group) ?? this.#absentReplicas.get(group) ?? null,
       this.#leaders,

@@ -1,3 +1,4 @@
+import type { ServedTimeline } from "@quorate/client";
 import type { Clock } from "@quorate/machine";
 import { encodeServerFrames } from "../codec/index.ts";
 
@@ -16,6 +17,8 @@ export class GroupLeaders {
   readonly #read: () => ReadonlyMap<number, number>;
   readonly #clock: Clock;
   #leaders: ReadonlyMap<number, number> = new Map();
+  readonly #readTimeline: () => ServedTimeline | null;
+  #timeline: ServedTimeline | null = null;
   #readMs = -Infinity;
   #readOftenUntilMs = -Infinity;
   #cancelReading: (() => void) | null = null;
@@ -25,14 +28,19 @@ export class GroupLeaders {
   version = 0;
 
   /** @param read - returns the leader of each group, by group. */
-  constructor(read: () => ReadonlyMap<number, number>, clock: Clock) {
+  constructor(
+    read: () => ReadonlyMap<number, number>,
+    clock: Clock,
+    readTimeline: () => ServedTimeline | null = () => null,
+  ) {
     this.#read = read;
+    this.#readTimeline = readTimeline;
     this.#clock = clock;
   }
 
-  /** The `leaders` frame for clients. It is encoded once for all of them. */
+  /** The `leaders` frame for clients, after the `timeline` frame if there is one. It is encoded once for all of them. */
   get message(): Uint8Array {
-    return (this.#message ??= encodeLeaders(this.#leaders));
+    return (this.#message ??= encodeLeaders(this.#leaders, this.#timeline));
   }
 
   /** Returns the leader of `group` when the leaders were last read; 0 if none was known. */
@@ -67,7 +75,9 @@ export class GroupLeaders {
     const changed = [...new Set([...last.keys(), ...leaders.keys()])].filter(
       (group) => last.get(group) !== leaders.get(group),
     );
-    if (changed.length === 0) return;
+    const timeline = this.#readTimeline();
+    if (changed.length === 0 && timeline?.number === this.#timeline?.number) return;
+    this.#timeline = timeline;
     this.#leaders = leaders;
     this.#message = null;
     this.version += 1;
@@ -89,6 +99,9 @@ export class GroupLeaders {
   }
 }
 
-function encodeLeaders(leaders: ReadonlyMap<number, number>): Uint8Array {
-  return encodeServerFrames([{ kind: "leaders", leaders: [...leaders].map(([group, node]) => ({ group, node })) }]);
+function encodeLeaders(leaders: ReadonlyMap<number, number>, timeline: ServedTimeline | null): Uint8Array {
+  return encodeServerFrames([
+    ...(timeline === null ? [] : [{ kind: "timeline", ...timeline } as const]),
+    { kind: "leaders", leaders: [...leaders].map(([group, node]) => ({ group, node })) },
+  ]);
 }

@@ -17,7 +17,8 @@ import { PreparePhase } from "../election/prepare-phase.ts";
 import { PrepareRequests } from "../election/prepare-requests.ts";
 import { QuorumDeadline } from "./quorum-deadline.ts";
 import { type StandbyProgress, StandbyWait, type SyncMark } from "../standby/standby-wait.ts";
-import { firstMembers, followsLostEntry, type Takeover } from "../standby/takeover.ts";
+import { followsLostEntry } from "../standby/lost-entries.ts";
+import { firstMembers, type Takeover } from "../standby/takeover.ts";
 
 /**
  * One ballot of this node, from `prepare` until the node resigns. First, the node again proposes

@@ -145,7 +145,9 @@ export class StandbyWait {
       this.restartTimers();
     }
     if (!this.isRequired) return;
-    if (!isResting && nowMs - Math.min(this.heardMs, this.votedMs) >= SILENT_MS_MAX) {
+    // The silence of the nodes also counts for a new leader, or each hand-over would pause the group again.
+    const nodesHeardMs = Math.max(this.answeredMs, this.reached((peer) => peer.silentSinceMs, Infinity));
+    if (!isResting && nowMs - Math.min(this.heardMs, this.votedMs, nodesHeardMs) >= SILENT_MS_MAX) {
       if (this.waitingSinceMs === Infinity) this.request(false);
       this.waitingSinceMs = Math.min(this.waitingSinceMs, nowMs);
       return;

@@ -195,6 +195,9 @@ export class PlacementController {
     for (const sent of steps) this.#lastSteps.set(sent.step.group, sent);
     await Promise.all(steps.map((sent, index) => this.#sendAfter(index * STEP_INTERVAL_MS, sent, requests)));
     const begun = new Set(steps.filter(({ refusal }) => refusal === "").map(({ step }) => step.group));
+    const changesStandby = ({ step, refusal }: SentStep): boolean =>
+      refusal === "" && step.kind === "change" && step.target.standby !== undefined;
+    if (steps.some(changesStandby)) this.#urgentUntilMs = clock.nowMs() + this.#roundMs;
     if (begun.size > 0 && groupsOf(view).some((group) => begun.has(group.group) && lacksVoters(group)))
       this.#urgentUntilMs = clock.nowMs() + this.#roundMs;
     // The catalog lists only the keyed groups, so add the main group.

@@ -14,6 +14,7 @@ const EMPTY: Uint8Array = new Uint8Array(0);
  * - `placement`: returns the status of the node's controller (`placementStatusCodec`).
  * - `forward`: sends a request to another node, and returns its answer (`forwardedRequestCodec`). So
  *   a controller can reach a node although their link is broken.
+ * - `standby`: returns what the node knows about the standby site (`standbyReportCodec`).
  * - `round-trips`: lets the node measure its links to others (`roundTripCodecs`), by requests of the
  *   topic `echo`, whose answer is empty.
  */
@@ -24,6 +25,7 @@ export const TOPICS = {
   forward: "forward",
   roundTrips: "round-trips",
   echo: "echo",
+  standby: "standby",
 } as const;
 
 /** The client of the catalog. A `MachineClient` of `catalogMachine` implements it. */
@@ -43,7 +45,7 @@ export type AskNode = (node: number, topic: string, content: Uint8Array) => Prom
  * or if this release cannot decode its report, the report in the view is null.
  */
 export async function readView(
-  { nodes, sites }: Pick<CatalogState, "nodes" | "sites">,
+  { nodes, sites, standby, timeline }: Pick<CatalogState, "nodes" | "sites" | "standby" | "timeline">,
   ask: AskNode,
   repairAfterMs?: number,
 ): Promise<View> {
@@ -55,6 +57,8 @@ export async function readView(
     replicas: sites?.replicas ?? REPLICAS,
     nodes: await Promise.all(nodes.map(readNode)),
     ...(sites === undefined ? {} : { sites }),
+    ...(standby === undefined ? {} : { standby }),
+    ...(timeline === undefined ? {} : { timeline }),
     ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
   };
 }

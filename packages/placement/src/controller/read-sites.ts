@@ -3,12 +3,39 @@ import { roundTripCodecs } from "../messages/round-trips.ts";
 import { Links } from "../sites/links.ts";
 import { type SiteStatus, siteStatusOf } from "../sites/site-status.ts";
 import { type AskNode, readView, TOPICS } from "./read-cluster.ts";
+import { type StandbyReport, standbyReportCodec } from "../messages/standby-report.ts";
+import { type StandbyStatus, standbyStatusOf } from "../standby/standby-status.ts";
 
 /** Asks all nodes for their reports and round trips. */
 export async function readSiteStatus(catalog: CatalogState, ask: AskNode): Promise<SiteStatus> {
   const present = catalog.nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
-  const [view, links] = await Promise.all([readView(catalog, ask), readLinks(present, ask)]);
-  return siteStatusOf(view, catalog.groups.length + 1, links);
+  const [view, links, standby] = await Promise.all([
+    readView(catalog, ask),
+    readLinks(present, ask),
+    readStandbyStatus(catalog, ask),
+  ]);
+  return { ...siteStatusOf(view, catalog.groups.length + 1, links), ...(standby === null ? {} : { standby }) };
+}
+
+/** Returns null if the cluster has no standby site. */
+export async function readStandbyStatus(catalog: CatalogState, ask: AskNode): Promise<StandbyStatus | null> {
+  if (catalog.standby === undefined) return null;
+  const present = catalog.nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
+  const [view, reports] = await Promise.all([readView(catalog, ask), readStandbyReports(present, ask)]);
+  return standbyStatusOf(view, catalog.standby, catalog.groups.length + 1, reports);
+}
+
+/** Returns the reports of those of `nodes` that answer. */
+export async function readStandbyReports(
+  nodes: readonly number[],
+  ask: AskNode,
+): Promise<ReadonlyMap<number, StandbyReport>> {
+  const answers = await Promise.allSettled(
+    nodes.map(
+      async (node) => [node, standbyReportCodec.decode(await ask(node, TOPICS.standby, new Uint8Array(0)))] as const,
+    ),
+  );
+  return new Map(answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : [])));
 }
 
 /** Lets each of these nodes measure its round trips to the others. */

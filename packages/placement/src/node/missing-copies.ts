@@ -10,7 +10,7 @@ export function findGroupsLackingVoters(
   keyed: readonly ReplicaState[],
 ): readonly ReplicaState[] {
   if (main === undefined) return [];
-  const { voters, nonVoters } = main.membership.members;
-  const wanted = countWantedVoters(voters.length + nonVoters.length);
+  const { voters, nonVoters, standby } = main.membership.members;
+  const wanted = countWantedVoters(voters.length + (standby === undefined ? nonVoters.length : 0));
   return keyed.filter(({ role, membership }) => role === "leader" && membership.members.voters.length < wanted);
 }

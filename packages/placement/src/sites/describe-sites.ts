@@ -1,6 +1,7 @@
 import { explainMissingSites } from "@quorate/catalog";
 import { MAIN_GROUP } from "../groups.ts";
 import type { SiteStatus, Survival } from "./site-status.ts";
+import { describeStandby } from "../standby/standby-status.ts";
 
 /** Says what the loss of a site would do, such as "the main group stops". */
 export function describeLoss({ stopped, spareNodes }: Survival, groups: number): string {
@@ -10,6 +11,7 @@ export function describeLoss({ stopped, spareNodes }: Survival, groups: number):
 
 /** Returns sentences that say which failures the cluster survives now, and how to survive more. */
 export function describeSurvival(status: SiteStatus): readonly string[] {
+  if (status.standby !== undefined) return describeStandby(status.standby);
   const { now, groups, withoutSite } = status;
   const missing = explainMissingSites(withoutSite.map((node) => ({ node })));
   const advice = missing === "" ? adviseOn(status) : `It is not known what fails together: ${missing}.`;

@@ -4,6 +4,7 @@ import { Nodes } from "../nodes.ts";
 import type { View } from "../view.ts";
 import type { Links } from "./links.ts";
 import { countSpareVoters } from "./spare-voters.ts";
+import type { StandbyStatus } from "../standby/standby-status.ts";
 
 /** How the cluster fares, now or after a failure. */
 export interface Survival {
@@ -47,6 +48,8 @@ export interface SiteStatus {
   readonly now: Survival;
   /** Whether all groups keep a quorum, whichever site is lost. */
   readonly survivesAnySite: boolean;
+  /** Present if the cluster has a standby site. The other fields describe the cluster without a failover. */
+  readonly standby?: StandbyStatus;
 }
 
 /** @param groupCount - the number of groups, including the main group. A group without reports has stopped. */

@@ -77,6 +77,12 @@ function fromReplica(read: (state: ReturnType<Replica["state"]>) => number): Met
   return ({ replica }) => (replica === null ? [] : singleSample(read(replica.state())));
 }
 
+/** Returns a function that reads a value from the standby replicas of the groups that this node leads. */
+function fromStandby(read: (groups: readonly NonNullable<ReplicaState["standby"]>[]) => number): Metric["read"] {
+  return ({ replica, keyedReplicas }) =>
+    singleSample(read([replica?.state(), ...keyedReplicas].flatMap((state) => state?.standby ?? [])));
+}
+
 /** All metrics of a node. `docs/monitoring.md` lists them. */
 export const METRICS: readonly Metric[] = [
   {
@@ -321,6 +327,24 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "Groups of keyed state machines that have a replica on this node.",
     read: ({ groups }) => singleSample(groups.open),
+  },
+  {
+    name: "quorate_standby_lag_seconds",
+    type: "gauge",
+    help: "Age of the oldest write that the standby site lacks, in the groups that this node leads.",
+    read: fromStandby((groups) => Math.max(0, ...groups.map(({ lagMs }) => lagMs)) / 1_000),
+  },
+  {
+    name: "quorate_standby_lag_entries",
+    type: "gauge",
+    help: "Log entries that the standby site lacks, in the groups that this node leads.",
+    read: fromStandby((groups) => groups.reduce((sum, { lagSlots }) => sum + lagSlots, 0)),
+  },
+  {
+    name: "quorate_standby_groups_out_of_sync",
+    type: "gauge",
+    help: "Groups that this node leads whose synchronous standby is silent or has not caught up.",
+    read: fromStandby((groups) => groups.filter(({ state }) => state !== "in-sync" && state !== "asynchronous").length),
   },
   {
     name: "quorate_groups_led",

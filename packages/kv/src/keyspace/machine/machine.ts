@@ -116,6 +116,10 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#keepCursorsFresh();
   }
 
+  entriesLost(at: At): void {
+    this.#kv.entriesLost(at);
+  }
+
   dueMsFor(command: TransactionOperation): number {
     return this.#kv.dueMsFor(command);
   }

@@ -1,0 +1,158 @@
+import { type Check, checkBoolean, checkInt, checkList, checkOneOf, checkText, nameNodes } from "@quorate/machine";
+import type { CatalogNode, CatalogState, NodeDisk } from "./catalog-state.ts";
+import type { CatalogExtension } from "./extension.ts";
+import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from "./sites.ts";
+
+/** Default of `StandbySettings.failoverAfterMs`. */
+export const FAILOVER_AFTER_MS = 10_000;
+/** A shorter silence is an ordinary election, or a fall-back that has not been stored yet. */
+const FAILOVER_AFTER_MS_MIN = 3_000;
+
+/** A cluster whose voters are all in one site, and whose second site can take over (docs/standby.md). */
+export interface StandbySettings {
+  readonly primary: string;
+  readonly standby: string;
+  readonly mode: "protection" | "availability" | "performance";
+  /** The addresses of another cluster, separated by commas; empty if there is no arbiter. */
+  readonly arbiter: string;
+  /** After how long a silence of the primary the standby takes over by itself; 0 for never. */
+  readonly failoverAfterMs: number;
+}
+
+/** The last failover that the catalog knows of. */
+export interface CatalogTimeline {
+  readonly number: number;
+  readonly id: number;
+  /** Whether acknowledged writes may have been lost. */
+  readonly isLossy: boolean;
+}
+
+export type StandbyCommand =
+  /** Changes the settings in `change`, and keeps the others. */
+  | { readonly kind: "set-standby"; readonly change: Partial<StandbySettings> }
+  /** The cluster spreads its voters over all sites again. */
+  | { readonly kind: "remove-standby" }
+  | { readonly kind: "switch-over"; readonly to: string }
+  /** Records a failover that has happened. All disks but those of the participants are removed. */
+  | {
+      readonly kind: "fail-over";
+      readonly to: string;
+      readonly timeline: CatalogTimeline;
+      readonly participants: readonly NodeDisk[];
+    };
+
+export interface StandbyResult {
+  readonly kind: "standby";
+  /** The settings after the command; null if there is no standby. */
+  readonly settings: StandbySettings | null;
+  /** Why nothing has changed, for people; empty if the change was made. */
+  readonly refusal: string;
+}
+
+const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
+
+const SETTING_CHECKS: { readonly [K in keyof StandbySettings]: Check<StandbySettings[K]> } = {
+  primary: checkSiteName,
+  standby: checkSiteName,
+  mode: checkOneOf("protection", "availability", "performance"),
+  arbiter: (value) => {
+    const addresses = checkText(1_000)(value);
+    if (!/^[!-~]*$/u.test(addresses)) throw new TypeError("expected addresses in ASCII, without spaces");
+    return addresses;
+  },
+  failoverAfterMs: natural,
+};
+
+export const standbyCommands: CatalogExtension<StandbyCommand, StandbyResult> = {
+  kinds: ["set-standby", "remove-standby", "switch-over", "fail-over"],
+  check: checkCommand,
+  apply: (state, command) => {
+    const next = applyCommand(state, command);
+    const [after, refusal] = typeof next === "string" ? [state, next] : [next, ""];
+    return [after, { kind: "standby", settings: after.standby ?? null, refusal }];
+  },
+};
+
+function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null) throw new TypeError("expected an object");
+  return value as Readonly<Record<string, unknown>>;
+}
+
+function checkCommand({ kind, change, to, timeline, participants }: Readonly<Record<string, unknown>>): StandbyCommand {
+  if (kind === "remove-standby") return { kind };
+  if (kind === "switch-over") return { kind, to: checkSiteName(to) };
+  if (kind === "set-standby") {
+    const given = Object.entries(SETTING_CHECKS).filter(([name]) => fieldsOf(change)[name] !== undefined);
+    return { kind, change: Object.fromEntries(given.map(([name, check]) => [name, check(fieldsOf(change)[name])])) };
+  }
+  const { number, id, isLossy } = fieldsOf(timeline);
+  const checkDisk = (disk: unknown): NodeDisk => ({
+    node: natural(fieldsOf(disk)["node"]),
+    incarnation: natural(fieldsOf(disk)["incarnation"]),
+  });
+  return {
+    kind: "fail-over",
+    to: checkSiteName(to),
+    timeline: { number: natural(number), id: natural(id), isLossy: checkBoolean(isLossy) },
+    participants: checkList(checkDisk, 1_023)(participants),
+  };
+}
+
+/** Returns the next state, or why the command is refused. */
+function applyCommand(state: CatalogState, command: StandbyCommand): CatalogState | string {
+  const { standby: settings, ...withoutStandby } = state;
+  switch (command.kind) {
+    case "set-standby":
+      return setStandby(state, command.change);
+    case "remove-standby":
+      return withoutStandby;
+    case "switch-over":
+      if (settings === undefined) return "the cluster has no standby site";
+      if (command.to !== settings.primary && command.to !== settings.standby)
+        return `site ${command.to} is neither the primary, ${settings.primary}, nor the standby, ${settings.standby}`;
+      if (!nodesBySite(stayingNodes(state)).has(command.to)) return `no node is in site ${command.to}`;
+      return { ...state, standby: withPrimary(settings, command.to) };
+    case "fail-over": {
+      const { to, timeline, participants } = command;
+      if (timeline.number === state.timeline?.number && timeline.id === state.timeline.id) return state;
+      const takesPart = ({ node, incarnation }: NodeDisk): boolean =>
+        participants.some((each) => each.node === node && each.incarnation === incarnation);
+      const nodes = state.nodes.map((node): CatalogNode => (takesPart(node) ? node : { ...node, state: "removed" }));
+      return { ...state, nodes, timeline, ...(settings === undefined ? {} : { standby: withPrimary(settings, to) }) };
+    }
+  }
+}
+
+function withPrimary(settings: StandbySettings, primary: string): StandbySettings {
+  return primary === settings.primary ? settings : { ...settings, primary, standby: settings.primary };
+}
+
+function stayingNodes({ nodes }: CatalogState): readonly CatalogNode[] {
+  return nodes.filter(({ state }) => state === "up" || state === "drained");
+}
+
+function setStandby(state: CatalogState, change: Partial<StandbySettings>): CatalogState | string {
+  const before = state.standby;
+  const { primary, standby, mode, arbiter = "", failoverAfterMs = FAILOVER_AFTER_MS } = { ...before, ...change };
+  if (primary === undefined || standby === undefined || mode === undefined)
+    return "the first setting of a standby must name the primary site, the standby site and the mode";
+  const nodes = stayingNodes(state);
+  const sites = nodesBySite(nodes);
+  if (before !== undefined && primary !== before.primary && sites.has(before.primary))
+    return `site ${before.primary} is the primary. To change that, run: quorate site switchover ${before.standby}`;
+  if (primary === standby) return `site ${primary} cannot be its own standby`;
+  const withoutSite = explainMissingSites(nodes);
+  if (withoutSite !== "") return withoutSite;
+  // After a failover, the standby site has no nodes.
+  const empty = [primary, ...(standby === before?.standby ? [] : [standby])].find((site) => !sites.has(site));
+  if (empty !== undefined) return `no node is in site ${empty}. The sites are ${[...sites.keys()].join(", ")}`;
+  const others = nodes.filter(({ site }) => site !== primary && site !== standby).map(({ node }) => node);
+  if (others.length > 0)
+    return `${nameNodes(others)} would be in neither site. A cluster over three sites needs no standby`;
+  if (failoverAfterMs > 0 && failoverAfterMs < FAILOVER_AFTER_MS_MIN)
+    return `a failover after less than ${FAILOVER_AFTER_MS_MIN / 1_000} s would follow ordinary elections`;
+  if ((change.failoverAfterMs ?? 0) > 0 && (arbiter === "" || mode === "performance"))
+    return "an automatic failover needs an arbiter, and the mode protection or availability";
+  const next = { ...state, standby: { primary, standby, mode, arbiter, failoverAfterMs } };
+  return explainConflict(next) || next;
+}

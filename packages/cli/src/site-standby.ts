@@ -1,0 +1,147 @@
+import { type Command, Option } from "commander";
+
+import { FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
+import { type FailoverResult, StandbyOperator } from "@quorate/cluster";
+import { createNodeClock } from "@quorate/log/node/clock";
+import { nameNodes, QuorateError } from "@quorate/machine";
+import { STANDBY_MODES } from "@quorate/paxos";
+import { describeStandby, type StandbyStatus } from "@quorate/placement";
+import type { Quorate } from "@quorate/sdk";
+import { type CommonOptions, parseDurationMs, parseEndpoints, withCluster } from "./options.ts";
+import { print, printJson, printTable } from "./output.ts";
+import { parseSite } from "./site-options.ts";
+import { showDuration } from "./units.ts";
+
+/** Default of `--timeout` for commands that wait for all groups. The controller looks at the catalog every 5 s. */
+const TIMEOUT_MS = 60_000;
+
+/** The options of `site set` for a standby site. Commander sets `false` for `--no-…`. */
+export interface StandbyOptions extends Partial<Pick<StandbySettings, "primary" | "mode">> {
+  readonly standby?: string | false;
+  readonly arbiter?: string | false;
+  readonly failoverAfter?: number;
+}
+
+interface FailoverOptions extends CommonOptions {
+  readonly acceptLoss: boolean;
+  readonly force: boolean;
+  readonly dryRun: boolean;
+  readonly lockPause?: number;
+}
+
+export function operatorOf(
+  quorate: Quorate,
+  { timeout = TIMEOUT_MS }: Pick<CommonOptions, "timeout">,
+): StandbyOperator {
+  return new StandbyOperator(quorate, createNodeClock(), timeout);
+}
+
+/** Adds the options of {@link StandbyOptions}. */
+export function withStandbyOptions(command: Command): Command {
+  const conflicts = ["primary", "mode", "arbiter", "failoverAfter"];
+  return command
+    .option("--primary <site>", "the site with all voters, if there is a standby", parseSite)
+    .option("--standby <site>", "the site that has a copy of all data, and can take over", parseSite)
+    .addOption(new Option("--no-standby", "make the cluster an ordinary one again").conflicts(conflicts))
+    .addOption(new Option("--mode <mode>", "whether writes wait for the standby").choices(STANDBY_MODES))
+    .option("--arbiter <endpoints>", "another cluster, at a third place, that allows an automatic failover", (text) =>
+      parseEndpoints(text).join(","),
+    )
+    .option("--no-arbiter", "use no arbiter any more")
+    .option(
+      "--failover-after <duration>",
+      `the standby takes over after this silence of the primary, or 'never' (default: ${FAILOVER_AFTER_MS / 1_000}s)`,
+      (text) => (text === "never" ? 0 : Math.max(1, Math.round(parseDurationMs(text)))),
+    );
+}
+
+/** Returns the settings that the options change; null if they remove the standby. */
+export function standbyChangeOf({
+  primary,
+  standby,
+  mode,
+  arbiter,
+  failoverAfter,
+}: StandbyOptions): Partial<StandbySettings> | null {
+  if (standby === false) return null;
+  const all = { primary, standby, mode, arbiter: arbiter === false ? "" : arbiter, failoverAfterMs: failoverAfter };
+  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+}
+
+/** Makes `command` the command `quorate site switchover`. */
+export function addSiteSwitchover(command: Command): void {
+  command
+    .description("swap the roles of the primary site and its standby; this loses nothing")
+    .argument("<site>", "the new primary", parseSite)
+    .action(async (site: string, options: CommonOptions) => {
+      printStatus(await withCluster(options, (quorate) => operatorOf(quorate, options).switchOver(site)), options);
+    });
+}
+
+/** Makes `command` the command `quorate site fall-back`. */
+export function addSiteFallBack(command: Command): void {
+  command
+    .description("in mode protection: let the primary continue until its silent standby is back")
+    .option(
+      "--force",
+      "without an arbiter that answers: confirm that the standby has not taken over, and will not",
+      false,
+    )
+    .action(async (options: CommonOptions & { readonly force: boolean }) => {
+      printStatus(
+        await withCluster(options, (quorate) => operatorOf(quorate, options).fallBack(options.force)),
+        options,
+      );
+    });
+}
+
+/** Makes `command` the command `quorate site failover`. */
+export function addSiteFailover(command: Command): void {
+  command
+    .description("let the standby site take over from a primary that is gone")
+    .argument("<site>", "the new primary", parseSite)
+    .option("--dry-run", "only show which writes may be lost", false)
+    .option("--accept-loss", "continue although acknowledged writes may be lost", false)
+    .option("--force", "continue although the primary leads, or no arbiter confirms that it has not fallen back", false)
+    .option(
+      "--lock-pause <duration>",
+      "after a loss, grant no locks for this time (default: the longest lifetime of a session)",
+      (text) => (text === "0" ? 0 : Math.round(parseDurationMs(text))),
+    )
+    .action(async (site: string, options: FailoverOptions) => {
+      const { acceptLoss, force, dryRun, lockPause = null } = options;
+      const request = { acceptsLoss: acceptLoss, isForced: force, isDryRun: dryRun, lockPauseMs: lockPause };
+      const result = await withCluster(options, (quorate) => operatorOf(quorate, options).failOver(site, request));
+      const isRefused = !result.isOpen && !dryRun;
+      if (!options.json) printFailover(site, result);
+      else if (!isRefused) printJson(result);
+      if (!isRefused) return;
+      const message = `no failover to site ${site}, because writes may be lost in ${result.losses.length} of its groups. To accept that, use --accept-loss`;
+      throw new QuorateError("BAD_OPTION", "not-applied", message, {
+        groups: result.losses.map(({ group }) => group).join(", "),
+      });
+    });
+}
+
+function printFailover(site: string, { timeline, participants, isOpen, losses }: FailoverResult): void {
+  if (losses.length > 0) {
+    printTable(
+      ["group", "survives up to revision", "primary last heard", "why it may lose writes"],
+      losses.map(({ group, revision, silentMs, why }) => [
+        group,
+        revision,
+        silentMs === null ? "-" : `${showDuration(silentMs)} ago`,
+        why,
+      ]),
+    );
+  }
+  if (!isOpen) return losses.length === 0 ? print(`A failover to site ${site} would lose nothing.`) : undefined;
+  const outcome = losses.length === 0 ? "Nothing was lost." : "All sessions have ended, and their locks are lost.";
+  print(`Site ${site} is the primary, in timeline ${timeline}, with ${nameNodes(participants)}. ${outcome}`);
+  print("It has no standby now. Start the other nodes with empty folders and --join, and run: quorate node add <id>");
+}
+
+function printStatus(status: StandbyStatus, { json }: CommonOptions): void {
+  if (json) return printJson(status);
+  for (const line of describeStandby(status)) print(line);
+}

@@ -1,0 +1,41 @@
+import type { CatalogState } from "@quorate/catalog";
+import type { Host, Replica } from "@quorate/log";
+import { type Clock, QuorateError } from "@quorate/machine";
+import type { AskNode } from "@quorate/placement";
+import type { Arbiter } from "./arbiter.ts";
+
+/** What the parts in this folder need from their node, once it serves. */
+export interface StandbyContext {
+  readonly node: number;
+  readonly clock: Clock;
+  readonly host: Host;
+  readonly main: Replica;
+  /** Aborted when the node stops. */
+  readonly signal: AbortSignal;
+  /** Returns the open replicas of all groups. */
+  replicas(): readonly Replica[];
+  /** Reads this node's copy of the catalog, which needs no leader. */
+  readCatalog(): Promise<CatalogState>;
+  arbiter(addresses: string): Arbiter;
+  readonly ask: AskNode;
+  /** Writes a sentence to the node's log. */
+  warn(what: string): void;
+}
+
+export function refusal(why: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", why);
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Returns how long ago this process last heard any of `members`; null if it never has. */
+export function silenceOf(
+  { node: self, host }: Pick<StandbyContext, "node" | "host">,
+  members: readonly { readonly node: number }[],
+): number | null {
+  const heard = [...host.status().silences, { node: self, silentMs: 0 }];
+  const silences = heard.filter(({ node }) => members.some((member) => member.node === node));
+  return silences.length === 0 ? null : Math.round(Math.min(...silences.map(({ silentMs }) => silentMs)));
+}

@@ -1,0 +1,220 @@
+import type { CatalogState } from "@quorate/catalog";
+import { isSameTimeline } from "@quorate/log";
+import { nameNodes, QuorateError } from "@quorate/machine";
+import { VOTERS_MAX } from "@quorate/paxos";
+import { MAIN_GROUP } from "@quorate/ranges";
+import { delay } from "../timers.ts";
+import { messageOf, refusal, type StandbyContext } from "./context.ts";
+import { type GroupVerdict, judge } from "./judge.ts";
+import {
+  type ArbiterRecord,
+  type Decision,
+  type FailoverRequest,
+  type FailoverResult,
+  isSameDisk,
+  STANDBY_TOPICS,
+  type Survey,
+  surveyCodec,
+  timelineOf,
+} from "./messages.ts";
+import { canContinue, type Participant } from "./participant.ts";
+
+/** How long a request waits for the reports of the participants. The failover continues afterwards. */
+const OPEN_MS_MAX = 8_000;
+const POLL_MS = 20;
+/** A later clock is wrong, and would use up the revisions. */
+const WALL_MS_MAX = Date.UTC(2100, 0, 1);
+
+/** The nodes of a site, as they have answered. */
+interface SiteSurvey {
+  readonly site: string;
+  readonly catalog: CatalogState;
+  readonly size: number;
+  /** Ascending by node. */
+  readonly surveys: readonly Survey[];
+  /** Why the other nodes have not answered. */
+  readonly failures: readonly string[];
+}
+
+/** A decision, and what it would lose. */
+interface Proposal {
+  readonly decision: Decision;
+  readonly verdicts: readonly GroupVerdict[];
+  /** False if it continues an earlier decision. */
+  readonly isNew: boolean;
+}
+
+/**
+ * Decides on a failover to the site of this node (standby rule 6), and waits until it is open.
+ *
+ * @throws QuorateError `BAD_OPTION` if the failover is refused, which has changed nothing, and `DEADLINE`
+ * if it was decided but is not open yet.
+ */
+export async function failOverHere(
+  context: StandbyContext,
+  participant: Participant,
+  request: FailoverRequest,
+): Promise<FailoverResult> {
+  const site = await surveySite(context, participant);
+  const arbiter = context.main.state().membership.members.standby?.arbiter ?? "";
+  const mayContinue = ({ verdicts }: Proposal): boolean =>
+    !request.isDryRun && (request.acceptsLoss || verdicts.every(({ why }) => why === ""));
+  let proposal: Proposal | undefined;
+  // The dry run comes first, because the change at the arbiter keeps the primary from falling back.
+  const decide = (record: ArbiterRecord | null): ArbiterRecord | null => {
+    proposal = propose(context, site, request, record === null ? "" : arbiter, record);
+    const { decision, isNew } = proposal;
+    return isNew && mayContinue(proposal) ? { timeline: timelineOf(decision), decision, marks: [] } : null;
+  };
+  if (arbiter === "" || !(await isAnswering(context, arbiter, request))) decide(null);
+  else await context.arbiter(arbiter).update(decide);
+  const { decision, verdicts } = proposal!;
+  if (!mayContinue(proposal!)) return resultOf(decision, verdicts, false);
+  for (const endMs = context.clock.nowMs() + OPEN_MS_MAX; ; await delay(context.clock, POLL_MS)) {
+    const final = await participant.collect(decision);
+    const { timeline, detached } = participant;
+    if (typeof final !== "string" && isSameTimeline(timeline, timelineOf(decision))) {
+      const isStopped = final.some(({ why }) => why !== "") && !detached!.decision.acceptsLoss;
+      if (timeline.isOpen || isStopped) return resultOf(decision, final, timeline.isOpen);
+    }
+    if (context.clock.nowMs() < endMs && !context.signal.aborted) continue;
+    const why = typeof final === "string" ? final : participant.problem;
+    throw new QuorateError(
+      "DEADLINE",
+      "unknown",
+      `the failover has begun, but is not open yet: ${why}. Run the command again`,
+    );
+  }
+}
+
+async function isAnswering(context: StandbyContext, arbiter: string, { isForced }: FailoverRequest): Promise<boolean> {
+  try {
+    await context.arbiter(arbiter).read();
+    return true;
+  } catch (error) {
+    if (isForced) return false;
+    throw refusal(
+      `the arbiter ${arbiter} does not answer, so nothing keeps the primary from continuing alone: ${messageOf(error)}. ` +
+        `If the primary is certainly down, use --force --accept-loss`,
+    );
+  }
+}
+
+async function surveySite(context: StandbyContext, participant: Participant): Promise<SiteSurvey> {
+  const catalog = await context.readCatalog();
+  const present = catalog.nodes.filter(({ state }) => state !== "removed").sort((one, other) => one.node - other.node);
+  const site = present.find(({ node }) => node === context.node)?.site;
+  if (site === undefined || (site !== catalog.standby?.standby && site !== catalog.standby?.primary))
+    throw refusal(`node ${context.node} is in no standby site`);
+  const nodes = present.filter((node) => node.site === site);
+  const answers = await Promise.allSettled(
+    nodes.map(async (disk) => {
+      if (disk.node === context.node) return participant.survey();
+      const survey = surveyCodec.decode(await context.ask(disk.node, STANDBY_TOPICS.survey, new Uint8Array(0)));
+      if (!isSameDisk(survey.holdings, disk)) throw refusal(`node ${disk.node} has another disk`);
+      return survey;
+    }),
+  );
+  const surveys = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
+  const failures = answers.flatMap((answer) => (answer.status === "rejected" ? [messageOf(answer.reason)] : []));
+  return { site, catalog, size: nodes.length, surveys, failures };
+}
+
+/** @param record - what `arbiter` has; null if none is used. */
+function propose(
+  context: StandbyContext,
+  siteSurvey: SiteSurvey,
+  request: FailoverRequest,
+  arbiter: string,
+  record: ArbiterRecord | null,
+): Proposal {
+  const { site, catalog, size, surveys, failures } = siteSurvey;
+  const base = surveys
+    .map(({ timeline, pausedFor }) => pausedFor?.base ?? timeline)
+    .reduce((newest, other) => (other.number > newest.number ? other : newest), { number: 0, id: 0 });
+  const recorded = record !== null && record.timeline.number > base.number ? record.decision : null;
+  const [unfinished] = [recorded, ...surveys.map(({ pausedFor }) => pausedFor)]
+    .filter((decision) => decision !== null)
+    .sort((one, other) => other.number - one.number);
+  const continued = unfinished === undefined ? null : continueDecision(context, unfinished, surveys, request);
+  if (continued !== null) return continued;
+  const isOtherTimeline =
+    record !== null && record.timeline.number >= base.number && !isSameTimeline(record.timeline, base);
+  // The catalog of a restored cluster names a timeline that its nodes do not know.
+  const usedNumbers = [record?.timeline, catalog.timeline, ...surveys.map(({ timeline }) => timeline)];
+  const wallMs = context.clock.wallMs();
+  const draft: Decision = {
+    number: 1 + Math.max(...usedNumbers.map((timeline) => timeline?.number ?? 0)),
+    base,
+    site,
+    participants: [],
+    arbiter,
+    marks: record !== null && isSameTimeline(record.timeline, base) ? record.marks : [],
+    isConfirmed: request.isForced,
+    isRetry: unfinished !== undefined || isOtherTimeline,
+    lockPauseMs: request.lockPauseMs,
+    acceptsLoss: request.acceptsLoss,
+    revision: wallMs > 0 && wallMs < WALL_MS_MAX ? Math.floor(wallMs) * 1_000 : 0,
+  };
+  const nodes = surveys.filter((survey) => canContinue(survey, draft)).map(({ holdings }) => holdings);
+  if (2 * nodes.length <= size || nodes.length > VOTERS_MAX || nodes.every(({ node }) => node !== context.node)) {
+    throw refusal(
+      `a failover needs a majority of the ${size} nodes of site ${site}, at most ${VOTERS_MAX}, and among them the node that is asked. ` +
+        `${nodes.length === 0 ? "No node" : `Only ${nameNodes(nodes.map(({ node }) => node))}`} can take part. ${failures.join(". ")}`,
+    );
+  }
+  const decision = { ...draft, participants: nodes.map(({ node, incarnation }) => ({ node, incarnation })) };
+  const verdicts = judge(decision, nodes);
+  if (!decision.isRetry) refuseNeedless(context, siteSurvey, request, verdicts);
+  return { decision, verdicts, isNew: true };
+}
+
+/** Returns null if a participant of `decision` is missing, or has entered another timeline. */
+function continueDecision(
+  { node }: StandbyContext,
+  decision: Decision,
+  surveys: readonly Survey[],
+  { acceptsLoss }: FailoverRequest,
+): Proposal | null {
+  const present = surveys
+    .filter(({ holdings }) => decision.participants.some((each) => isSameDisk(each, holdings)))
+    .filter((survey) => isSameTimeline(survey.timeline, timelineOf(decision)) || canContinue(survey, decision));
+  if (present.length < decision.participants.length) return null;
+  if (decision.participants.every((each) => each.node !== node))
+    throw refusal(
+      `${nameNodes(decision.participants.map((each) => each.node))} have begun a failover without node ${node}`,
+    );
+  const verdicts = judge(
+    decision,
+    present.map(({ holdings }) => holdings),
+  );
+  return { decision: { ...decision, acceptsLoss: decision.acceptsLoss || acceptsLoss }, verdicts, isNew: false };
+}
+
+function refuseNeedless(
+  { host }: StandbyContext,
+  { site, catalog }: SiteSurvey,
+  { isForced, isDryRun }: FailoverRequest,
+  verdicts: readonly GroupVerdict[],
+): void {
+  const isInSite = ({ node }: { readonly node: number }): boolean =>
+    catalog.nodes.some((each) => each.node === node && each.site === site && each.state !== "removed");
+  if (verdicts.every(({ members }) => members?.voters.every(isInSite) === true))
+    throw refusal(`site ${site} is the primary already`);
+  const leaders = host.leaders();
+  if (!isForced && !isDryRun && leaders.has(MAIN_GROUP) && verdicts.every(({ group }) => leaders.has(group)))
+    throw refusal(
+      `all groups have a leader, so the primary works. Run: quorate site switchover ${site}. Or use --force`,
+    );
+}
+
+function resultOf(
+  { number, participants }: Decision,
+  verdicts: readonly GroupVerdict[],
+  isOpen: boolean,
+): FailoverResult {
+  const losses = verdicts
+    .filter(({ why }) => why !== "")
+    .map(({ group, why, revision, silentMs }) => ({ group, why, revision, silentMs }));
+  return { timeline: number, participants: participants.map(({ node }) => node), isOpen, losses };
+}

@@ -1,0 +1,244 @@
+import type { NodeDisk } from "@quorate/catalog";
+import {
+  checkBoolean,
+  checkInt,
+  checkList,
+  checkNullable,
+  checkText,
+  type Codec,
+  type Conversion,
+  crc32c,
+  listField,
+  messageCodec,
+  objectField,
+} from "@quorate/machine";
+import { ARBITER_LENGTH_MAX, type Members, type MembershipEpoch, NODE_MAX, type SyncMark } from "@quorate/paxos";
+import { membersField, membershipField } from "@quorate/placement";
+
+/**
+ * The topics of the node requests for a standby site, besides `TOPICS.standby` of the placement:
+ *
+ * - `survey`: what the node could contribute to a failover (`surveyCodec`).
+ * - `detach`: makes the node take part in a failover (`decisionCodec`, `detachedCodec`).
+ * - `failover`: lets the node decide on a failover to its site (`failoverCodecs`).
+ * - `fallBack`: allows the node to continue without the standby (`forceCodec`).
+ * - `tryArbiter`: fails unless the node can use the arbiter with these addresses (`addressesCodec`).
+ */
+export const STANDBY_TOPICS = {
+  survey: "failover-survey",
+  detach: "failover-detach",
+  failover: "failover",
+  fallBack: "fall-back",
+  tryArbiter: "try-arbiter",
+} as const;
+
+export interface TimelineId {
+  readonly number: number;
+  readonly id: number;
+}
+
+export interface GroupMark extends SyncMark {
+  readonly group: number;
+}
+
+/** A failover that has been decided (standby rule 6). */
+export interface Decision {
+  /** The number of the new timeline. */
+  readonly number: number;
+  /** The timeline whose logs it continues. */
+  readonly base: TimelineId;
+  readonly site: string;
+  /** Ascending by node. */
+  readonly participants: readonly NodeDisk[];
+  /** The arbiter that stored this decision, and its marks at that moment; empty if there is none. */
+  readonly arbiter: string;
+  readonly marks: readonly GroupMark[];
+  /** Whether an operator has confirmed that the primary has not fallen back. */
+  readonly isConfirmed: boolean;
+  /** Whether it replaces an unfinished failover, which may have opened some groups. */
+  readonly isRetry: boolean;
+  readonly lockPauseMs: number | null;
+  /** An operator may set this later. */
+  readonly acceptsLoss: boolean;
+  /** See `TimelineStart.revision`. */
+  readonly revision: number;
+}
+
+/** What a node has of one group. */
+export interface GroupHoldings {
+  readonly group: number;
+  readonly chosen: MembershipEpoch;
+  readonly undecided: readonly Members[];
+  readonly revision: number;
+  /** Whether the replica has not seen the group open since the last failover. */
+  readonly isProvisional: boolean;
+  /** For how long the node has not heard the voters; null if this process never has. */
+  readonly silentMs: number | null;
+}
+
+/** What a node has. */
+export interface NodeHoldings extends NodeDisk {
+  /** The number of groups in its catalog, including the main group. */
+  readonly groupCount: number;
+  readonly groups: readonly GroupHoldings[];
+  /** The groups that it has left. It cannot start them without a snapshot. */
+  readonly left: readonly number[];
+}
+
+export interface Survey {
+  readonly timeline: TimelineId;
+  /** The failover for which the node pauses; null if it does not. */
+  readonly pausedFor: Decision | null;
+  readonly holdings: NodeHoldings;
+}
+
+/** A participant's part in a failover. It stores this in its identity, and answers `detach` with it. */
+export interface Detached {
+  readonly decision: Decision;
+  /** Null until its replicas have come to rest. It never changes afterwards. */
+  readonly holdings: NodeHoldings | null;
+}
+
+/** The value of the key at the arbiter. */
+export interface ArbiterRecord {
+  readonly timeline: TimelineId;
+  /** The decision that began `timeline`, until a leader of that timeline stores a mark. */
+  readonly decision: Decision | null;
+  readonly marks: readonly GroupMark[];
+}
+
+export interface FailoverRequest {
+  /** Whether to continue although writes may be lost. */
+  readonly acceptsLoss: boolean;
+  /** Whether to continue although the primary still leads, or although no arbiter vouches for the standby. */
+  readonly isForced: boolean;
+  /** Whether only to say what would be lost. */
+  readonly isDryRun: boolean;
+  /** See `TimelineStart.lockPauseMs`. */
+  readonly lockPauseMs: number | null;
+}
+
+/** A group that may lose writes in a failover. */
+export interface GroupLoss {
+  readonly group: number;
+  readonly why: string;
+  /** The last revision that certainly survives. */
+  readonly revision: number;
+  /** How long ago the standby last heard the group's voters; null if that is not known. */
+  readonly silentMs: number | null;
+}
+
+export interface FailoverResult {
+  readonly timeline: number;
+  readonly participants: readonly number[];
+  /** False for a dry run, and if a loss was not accepted. */
+  readonly isOpen: boolean;
+  /** Empty if nothing is lost. */
+  readonly losses: readonly GroupLoss[];
+}
+
+const GROUPS_MAX = 100_000;
+const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
+const text = checkText(ARBITER_LENGTH_MAX);
+const diskFields = { node: checkInt(1, NODE_MAX), incarnation: natural };
+const timelineField = objectField<TimelineId>({ number: natural, id: natural });
+const marksField = listField(
+  objectField<GroupMark>({
+    group: natural,
+    ballot: natural,
+    membersSlot: natural,
+    number: natural,
+    isInSync: checkBoolean,
+  }),
+  GROUPS_MAX,
+);
+
+function nullable<T>({ encode, decode }: Conversion<T>): Conversion<T | null> {
+  return {
+    encode: (value) => (value === null ? null : encode(value)),
+    decode: (value) => (value === null ? null : decode(value)),
+  };
+}
+
+const decisionField = objectField<Decision>({
+  number: checkInt(1, 2 ** 32 - 1),
+  base: timelineField,
+  site: text,
+  participants: listField(objectField<NodeDisk>(diskFields), NODE_MAX),
+  arbiter: text,
+  marks: marksField,
+  isConfirmed: checkBoolean,
+  isRetry: checkBoolean,
+  lockPauseMs: checkNullable(natural),
+  acceptsLoss: checkBoolean,
+  revision: natural,
+});
+
+const holdingsField = objectField<NodeHoldings>({
+  ...diskFields,
+  groupCount: natural,
+  groups: listField(
+    objectField<GroupHoldings>({
+      group: natural,
+      chosen: membershipField,
+      undecided: listField(membersField, GROUPS_MAX),
+      revision: natural,
+      isProvisional: checkBoolean,
+      silentMs: checkNullable(natural),
+    }),
+    GROUPS_MAX,
+  ),
+  left: checkList(natural, GROUPS_MAX),
+});
+
+export const decisionCodec: Codec<Decision> = messageCodec(decisionField);
+
+export const surveyCodec: Codec<Survey> = messageCodec(
+  objectField<Survey>({ timeline: timelineField, pausedFor: nullable(decisionField), holdings: holdingsField }),
+);
+
+export const detachedCodec: Codec<Detached> = messageCodec(
+  objectField<Detached>({ decision: decisionField, holdings: nullable(holdingsField) }),
+);
+
+export const arbiterRecordCodec: Codec<ArbiterRecord> = messageCodec(
+  objectField<ArbiterRecord>({ timeline: timelineField, decision: nullable(decisionField), marks: marksField }),
+);
+
+export const failoverCodecs: { readonly request: Codec<FailoverRequest>; readonly result: Codec<FailoverResult> } = {
+  request: messageCodec(
+    objectField<FailoverRequest>({
+      acceptsLoss: checkBoolean,
+      isForced: checkBoolean,
+      isDryRun: checkBoolean,
+      lockPauseMs: checkNullable(natural),
+    }),
+  ),
+  result: messageCodec(
+    objectField<FailoverResult>({
+      timeline: natural,
+      participants: checkList(natural, NODE_MAX),
+      isOpen: checkBoolean,
+      losses: listField(
+        objectField<GroupLoss>({ group: natural, why: text, revision: natural, silentMs: checkNullable(natural) }),
+        GROUPS_MAX,
+      ),
+    }),
+  ),
+};
+
+export const forceCodec: Codec<{ readonly isForced: boolean }> = messageCodec(objectField({ isForced: checkBoolean }));
+
+export const addressesCodec: Codec<{ readonly addresses: string }> = messageCodec(objectField({ addresses: text }));
+
+/** Two nodes that decide alike begin the same timeline, and so do not block each other. */
+export function timelineOf(decision: Decision): TimelineId {
+  return {
+    number: decision.number,
+    id: crc32c(decisionCodec.encode({ ...decision, acceptsLoss: false, revision: 0 })),
+  };
+}
+
+export function isSameDisk(one: NodeDisk, other: NodeDisk): boolean {
+  return one.node === other.node && one.incarnation === other.incarnation;
+}

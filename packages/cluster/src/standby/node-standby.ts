@@ -1,0 +1,261 @@
+import { catalogMachine, type CatalogState } from "@quorate/catalog";
+import type { ServedTimeline } from "@quorate/client";
+import { type Host, isSameTimeline, type Replica } from "@quorate/log";
+import { type Clock, QuorateError } from "@quorate/machine";
+import { type AskNode, CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import type { AnswerTopic } from "../node-requests.ts";
+import { repeat } from "../timers.ts";
+import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
+import { messageOf, refusal, type StandbyContext } from "./context.ts";
+import { failOverHere } from "./decide.ts";
+import { FailoverWatch } from "./failover-watch.ts";
+import { MarkKeeper } from "./mark-keeper.ts";
+import {
+  addressesCodec,
+  decisionCodec,
+  detachedCodec,
+  failoverCodecs,
+  forceCodec,
+  STANDBY_TOPICS,
+  surveyCodec,
+} from "./messages.ts";
+import { Participant } from "./participant.ts";
+
+const TICK_MS = 500;
+/** The connection to an arbiter is closed after this long without use. */
+const UNUSED_MS_MAX = 30_000;
+const NOTHING: Uint8Array = new Uint8Array(0);
+
+/** What {@link NodeStandby} needs from its node. */
+export interface NodeStandbyOptions {
+  readonly node: number;
+  readonly cluster: string;
+  readonly clock: Clock;
+  /** A node without a site runs no timer here, unless it finds a standby. */
+  readonly hasSite: boolean;
+  readonly connectArbiter: ConnectArbiter | undefined;
+  readonly ask: AskNode;
+  /** The addresses of all nodes of this cluster. */
+  endpoints(): readonly string[];
+  replicas(): readonly Replica[];
+  /** Opens the replica of a keyed group, if this node knows the group. */
+  openGroup(group: number): void;
+  /** Returns a new client that is connected to this node without a network. */
+  connect(): Quorate;
+  warn(what: string): void;
+}
+
+interface Parts {
+  readonly context: StandbyContext;
+  readonly keeper: MarkKeeper;
+  readonly participant: Participant;
+  readonly watch: FailoverWatch;
+}
+
+/** Everything that a node does for a standby site, above its replicas (docs/protocol-standby.md). */
+export class NodeStandby {
+  readonly #options: NodeStandbyOptions;
+  readonly #closing = new AbortController();
+  readonly #arbiters = new Map<string, { readonly arbiter: Arbiter; usedMs: number }>();
+  /** Null until the node serves. */
+  #parts: Parts | null = null;
+  #stopTicking: (() => void) | null = null;
+  /** The last timeline whose failover needs nothing more from this node. */
+  #finishedTimeline = 0;
+  #isFinishing = false;
+  #isRunDue = false;
+  #finishProblem = "";
+
+  constructor(options: NodeStandbyOptions) {
+    this.#options = options;
+  }
+
+  start(host: Host, main: Replica): void {
+    const context: StandbyContext = {
+      ...this.#options,
+      host,
+      main,
+      signal: this.#closing.signal,
+      readCatalog: () => readOwnCatalog(main),
+      arbiter: (addresses) => this.#arbiter(host, addresses),
+    };
+    const participant = new Participant(context);
+    this.#parts = {
+      context,
+      participant,
+      keeper: new MarkKeeper(context),
+      watch: new FailoverWatch(context, participant),
+    };
+    const hasStandby = main.state().membership.members.standby !== undefined;
+    if (this.#options.hasSite || hasStandby || participant.timeline.number > 0) this.wake();
+    void participant.run();
+  }
+
+  /** Must be called when a leader on this node has a new request for the arbiter. */
+  wake(): void {
+    if (this.#parts === null || this.#closing.signal.aborted) return;
+    this.#stopTicking ??= repeat(this.#options.clock, TICK_MS, () => this.#tick(this.#parts!));
+    // Many groups fall back at the same moment, and each run looks at all of them.
+    if (this.#isRunDue) return;
+    this.#isRunDue = true;
+    this.#options.clock.endOfTurn(() => {
+      this.#isRunDue = false;
+      if (!this.#closing.signal.aborted) this.#parts!.keeper.run();
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort();
+    this.#stopTicking?.();
+    await Promise.all([...this.#arbiters.values()].map(({ arbiter }) => arbiter.close()));
+    this.#arbiters.clear();
+  }
+
+  /** Returns fields for the status of the node; none if it has never had a standby. */
+  status(): Readonly<Record<string, string | number>> {
+    if (this.#parts === null || !this.#isConcerned(this.#parts)) return {};
+    const { timeline, problem, groups } = this.#report();
+    return {
+      timeline,
+      standbyLagMs: Math.max(0, ...groups.map(({ lagMs }) => lagMs)),
+      standbyLagEntries: groups.reduce((sum, { lagSlots }) => sum + lagSlots, 0),
+      groupsOutOfSync: groups.filter(({ state }) => state !== "in-sync" && state !== "asynchronous").length,
+      standbyProblem: problem,
+    };
+  }
+
+  /** Returns null while a failover is neither possible nor over, so that clients learn nothing new. */
+  timelineForClients(): ServedTimeline | null {
+    if (this.#parts === null || this.#stopTicking === null || !this.#isConcerned(this.#parts)) return null;
+    const { clusterId, current } = this.#parts.context.host.timelines!;
+    return current.isOpen ? { clusterId, number: current.number } : null;
+  }
+
+  readonly topics: Readonly<Record<string, AnswerTopic>> = {
+    [TOPICS.standby]: () => standbyReportCodec.encode(this.#report()),
+    [STANDBY_TOPICS.survey]: async () => surveyCodec.encode(await this.#started.participant.survey()),
+    [STANDBY_TOPICS.detach]: async (content) =>
+      detachedCodec.encode(await this.#started.participant.detach(decisionCodec.decode(content))),
+    [STANDBY_TOPICS.failover]: async (content) => {
+      const { context, participant } = this.#started;
+      return failoverCodecs.result.encode(
+        await failOverHere(context, participant, failoverCodecs.request.decode(content)),
+      );
+    },
+    [STANDBY_TOPICS.fallBack]: (content) => {
+      this.#started.keeper.permit = forceCodec.decode(content);
+      this.wake();
+      return NOTHING;
+    },
+    [STANDBY_TOPICS.tryArbiter]: async (content) => {
+      const arbiter = this.#started.context.arbiter(addressesCodec.decode(content).addresses);
+      await arbiter.read();
+      if (arbiter.endpoints.some((endpoint) => this.#options.endpoints().includes(endpoint)))
+        throw refusal("it is a node of this cluster. The arbiter must be another cluster, at a third place");
+      return NOTHING;
+    },
+  };
+
+  get #started(): Parts {
+    if (this.#parts !== null) return this.#parts;
+    throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#options.node} does not serve yet`);
+  }
+
+  #isConcerned({ context, participant }: Parts): boolean {
+    return participant.timeline.number > 0 || context.main.state().membership.members.standby !== undefined;
+  }
+
+  #report(): StandbyReport {
+    const { keeper, participant, watch } = this.#started;
+    return {
+      timeline: participant.timeline.number,
+      isPaused: !participant.timeline.isOpen,
+      mayFallBack: keeper.permit !== null,
+      isForced: keeper.permit?.isForced ?? false,
+      problem: (participant.problem || this.#finishProblem || keeper.problem || watch.problem).slice(0, 2_000),
+      groups: keeper.groups,
+    };
+  }
+
+  #tick(parts: Parts): void {
+    const { keeper, watch, participant } = parts;
+    // The main group may lose its standby before the others do.
+    if (this.#isConcerned(parts) || this.#arbiters.size > 0 || keeper.permit !== null) {
+      keeper.tick();
+      void watch.tick();
+    }
+    const { isOpen, number } = participant.timeline;
+    if (isOpen && number > this.#finishedTimeline && !this.#isFinishing) {
+      this.#isFinishing = true;
+      void this.#finish(parts)
+        .catch((error: unknown) => `the catalog has not recorded the failover: ${messageOf(error)}`)
+        .then((problem) => {
+          this.#finishProblem = problem;
+          this.#isFinishing = false;
+        });
+    }
+    for (const [addresses, { arbiter, usedMs }] of this.#arbiters) {
+      if (this.#options.clock.nowMs() - usedMs < UNUSED_MS_MAX) continue;
+      this.#arbiters.delete(addresses);
+      void arbiter.close();
+    }
+  }
+
+  /** Starts the groups of which no replica has survived, and records the failover in the catalog. */
+  async #finish({ context: { host, main, node, signal }, participant: { timeline, detached } }: Parts): Promise<""> {
+    const { takeover, number, id } = timeline;
+    if (takeover === null || detached === null) {
+      this.#finishedTimeline = number;
+      return "";
+    }
+    const catalog = await readOwnCatalog(main);
+    const stored = new Set(host.storedGroups().map(({ group }) => group));
+    const missing = catalog.groups.flatMap(({ timeline: createdIn = 0 }, index) => {
+      const group = FIRST_KEYED_GROUP + index;
+      const voters = takeover.groups.find((each) => each.group === group)?.voters ?? takeover.participants;
+      return createdIn !== number && !stored.has(group) && voters.some((voter) => voter.node === node) ? [group] : [];
+    });
+    for (const group of missing) this.#options.openGroup(group);
+    if (catalog.timeline !== undefined && isSameTimeline(catalog.timeline, timeline)) {
+      if (missing.length === 0) this.#finishedTimeline = number;
+    } else if (main.state().openBallot !== 0) {
+      const { site: to, participants } = detached.decision;
+      const command = {
+        kind: "fail-over",
+        to,
+        participants,
+        timeline: { number, id, isLossy: takeover.start.isLossy },
+      } as const;
+      const quorate = this.#options.connect();
+      try {
+        // Its holder is gone, and the session would last for half a minute.
+        await quorate.lock.forceRelease(CONTROLLER_LOCK, { now: true, reason: "failover", timeoutMs: 5_000, signal });
+        await quorate.machine(catalogMachine).call(command, { timeoutMs: 5_000, signal });
+      } finally {
+        await quorate.close();
+      }
+    }
+    return "";
+  }
+
+  #arbiter(host: Host, addresses: string): Arbiter {
+    const { cluster, clock, connectArbiter } = this.#options;
+    if (connectArbiter === undefined) throw refusal("this program cannot connect to an arbiter");
+    if (this.#closing.signal.aborted) throw new QuorateError("CLOSED", "not-applied", "the node stops");
+    const name = `${cluster}/${host.timelines!.clusterId.toString(16)}`;
+    const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter);
+    this.#arbiters.set(addresses, { arbiter, usedMs: clock.nowMs() });
+    return arbiter;
+  }
+}
+
+function readOwnCatalog(main: Replica): Promise<CatalogState> {
+  const { name, codecs } = catalogMachine;
+  return new Promise((resolve, reject) =>
+    main.read("stale", 0, name, codecs.query.encode(null), (error, reply) =>
+      error === null ? resolve(codecs.answer.decode(reply.bytes)) : reject(error),
+    ),
+  );
+}

@@ -1,0 +1,196 @@
+import { isSameTimeline, type Timeline } from "@quorate/log";
+import { nameNodes, QuorateError } from "@quorate/machine";
+import { delay } from "../timers.ts";
+import { messageOf, refusal, silenceOf, type StandbyContext } from "./context.ts";
+import { type GroupVerdict, judge } from "./judge.ts";
+import {
+  type Decision,
+  decisionCodec,
+  type Detached,
+  detachedCodec,
+  isSameDisk,
+  type NodeHoldings,
+  STANDBY_TOPICS,
+  type Survey,
+  timelineOf,
+} from "./messages.ts";
+
+/** Pauses between two attempts to continue a failover. They double from the first value to the second. */
+const PAUSE_MS = { first: 20, most: 500 };
+
+/** This node's part in a failover: it detaches, reports what it has, and opens (standby rules 7 to 9). */
+export class Participant {
+  /** Why the failover does not continue; empty if there is none. */
+  problem = "";
+  readonly #context: StandbyContext;
+  /** Changes of the timeline run one after the other. */
+  #lastChange: Promise<unknown> = Promise.resolve();
+  #isRunning = false;
+  #decoded: { readonly notes: string; readonly detached: Detached | null } = { notes: "", detached: null };
+
+  constructor(context: StandbyContext) {
+    this.#context = context;
+  }
+
+  get timeline(): Timeline {
+    return this.#context.host.timelines!.current;
+  }
+
+  /** The last failover, if this node took part in it. */
+  get detached(): Detached | null {
+    const { notes } = this.timeline;
+    if (notes !== this.#decoded.notes)
+      this.#decoded = { notes, detached: notes === "" ? null : detachedCodec.decode(fromHex(notes)) };
+    return this.#decoded.detached;
+  }
+
+  async survey(): Promise<Survey> {
+    const { number, id, isOpen } = this.timeline;
+    const pausedFor = isOpen ? null : this.detached!.decision;
+    return { timeline: { number, id }, pausedFor, holdings: (await this.#readHoldings()).holdings };
+  }
+
+  /** Takes part in a failover, unless this node has promised itself to another one. */
+  async detach(decision: Decision): Promise<Detached> {
+    await this.#change((timeline, detached) => {
+      if (isSameTimeline(timeline, timelineOf(decision)) && detached !== null) {
+        const isNews = decision.acceptsLoss && !detached.decision.acceptsLoss && !timeline.isOpen;
+        return isNews ? withNotes(timeline, { ...detached, decision }) : null;
+      }
+      const { node, incarnation } = this.#context.host.status();
+      if (!decision.participants.some((each) => isSameDisk(each, { node, incarnation })))
+        throw refusal(`node ${node} is no participant of this failover`);
+      if (!canContinue({ timeline, pausedFor: timeline.isOpen ? null : detached!.decision }, decision))
+        throw refusal(`node ${node} is in timeline ${timeline.number} of another failover`);
+      this.#context.warn(`a failover to site ${decision.site} begins timeline ${decision.number}`);
+      return withNotes(
+        { ...timelineOf(decision), isOpen: false, takeover: null, notes: "" },
+        { decision, holdings: null },
+      );
+    });
+    const detached = this.detached!;
+    void this.run();
+    return detached;
+  }
+
+  /** Continues the failover, if there is one, until its timeline is open. Never rejects. */
+  async run(): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const { clock, signal } = this.#context;
+    for (let pauseMs = PAUSE_MS.first; !this.timeline.isOpen && !signal.aborted;) {
+      const problem = await this.#takeStep().catch(messageOf);
+      this.problem = problem === "" ? "" : `the failover waits, because ${problem}`;
+      if (problem !== "") await delay(clock, pauseMs);
+      pauseMs = Math.min(2 * pauseMs, PAUSE_MS.most);
+    }
+    this.problem = "";
+    this.#isRunning = false;
+  }
+
+  /** Passes `decision` on to all participants. Returns the verdicts, or the reason why one has not reported. */
+  async collect(decision: Decision): Promise<readonly GroupVerdict[] | string> {
+    const { node: self, ask } = this.#context;
+    const answers = await Promise.allSettled(
+      decision.participants.map(async ({ node }) =>
+        node === self
+          ? this.detach(decision)
+          : detachedCodec.decode(await ask(node, STANDBY_TOPICS.detach, decisionCodec.encode(decision))),
+      ),
+    );
+    const failed = answers.find((answer) => answer.status === "rejected");
+    if (failed !== undefined) return messageOf(failed.reason);
+    const all = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
+    const accepting = all.find((each) => each.decision.acceptsLoss);
+    if (accepting !== undefined) await this.detach(accepting.decision);
+    const late = decision.participants.filter((_, index) => all[index]!.holdings === null).map(({ node }) => node);
+    if (late.length > 0) return `the replicas of ${nameNodes(late)} have not come to rest`;
+    return judge(
+      decision,
+      all.map(({ holdings }) => holdings!),
+    );
+  }
+
+  /** Returns why the next step is not possible yet; empty if it has taken one. */
+  async #takeStep(): Promise<string> {
+    const { decision, holdings } = this.detached!;
+    const isCurrent = (timeline: Timeline): boolean =>
+      isSameTimeline(timeline, timelineOf(decision)) && !timeline.isOpen;
+    if (holdings === null) {
+      const read = await this.#readHoldings();
+      if (!read.isSettled) return "its replicas have not come to rest";
+      // The report must be durable: after a restart, the others may have judged by it.
+      await this.#change((timeline, detached) =>
+        isCurrent(timeline) ? withNotes(timeline, { ...detached!, holdings: read.holdings }) : null,
+      );
+      return "";
+    }
+    const verdicts = await this.collect(decision);
+    if (typeof verdicts === "string") return verdicts;
+    const isLossy = verdicts.some(({ why }) => why !== "");
+    if (isLossy && !this.detached!.decision.acceptsLoss)
+      return `writes may be lost. To continue, run: quorate site failover ${decision.site} --accept-loss`;
+    const start = { revision: decision.revision, isLossy, lockPauseMs: decision.lockPauseMs };
+    const groups = verdicts.map(({ group, voters, why }) => ({ group, voters, isComplete: why === "" }));
+    const takeover = { start, groups, participants: decision.participants };
+    await this.#change((timeline) => (isCurrent(timeline) ? { ...timeline, isOpen: true, takeover } : null));
+    return "";
+  }
+
+  /** @throws QuorateError `NO_REPLICA` if a replica is damaged, or does not run. */
+  async #readHoldings(): Promise<{ readonly holdings: NodeHoldings; readonly isSettled: boolean }> {
+    const { host, readCatalog } = this.#context;
+    const catalog = await readCatalog();
+    const { node, incarnation } = host.status();
+    const replicas = host.timelines!.describeReplicas();
+    if (typeof replicas === "string")
+      throw new QuorateError("NO_REPLICA", "not-applied", `node ${node} cannot take part: ${replicas}`);
+    const { number: base } = this.timeline.isOpen ? this.timeline : this.detached!.decision.base;
+    const groups = replicas.map(({ group, chosen, undecided, revision }) => {
+      const isProvisional = (chosen.members.timeline ?? 0) < base;
+      return {
+        group,
+        chosen,
+        undecided,
+        revision,
+        isProvisional,
+        silentMs: silenceOf(this.#context, chosen.members.voters),
+      };
+    });
+    const left = host.storedGroups().flatMap(({ group, hasLeft }) => (hasLeft ? [group] : []));
+    const holdings = { node, incarnation, groupCount: catalog.groups.length + 1, groups, left };
+    return { holdings, isSettled: replicas.every(({ isSettled }) => isSettled) };
+  }
+
+  /** Stores the timeline that `change` returns, unless that is null. */
+  #change(change: (timeline: Timeline, detached: Detached | null) => Timeline | null): Promise<void> {
+    const changed = this.#lastChange.then(() => {
+      const next = change(this.timeline, this.detached);
+      if (next === null) return undefined;
+      return new Promise<void>((resolve, reject) =>
+        this.#context.host.timelines!.enter(next, (error) => (error === null ? resolve() : reject(error))),
+      );
+    });
+    // The caller gets the error.
+    this.#lastChange = changed.catch(() => undefined);
+    return changed;
+  }
+}
+
+/**
+ * Whether a node can enter the timeline of `decision`. It takes part in one failover for each number.
+ * And its logs must be those of the base: a node that an opened failover has left out has others.
+ */
+export function canContinue({ timeline, pausedFor }: Omit<Survey, "holdings">, decision: Decision): boolean {
+  const hasBase = [timeline, pausedFor?.base ?? timeline].some((each) => isSameTimeline(each, decision.base));
+  return hasBase && timeline.number < decision.number;
+}
+
+function withNotes(timeline: Timeline, detached: Detached): Timeline {
+  const notes = Array.from(detachedCodec.encode(detached), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  return { ...timeline, notes };
+}
+
+function fromHex(text: string): Uint8Array {
+  return Uint8Array.from(text.match(/../gu)!, (pair) => parseInt(pair, 16));
+}

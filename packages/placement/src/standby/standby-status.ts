@@ -1,0 +1,107 @@
+import type { StandbySettings } from "@quorate/catalog";
+import { groupsOf, MAIN_GROUP } from "../groups.ts";
+import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
+import { nameGroups } from "../notes.ts";
+import type { View } from "../view.ts";
+
+/**
+ * The state of a group's standby. Besides those of its leader: `unprotected` if it has no standby
+ * replicas, `moving` while its voters are not in the primary site or its mode is not the chosen one, and
+ * `no-leader`.
+ */
+export type StandbyGroupState = StandbyGroupReport["state"] | "unprotected" | "moving" | "no-leader";
+
+/** The standby site of a cluster. */
+export interface StandbyStatus extends StandbySettings {
+  readonly timeline: number;
+  /** The age of the oldest write that a failover could lose, and the number of such entries over all groups. */
+  readonly lagMs: number;
+  readonly lagEntries: number;
+  /** The groups in each state. States without groups are left out. */
+  readonly groups: Readonly<Partial<Record<StandbyGroupState, readonly number[]>>>;
+  /** Whether all groups are in the state that the mode aims at. */
+  readonly isReady: boolean;
+  /** Whether the standby would take over by itself now. */
+  readonly failsOverByItself: boolean;
+  /** What the nodes complain of, for people. */
+  readonly problems: readonly string[];
+}
+
+/** @param groupCount - the number of groups, including the main group. */
+export function standbyStatusOf(
+  view: View,
+  settings: StandbySettings,
+  groupCount: number,
+  reports: ReadonlyMap<number, StandbyReport>,
+): StandbyStatus {
+  const known = new Map(groupsOf(view).map((group) => [group.group, group]));
+  const inPrimary = new Set(view.nodes.filter(({ site }) => site === settings.primary).map(({ node }) => node));
+  const groups: Partial<Record<StandbyGroupState, number[]>> = {};
+  const lags: StandbyGroupReport[] = [];
+  for (let number = MAIN_GROUP; number < MAIN_GROUP + groupCount; number++) {
+    const group = known.get(number);
+    const report = reports.get(group?.leader ?? 0)?.groups.find((each) => each.group === number);
+    const { voters = [], standby: terms } = group?.membership.members ?? {};
+    const hasOtherTerms = report !== undefined && (terms?.mode !== settings.mode || terms.arbiter !== settings.arbiter);
+    let state: StandbyGroupState = report?.state ?? "unprotected";
+    if (group === undefined || group.leader === 0) state = "no-leader";
+    else if (state !== "waiting" && (hasOtherTerms || voters.some(({ node }) => !inPrimary.has(node))))
+      state = "moving";
+    (groups[state] ??= []).push(number);
+    if (report !== undefined) lags.push(report);
+  }
+  const isReady = groups[settings.mode === "performance" ? "asynchronous" : "in-sync"]?.length === groupCount;
+  const { mode, arbiter, failoverAfterMs } = settings;
+  const problems = [...reports]
+    .filter(([, { problem }]) => problem !== "")
+    .map(([node, { problem }]) => `Node ${node}: ${problem}`);
+  return {
+    ...settings,
+    timeline: Math.max(0, ...[...reports.values()].map(({ timeline }) => timeline)),
+    lagMs: Math.max(0, ...lags.map(({ lagMs }) => lagMs)),
+    lagEntries: lags.reduce((sum, { lagSlots }) => sum + lagSlots, 0),
+    groups,
+    isReady,
+    failsOverByItself:
+      isReady && mode !== "performance" && arbiter !== "" && failoverAfterMs > 0 && problems.length === 0,
+    problems,
+  };
+}
+
+const MEANINGS: Readonly<Partial<Record<StandbyGroupState, string>>> = {
+  unprotected: "unprotected, because there are no standby replicas",
+  moving: "the voters or the mode are being changed",
+  "no-leader": "no leader",
+  waiting: "calls wait for the standby. To continue without it, run: quorate site fall-back",
+  "fallen-back": "out of sync, because the primary continues without the standby",
+  "catching-up": "not in sync yet",
+};
+
+/** Returns sentences that say what the loss of the primary site would do now. */
+export function describeStandby(status: StandbyStatus): readonly string[] {
+  const { primary, standby, mode, arbiter, timeline, lagMs, lagEntries, groups, problems } = status;
+  const states = Object.entries(groups) as [StandbyGroupState, readonly number[]][];
+  return [
+    `Site ${primary} is the primary and ${standby} its standby, in mode ${mode}, ` +
+      `${arbiter === "" ? "without an arbiter" : `with the arbiter ${arbiter}`}${timeline === 0 ? "" : `, in timeline ${timeline}`}.`,
+    `The standby lags by ${(lagMs / 1_000).toFixed(2)} s and ${lagEntries} entries.`,
+    ...states.flatMap(([state, numbers]) => (state in MEANINGS ? [`${nameGroups(numbers)}: ${MEANINGS[state]}`] : [])),
+    ...problems,
+    `If ${primary} is lost, ${describeFailover(status)}.`,
+  ];
+}
+
+/** Says how the cluster would continue after the loss of its primary site. */
+export function describeFailover({
+  standby,
+  mode,
+  arbiter,
+  failoverAfterMs,
+  groups,
+  ...status
+}: StandbyStatus): string {
+  if (status.failsOverByItself) return `${standby} takes over after ${failoverAfterMs / 1_000} s, and loses nothing`;
+  if (groups.unprotected !== undefined) return "data is lost";
+  const isLossless = status.isReady && (mode === "protection" || (mode === "availability" && arbiter !== ""));
+  return `a failover by hand ${isLossless ? "loses nothing" : "may lose writes"}`;
+}

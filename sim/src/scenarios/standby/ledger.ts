@@ -1,0 +1,92 @@
+import { fromReducer, keyed, type KeyedMachineDefinition, QuorateError } from "@quorate/machine";
+import type { VirtualClient, VirtualWorld } from "../../virtual/virtual-world.ts";
+
+export const counter: KeyedMachineDefinition<number, null, number, null, number> = keyed(
+  fromReducer<number, null, number>({ name: "counter", version: 1, initial: 0, apply: (sum) => [sum + 1, sum + 1] }),
+);
+
+const ROOMS = ["a", "b", "c", "d"];
+const LIMIT = { timeoutMs: 3_000 };
+
+/** Writes to the main group and to keyed groups, and remembers what was acknowledged. */
+export class Ledger {
+  /** The revision of each acknowledged key. */
+  readonly acknowledged: Map<string, number> = new Map();
+  /** What contradicted linearizability while the clients ran. A failover that loses writes may cause this. */
+  readonly anomalies: string[] = [];
+  failedCalls = 0;
+  readonly #world: VirtualWorld;
+  readonly #counters = new Map(ROOMS.map((room) => [room, { least: 0, greatest: 0 }]));
+  readonly #loops: Promise<void>[] = [];
+  #lastKey = "";
+  #count = 0;
+  #isStopped = false;
+
+  constructor(world: VirtualWorld) {
+    this.#world = world;
+  }
+
+  /** Lets `client` call until `stop`. */
+  run(client: VirtualClient, pauseMs: number = 100): this {
+    for (const call of [() => this.#putAndRead(client), () => this.#increment(client)]) {
+      const loop = async (): Promise<void> => {
+        while (!this.#isStopped) {
+          await call().catch((error: unknown) => {
+            if (!(error instanceof QuorateError)) throw error;
+            this.failedCalls += 1;
+          });
+          await this.#world.sleep(pauseMs);
+        }
+      };
+      this.#loops.push(loop());
+    }
+    return this;
+  }
+
+  /** Resolves once `count` more keys were acknowledged. */
+  async untilWritten(count: number = 5): Promise<void> {
+    const size = this.acknowledged.size + count;
+    await this.#world.until(() => this.acknowledged.size >= size);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await Promise.all(this.#loops);
+  }
+
+  /** Returns the acknowledged keys that the cluster lacks, with their revisions. */
+  async findLostKeys(reader: VirtualClient): Promise<readonly (readonly [key: string, revision: number])[]> {
+    const present = new Set<string>();
+    for await (const { key } of reader.kv.scan({ prefix: "ledger/" }, { timeoutMs: 30_000 })) present.add(key);
+    return [...this.acknowledged].filter(([key]) => !present.has(key));
+  }
+
+  /** Describes everything that was lost, repeated or stale. */
+  async findFaults(reader: VirtualClient): Promise<readonly string[]> {
+    const faults = [...this.anomalies, ...(await this.findLostKeys(reader)).map(([key]) => `${key} is lost`)];
+    for (const [room, { least, greatest }] of this.#counters) {
+      const sum = await reader.keyed(counter).at(room).read(null, { timeoutMs: 30_000 });
+      if (sum < least || sum > greatest) faults.push(`counter ${room} is ${sum}, not ${least} to ${greatest}`);
+    }
+    return faults;
+  }
+
+  async #putAndRead({ kv }: VirtualClient): Promise<void> {
+    const last = this.#lastKey;
+    if (last !== "" && (await kv.get(last, { ...LIMIT, level: "lease" })) === null)
+      this.anomalies.push(`a read missed ${last}`);
+    const key = `ledger/${++this.#count}`;
+    this.acknowledged.set(key, (await kv.put(key, "", LIMIT)).revision);
+    this.#lastKey = key;
+  }
+
+  async #increment(client: VirtualClient): Promise<void> {
+    const room = ROOMS[++this.#count % ROOMS.length]!;
+    const bounds = this.#counters.get(room)!;
+    const { least } = bounds;
+    bounds.greatest += 1;
+    const sum = await client.keyed(counter).at(room).call(null, LIMIT);
+    if (sum <= least) this.anomalies.push(`an increment of ${room} returned ${sum} after ${least} were acknowledged`);
+    bounds.least += 1;
+  }
+}

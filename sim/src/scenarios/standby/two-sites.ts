@@ -1,0 +1,161 @@
+import type { StandbySettings } from "@quorate/catalog";
+import { StandbyOperator } from "@quorate/cluster";
+import { QuorateError } from "@quorate/machine";
+import { connectFrom } from "@quorate/sdk";
+import { type ClusterOptions, VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { NodeOptions, StartingProcess, VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualClient, VirtualWorld } from "../../virtual/virtual-world.ts";
+
+export interface TwoSitesOptions extends Omit<ClusterOptions, "perNode"> {
+  readonly mode: StandbySettings["mode"];
+  readonly hasArbiter: boolean;
+  /** The numbers of nodes in the sites east and west; 3 and 3 by default. */
+  readonly sizes?: readonly [number, number];
+  readonly rttMs?: number;
+  /** By default, there is no automatic failover. */
+  readonly failoverAfterMs?: number;
+  readonly perNode?: (process: StartingProcess) => NodeOptions;
+}
+
+/** A virtual cluster with the primary site east, the standby site west, and perhaps an arbiter. */
+export class TwoSites {
+  readonly world: VirtualWorld;
+  readonly cluster: VirtualCluster;
+  readonly east: readonly VirtualNode[];
+  readonly west: readonly VirtualNode[];
+  /** One node, or none. */
+  readonly arbiter: readonly VirtualNode[];
+  /** The nodes that have stopped because a failover has left them behind. */
+  readonly superseded: Set<VirtualNode> = new Set();
+  readonly #options: TwoSitesOptions;
+  #startCount = 0;
+
+  constructor(world: VirtualWorld, options: TwoSitesOptions) {
+    const {
+      mode: _mode,
+      failoverAfterMs: _afterMs,
+      hasArbiter,
+      sizes = [3, 3],
+      rttMs = 20,
+      perNode,
+      ...rest
+    } = options;
+    this.world = world;
+    this.#options = options;
+    this.arbiter = hasArbiter ? new VirtualCluster(world, { nodes: 1, cluster: "arbiter" }).nodes : [];
+    this.cluster = new VirtualCluster(world, {
+      nodes: sizes[0] + sizes[1],
+      // The controller plans every 500 ms.
+      repairAfterMs: 30_000,
+      ...rest,
+      perNode: (process) => this.#optionsOf(process, sizes[0], perNode?.(process) ?? {}),
+    });
+    this.east = this.cluster.nodes.slice(0, sizes[0]);
+    this.west = this.cluster.nodes.slice(sizes[0]);
+    world.delay(this.east, this.west, rttMs / 2);
+    world.delay(this.arbiter, this.cluster.nodes, rttMs / 2);
+  }
+
+  /** Starts all nodes, and sets the standby. */
+  async start(): Promise<this> {
+    const { mode, failoverAfterMs = 0 } = this.#options;
+    await Promise.all([...this.arbiter, ...this.cluster.nodes].map((node) => node.start()));
+    const arbiter = this.arbiter[0]?.endpoint ?? "";
+    await this.operate(async (operator) => {
+      const leader = await this.cluster.leader();
+      await this.world.until(
+        () =>
+          leader.assembled.keyedGroups.catalog?.nodes.filter(({ site }) => site).length === this.cluster.nodes.length,
+      );
+      await operator.set({ primary: "east", standby: "west", mode, arbiter, failoverAfterMs });
+    });
+    await this.untilReady();
+    return this;
+  }
+
+  /** Runs one command of an operator who reaches only these nodes. */
+  async operate<T>(
+    command: (operator: StandbyOperator) => Promise<T>,
+    nodes: readonly VirtualNode[] = this.cluster.nodes,
+  ): Promise<T> {
+    const client = this.connect(nodes);
+    try {
+      return await command(new StandbyOperator(client, client.process.clock, 20_000));
+    } finally {
+      client.process.end();
+    }
+  }
+
+  /** Returns a client that reaches only these nodes. */
+  connect(nodes: readonly VirtualNode[] = this.cluster.nodes, sessionTtlMs: number = 30_000): VirtualClient {
+    const client = this.cluster.connect({ endpoints: nodes.map(({ endpoint }) => endpoint), sessionTtlMs });
+    this.world.cut(client, this.cluster.others(...nodes));
+    return client;
+  }
+
+  async untilReady(): Promise<void> {
+    await this.operate((operator) => operator.until("the standby", ({ isReady }) => isReady));
+  }
+
+  /** Returns the open timeline of a node; null while it is down or paused. */
+  timelineOf(node: VirtualNode): number | null {
+    const current = node.isUp ? node.assembled.host?.timelines?.current : undefined;
+    return current?.isOpen === true ? current.number : null;
+  }
+
+  /** Starts a node with its old folder. It may find that it is superseded. */
+  async restart(node: VirtualNode): Promise<void> {
+    try {
+      await node.restart();
+    } catch (error) {
+      if (!(error instanceof QuorateError) || error.code !== "SUPERSEDED") throw error;
+      this.superseded.add(node);
+    }
+  }
+
+  /** Lets a node join with an empty folder, as `quorate node add` does. */
+  async rejoin(node: VirtualNode): Promise<void> {
+    node.wipe();
+    this.superseded.delete(node);
+    await node.start({ join: true });
+    const added = { node: node.id, incarnation: node.assembled.incarnation(), zone: 0 };
+    while (node.replica()?.state().role === "removed") {
+      const main = (await this.cluster.leader()).replica()!;
+      const { members, slot } = main.state().membership;
+      const nonVoters = [...members.nonVoters.filter((each) => each.node !== node.id), added];
+      const target = { ...members, nonVoters: nonVoters.sort((one, other) => one.node - other.node) };
+      // A refused change is planned again.
+      main.changeMembers(target, () => undefined, { plannedAtSlot: slot });
+      await this.world.sleep(300);
+    }
+  }
+
+  #optionsOf({ id, node, clock, createDial }: StartingProcess, eastCount: number, more: NodeOptions): NodeOptions {
+    const seed = ++this.#startCount * 1_000_000;
+    let clientCount = 0;
+    return {
+      site: id <= eastCount ? "east" : "west",
+      connectArbiter: (options) =>
+        connectFrom(
+          {
+            clock,
+            createDial: () => createDial(),
+            seed: seed + ++clientCount,
+            owner: `node ${id}`,
+            staysAtOneNode: false,
+          },
+          options,
+        ),
+      ...more,
+      hooks: {
+        onFailed: (error) => {
+          if (error.code !== "SUPERSEDED") return void node.failures.push(error);
+          this.superseded.add(node);
+          clock.after(0, () => node.kill());
+        },
+        onGroupFailed: (error) => void (error.code === "SUPERSEDED" || node.failures.push(error)),
+        ...more.hooks,
+      },
+    };
+  }
+}

@@ -1,0 +1,198 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
+
+for (const mode of ["protection", "availability"] as const) {
+  test(`in mode ${mode}, the standby takes over by itself, loses nothing, and keeps locks`, async (t) => {
+    const sites = await startTwoSites(t, { mode, hasArbiter: true, rttMs: 80, failoverAfterMs: 3_000 });
+    const ledger = await startLoad(sites);
+    const { lock } = sites.connect();
+    const held = await lock.acquire("held");
+    assert.equal((await statusOf(sites)).failsOverByItself, true);
+    losePrimary(sites);
+    const lostMs = sites.world.nowMs;
+    await ledger.untilWritten(2);
+    assert.ok(sites.world.nowMs - lostMs < 8_000, `${sites.world.nowMs - lostMs} ms`);
+    await assertNothingLost(sites, ledger);
+    held.assertHeld();
+    assert.equal(await sites.connect(sites.west).lock.tryAcquire("held"), null);
+    assert.ok((await lock.acquire("other")).token > held.token + 1e9);
+  });
+}
+
+test("the old primary is fenced, joins again with empty folders, and takes its role back", async (t) => {
+  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: false, limits: { checkpointEntries: 20 } });
+  const { world, east, west } = sites;
+  const ledger = await startLoad(sites);
+  losePrimary(sites);
+  await world.sleep(1_000);
+  assert.match((await failOver(sites)).losses[0]!.why, /may have run site fall-back/);
+  assert.deepEqual(await failOver(sites, { isForced: true }), {
+    timeline: 1,
+    participants: [4, 5, 6],
+    isOpen: true,
+    losses: [],
+  });
+  const { primary, groups } = await sites.operate(
+    (operator) => operator.until("all", (now) => !now.groups.moving && !now.groups["no-leader"]),
+    west,
+  );
+  assert.deepEqual([primary, groups], ["west", { unprotected: [1, 2, 3] }]);
+  await Promise.all(east.map((node) => sites.restart(node)));
+  await world.until(() => east.every(({ isUp }) => !isUp));
+  // The folder remembers it, even if no other node answers.
+  const mend = world.isolate(east[0]!);
+  await assert.rejects(east[0]!.start(), { code: "SUPERSEDED" });
+  mend();
+  for (const node of east) await sites.rejoin(node);
+  await sites.untilReady();
+  await sites.operate((operator) => operator.switchOver("east"));
+  await sites.untilReady();
+  // A second failover, to nodes that have restarted meanwhile.
+  await Promise.all(west.map((node) => node.restart()));
+  await ledger.untilWritten();
+  losePrimary(sites);
+  assert.equal((await failOver(sites, { isForced: true })).timeline, 2);
+  await assertNothingLost(sites, ledger);
+});
+
+test("in mode performance, a failover says what survives, ends sessions and watches, and pauses locks", async (t) => {
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, rttMs: 80 });
+  const { world, east, west } = sites;
+  const client = sites.connect(sites.cluster.nodes, 10_000);
+  const ledger = await startLoad(sites, east);
+  const followed = await sites.cluster.connect({ endpoints: [east[0]!.endpoint] }).kv.follow("ledger/");
+  await client.kv.put("ephemeral", "", { ephemeral: true });
+  await world.sleep(300);
+  world.cut(east, west);
+  const unknownLock = await client.lock.acquire("granted after the cut");
+  await ledger.untilWritten();
+  await ledger.stop();
+  const refused = await failOver(sites);
+  assert.deepEqual([refused.isOpen, sites.timelineOf(west[0]!)], [false, 0]);
+  const { isOpen, losses } = await failOver(sites, { acceptsLoss: true, lockPauseMs: 5_000 });
+  const openedMs = world.nowMs;
+  assert.deepEqual(
+    [isOpen, losses.map(({ revision }) => revision)],
+    [true, refused.losses.map(({ revision }) => revision)],
+  );
+  const reader = sites.connect(west);
+  const lost = await ledger.findLostKeys(reader);
+  assert.ok(lost.length >= 5 && lost.length < ledger.acknowledged.size);
+  assert.deepEqual(
+    lost.filter(([, revision]) => revision <= losses[0]!.revision),
+    [],
+  );
+  assert.equal(await reader.kv.get("ephemeral"), null);
+  assert.equal(await reader.lock.tryAcquire("granted after the cut"), null);
+  // The pause is part of the state.
+  await Promise.all(west.map(async (node) => (await node.stop(), node.start())));
+  const held = await reader.lock.acquire("granted after the cut");
+  assert.ok(world.nowMs - openedMs > 3_500, `${world.nowMs - openedMs} ms`);
+  assert.ok(held.token > unknownLock.token + 1e8);
+  // The old primary still runs. A client that has met the new one does not return to it.
+  const both = sites.cluster.connect({ endpoints: [west[0]!.endpoint] });
+  await both.kv.get("a");
+  const mend = world.cut(both, west);
+  await assert.rejects(both.kv.get(lost[0]![0], { timeoutMs: 4_000 }));
+  mend();
+  losePrimary(sites);
+  await world.until(() => followed.size === ledger.acknowledged.size - lost.length);
+  assert.ok(unknownLock.signal.aborted || (await world.until(() => unknownLock.signal.aborted)));
+});
+
+for (const step of ["decided", "detached", "reported", "open", "elected", "first batch"] as const) {
+  test(`a failover continues after all participants crash at the step "${step}"`, async (t) => {
+    const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, sizes: [1, 3], groups: 1 });
+    const { world, west } = sites;
+    const ledger = await startLoad(sites);
+    const record = async () =>
+      (await sites.world.connect({ endpoints: [sites.arbiter[0]!.endpoint] }).kv.count({ prefix: "standby/" }))
+        .revision;
+    const revision = await record();
+    losePrimary(sites);
+    await world.sleep(500);
+    const timelines = () => west.map((node) => node.assembled.host!.timelines!.current);
+    const states = () => west.map((node) => node.replica()!.state());
+    void failOver(sites).catch(() => undefined);
+    await world.until(
+      {
+        // The session of the node that decides takes the first revision.
+        decided: () => sites.arbiter[0]!.replica()!.state().revision >= revision + 2,
+        detached: () => timelines().some(({ number }) => number === 1),
+        reported: () => timelines().some(({ notes }) => notes !== "" && !notes.endsWith("f6")),
+        open: () => timelines().some(({ number, isOpen }) => number === 1 && isOpen),
+        elected: () => states().some(({ role }) => role === "leader"),
+        "first batch": () => states().some((state) => state.revision > 1e9),
+      }[step],
+    );
+    for (const node of west) node.losePower();
+    await Promise.all(west.map((node) => node.start()));
+    await world.until(() => west.every((node) => sites.timelineOf(node) === 1), 15_000);
+    await assertNothingLost(sites, ledger);
+  });
+}
+
+for (const hasArbiter of [true, false]) {
+  test(`competing failovers open one timeline, ${hasArbiter ? "with" : "without"} an arbiter`, async (t) => {
+    const sites = await startTwoSites(t, { mode: "protection", hasArbiter, sizes: [1, 3] });
+    const { world } = sites;
+    const [one, middle, other] = sites.west as [never, never, never];
+    const ledger = await startLoad(sites);
+    losePrimary(sites);
+    const mend = world.cut(one, other);
+    const results = await Promise.allSettled([one, other].map((node) => failOver(sites, { isForced: true }, [node])));
+    assert.equal(results.filter((result) => result.status === "fulfilled" && result.value.isOpen).length, 1);
+    mend();
+    await world.until(() => sites.superseded.size === 1);
+    assert.equal(sites.timelineOf(middle), 1);
+    await assertNothingLost(sites, ledger);
+  });
+}
+
+test("if a participant is lost, the others begin another timeline, but only if a loss is accepted", async (t) => {
+  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, sizes: [1, 3] });
+  const { world, west } = sites;
+  const ledger = await startLoad(sites);
+  losePrimary(sites);
+  await world.sleep(500);
+  const first = failOver(sites);
+  await world.until(() => sites.timelineOf(west[2]!) === null);
+  west[2]!.losePower();
+  await assert.rejects(first, /has begun, but is not open yet/);
+  assert.match((await failOver(sites)).losses[0]!.why, /has not finished/);
+  assert.equal((await failOver(sites, { acceptsLoss: true })).timeline, 2);
+  await ledger.stop();
+  assert.deepEqual(await ledger.findLostKeys(sites.connect(west)), []);
+  await sites.restart(west[2]!);
+  await world.until(() => sites.superseded.has(west[2]!));
+});
+
+test("a failover in the middle of a switchover loses nothing", async (t) => {
+  const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, groups: 8, rttMs: 80 });
+  const { world, west } = sites;
+  const ledger = await startLoad(sites);
+  void sites.operate((operator) => operator.switchOver("west")).catch(() => undefined);
+  await world.until(() => west[0]!.replica()!.state().role !== "non-voter");
+  losePrimary(sites);
+  await world.sleep(500);
+  assert.deepEqual((await failOver(sites)).losses, []);
+  await assertNothingLost(sites, ledger);
+});
+
+test("keyed groups that begin after the standby was set have it from their first entry", async (t) => {
+  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, machines: [] });
+  const { world, east, west } = sites;
+  const writing = sites.connect().keyspace("late").put("a", "1", { timeoutMs: 30_000 });
+  const replica = await world.until(() => east[0]!.replica(2));
+  assert.deepEqual(
+    replica.state().membership.members.nonVoters.map(({ node, isStandby }) => isStandby && node),
+    [4, 5, 6],
+  );
+  await writing;
+  await sites.untilReady();
+  losePrimary(sites);
+  await world.sleep(500);
+  assert.deepEqual((await failOver(sites)).losses, []);
+  assert.equal((await sites.connect(west).keyspace("late").get("a"))?.text, "1");
+});

@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MAJORITY, type Members } from "@quorate/paxos";
+import { withMarks } from "../../../packages/cluster/src/standby/arbiter.ts";
+import { judge } from "../../../packages/cluster/src/standby/judge.ts";
+import type {
+  Decision,
+  GroupHoldings,
+  GroupMark,
+  NodeHoldings,
+} from "../../../packages/cluster/src/standby/messages.ts";
+import { canContinue } from "../../../packages/cluster/src/standby/participant.ts";
+
+const disk = (node: number) => ({ node, incarnation: 100 + node });
+
+function membersOf(voters: number[], standby: number[], terms: Partial<NonNullable<Members["standby"]>> = {}): Members {
+  return {
+    voters: voters.map((node) => ({ ...disk(node), zone: 0 })),
+    nonVoters: standby.map((node) => ({ ...disk(node), zone: 0, isStandby: true })),
+    quorum: MAJORITY,
+    leaseMs: 0,
+    standby: { mode: "availability", arbiter: "a", ...terms },
+  };
+}
+
+const USUAL = membersOf([1, 2, 3], [4, 5, 6]);
+const FIRST = { number: 0, id: 0 };
+const MARK: GroupMark = { group: 1, ballot: 2_049, membersSlot: 10, number: 2, isInSync: true };
+const DECISION: Decision = {
+  number: 1,
+  base: FIRST,
+  site: "west",
+  participants: [4, 5].map(disk),
+  arbiter: "a",
+  marks: [MARK],
+  isConfirmed: false,
+  isRetry: false,
+  lockPauseMs: null,
+  acceptsLoss: false,
+  revision: 0,
+};
+
+function holdingsOf(node: number, members = USUAL, more: Partial<GroupHoldings> = {}): NodeHoldings {
+  const group = {
+    group: 1,
+    chosen: { members, slot: 10, floor: 0 },
+    undecided: [],
+    revision: node,
+    isProvisional: false,
+    silentMs: null,
+  };
+  return { ...disk(node), groupCount: 1, groups: [{ ...group, ...more }], left: [] };
+}
+
+const both = (members = USUAL, more: Partial<GroupHoldings> = {}) => [
+  holdingsOf(4, members),
+  holdingsOf(5, members, more),
+];
+
+const CASES: readonly (readonly [string, Partial<Decision>, readonly NodeHoldings[], RegExp])[] = [
+  ["a majority of the standby, in sync", {}, both(), /^$/],
+  [
+    "a majority of the voters, without any mark",
+    { marks: [] },
+    both(membersOf([4, 5, 6], [1], { mode: "performance" })),
+    /^$/,
+  ],
+  ["one of three standby replicas", {}, [holdingsOf(4), { ...holdingsOf(5), groups: [] }], /majority/],
+  ["another disk of a standby node", {}, [holdingsOf(4), { ...holdingsOf(5), incarnation: 1 }], /majority/],
+  ["no mark", { marks: [] }, both(), /out of sync/],
+  ["a fall-back", { marks: [{ ...MARK, isInSync: false }] }, both(), /out of sync/],
+  ["a mark of members that no participant knows", { marks: [{ ...MARK, membersSlot: 11 }] }, both(), /replaced/],
+  [
+    "undecided members with other replicas",
+    {},
+    both(USUAL, { undecided: [membersOf([1, 2, 3], [4, 7, 8])] }),
+    /majority/,
+  ],
+  [
+    "an undecided change of the mode",
+    {},
+    both(USUAL, { undecided: [membersOf([1], [4], { mode: "performance" })] }),
+    /do not wait/,
+  ],
+  [
+    "newer members at one participant",
+    {},
+    both(USUAL, { chosen: { members: membersOf([1], []), slot: 12, floor: 0 } }),
+    /no standby/,
+  ],
+  ["the marks of another arbiter", { arbiter: "b" }, both(), /not asked/],
+  ["availability without an arbiter", { isConfirmed: true }, both(membersOf([1], [4], { arbiter: "" })), /no trace/],
+  ["protection without an arbiter", {}, both(membersOf([1], [4], { arbiter: "", mode: "protection" })), /--force/],
+  ["the same, confirmed", { isConfirmed: true }, both(membersOf([1], [4], { arbiter: "", mode: "protection" })), /^$/],
+  [
+    "a group that the last failover has not opened",
+    {},
+    [holdingsOf(4, USUAL, { isProvisional: true }), holdingsOf(5)],
+    /not finished/,
+  ],
+];
+
+test("standby rule 8: a group is complete only if the participants must have all of its chosen entries", () => {
+  for (const [name, change, nodes, why] of CASES)
+    assert.match(judge({ ...DECISION, ...change }, nodes)[0]!.why, why, name);
+});
+
+test("standby rule 8: a group that only a catalog or the arbiter knows is incomplete", () => {
+  const nodes = [
+    { ...holdingsOf(4), left: [2] },
+    { ...holdingsOf(5), groupCount: 2 },
+  ];
+  const verdicts = judge({ ...DECISION, marks: [MARK, { ...MARK, group: 3 }] }, nodes);
+  assert.deepEqual(
+    verdicts.map(({ why, voters, revision }) => [why !== "", voters.map(({ node }) => node), revision]),
+    [
+      [false, [4, 5], 5],
+      [true, [5], 0],
+      [true, [4, 5], 0],
+    ],
+  );
+});
+
+test("standby rule 3: the arbiter takes no late mark, and none of an older timeline", () => {
+  const record = { timeline: { number: 1, id: 7 }, decision: null, marks: [MARK] };
+  for (const late of [{ number: 1 }, { ballot: 1_025, number: 9 }, { membersSlot: 9, number: 9 }, {}])
+    assert.equal(withMarks(record, record.timeline, [{ ...MARK, ...late }]), null);
+  const next = { ...MARK, ballot: 3_073, number: 1 };
+  assert.deepEqual(withMarks(record, record.timeline, [next])!.marks, [next]);
+  for (const other of [FIRST, { number: 1, id: 8 }]) assert.equal(withMarks(record, other, [next]), null);
+  assert.deepEqual(withMarks(record, { number: 2, id: 1 }, [{ ...MARK, group: 2 }])!.marks, [{ ...MARK, group: 2 }]);
+});
+
+test("standby rule 7: a node takes part in one failover for each number, and only with the logs of its base", () => {
+  const opened = { number: 1, id: 5 };
+  assert.ok(canContinue({ timeline: FIRST, pausedFor: null }, DECISION));
+  assert.ok(!canContinue({ timeline: opened, pausedFor: DECISION }, DECISION));
+  assert.ok(canContinue({ timeline: opened, pausedFor: DECISION }, { ...DECISION, number: 2 }));
+  assert.ok(!canContinue({ timeline: opened, pausedFor: null }, { ...DECISION, number: 2 }));
+  assert.ok(!canContinue({ timeline: FIRST, pausedFor: null }, { ...DECISION, number: 2, base: opened }));
+});

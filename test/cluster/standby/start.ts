@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { counter, Ledger } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { TwoSites, type TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
+import { VirtualWorld } from "../../../sim/src/virtual/virtual-world.ts";
+
+export type { TwoSites };
+
+/** Starts two sites with a standby that is ready. They end with the test. */
+export function startTwoSites(t: { after(cleanUp: () => void): void }, options: TwoSitesOptions): Promise<TwoSites> {
+  const world = new VirtualWorld(options);
+  t.after(() => world.close());
+  return new TwoSites(world, { machines: [counter], ...options }).start();
+}
+
+/** Starts a client that writes, and resolves once some writes are acknowledged. */
+export async function startLoad(sites: TwoSites, nodes = sites.cluster.nodes as TwoSites["east"]): Promise<Ledger> {
+  const ledger = new Ledger(sites.world).run(sites.connect(nodes));
+  await ledger.untilWritten();
+  return ledger;
+}
+
+/** Waits until writes are acknowledged again, and checks that none was lost or repeated. */
+export async function assertNothingLost(sites: TwoSites, ledger: Ledger, nodes = sites.west): Promise<void> {
+  await ledger.untilWritten();
+  await ledger.stop();
+  assert.deepEqual(await ledger.findFaults(sites.connect(nodes)), []);
+}
+
+export function losePrimary({ east }: TwoSites): void {
+  for (const node of east) node.losePower();
+}
+
+export function failOver(sites: TwoSites, options: Parameters<Operator["failOver"]>[1] = {}, nodes = sites.west) {
+  return sites.operate((operator) => operator.failOver("west", options), nodes);
+}
+
+export function statusOf(sites: TwoSites, nodes = sites.cluster.nodes as TwoSites["east"]) {
+  return sites.operate((operator) => operator.status(), nodes);
+}
+
+type Operator = Parameters<Parameters<TwoSites["operate"]>[0]>[0];
