@@ -138,6 +138,8 @@ function printFailover(site: string, { timeline, participants, isOpen, losses }:
   if (!isOpen) return losses.length === 0 ? print(`A failover to site ${site} would lose nothing.`) : undefined;
   const outcome = losses.length === 0 ? "Nothing was lost." : "All sessions have ended, and their locks are lost.";
   print(`Site ${site} is the primary, in timeline ${timeline}, with ${nameNodes(participants)}. ${outcome}`);
+  if (losses.length > 0)
+    print("Keyed groups serve once their ranges are repaired. To see the result, run: quorate range report");
   print("It has no standby now. Start the other nodes with empty folders and --join, and run: quorate node add <id>");
 }
 

@@ -4,8 +4,9 @@ import { counters } from "./counters/scenario.ts";
 import { leaderless } from "./registers/scenario.ts";
 import type { Scenario } from "./scenario.ts";
 import { sites } from "./sites/scenario.ts";
+import { standby } from "./standby/scenario.ts";
 
-export const SCENARIOS: readonly Scenario[] = [counters, leaderless, actors, sites];
+export const SCENARIOS: readonly Scenario[] = [counters, leaderless, actors, sites, standby];
 
 /** Returns the sentence of an invariant of the default run, or of a scenario. */
 export function sentenceOf(invariant: string, scenario?: string): string | undefined {

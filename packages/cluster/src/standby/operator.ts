@@ -67,10 +67,13 @@ export class StandbyOperator {
 
   /** Works without a leader. */
   async status(): Promise<StandbyStatus> {
-    const catalog = await this.#quorate.machine(catalogMachine).read(null, { timeoutMs: LEADER_TIMEOUT_MS }).catch((error: unknown) => {
-      if (!isTransient(error)) throw error;
-      return this.#readOldCatalog();
-    });
+    const catalog = await this.#quorate
+      .machine(catalogMachine)
+      .read(null, { timeoutMs: LEADER_TIMEOUT_MS })
+      .catch((error: unknown) => {
+        if (!isTransient(error)) throw error;
+        return this.#readOldCatalog();
+      });
     const status = await readStandbyStatus(catalog, createAskNode(this.#quorate.client));
     if (status === null) throw refusal("the cluster has no standby site. To set one, see: quorate site set --help");
     return status;

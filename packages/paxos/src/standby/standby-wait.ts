@@ -146,7 +146,10 @@ export class StandbyWait {
     }
     if (!this.isRequired) return;
     // The silence of the nodes also counts for a new leader, or each hand-over would pause the group again.
-    const nodesHeardMs = Math.max(this.answeredMs, this.reached((peer) => peer.silentSinceMs, Infinity));
+    const nodesHeardMs = Math.max(
+      this.answeredMs,
+      this.reached((peer) => peer.silentSinceMs, Infinity),
+    );
     if (!isResting && nowMs - Math.min(this.heardMs, this.votedMs, nodesHeardMs) >= SILENT_MS_MAX) {
       if (this.waitingSinceMs === Infinity) this.request(false);
       this.waitingSinceMs = Math.min(this.waitingSinceMs, nowMs);

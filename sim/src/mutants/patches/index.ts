@@ -73,6 +73,7 @@ import { statesNotCompared } from "./71-states-not-compared.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { siteBugs } from "./140-sites.ts";
+import { standbyBugs } from "./150-standby.ts";
 
 /** Every mutant, by row. */
 export const MUTANTS: readonly Mutant[] = [
@@ -148,6 +149,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...stepSkippedEarly,
   ...statesNotCompared,
   ...siteBugs,
+  ...standbyBugs,
   ...registerBugs,
   ...actorBugs,
 ];

@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
+import { connect, freePorts } from "quorate";
+import { BIN, finished, quorate } from "../quorate/command.ts";
+
+const PAGE = readFileSync(new URL("../../docs/standby.md", import.meta.url), "utf8");
+const SITES = { east: [1, 2, 3], west: [4] };
+
+test("the runbook survives the death of the primary under load in each mode, and fails back", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "quorate-standby-"));
+  const [arbiter, ...endpoints] = (await freePorts(5)).map((port) => `127.0.0.1:${port}`);
+  const peers = endpoints.map((endpoint, index) => `${index + 1}=${endpoint}`).join(",");
+  const children = new Map<number, ChildProcess>();
+  const serve = (id: number, ...flags: string[]): ChildProcess => {
+    const child = spawn(process.execPath, [BIN, "serve", "--data", join(folder, `${id}`), ...flags]);
+    child.stdout.resume();
+    child.stderr.resume();
+    children.set(id, child);
+    return child;
+  };
+  const serveNode = (id: number, ...flags: string[]) =>
+    serve(id, "--cluster", "shop", "--id", `${id}`, "--peers", peers, "--site", id === 4 ? "west" : "east", ...flags);
+  const kill = async (child: ChildProcess) =>
+    child.exitCode ?? child.signalCode ?? (child.kill("SIGKILL"), await once(child, "exit"));
+  const client = connect({ endpoints, sessionTtlMs: 60_000 });
+  let isRunning = true;
+  t.after(async () => {
+    isRunning = false;
+    await Promise.all([...children.values()].map(kill));
+    await client.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  const run = (line: string, ...more: string[]) => {
+    const general = (text: string) => text.replaceAll(/east|west/g, "SITE").replaceAll(/add \d/g, "add N");
+    assert.ok(general(PAGE).includes(general(`quorate ${line}`)), `the page lacks: ${line}`);
+    return quorate([...line.split(" "), ...more, "--json", "--timeout", "60s", "--endpoints", endpoints.join(",")]);
+  };
+  const succeed = async (line: string, ...more: string[]) => {
+    const { code, stdout, stderr } = await run(line, ...more);
+    assert.equal(code, 0, stdout + stderr);
+    return JSON.parse(stdout);
+  };
+  const untilStatus = async (holds: (standby: { isReady: boolean; mode: string; primary: string }) => boolean) => {
+    while (!holds((await succeed("site status")).standby)) await delay(1_000);
+  };
+
+  serve(0, "--cluster", "arbiter", "--id", "1", "--peers", `1=${arbiter}`);
+  for (const id of [1, 2, 3, 4]) serveNode(id);
+  const acknowledged = new Map<string, number>();
+  const write = async () => {
+    const key = `key/${Math.random()}`;
+    acknowledged.set(key, (await client.kv.put(key, "", { timeoutMs: 60_000 })).revision);
+  };
+  while (
+    !(await write().then(
+      () => true,
+      () => false,
+    ))
+  )
+    await delay(200);
+  void (async () => {
+    while (isRunning)
+      await write()
+        .catch(() => undefined)
+        .then(() => delay(20));
+  })();
+  const first = ["--arbiter", arbiter!, "--failover-after", "never"];
+  while ((await run("site set --primary east --standby west --mode availability", ...first)).code !== 0)
+    await delay(1_000);
+
+  for (const [mode, lost, next] of [
+    ["protection", "east", "west"],
+    ["availability", "west", "east"],
+    ["performance", "east", "west"],
+  ] as const) {
+    await succeed("site set", "--mode", mode, ...(mode === "availability" ? ["--failover-after", "5s"] : []));
+    await untilStatus((standby) => standby.isReady && standby.mode === mode);
+    const held = await client.lock.acquire(mode, { timeoutMs: 60_000 });
+    await Promise.all(SITES[lost].map((id) => kill(children.get(id)!)));
+    let survivesTo = Infinity;
+    if (mode === "protection") {
+      assert.deepEqual((await succeed(`site failover ${next} --dry-run`)).losses, []);
+      assert.deepEqual((await succeed(`site failover ${next}`)).losses, []);
+    } else if (mode === "performance") {
+      assert.notEqual((await run(`site failover ${next}`)).code, 0);
+      survivesTo = (await succeed(`site failover ${next} --accept-loss`, "--lock-pause", "1s")).losses[0].revision;
+    }
+    const before = [...acknowledged].filter(([, revision]) => revision <= survivesTo).map(([key]) => key);
+    await write().catch(write);
+    const present = new Set<string>();
+    for await (const { key } of client.kv.scan({ prefix: "key/" })) present.add(key);
+    assert.deepEqual(
+      before.filter((key) => !present.has(key)),
+      [],
+      mode,
+    );
+    if (mode !== "performance") held.assertHeld();
+
+    const [old] = SITES[lost];
+    assert.match((await finished(serveNode(old!))).stderr, /SUPERSEDED|left it behind/);
+    for (const id of SITES[lost]) {
+      rmSync(join(folder, `${id}`), { recursive: true });
+      serveNode(id, "--join");
+    }
+    for (const id of SITES[lost]) await succeed(`node add ${id}`);
+  }
+  await untilStatus(({ isReady }) => isReady);
+  assert.equal((await succeed("site switchover east")).primary, "east");
+  await write();
+});
