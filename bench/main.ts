@@ -17,7 +17,7 @@
 // npm run bench -- ranges [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- spread [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
-// npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
 // npm run bench -- scale [--nodes N,...] [--rate CALLS_PER_NODE] [--groups N] [--warm-up N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
@@ -80,6 +80,7 @@ const { values, positionals } = parseArgs({
     "load-percent": { type: "string" },
     "repair-after": { type: "string" },
     rtt: { type: "string" },
+    "load-seconds": { type: "string" },
     calls: { type: "string" },
     rate: { type: "string" },
     "warm-up": { type: "string" },
@@ -171,6 +172,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       groups,
       rttsMs: (values.rtt ?? "80,150").split(",").map(Number),
       calls: numberOr("calls", 11),
+      loadSeconds: numberOr("load-seconds", 4),
       seconds: numberOr("seconds", 240),
       only: values.only?.split(",") ?? [],
     }),

@@ -2,6 +2,7 @@ import { pause } from "../../packages/cli/src/load.ts";
 import { measureActors } from "./actors.ts";
 import type { Figure, FigureOptions } from "./figure.ts";
 import { measureRegisters } from "./registers.ts";
+import { measureStandby } from "./standby.ts";
 import { watchThreeSites, type WatchedSites } from "./three-sites.ts";
 
 /** Options of {@link measureSites}. */
@@ -16,7 +17,11 @@ export interface SitesOptions extends Omit<FigureOptions, "rttMs"> {
 type Part = (options: FigureOptions) => Promise<readonly Figure[]>;
 
 const THREE_SITES = "three-sites";
-const PARTS: Readonly<Record<string, Part>> = { registers: measureRegisters, actors: measureActors };
+const PARTS: Readonly<Record<string, Part>> = {
+  standby: measureStandby,
+  registers: measureRegisters,
+  actors: measureActors,
+};
 
 /** Measures what distance costs in each layout, and compares it with the bounds that Quorate should keep. */
 export async function measureSites({ rttsMs, seconds, only, ...options }: SitesOptions): Promise<object> {

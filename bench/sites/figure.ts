@@ -15,6 +15,8 @@ export interface FigureOptions {
   readonly rttMs: number;
   /** The number of calls of which a latency is the median. */
   readonly calls: number;
+  /** How long a rate is measured. The warm-up takes twice as long. */
+  readonly loadSeconds: number;
 }
 
 export function atMost(what: string, rttMs: number, measured: number, bound: number): Figure {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { catalogMachine } from "@quorate/catalog";
-import { createAskNode, readClusterView } from "@quorate/cluster";
+import { createAskNode, readClusterView, StandbyOperator } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
@@ -15,6 +15,7 @@ import { layoutOf, parseSiteSizes } from "../../packages/cli/src/up-layout.ts";
 import { untilAllReady } from "../../packages/cli/src/up-ready.ts";
 import type { UpReplica } from "../../packages/cli/src/up-replica.ts";
 import { setUpSites, SITE_ARGUMENTS, type UpSiteOptions } from "../../packages/cli/src/up-sites.ts";
+import { performAction } from "../../packages/cli/src/up-standby.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "../keyed-values.ts";
 
 /** Options of {@link LocalSites}: those of `quorate up`. */
@@ -25,7 +26,6 @@ export interface LocalSitesOptions extends Omit<UpSiteOptions, "sites"> {
   readonly sites: string;
   /** The number of keyed groups; 0 for none. */
   readonly groups: number;
-  readonly arbiter?: boolean;
   /** More arguments of `quorate serve`. */
   readonly args?: readonly string[];
 }
@@ -37,6 +37,7 @@ const SETTLE_MS_MAX = 180_000;
 export class LocalSites {
   readonly processes: UpCluster;
   readonly quorate: Quorate;
+  readonly operator: StandbyOperator;
   readonly options: LocalSitesOptions;
   readonly #data: string;
 
@@ -45,6 +46,7 @@ export class LocalSites {
     this.#data = data;
     this.processes = processes;
     this.quorate = connect(processes.endpoints);
+    this.operator = new StandbyOperator(this.quorate, createNodeClock(), SETTLE_MS_MAX);
   }
 
   /** Resolves once all groups serve. */
@@ -102,9 +104,20 @@ export class LocalSites {
     return readSiteStatus(catalog, createAskNode(this.quorate.client));
   }
 
-  /** Waits until each group has a leader, and all its members have caught up. */
-  untilWhole(): Promise<void> {
-    return until("whole groups", async () => {
+  /** After a failover, makes the first primary the primary again. */
+  async failBack(): Promise<void> {
+    const { standby } = await this.quorate.machine(catalogMachine).read("without-groups", LIMIT);
+    if (standby === undefined || standby.standby === this.options.standby) return;
+    const failure = await performAction(this.processes, "rejoin", standby.standby);
+    if (failure !== "") throw new Error(failure);
+    await this.untilWhole();
+    await this.operator.switchOver(standby.standby);
+  }
+
+  /** Waits until each group has a leader, all its members have caught up, and its standby, if any, is ready. */
+  async untilWhole(): Promise<void> {
+    if (this.options.standby !== undefined) await this.operator.until("the standby", ({ isReady }) => isReady);
+    await until("whole groups", async () => {
       const { groups } = await readClusterView(this.quorate, LIMIT);
       const whole = groups.filter(
         ({ leader, voters, nonVoters }) => leader !== 0 && [...voters, ...nonVoters].every((each) => each.hasCaughtUp),

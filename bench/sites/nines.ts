@@ -17,6 +17,7 @@ export interface NinesOptions {
 const LAYOUTS: Readonly<Record<string, Omit<LocalSitesOptions, "folder" | "groups">>> = {
   "one-site": { sites: "east=3" },
   "three-sites": { sites: "east,west,north" },
+  standby: { sites: "east=3,west=3", standby: "west", mode: "availability", arbiter: true },
 };
 
 const INTERVAL_MS = 25;
@@ -109,6 +110,7 @@ async function measureRound(cluster: LocalSites, fault: Fault, target: string): 
   const end = await fault.begin(cluster, target);
   const isSurvived = await untilUp(meter);
   await end();
+  await cluster.failBack();
   await cluster.untilWhole();
   await untilUp(meter);
   const { down, slowestMs } = await meter.stop();

@@ -27,6 +27,7 @@ test("a cluster over three sites loses the site of its leaders and its controlle
   const addToAll = (): Promise<number[]> => Promise.all(KEYS.map((key) => operator.keyed(counter).at(key).call(1)));
   await addToAll();
   await changeSiteSettings(operator, { replicas: 5, leaders: ["east"] }, LIMIT);
+  await world.until(async () => cluster.nodes.some((node) => node.assembled.status().groupsLackingCopies! > 0), 3_000);
   const before = await untilStatus(({ sites: [east], now }) => east!.leads === 4 && now.spareNodes === 2);
   assert.deepEqual(describeSurvival(before), ["The cluster survives the loss of any one site, or of any 2 nodes."]);
   assert.equal(before.sites[0]!.voters, 8);

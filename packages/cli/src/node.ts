@@ -11,6 +11,7 @@ import { print, printJson, printTable } from "./output.ts";
 import { showBytes } from "./units.ts";
 
 const LIST_HELP = `
+The column "zone" begins with the site, if the node has one.
 The column "data" has the size of the newest snapshots. Groups with little data have none yet.`;
 
 const ADD_HELP = `
@@ -77,6 +78,8 @@ export interface NodeRow {
   readonly node: number;
   readonly state: string;
   readonly zone: string;
+  /** Missing if it is not set. */
+  readonly site?: string;
   /** Number of groups that have a replica on the node. */
   readonly replicas: number;
   /** Number of groups that the node leads. */
@@ -96,7 +99,7 @@ async function list(options: CommonOptions): Promise<void> {
     rows.map((row) => [
       row.node,
       row.state,
-      row.zone || "-",
+      [row.site ?? "", row.zone].filter((name) => name !== "").join("/") || "-",
       row.replicas,
       row.leads,
       row.bytes === 0 ? "-" : showBytes(row.bytes),
@@ -117,10 +120,11 @@ export function toNodeRows(
   const registered = view.nodes.filter(({ state }) => state !== "removed");
   const others = endpoints.filter(({ node }) => node > 0 && view.nodes.every((each) => each.node !== node));
   const endpointOf = (node: number): string => endpoints.find((each) => each.node === node)?.endpoint ?? "";
-  const rows = registered.map(({ node, state, zone, report }) => ({
+  const rows = registered.map(({ node, state, zone, site, report }) => ({
     node,
     state: report !== null ? state : state === "up" ? "does not answer" : `${state}, does not answer`,
     zone,
+    ...(site === undefined ? {} : { site }),
     replicas: groupsOn(groups, node).length,
     leads: groups.filter(({ leader }) => leader === node).length,
     bytes: report?.groups.reduce((sum, { bytes }) => sum + bytes, 0) ?? 0,

@@ -46,6 +46,8 @@ function adviceFor(member: UpReplica, { code, message }: FailedNotice, folder: s
       return `Its folder ${member.data} was lost. Start the other nodes with: ${commandHere()} up --without ${member.id}`;
     case "WRONG_CLUSTER":
       return `${member.data} belongs to another cluster: choose another folder with --data.`;
+    case "SUPERSEDED":
+      return `A failover has left ${member.data} behind. Choose another folder with --data.`;
     case "NOT_WRITABLE":
       return `Make ${folder} writable, or choose another folder with --data.`;
     case "FOLDER_IN_USE":

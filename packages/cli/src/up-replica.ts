@@ -1,4 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { rename } from "node:fs/promises";
 import type { LinkShapes } from "@quorate/net/node";
 import { packageFile } from "@quorate/server/package-file";
 import { LINKS_VARIABLE, STOPPED_BY_PARENT_VARIABLE } from "./serve.ts";
@@ -32,7 +34,7 @@ export class UpReplica {
   readonly endpoint: string;
   readonly site: string | undefined;
   readonly data: string;
-  readonly args: readonly string[];
+  args: readonly string[];
   readonly #options: UpReplicaOptions;
   process: ChildProcess;
   state: ReplicaState = "runs";
@@ -55,8 +57,8 @@ export class UpReplica {
   }
 
   #spawn(): ChildProcess {
-    const { args, env, links, onEnded } = this.#options;
-    const child = spawn(process.execPath, [...process.execArgv, COMMAND_FILE, "serve", ...args], {
+    const { env, links, onEnded } = this.#options;
+    const child = spawn(process.execPath, [...process.execArgv, COMMAND_FILE, "serve", ...this.args], {
       stdio: ["ignore", "ignore", "inherit", "ipc"],
       env: { ...process.env, ...env, [STOPPED_BY_PARENT_VARIABLE]: "1", [LINKS_VARIABLE]: JSON.stringify(links()) },
     });
@@ -86,6 +88,14 @@ export class UpReplica {
     else if (action === "reconnect" && state === "cut-off" && child.send(action)) this.state = "runs";
     else return `node ${this.id} ${state === "runs" ? "runs" : `is ${state}`}: "${action}" is not possible`;
     return "";
+  }
+
+  /** Kills the process, and starts one that joins with an empty folder. The old folder gets another name. */
+  async joinAnew(): Promise<void> {
+    if (this.act("kill") === "") await once(this.process, "exit");
+    await rename(this.data, `${this.data}-superseded-${Date.now()}`);
+    if (!this.args.includes("--join")) this.args = [...this.args, "--join"];
+    this.act("restart");
   }
 
   /** Tells the process that a link was cut or mended. */

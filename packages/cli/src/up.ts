@@ -133,6 +133,8 @@ async function up(options: UpOptions): Promise<void> {
       ...(options.actors ? ["--actors"] : []),
       ...(options.groups === undefined ? [] : ["--groups", `${options.groups}`]),
       ...(sites === undefined ? [] : SITE_ARGUMENTS),
+      // A failover removes nodes from the cluster, but the page that one of them has served must go on.
+      ...(options.standby === undefined ? [] : ["--origins", pageOrigins(layout)]),
     ],
     env: { [CONTROL_URL_VARIABLE]: controlUrl },
     onEnded(member, code, signal) {
@@ -149,6 +151,10 @@ async function up(options: UpOptions): Promise<void> {
     if (!stopping) printMessage(error instanceof Error ? error.message : String(error));
     await stop(1);
   }
+}
+
+function pageOrigins({ nodes }: UpLayout): string {
+  return nodes.flatMap(({ address }) => [`http://${address}`, `http://localhost:${address.split(":")[1]}`]).join(",");
 }
 
 /** Waits until the cluster has a leader and its settings, and prints its nodes. */
@@ -176,7 +182,7 @@ function describeEnd({ id, site, args }: UpReplica, code: number | null, signal:
   const how = signal === null ? `exit code ${code}` : signal;
   const restartCommand = `${commandHere()} serve ${args.map((word) => shellWord(word)).join(" ")}`;
   if (site !== undefined)
-    return `${site === ARBITER_SITE ? "the arbiter" : `node ${id}`} stopped (${how}). Start it again on the live page`;
+    return `${site === ARBITER_SITE ? "the arbiter" : `node ${id}`} stopped (${how}). The live page can start it again`;
   return `node ${id} stopped (${how}). The cluster works as long as two nodes run. Start it again with: ${restartCommand}`;
 }
 

@@ -154,7 +154,7 @@ export class AssembledNode {
   status(replica: Replica | null = this.#replica): ReplicaReport {
     const parts = { ...this.keyedGroups.status(), ...this.ranges.status(), ...this.standby.status() };
     const fields = { ...this.#options.hooks.moreStatus?.(), ...parts };
-    return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups.replicas);
+    return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups);
   }
 
   /**

@@ -4,6 +4,7 @@ import { nameNodes, RELEASE, type SupportedMachine } from "@quorate/machine";
 import { findGroupsLackingVoters } from "@quorate/placement";
 import { joinNodeIds } from "@quorate/sdk";
 import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";
+import type { KeyedGroups } from "./groups/keyed-groups.ts";
 import type { MachineErrors } from "./machine-errors.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { roundOf, showBallot } from "@quorate/paxos";
@@ -12,7 +13,6 @@ import { roundOf, showBallot } from "@quorate/paxos";
  * Returns the status of one node as a flat object, which `quorate status` shows.
  *
  * @param replica - the replica of the main group; null if it does not serve.
- * @param keyedReplicas - the replicas of all other groups.
  */
 export function statusFields(
   { id: node, pid, cluster, site }: Pick<AssembleNodeOptions, "id" | "pid" | "cluster" | "site">,
@@ -20,7 +20,7 @@ export function statusFields(
   replica: Replica | null,
   otherFields: StatusFields,
   machineErrors: MachineErrors,
-  keyedReplicas: readonly Replica[],
+  { replicas: keyedReplicas, catalog }: Pick<KeyedGroups, "replicas" | "catalog">,
 ): ReplicaReport {
   const hostStatus = host?.status();
   const damage = hostStatus?.faults[0];
@@ -51,7 +51,7 @@ export function statusFields(
   const keyedStates = keyedReplicas.map((keyed) => keyed.state());
   return {
     ...common,
-    groupsLackingCopies: findGroupsLackingVoters(status, keyedStates).length,
+    groupsLackingCopies: findGroupsLackingVoters(status, keyedStates, catalog?.sites?.replicas).length,
     role: status.role,
     leader: status.leader,
     voters: joinNodeIds(status.membership.members.voters),

@@ -88,6 +88,16 @@ function showVerdict(cluster: ObservedCluster): void {
   setChildren(byId("problems"), problems, () => problems.map((problem) => element("li", {}, problem)));
 }
 
+/** Performs an action on a site or link. A failover that is refused needs the visitor's consent. */
+async function controlSite(cluster: ObservedCluster, action: string, target: string): Promise<void> {
+  try {
+    await cluster.control(action, target);
+  } catch (error) {
+    if (action !== "fail-over") throw error;
+    if (confirm(`${messageOf(error)}\n\nFail over anyway?`)) await cluster.control("force-fail-over", target);
+  }
+}
+
 /** Adds event listeners to the forms for keys and locks, and to the button "Write all the time". */
 function enableControls(quorate: Quorate): void {
   byId("write").addEventListener("submit", (event) => {
@@ -142,7 +152,7 @@ const nodesPanel = new NodesPanel((action, node) => {
   });
 });
 const siteReader = new SiteReader(quorate, cluster);
-const sitesPanel = new SitesPanel((action, target) => void attempt(() => cluster.control(action, target)));
+const sitesPanel = new SitesPanel((action, target) => attempt(() => controlSite(cluster, action, target)));
 const groupsPanel = new GroupsPanel();
 const rangesPanel = new RangesPanel();
 const rates = new Rates(

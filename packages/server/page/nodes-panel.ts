@@ -216,7 +216,7 @@ function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedC
     : ` · ${slotsBehind <= 3 ? "up to date" : `${slotsBehind.toLocaleString("en")} slots behind`}`;
   setText(
     facts,
-    `ballot ${report.ballot ?? "–"}${lag} · ${(report.logDiskBytes / BYTES_PER_MIB).toFixed(0)} MiB on disk`,
+    `${report.site === undefined ? "" : `${report.site} · `}ballot ${report.ballot ?? "–"}${lag} · ${(report.logDiskBytes / BYTES_PER_MIB).toFixed(0)} MiB on disk`,
   );
 }
 

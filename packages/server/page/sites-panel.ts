@@ -1,4 +1,4 @@
-import { describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
+import { describeFailover, describeLoss, type SiteState, type SiteStatus } from "@quorate/placement";
 import { byId, element, setChildren, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
 import { isLost, isWorking } from "./sites-verdict.ts";
@@ -7,14 +7,16 @@ import { isLost, isWorking } from "./sites-verdict.ts";
 const ARBITER = "arbiter";
 
 /** Lets `quorate up` perform an action on a site, or on the link between two. */
-type Control = (action: string, target: string) => void;
+type Control = (action: string, target: string) => Promise<void>;
+
+type Button = readonly [action: string, label: string];
 
 /** What a card or a link shows. Its element stays the same, so that buttons keep the focus. */
 interface Shown {
   readonly mood: "" | "good" | "bad";
   readonly state: string;
-  /** Null if the page cannot control the processes. */
-  readonly button: readonly [action: string, label: string] | null;
+  /** None if the page cannot control the processes. */
+  readonly buttons: readonly Button[];
 }
 
 interface Card extends Shown {
@@ -32,6 +34,8 @@ interface Link extends Shown {
 /** Shows a card for each site, and below them a line for each link. */
 export class SitesPanel {
   readonly #control: Control;
+  /** By site. `quorate up` numbers the nodes in the order in which the user has named the sites. */
+  readonly #firstNodes = new Map<string, number>();
 
   constructor(control: Control) {
     this.#control = control;
@@ -40,9 +44,14 @@ export class SitesPanel {
   show(cluster: ObservedCluster, status: SiteStatus | null): void {
     byId("sites-section").hidden = status === null || status.sites.length === 0;
     if (status === null) return;
-    // `quorate up` numbers the nodes in the order in which the user has named the sites.
-    const sites = status.sites.toSorted((one, other) => one.nodes[0]! - other.nodes[0]!);
-    const cards = [...sites.map((site) => cardOf(cluster, status, site)), ...arbiterCards(cluster)];
+    const { standby } = status;
+    const cards = status.sites.map((site) => cardOf(cluster, status, site));
+    if (standby !== undefined && cards.every(({ name }) => name !== standby.standby))
+      cards.push(fencedCard(cluster, standby.standby));
+    // A failover must not change the order, because the visitor is looking at the buttons.
+    const firstNodeOf = ({ name, nodes }: Card): number => this.#firstNodes.get(name) ?? nodes[0]?.[0] ?? Infinity;
+    for (const card of cards) this.#firstNodes.set(card.name, firstNodeOf(card));
+    cards.sort((one, other) => firstNodeOf(one) - firstNodeOf(other)).push(...arbiterCards(cluster));
     const names = cards.map(({ name }) => name);
     const links = linksOf(cluster, status, names);
     const grid = byId("sites");
@@ -58,7 +67,8 @@ export class SitesPanel {
 
   #createCard(name: string): HTMLElement {
     const heading = element("div", { class: "who" }, element("h3", {}, name), element("span", { class: "state" }));
-    const footer = element("div", { class: "line" }, element("span", { class: "chips" }), this.#createButton(name));
+    const actions = element("span", { class: "actions" }, this.#createButton(name), this.#createButton(name));
+    const footer = element("div", { class: "line" }, element("span", { class: "chips" }), actions);
     return element("article", { class: "site", "data-site": name }, heading, element("ul"), footer);
   }
 
@@ -79,20 +89,26 @@ export class SitesPanel {
 
   #createButton(target: string): HTMLElement {
     const button = element("button", { "data-target": target.replace(",", " to ") });
-    button.addEventListener("click", () => this.#control(button.dataset["action"]!, target));
+    button.addEventListener("click", () => {
+      // A switchover takes seconds. `disabled` would take away the focus.
+      if (button.ariaDisabled === "true") return;
+      button.ariaDisabled = "true";
+      void this.#control(button.dataset["action"]!, target).finally(() => (button.ariaDisabled = null));
+    });
     return button;
   }
 }
 
-function update(target: HTMLElement, { mood, state, button: wanted }: Shown): void {
+function update(target: HTMLElement, { mood, state, buttons }: Shown): void {
   target.dataset["mood"] = mood;
   setText(target.querySelector(".state")!, state);
-  const button = target.querySelector("button")!;
-  button.hidden = wanted === null;
-  if (wanted === null) return;
-  button.dataset["action"] = wanted[0];
-  button.ariaLabel = `${wanted[1]}: ${button.dataset["target"]}`;
-  setText(button, wanted[1]);
+  for (const [index, button] of [...target.querySelectorAll("button")].entries()) {
+    const [action = "", label = ""] = buttons[index] ?? [];
+    button.hidden = action === "";
+    button.dataset["action"] = action;
+    button.ariaLabel = `${label}: ${button.dataset["target"]}`;
+    setText(button, label);
+  }
 }
 
 function showCard(target: HTMLElement, { nodes, facts }: Card): void {
@@ -111,17 +127,56 @@ function cardOf(cluster: ObservedCluster, status: SiteStatus, site: SiteState): 
   const isDown = isLost(cluster, site);
   const isKilled = nodes.every((node) => processes?.[node] === "ended");
   const leadsMain = !isDown && nodes.includes(leader?.id ?? 0);
+  const power: Button = isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill the site"];
+  const role = roleOf(cluster, status, name);
   const groups = status.groups > 1 ? [`Leads ${leads} of ${status.groups} groups.`] : [];
   return {
     name,
     mood: isDown ? "bad" : leadsMain ? "good" : "",
-    state: isDown ? "is lost" : leadsMain ? "leads" : "works",
+    state: isDown ? "is lost" : (role?.state ?? (leadsMain ? "leads" : "works")),
     nodes: nodes.map((node) => [
       node,
       !isWorking(cluster, site, node) ? "down" : node === leader?.id ? "leads" : "works",
     ]),
-    facts: isDown ? ["No node answers."] : [...groups, `If it is lost, ${describeLoss(ifLost, status.groups)}.`],
-    button: processes === null ? null : isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill the site"],
+    facts: isDown
+      ? ["No node answers."]
+      : (role?.facts ?? [...groups, `If it is lost, ${describeLoss(ifLost, status.groups)}.`]),
+    buttons: processes === null ? [] : [power, ...(isDown ? [] : (role?.buttons ?? []))],
+  };
+}
+
+/** Returns what the card of a site shows in a cluster with a standby. */
+function roleOf(
+  cluster: ObservedCluster,
+  { standby, sites }: SiteStatus,
+  name: string,
+): Pick<Card, "state" | "facts" | "buttons"> | null {
+  if (standby === undefined) return null;
+  const { groups, isReady, lagMs, lagEntries } = standby;
+  const hasLeaders = groups["no-leader"] === undefined;
+  if (name === standby.primary)
+    return { state: "primary", facts: hasLeaders ? [`If it is lost, ${describeFailover(standby)}.`] : [], buttons: [] };
+  if (!hasLeaders && sites.some((site) => site.name === standby.primary && isLost(cluster, site)))
+    return { state: "standby", facts: ["It hears no leader."], buttons: [["fail-over", "Fail over"]] };
+  const sync = standby.mode === "performance" ? "Follows asynchronously." : "In sync.";
+  const trouble = groups.waiting ? "Writes wait for it." : groups["fallen-back"] ? "Out of sync." : "Not ready yet.";
+  return {
+    state: "standby",
+    facts: [isReady ? sync : trouble, `Lag: ${(lagMs / 1_000).toFixed(2)} s, ${lagEntries} entries.`],
+    buttons: isReady ? [["switch-over", "Switch over"]] : [],
+  };
+}
+
+/** The catalog has no nodes in an old primary. */
+function fencedCard({ processes }: ObservedCluster, name: string): Card {
+  const facts = ["A failover has left it behind. With empty folders, it can become the standby."];
+  return {
+    name,
+    mood: "bad",
+    state: "is fenced",
+    nodes: [],
+    facts,
+    buttons: processes === null ? [] : [["rejoin", "Rejoin"]],
   };
 }
 
@@ -135,7 +190,7 @@ function arbiterCards({ upSites }: ObservedCluster): readonly Card[] {
       state: isKilled ? "is dead" : "works",
       nodes: [],
       facts: ["Keeps no data. It decides which site may go on alone."],
-      button: isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill"],
+      buttons: [isKilled ? ["restart-site", "Restart"] : ["kill-site", "Kill"]],
     },
   ];
 }
@@ -148,14 +203,14 @@ function linksOf({ upSites }: ObservedCluster, status: SiteStatus, names: readon
     .map(({ from, to }) => {
       const joins = (sites: readonly string[]): boolean => sites.includes(names[from]!) && sites.includes(names[to]!);
       const isCut = upSites?.cuts.some(joins) ?? false;
-      // No node measures its link to the arbiter.
+      // No node measures its link to the arbiter, or to a fenced site.
       const { rttMs } = status.links.find(({ sites }) => joins(sites)) ?? { rttMs: upSites?.rttMs ?? null };
       return {
         from,
         to,
         mood: isCut || rttMs === null ? "bad" : "",
         state: isCut ? "is cut" : rttMs === null ? "no answer" : `${Math.round(rttMs)} ms`,
-        button: upSites === null ? null : isCut ? ["mend", "Mend"] : ["cut", "Cut"],
+        buttons: upSites === null ? [] : [isCut ? ["mend", "Mend"] : ["cut", "Cut"]],
       };
     });
 }
@@ -170,8 +225,9 @@ function placeLinks(links: readonly Link[]): readonly (readonly [Link, number])[
   return placed;
 }
 
-function describeSettings({ settings: { replicas, leaders }, groups }: SiteStatus): string {
+function describeSettings({ settings: { replicas, leaders }, groups, standby }: SiteStatus): string {
   const parts = [
+    standby === undefined ? "" : `mode ${standby.mode}`,
     groups > 1 ? `${replicas} replicas` : "",
     leaders.length > 0 ? `leaders in ${leaders.join(" or ")}` : "",
   ];

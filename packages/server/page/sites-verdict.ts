@@ -1,4 +1,10 @@
-import { describeSurvival, type SiteState, type SiteStatus } from "@quorate/placement";
+import {
+  describeFailover,
+  describeSurvival,
+  type SiteState,
+  type SiteStatus,
+  type StandbyStatus,
+} from "@quorate/placement";
 import type { ObservedCluster } from "./observed.ts";
 import type { Verdict } from "./verdict.ts";
 
@@ -21,8 +27,8 @@ export function judgeSites(
   status: SiteStatus | null,
 ): Verdict {
   if (status === null || status.sites.length === 0) return verdict;
-  const { sites, links, now } = status;
-  const advice = describeSurvival(status).join(" ");
+  const { sites, links, now, standby } = status;
+  const advice = standby === undefined ? describeSurvival(status).join(" ") : adviseOnStandby(standby);
   const lost = sites.filter((site) => isLost(cluster, site)).map(({ name }) => name);
   const cuts = links.filter((link) => link.rttMs === null && !link.sites.some((name) => lost.includes(name)));
   const troubles = [
@@ -32,14 +38,29 @@ export function judgeSites(
     ...cuts.map(({ sites: [one, other] }) => `The link between ${one} and ${other} is cut.`),
   ].join(" ");
   const leader = cluster.leader?.report;
-  if (verdict.mood === "bad" || now.stopped.length > 0) {
-    const sentence = `${troubles} ${now.stopped.length > 0 ? "Writes wait." : verdict.sentence}`.trim();
-    return { ...verdict, mood: "bad", sentence, advice: now.stopped.length > 0 ? advice : verdict.advice };
-  }
+  if (now.stopped.length > 0 || standby?.groups.waiting !== undefined)
+    return { ...verdict, mood: "bad", sentence: `${troubles} Writes wait.`.trim(), advice };
+  if (verdict.mood === "bad") return { ...verdict, sentence: `${troubles} ${verdict.sentence}`.trim() };
+  if (standby !== undefined && sites.length === 1 && standby.timeline > 0)
+    return {
+      ...verdict,
+      mood: "warn",
+      sentence: `Site ${standby.primary} has taken over, and has no standby.`,
+      advice,
+    };
   if (troubles === "" && verdict.mood !== "good") return { ...verdict, advice };
   const leads = `node ${leader?.node}${leader?.site === undefined ? "" : ` in ${leader.site}`} leads`;
   if (troubles !== "") return { ...verdict, mood: "warn", sentence: `${troubles} Writes go on, and ${leads}.`, advice };
   const all =
     sites.length === 1 ? "The site works" : sites.length === 2 ? "Both sites work" : `All ${sites.length} sites work`;
   return { ...verdict, sentence: `${all}, and ${leads}.`, advice };
+}
+
+function adviseOnStandby(status: StandbyStatus): string {
+  const { primary, standby, mode, arbiter, failoverAfterMs, groups } = status;
+  if (groups.waiting !== undefined) return `They wait for ${standby}. To go on without it, run: quorate site fall-back`;
+  if (groups["no-leader"] === undefined) return `If ${primary} is lost, ${describeFailover(status)}.`;
+  if (arbiter === "" || mode === "performance" || failoverAfterMs === 0)
+    return `Start ${primary} again, or fail over to ${standby}.`;
+  return `If ${standby} was in sync and reaches the arbiter, it takes over after ${failoverAfterMs / 1_000} s.`;
 }

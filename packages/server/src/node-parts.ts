@@ -314,6 +314,7 @@ export class NodeParts {
       groups: this.#node.keyedGroups.counts,
       ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
+      wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };
   }

@@ -49,5 +49,5 @@ export function createNodePages(context: NodePagesContext): HttpHandler {
     mayRead,
     otherwise: http,
   });
-  return withCorsAndFrameHeaders(endpoints, handler);
+  return withCorsAndFrameHeaders(endpoints, origins, handler);
 }

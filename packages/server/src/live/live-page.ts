@@ -25,15 +25,20 @@ export function livePages(view: LiveView): Readonly<Record<string, HttpPage>> {
 }
 
 /**
- * Returns `handler` with two additions. The live page of every node may read from this node (CORS).
- * And no web site may show a page of this node in a frame, where the site could trick a visitor
+ * Returns `handler` with two additions. The live page of every node may read from this node (CORS),
+ * and pages from `origins`, which may connect anyway, may read the live data. And no web site may show a page of this node in a frame, where the site could trick a visitor
  * into clicking.
  */
-export function withCorsAndFrameHeaders(endpoints: ReadonlyMap<number, string>, handler: HttpHandler): HttpHandler {
+export function withCorsAndFrameHeaders(
+  endpoints: ReadonlyMap<number, string>,
+  origins: readonly string[],
+  handler: HttpHandler,
+): HttpHandler {
   return (request, response) => {
     response.setHeader("x-frame-options", "DENY");
     const { origin } = request.headers;
-    if (origin !== undefined && isNodeOrigin(origin, endpoints.values())) {
+    const isListed = request.url === LIVE_PATH && origins.includes(origin ?? "");
+    if (origin !== undefined && (isListed || isNodeOrigin(origin, endpoints.values()))) {
       response.setHeader("access-control-allow-origin", origin);
       response.setHeader("vary", "origin");
       if (request.method === "OPTIONS") {

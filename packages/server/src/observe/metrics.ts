@@ -25,6 +25,8 @@ export interface MetricSources {
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   /** The state of each replica of a keyed group. */
   readonly keyedReplicas: readonly ReplicaState[];
+  /** See `SiteSettings.replicas`. */
+  readonly wantedVoters?: number | undefined;
   /** The numbers of sessions and locks; `null` while no replica serves. */
   readonly state: StateCounts | null;
 }
@@ -362,9 +364,11 @@ export const METRICS: readonly Metric[] = [
     name: "quorate_groups_underreplicated",
     type: "gauge",
     help: "Groups of keyed state machines that this node leads and that lack a copy of their data: they have too few voters, the node of a voter is down, or the voter has not caught up.",
-    read: ({ replica, keyedReplicas }) => {
+    read: ({ replica, keyedReplicas, wantedVoters }) => {
       const lagging = keyedReplicas.filter(({ voterLag }) => voterLag >= LAG_SLOTS_MAX);
-      return singleSample(new Set([...lagging, ...findGroupsLackingVoters(replica?.state(), keyedReplicas)]).size);
+      return singleSample(
+        new Set([...lagging, ...findGroupsLackingVoters(replica?.state(), keyedReplicas, wantedVoters)]).size,
+      );
     },
   },
   {
