@@ -24,3 +24,5 @@ export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send }
 export { type ActorWorker, serveActors } from "./actors/serve-actors.ts";
 export { type Quorums, registers, type Registers } from "./registers/registers.ts";
 export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
+export type { Atomic } from "./transactions/atomic.ts";
+export type { Transaction } from "./transactions/transact.ts";

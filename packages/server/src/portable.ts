@@ -1,6 +1,13 @@
 /** The parts of the server that use no sockets, files or timers. The simulator runs them. */
 export { ClientAccess } from "./security/client-access.ts";
 export { hashOf, type StoredToken } from "./security/tokens.ts";
-export { planDownloads } from "./snapshot/download.ts";
+export { downloadCluster } from "./snapshot/download.ts";
 export { restoreFolders } from "./snapshot/restore-folders.ts";
-export { type OnSnapshot, promiseOf, readSnapshots, writeSnapshots } from "./snapshot/saved-snapshots.ts";
+export { planSalvage } from "./snapshot/salvage-cluster.ts";
+export {
+  type OnSnapshot,
+  promiseOf,
+  readSnapshots,
+  type WriteSnapshot,
+  writeSnapshots,
+} from "./snapshot/saved-snapshots.ts";

@@ -1,6 +1,5 @@
 import { catalogMachine } from "@quorate/catalog";
-import { randomUUID } from "node:crypto";
-import { delay, freezeGroups, type FrozenGroup, readClusterView } from "@quorate/cluster";
+import { delay, freezeGroups, type FrozenGroup, NEEDS_PAUSE_WORDS, readClusterView } from "@quorate/cluster";
 import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
@@ -15,22 +14,44 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  */
 const FIRST_PART_MS_MAX = 600_000;
 
+/** How often a save with a pause may begin. */
+const PAUSED_TRIES_MAX = 3;
+
 /**
- * Returns, for each group, the function that downloads its snapshot (see `saveSnapshot`).
+ * Passes the downloads of all groups to `write`, and again if they must be repeated (see `saveSnapshot`).
  *
- * @param pauses - whether to freeze the keyed groups together first, as transactions and moves require.
+ * @param createId - returns a text that no other backup uses.
  */
-export async function planDownloads(
+export async function downloadCluster<T>(
   quorate: Quorate,
   clock: Clock,
   options: SaveSnapshotOptions,
-  pauses: boolean = false,
+  createId: () => string,
+  write: (downloads: readonly WriteSnapshot[]) => Promise<T>,
+): Promise<T> {
+  // Without a pause, a download can move on to another replica. So the groups are paused only if one asks for it.
+  for (let tries = 0; ; tries++) {
+    try {
+      return await write(await planDownloads(quorate, clock, options, tries > 0 ? createId() : null));
+    } catch (error) {
+      if (!(error instanceof QuorateError) || tries === PAUSED_TRIES_MAX) throw error;
+      if (tries === 0 ? !error.message.includes(NEEDS_PAUSE_WORDS) : isFinal(error, options.file)) throw error;
+    }
+  }
+}
+
+/** @param pauseId - unless null, the keyed groups are frozen together first, as transactions and moves require. */
+async function planDownloads(
+  quorate: Quorate,
+  clock: Clock,
+  options: SaveSnapshotOptions,
+  pauseId: string | null,
 ): Promise<readonly WriteSnapshot[]> {
   const { timeoutMs = 10_000 } = options;
   const { revision } = await quorate.kv.read("quorate/snapshot", { timeoutMs });
   const groupCount = await countKeyedGroups(quorate, timeoutMs);
   const keyedGroups = Array.from({ length: groupCount }, (_, index) => FIRST_KEYED_GROUP + index);
-  const frozen = pauses ? await freezeGroups(quorate, keyedGroups, randomUUID()) : null;
+  const frozen = pauseId === null ? null : await freezeGroups(quorate, keyedGroups, pauseId);
   const download = createDownload(quorate, clock, options, timeoutMs);
   const saveMainGroup: WriteSnapshot = async (writer) => {
     const note = await download(MAIN_GROUP, revision, writer);
@@ -136,7 +157,7 @@ async function describeSource(
 }
 
 /** Whether another try cannot help. */
-export function isFinal({ code, detail }: QuorateError, file: string): boolean {
+function isFinal({ code, detail }: QuorateError, file: string): boolean {
   // A replica may have a full disk too, or may be closed. Its errors name its endpoint.
   if (code === "DISK_FULL") return detail["file"] === file;
   if (code === "CLOSED") return detail["endpoint"] === undefined;

@@ -1,23 +1,13 @@
-import { catalogMachine, type CatalogState, mapOfCatalog } from "@quorate/catalog";
-import {
-  type FormedMember,
-  openSalvage,
-  type Salvaged,
-  type SalvagedFolder,
-  salvageGroup,
-  snapshotParts,
-  SNAPSHOT_DEFAULTS,
-} from "@quorate/log";
+import { openSalvage, type SalvagedFolder } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
-import { argument, ATTEMPTS_SINCE, closeOffline, type Composite, QuorateError, RANGES_MACHINE } from "@quorate/machine";
-import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { argument, QuorateError } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
 
 import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";
 import { machinesWithActors } from "../with-actors.ts";
-import { GroupMachines } from "@quorate/cluster";
-import { createEmptyGroup } from "./empty-group.ts";
+import { planSalvage } from "./salvage-cluster.ts";
 import { writeSavedFile } from "./saved-file.ts";
-import { promiseOf, type SnapshotWriter, type WriteSnapshot } from "./saved-snapshots.ts";
+import { promiseOf } from "./saved-snapshots.ts";
 import { type SavedCluster, toSavedCluster } from "./saved-cluster.ts";
 import type { SaveFoldersOptions } from "./snapshot-options.ts";
 
@@ -53,69 +43,14 @@ export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFol
   argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);
   const { data, file, skippedSteps = [] } = options;
   const machines = machinesWithActors(options);
-  const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
-  const folders = await openFolders(data);
-  const incompleteGroups: number[] = [];
-  const missingGroups: number[] = [];
-  const failedSteps: string[] = [];
-  const readGroup = async (
-    group: number,
-    composite: Composite,
-    firstMembers: readonly FormedMember[],
-  ): Promise<Salvaged | null> => {
-    const salvaged = await promiseOf<Salvaged | null>((done) =>
-      salvageGroup(
-        folders,
-        group,
-        composite,
-        firstMembers,
-        done,
-        skippedSteps.filter((step) => step.group === group),
-      ),
-    );
-    failedSteps.push(...(salvaged?.failedSteps ?? []));
-    if (salvaged === null) missingGroups.push(group);
-    else if (!salvaged.isComplete) incompleteGroups.push(group);
-    return salvaged;
-  };
-  const main = await readGroup(MAIN_GROUP, groupMachines.composeMainGroup(), folders[0]!.identity.members);
-  if (main === null) throw createMissingMainGroupError(data);
-  const catalog = readCatalogIn(main.composite);
-  const map = catalog === null ? null : mapOfCatalog(catalog, main.head.revision);
-  const saveKeyedGroup = async (index: number, writer: SnapshotWriter): ReturnType<WriteSnapshot> => {
-    const { groups } = catalog!;
-    const group = FIRST_KEYED_GROUP + index;
-    const composite = groupMachines.composeKeyedGroup(group, { map: map!, groups });
-    const salvaged = await readGroup(group, composite, groups[index]!.firstMembers);
-    const state = salvaged ?? { ...main, ...createEmptyGroup(group, composite, main.head.membership) };
-    return writeSalvaged(closeForRepair(state, salvaged, main.composite), writer);
-  };
-  const snapshots = await writeSavedFile(file, [
-    (writer) => writeSalvaged(main, writer),
-    ...(map === null ? [] : catalog!.groups).map(
-      (_group, index): WriteSnapshot =>
-        (writer) =>
-          saveKeyedGroup(index, writer),
-    ),
-  ]);
-  return { ...toSavedCluster(snapshots), incompleteGroups, missingGroups, failedSteps };
-}
-
-/**
- * Lets a keyed group wait until the restored cluster has compared all groups. A complete group waits, too:
- * another one may have lost the end of a move or a transaction in which it took part.
- */
-function closeForRepair(state: Salvaged, salvaged: Salvaged | null, main: Composite): Salvaged {
-  const { composite, head } = state;
-  const canMove =
-    (main.versions.get(catalogMachine.name) ?? 0) >= 2 &&
-    (composite.versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
-  if (!canMove) return state;
-  closeOffline(composite, {
-    lastRevision: salvaged?.head.revision ?? 0,
-    mayLackEntries: salvaged?.isComplete !== true,
+  const plan = await planSalvage(await openFolders(data), {
+    machines,
+    skippedSteps,
+    savedAt: new Date().toISOString(),
   });
-  return { ...state, head: { ...head, revision: composite.revision, digest: composite.digest } };
+  if (plan === null) throw createMissingMainGroupError(data);
+  const { snapshots, ...findings } = plan;
+  return { ...toSavedCluster(await writeSavedFile(file, snapshots)), ...findings };
 }
 
 /** Opens the folders, and checks that they belong to the same cluster. */
@@ -159,25 +94,4 @@ function createMissingMainGroupError(data: readonly string[]): QuorateError {
     `nothing was saved: ${data.join(", ")} ${data.length === 1 ? "has" : "have"} no intact data of group ${MAIN_GROUP}, the main group. ` +
     `Add the data folder of a node that was a voter of this group. To look for damage, run: quorate log verify FOLDER`;
   return new QuorateError("BAD_OPTION", "not-applied", message, { data: data.join(", ") });
-}
-
-/** Returns the state of the catalog; null if the log does not have it. */
-function readCatalogIn(composite: Composite): CatalogState | null {
-  const { name, codecs } = catalogMachine;
-  if (!composite.versions.has(name)) return null;
-  return codecs.answer.decode(composite.query(name, codecs.query.encode(null)));
-}
-
-async function writeSalvaged(
-  { identity, head, composite, chosenTo }: Omit<Salvaged, "isComplete">,
-  writer: SnapshotWriter,
-): ReturnType<WriteSnapshot> {
-  const image = composite.image();
-  try {
-    for (const part of snapshotParts(identity.cluster, head, image, SNAPSHOT_DEFAULTS.chunkBytes))
-      for (const bytes of part) await writer.write(bytes);
-  } finally {
-    image.release();
-  }
-  return { cluster: identity.cluster, node: identity.node, savedAt: new Date().toISOString(), chosenTo };
 }

@@ -1,15 +1,13 @@
-import { NEEDS_PAUSE_WORDS } from "@quorate/cluster";
+import { randomUUID } from "node:crypto";
 import { createNodeClock } from "@quorate/log/node/clock";
-import { argument, QuorateError } from "@quorate/machine";
+import { argument } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { SAVE_SNAPSHOT_ARGUMENTS } from "../arguments.ts";
-import { isFinal, planDownloads } from "./download.ts";
+import { downloadCluster } from "./download.ts";
 import { type SavedCluster, toSavedCluster } from "./saved-cluster.ts";
 import { writeSavedFile } from "./saved-file.ts";
+import type { WriteSnapshot } from "./saved-snapshots.ts";
 import type { SaveSnapshotOptions } from "./snapshot-options.ts";
-
-/** How often a save with a pause may begin. */
-const PAUSED_TRIES_MAX = 3;
 
 /**
  * Saves the whole state of a running cluster to a file. The snapshot has everything that was
@@ -27,14 +25,7 @@ const PAUSED_TRIES_MAX = 3;
  */
 export async function saveSnapshot(quorate: Quorate, options: SaveSnapshotOptions): Promise<SavedCluster> {
   argument.checkArguments("saveSnapshot", SAVE_SNAPSHOT_ARGUMENTS, [quorate, options]);
-  // Without a pause, a download can move on to another replica. So the groups are paused only if one asks for it.
-  for (let tries = 0; ; tries++) {
-    try {
-      const downloads = await planDownloads(quorate, createNodeClock(), options, tries > 0);
-      return toSavedCluster(await writeSavedFile(options.file, downloads));
-    } catch (error) {
-      if (!(error instanceof QuorateError) || tries === PAUSED_TRIES_MAX) throw error;
-      if (tries === 0 ? !error.message.includes(NEEDS_PAUSE_WORDS) : isFinal(error, options.file)) throw error;
-    }
-  }
+  const write = (downloads: readonly WriteSnapshot[]): ReturnType<typeof writeSavedFile> =>
+    writeSavedFile(options.file, downloads);
+  return toSavedCluster(await downloadCluster(quorate, createNodeClock(), options, randomUUID, write));
 }
