@@ -1,7 +1,14 @@
 import { type DiskFile, MemoryDisk, type SavedSnapshot } from "@quorate/log";
 import type { Clock } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
-import { type OnSnapshot, planDownloads, promiseOf, readSnapshots, writeSnapshots } from "@quorate/server/portable";
+import {
+  downloadCluster,
+  type OnSnapshot,
+  promiseOf,
+  readSnapshots,
+  type WriteSnapshot,
+  writeSnapshots,
+} from "@quorate/server/portable";
 
 const FILE = "backup";
 
@@ -9,12 +16,17 @@ const FILE = "backup";
 export type Backup = (onSnapshot?: OnSnapshot) => Promise<readonly SavedSnapshot[]>;
 
 /** Returns the file that `quorate snapshot save` would write. */
-export async function saveBackup(
+export function saveBackup(
   quorate: Quorate,
   clock: Clock,
   endpoints: readonly string[],
   timeoutMs: number,
 ): Promise<Uint8Array> {
+  const createId = (): string => `${quorate.owner} ${clock.nowMs()}`;
+  return downloadCluster(quorate, clock, { file: FILE, endpoints, timeoutMs }, createId, writeBackup);
+}
+
+export async function writeBackup(snapshots: readonly WriteSnapshot[]): Promise<Uint8Array> {
   const parts: { readonly position: number; readonly bytes: Uint8Array }[] = [];
   let content = new Uint8Array(0);
   await writeSnapshots(
@@ -30,7 +42,7 @@ export async function saveBackup(
         return Promise.resolve();
       },
     },
-    await planDownloads(quorate, clock, { file: FILE, endpoints, timeoutMs }),
+    snapshots,
   );
   return content;
 }

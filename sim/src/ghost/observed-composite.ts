@@ -20,6 +20,8 @@ export interface StepObserver {
   settled(request: RequestId, settlement: Settlement, revisionBefore: number): void;
   /** Called after a step that brought a new version of a machine into force. */
   upgraded(): void;
+  /** Called after a batch that was applied without a failure. */
+  ended?(composite: Composite, batch: Uint8Array, slot: number): void;
   /** Called when a watch opens or closes. */
   watchChanged(machine: string, watch: object, isOpen: boolean): void;
 }
@@ -92,13 +94,14 @@ export class ObservedComposite implements Composite {
       }
       throw thrown;
     }
+    this.#observer.ended?.(this.#inner, batch, place?.slot ?? 0);
     const totalBefore = this.#versionsTotal;
     this.#versionsTotal = sumOfVersions(this.#inner);
     if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded();
   }
 
-  query(machine: string, query: Uint8Array): Uint8Array {
-    return this.#inner.query(machine, query);
+  query(machine: string, query: Uint8Array, waitsUpTo?: number): Uint8Array {
+    return this.#inner.query(machine, query, waitsUpTo);
   }
 
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {

@@ -1,5 +1,5 @@
 import type { Dial } from "@quorate/client";
-import { dialOver, NET_LIMITS, type OpenSocket } from "@quorate/net";
+import { dialOver, NET_LIMITS, type OpenSocket, type Socket } from "@quorate/net";
 import { connectFrom, type ConnectOptions, type Quorate } from "@quorate/sdk";
 import { Coverage } from "../facts/coverage.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
@@ -46,6 +46,7 @@ export class VirtualWorld {
   /** The nodes of all clusters, by endpoint. */
   readonly nodes: Map<string, VirtualNode> = new Map();
   readonly #clients: End[] = [];
+  readonly #sockets = new Map<End, Socket[]>();
   #lastAddress = 0;
 
   constructor({ seed = 1, limitMs = 300_000 }: WorldOptions = {}) {
@@ -113,6 +114,11 @@ export class VirtualWorld {
     return changeLinks(one, other, isOneWay, (from, to) => this.network.addLatency(from, to, ms));
   }
 
+  /** Breaks all connections that a machine has dialled. */
+  resetConnections(end: End): void {
+    for (const socket of this.#sockets.get(end)?.splice(0) ?? []) socket.terminate();
+  }
+
   drop(matches: (packet: Packet) => boolean): Interception {
     return this.traffic.intercept("drop", matches);
   }
@@ -157,7 +163,7 @@ export class VirtualWorld {
       const to = node?.address ?? 0;
       const isPeer = url.endsWith("/peer");
       const frameBytesMax = isPeer ? NET_LIMITS.peerFrameBytesMax : NET_LIMITS.clientFrameBytesMax;
-      return dialSimulated(
+      const socket = dialSimulated(
         {
           client: { process, ...SOCKET_SIZES },
           toServer: this.network.createStream(from.address, to),
@@ -169,6 +175,9 @@ export class VirtualWorld {
         },
         events,
       );
+      if (!this.#sockets.has(from)) this.#sockets.set(from, []);
+      this.#sockets.get(from)!.push(socket);
+      return socket;
     };
   }
 

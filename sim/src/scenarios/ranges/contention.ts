@@ -1,0 +1,45 @@
+import { operation } from "@quorate/kv";
+import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { ScenarioRun } from "../scenario.ts";
+import type { GroupGhost } from "./group-ghost.ts";
+import { drawMove } from "./operator.ts";
+import { attempt, keyTarget, ORDERS } from "./workload.ts";
+
+const HOT = "hot";
+const LIMIT = { timeoutMs: 2_000 };
+
+/** Writes one key without a pause, in a healthy cluster. Others must still get their turn (R6). */
+export async function contend(run: ScenarioRun, cluster: VirtualCluster, ghost: GroupGhost): Promise<void> {
+  const random = run.random("contention");
+  const call = (client: VirtualClient): Promise<unknown> => client.keyspace(ORDERS).increment(HOT, 1, LIMIT);
+  const atomic = (client: VirtualClient): Promise<unknown> =>
+    client
+      .atomic()
+      .do(client.keyspace(ORDERS), operation.increment(HOT))
+      .do(client.tenants("mail").at(client.owner), operation.increment(HOT))
+      .commit(LIMIT);
+  const transact = (client: VirtualClient): Promise<unknown> =>
+    client.transact(async (transaction) => {
+      const orders = transaction.in(client.keyspace(ORDERS));
+      const entry = await orders.get(HOT);
+      await run.world.sleep(10);
+      orders.put(HOT, entry?.text ?? "0");
+    }, LIMIT);
+  const state = { isOver: false };
+  const writers = Array.from({ length: 4 }, async () => {
+    const [client, write] = [cluster.connect(), random.pick([call, atomic])];
+    while (!state.isOver) await attempt(() => write(client));
+    await client.close();
+  });
+  await run.world.sleep(30);
+  const newcomer = cluster.connect();
+  for (const [name, write] of Object.entries({ call, atomic, transact }))
+    if ((await attempt(() => write(newcomer))).outcome !== "ok") run.fail("R6", `${name} does not end in time`);
+  const move = drawMove(ghost, keyTarget(HOT), random);
+  const result = move === null ? null : await cluster.node(1).assembled.transactions.moveSlice(move);
+  if (result?.kind === "aborted") run.fail("R6", `a move ends with ${JSON.stringify(result.abort)}`);
+  state.isOver = true;
+  await Promise.all([...writers, newcomer.close()]);
+  run.hit("hot key shared");
+}

@@ -1,0 +1,130 @@
+import { FREEZE_TOPIC, GroupMachines } from "@quorate/cluster";
+import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
+import { type Composite, type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
+import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";
+import type { ClusterOptions, VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { Random } from "../random.ts";
+import type { ScenarioRun } from "../scenario.ts";
+import type { GroupGhost } from "./group-ghost.ts";
+import type { Copy } from "./workload.ts";
+
+/** A saved file, with what it must have. */
+export interface Saved extends Copy {
+  readonly bytes: Uint8Array;
+}
+
+/** The disks of all nodes at one moment. */
+export interface Disks {
+  readonly atMs: number;
+  readonly disks: readonly MemoryDisk[];
+}
+
+/** Saves up to three backups until `endMs`. The groups are paused and frozen at very different times. */
+export async function saveBackups(run: ScenarioRun, cluster: VirtualCluster, endMs: number): Promise<Saved[]> {
+  const { world } = run;
+  const random = run.random("backups");
+  const saved: Saved[] = [];
+  for (await world.sleep(random.below(500)); world.nowMs < endMs && saved.length < 3; await world.sleep(100)) {
+    const client = cluster.connect();
+    const wholeAtMs = world.nowMs;
+    const heal = slowDown(run, client, random.pick(cluster.nodes), random);
+    try {
+      const bytes = await saveBackup(client, client.process.clock, cluster.endpoints, 3_000);
+      saved.push({ bytes, wholeAtMs, survivors: [] });
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+    }
+    heal();
+    await client.close();
+  }
+  return saved;
+}
+
+function slowDown({ world }: ScenarioRun, client: VirtualClient, node: VirtualNode, random: Random): () => void {
+  if (random.below(3) === 0) return world.delay(client, node, 40, { isOneWay: true });
+  const held = world.hold((packet) => {
+    const isFreeze =
+      packet.kind === "request" && packet.frame.kind === "node-request" && packet.frame.topic === FREEZE_TOPIC;
+    if (!isFreeze || packet.from !== client || packet.to !== node) return false;
+    world.time.after(random.pick([150, 500]), () => held.end());
+    return true;
+  });
+  return () => held.end();
+}
+
+/** Returns the disks as they would be if all nodes were killed now. */
+export function copyDisks({ world, nodes }: VirtualCluster): Disks {
+  const disks = nodes.map(({ disk }) => disk.memory.copy((run) => world.time.after(0, run)));
+  for (const disk of disks) disk.kill();
+  return { atMs: world.nowMs, disks };
+}
+
+/** Does what `quorate snapshot save --data` does. Of several moments, each group gets one disk of one moment. */
+export async function saveDisks(
+  run: ScenarioRun,
+  cluster: VirtualCluster,
+  ghost: GroupGhost,
+  moments: readonly Disks[],
+  machines: readonly MachineDefinition<Shape>[],
+): Promise<Saved> {
+  const open = (disk: MemoryDisk): Promise<SalvagedFolder> => promiseOf((done) => openSalvage(disk, done));
+  const all = await Promise.all(moments.flatMap(({ disks }) => disks.map(open)));
+  const ofGroup = (group: number): SalvagedFolder => run.random(`disk of ${group}`).pick(all);
+  const mixed: SalvagedFolder = {
+    identity: all[0]!.identity,
+    find: (group) => ofGroup(group).find(group),
+    readSnapshot: (group, push, done) => ofGroup(group).readSnapshot(group, push, done),
+  };
+  const folders = moments.length === 1 ? all : [mixed];
+  const plan = (await planSalvage(folders, { machines, skippedSteps: [], savedAt: "" }))!;
+  const bytes = await writeBackup(plan.snapshots);
+  const isWhole = moments.length === 1 && plan.incompleteGroups.length + plan.missingGroups.length === 0;
+  const survivors = await readSurvivors(cluster, ghost, folders, plan.snapshots.length - 1, machines);
+  if (survivors.length > 0 && !isWhole) run.hit("logs cut at known states");
+  return { bytes, wholeAtMs: isWhole ? moments[0]!.atMs : null, survivors };
+}
+
+async function readSurvivors(
+  cluster: VirtualCluster,
+  ghost: GroupGhost,
+  folders: readonly SalvagedFolder[],
+  groupCount: number,
+  machines: readonly MachineDefinition<Shape>[],
+): Promise<Composite[]> {
+  const known = cluster.node(1).assembled.keyedGroups.known!;
+  const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
+  const survivors: Composite[] = [];
+  for (const [index, { firstMembers }] of known.groups.slice(0, groupCount).entries()) {
+    const group = FIRST_KEYED_GROUP + index;
+    const empty = groupMachines.composeKeyedGroup(group, known);
+    const salvaged = await promiseOf<Salvaged | null>((done) =>
+      salvageGroup(folders, group, empty, firstMembers, done),
+    );
+    if (salvaged === null) continue;
+    // A disk may have entries that were never chosen.
+    if (!ghost.hasReached(group, salvaged.head.slot, salvaged.head.digest)) return [];
+    survivors.push(salvaged.composite);
+  }
+  return survivors;
+}
+
+/** Restores a saved file into a new cluster of one node. */
+export async function startCopy(run: ScenarioRun, { bytes }: Saved, options: ClusterOptions): Promise<VirtualCluster> {
+  const { world } = run;
+  const copy = run.createCluster({ ...options, nodes: 1 });
+  const node = copy.node(1);
+  const reader = copy.connect();
+  const read = await openBackup(bytes, reader.process.clock);
+  const nowMs = Math.floor(node.clocks.wallMs());
+  const disk = new MemoryDisk({ runLater: (later) => world.time.after(0, later) });
+  const groupCount = (await read()).length - 1;
+  const members = [{ node: 1, incarnation: nowMs }];
+  await restoreFolders({ cluster: copy.name, members, groupCount, nowMs, diskOf: () => disk, read });
+  reader.process.end();
+  node.disk.replaceBy(disk);
+  return copy.start();
+}

@@ -1,0 +1,124 @@
+import { operation } from "@quorate/kv";
+import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import type { VirtualClient } from "../../../virtual/virtual-world.ts";
+import type { Random } from "../../random.ts";
+import type { ScenarioRun } from "../../scenario.ts";
+import {
+  attempt,
+  drawNames,
+  eventually,
+  keyTarget,
+  ORDERS,
+  PATIENT,
+  roomTarget,
+  type Target,
+  type Workload,
+} from "../workload.ts";
+import { RoomWatcher } from "./watchers.ts";
+
+const PREFIX = "ttl/";
+const KEYS = ["a", "b", "c", "d"].map((key) => PREFIX + key);
+const SETTLE_MS = 10_000;
+
+/** Sets an alarm. `earliestMs` is a time of the simulation. */
+type SetAlarm = readonly [afterMs: number, earliestMs: number];
+
+interface Alarms {
+  /** The clock of the room at each command and each alarm. */
+  readonly clocks: readonly number[];
+  readonly pending: readonly (readonly [dueMs: number, earliestMs: number])[];
+  /** The latest `earliestMs` of the alarms that have rung. */
+  readonly earliestMs: number;
+}
+
+export const alarms: KeyedMachineDefinition<Alarms, SetAlarm, null> = keyed(
+  fromReducer<Alarms, SetAlarm, null>({
+    name: "alarms",
+    version: 1,
+    initial: { clocks: [], pending: [], earliestMs: 0 },
+    apply(state, [afterMs, earliestMs], { logTimeMs }) {
+      const pending = [...state.pending, [logTimeMs + afterMs, earliestMs] as const];
+      return [{ ...state, clocks: [...state.clocks, logTimeMs], pending: pending.sort(([a], [b]) => a - b) }, null];
+    },
+    timer: {
+      dueMs: ({ pending }) => pending[0]?.[0] ?? Infinity,
+      fire: ({ clocks, pending: [first, ...pending], earliestMs }, { logTimeMs }) => ({
+        clocks: [...clocks, logTimeMs],
+        pending,
+        earliestMs: Math.max(earliestMs, first![1]),
+      }),
+    },
+  }),
+);
+
+/** Sets timers of rooms and TTLs of keys, by single calls and by transactions. */
+export class Timers implements Workload {
+  readonly targets: readonly Target[];
+  readonly #run: ScenarioRun;
+  readonly #names: readonly string[];
+  #watchers: readonly RoomWatcher<Alarms>[] = [];
+
+  constructor(run: ScenarioRun) {
+    this.#run = run;
+    this.#names = drawNames(run.random("alarms"), 2);
+    this.targets = [...this.#names.map((name) => roomTarget(alarms.name, name)), ...KEYS.map((key) => keyTarget(key))];
+  }
+
+  async prepare(client: VirtualClient): Promise<void> {
+    const run = this.#run;
+    this.#watchers = this.#names.map(
+      (name) => new RoomWatcher(run, client.keyed(alarms).at(name), (state: Alarms) => this.#check(name, state)),
+    );
+    const watch = client.keyspace(ORDERS).watch({ prefix: PREFIX }, { previous: true });
+    await watch.started();
+    const follow = async (): Promise<void> => {
+      for await (const event of watch) {
+        for (const { kind, key, previous } of event.kind === "changes" ? event.changes : []) {
+          if (kind !== "delete") continue;
+          run.hit("key expired");
+          if (run.world.nowMs < Number(previous!.text)) run.fail("R3", `${key} expires before ${previous!.text} ms`);
+        }
+      }
+    };
+    run.spawn(follow());
+  }
+
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+    const afterMs = random.pick([10, 60, 300, 1000]);
+    // Log time may run 2 % too fast, and is rounded.
+    const earliestMs = Math.floor(this.#run.world.nowMs + afterMs / 1.02 - 2);
+    const room = client.keyed(alarms).at(random.pick(this.#names));
+    const orders = client.keyspace(ORDERS);
+    const put = [random.pick(KEYS), String(earliestMs), { ttlMs: afterMs }] as const;
+    const calls = [
+      () => room.call([afterMs, earliestMs], options),
+      () => orders.put(put[0], put[1], { ...put[2], ...options }),
+      () =>
+        client
+          .atomic()
+          .call(room, [afterMs, earliestMs])
+          .do(orders, operation.put(...put))
+          .commit(options),
+    ];
+    await attempt<unknown>(calls[random.pick([0, 1, 2, 2])]!);
+  }
+
+  async verify(client: VirtualClient): Promise<void> {
+    const read = (name: string): Promise<Alarms> => client.keyed(alarms).at(name).read(null, PATIENT);
+    await eventually(this.#run, "R3", SETTLE_MS, async () => {
+      const { count } = await client.keyspace(ORDERS).count({ prefix: PREFIX }, PATIENT);
+      const pending = (await Promise.all(this.#names.map(read))).flatMap((state) => state.pending);
+      return count + pending.length === 0
+        ? ""
+        : `${count} keys have not expired, and ${pending.length} alarms not rung`;
+    });
+    for (const [index, name] of this.#names.entries()) await this.#watchers[index]!.reach((await read(name)).clocks);
+  }
+
+  #check(name: string, { clocks, earliestMs }: Alarms): readonly number[] {
+    if (this.#run.world.nowMs < earliestMs) this.#run.fail("R3", `an alarm of ${name} rings before ${earliestMs} ms`);
+    if (clocks.some((clock, index) => clock < (clocks[index - 1] ?? -Infinity)))
+      this.#run.fail("R3", `the clock of room ${name} goes back: ${clocks.join()}`);
+    return clocks;
+  }
+}
