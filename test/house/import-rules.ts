@@ -43,7 +43,14 @@ export const rooms: Readonly<Record<string, Room>> = {
   catalog: { folder: "packages/catalog", arrows: ["@quorate/machine", "@quorate/ranges"], ...pure },
   placement: {
     folder: "packages/placement",
-    arrows: ["@quorate/catalog", "@quorate/lock", "@quorate/log", "@quorate/machine", "@quorate/paxos"],
+    arrows: [
+      "@quorate/catalog",
+      "@quorate/lock",
+      "@quorate/log",
+      "@quorate/machine",
+      "@quorate/paxos",
+      "@quorate/ranges",
+    ],
     ...pure,
   },
   client: { folder: "packages/client", arrows: ["@quorate/machine", "@quorate/ranges"], ...pure },

@@ -32,7 +32,7 @@ export const registerBugs: readonly Mutant[] = [
     "A store without a marker counts.",
     "quorum.ts",
     "      if (answer.marker?.isFilled !== true) throw unmarkedError();\n",
-    '      answer = { ...answer, marker: answer.marker ?? { isFilled: true, stores: 0, id: "", voidFrom: 0 } };\n',
+    '      if (answer.marker === null)\n        return count({ ...answer, marker: { isFilled: true, stores: 0, id: "", voidFrom: 0 } });\n',
   ),
   bug(
     "103b",
