@@ -2,6 +2,9 @@ import { byId, setText } from "./dom.ts";
 import type { ObservedCluster } from "./observed.ts";
 import type { Plot } from "./plot.ts";
 
+/** A failover raises the revision by at least this much, without any write. */
+const REVISION_JUMP = 1e9;
+
 /** Plots the writes per second, and how long a write takes until it is chosen. */
 export class Rates {
   readonly #rate: Plot;
@@ -20,7 +23,8 @@ export class Rates {
     const nowMs = performance.now();
     const revision = Math.max(0, ...[...cluster.nodes.values()].map(({ report }) => Number(report?.revision ?? 0)));
     if (revision === 0) return;
-    const rate = this.#revision === 0 ? null : (1000 * Math.max(0, revision - this.#revision)) / (nowMs - this.#readMs);
+    const writes = Math.max(0, revision - this.#revision);
+    const rate = this.#revision === 0 || writes >= REVISION_JUMP ? null : (1000 * writes) / (nowMs - this.#readMs);
     this.#revision = Math.max(revision, this.#revision);
     this.#readMs = nowMs;
 

@@ -203,8 +203,10 @@ function linksOf({ upSites }: ObservedCluster, status: SiteStatus, names: readon
     .map(({ from, to }) => {
       const joins = (sites: readonly string[]): boolean => sites.includes(names[from]!) && sites.includes(names[to]!);
       const isCut = upSites?.cuts.some(joins) ?? false;
-      // No node measures its link to the arbiter, or to a fenced site.
-      const { rttMs } = status.links.find(({ sites }) => joins(sites)) ?? { rttMs: upSites?.rttMs ?? null };
+      // No node measures its link to the arbiter. A fenced site has no nodes.
+      const isFenced = (name: string): boolean => name !== ARBITER && status.sites.every((site) => site.name !== name);
+      const setMs = isFenced(names[from]!) || isFenced(names[to]!) ? null : (upSites?.rttMs ?? null);
+      const { rttMs } = status.links.find(({ sites }) => joins(sites)) ?? { rttMs: setMs };
       return {
         from,
         to,
