@@ -1,5 +1,4 @@
 import type { RangeCatalog } from "./range-state.ts";
-import type { CatalogTimeline, StandbySettings } from "./standby.ts";
 
 /** Identifies a node and the disk that it uses. A node that has lost its disk gets a new one. */
 export interface NodeDisk {
@@ -76,4 +75,23 @@ export interface CatalogState {
   readonly standby?: StandbySettings;
   /** Missing before the first failover. */
   readonly timeline?: CatalogTimeline;
+}
+
+/** A cluster whose voters are all in one site, and whose second site can take over (docs/standby.md). */
+export interface StandbySettings {
+  readonly primary: string;
+  readonly standby: string;
+  readonly mode: "protection" | "availability" | "performance";
+  /** The addresses of another cluster, separated by commas; empty if there is no arbiter. */
+  readonly arbiter: string;
+  /** After how long a silence of the primary the standby takes over by itself; 0 for never. */
+  readonly failoverAfterMs: number;
+}
+
+/** The last failover that the catalog knows of. */
+export interface CatalogTimeline {
+  readonly number: number;
+  readonly id: number;
+  /** Whether acknowledged writes may have been lost. */
+  readonly isLossy: boolean;
 }

@@ -1,6 +1,15 @@
 export { catalogMachine, type CatalogQuery, REMOVED_MAX } from "./catalog.ts";
 export { type CatalogCommand, type CatalogResult, ZONE_LENGTH_MAX } from "./catalog-command.ts";
-export type { CatalogNode, CatalogState, NodeDisk, CatalogGroup, NodeState, SiteSettings } from "./catalog-state.ts";
+export type {
+  CatalogGroup,
+  CatalogNode,
+  CatalogState,
+  CatalogTimeline,
+  NodeDisk,
+  NodeState,
+  SiteSettings,
+  StandbySettings,
+} from "./catalog-state.ts";
 export { chooseFirstMembers, FIRST_MEMBER_COUNT, zoneWithSite } from "./first-members.ts";
 export { MOVE_TEXT_LENGTH_MAX } from "./range-checks.ts";
 export { countRootRanges, type RangeCommand } from "./range-commands.ts";
@@ -18,4 +27,4 @@ export type {
   RepairReport,
 } from "./range-state.ts";
 export { explainMissingSites, isSiteName, nodesBySite, REPLICA_COUNTS, SITE_NAME_RULE } from "./sites.ts";
-export { type CatalogTimeline, FAILOVER_AFTER_MS, type StandbyCommand, type StandbySettings } from "./standby.ts";
+export { FAILOVER_AFTER_MS, type StandbyCommand } from "./standby.ts";

@@ -1,5 +1,5 @@
 import { type Check, checkBoolean, checkInt, checkList, checkOneOf, checkText, nameNodes } from "@quorate/machine";
-import type { CatalogNode, CatalogState, NodeDisk } from "./catalog-state.ts";
+import type { CatalogNode, CatalogState, CatalogTimeline, NodeDisk, StandbySettings } from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
 import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from "./sites.ts";
 
@@ -7,25 +7,6 @@ import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from
 export const FAILOVER_AFTER_MS = 10_000;
 /** A shorter silence is an ordinary election, or a fall-back that has not been stored yet. */
 const FAILOVER_AFTER_MS_MIN = 3_000;
-
-/** A cluster whose voters are all in one site, and whose second site can take over (docs/standby.md). */
-export interface StandbySettings {
-  readonly primary: string;
-  readonly standby: string;
-  readonly mode: "protection" | "availability" | "performance";
-  /** The addresses of another cluster, separated by commas; empty if there is no arbiter. */
-  readonly arbiter: string;
-  /** After how long a silence of the primary the standby takes over by itself; 0 for never. */
-  readonly failoverAfterMs: number;
-}
-
-/** The last failover that the catalog knows of. */
-export interface CatalogTimeline {
-  readonly number: number;
-  readonly id: number;
-  /** Whether acknowledged writes may have been lost. */
-  readonly isLossy: boolean;
-}
 
 export type StandbyCommand =
   /** Changes the settings in `change`, and keeps the others. */

@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 
 import { FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
 import { type FailoverResult, StandbyOperator } from "@quorate/cluster";
-import { createNodeClock } from "@quorate/log/node/clock";
+import { createNodeClock } from "@quorate/log/node";
 import { nameNodes, QuorateError } from "@quorate/machine";
 import { STANDBY_MODES } from "@quorate/paxos";
 import { describeStandby, type StandbyStatus } from "@quorate/placement";
