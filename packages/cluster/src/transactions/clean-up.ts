@@ -9,6 +9,7 @@ import {
   rangesQueries,
   type RangesReport,
 } from "@quorate/machine";
+import { waitForStandby } from "../standby/wait-for-standby.ts";
 import type { GroupCalls } from "./group-calls.ts";
 
 const CHECK_MS = 200;
@@ -50,6 +51,8 @@ export class CleanUp {
 
   /** Resolves a commit. Only then may its coordinator forget it (rule 36). Returns whether all have resolved. */
   async finishCommit(coordinator: number, { id, revision, participants }: KeptOutcome): Promise<boolean> {
+    const replica = this.#context.findReplica(coordinator);
+    if (replica?.state().standby) await new Promise<void>((done) => waitForStandby(this.#context.clock, replica, done));
     if (!(await this.#context.calls.resolve(participants, id, revision))) return false;
     if (!this.#resolved.has(coordinator)) this.#resolved.set(coordinator, []);
     this.#resolved.get(coordinator)!.push(id);

@@ -20,6 +20,7 @@ import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { AnswerTopic } from "../node-requests.ts";
+import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp } from "./clean-up.ts";
 import { Driver } from "./driver.ts";
@@ -84,6 +85,10 @@ export class NodeTransactions {
       ...served,
       snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
       submit: (request, releasedTo, machine, command, done) => {
+        if (machine === RANGES_ADDRESS)
+          return served.submit(request, releasedTo, machine, command, (error, reply) =>
+            waitForStandby(this.#context.clock, replica, () => done(error, reply)),
+          );
         if (machine !== COMMIT_ADDRESS) return served.submit(request, releasedTo, machine, command, done);
         this.#handle(
           replica,
