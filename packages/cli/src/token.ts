@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/machine";
-import { type Command, Option } from "commander";
-import { allowsRequests, type Grants, hashOf, newToken, type StoredToken } from "@quorate/server";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant, type StoredToken } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";
 import { parsePath } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
@@ -15,6 +15,8 @@ interface AddOptions extends FileOptions {
   readonly write: readonly string[];
   readonly readKeyspace: readonly string[];
   readonly writeKeyspace: readonly string[];
+  readonly readRoom: readonly string[];
+  readonly writeRoom: readonly string[];
   readonly lock: readonly string[];
   readonly machine: readonly string[];
   readonly metrics: boolean;
@@ -35,6 +37,8 @@ export function addToken(program: Command): void {
     .option("--write <prefix>", "allow reading and writing the keys with this prefix", collect, [])
     .option("--read-keyspace <prefix>", "allow reading keyspaces, by a prefix of NAME/TENANT/KEY", collect, [])
     .option("--write-keyspace <prefix>", "allow reading and writing keyspaces, by such a prefix", collect, [])
+    .option("--read-room <machine/prefix>", "allow reading the rooms with this prefix", collectRooms, [])
+    .option("--write-room <machine/prefix>", "allow reading and calling the rooms with this prefix", collectRooms, [])
     .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
     .option("--machine <name>", "allow using this state machine of your own", collect, [])
     .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
@@ -64,10 +68,15 @@ function collect(value: string, earlierValues: readonly string[]): readonly stri
   return [...earlierValues, value];
 }
 
-async function add(
-  name: string,
-  { tokens: file, json, read, write, readKeyspace, writeKeyspace, lock, machine, metrics, admin }: AddOptions,
-): Promise<void> {
+function collectRooms(value: string, earlierValues: readonly string[]): readonly string[] {
+  if (parseRoomGrant(value) === null)
+    throw new InvalidArgumentError("not MACHINE/PREFIX. For all rooms, write MACHINE/");
+  return collect(value, earlierValues);
+}
+
+async function add(name: string, options: AddOptions): Promise<void> {
+  const { tokens: file, json, read, write, readKeyspace, writeKeyspace, readRoom, writeRoom } = options;
+  const { lock, machine, metrics, admin } = options;
   if (name === "") throw tokensError("the name is empty");
   const grants: Grants = {
     read,
@@ -78,10 +87,12 @@ async function add(
     admin,
     ...(readKeyspace.length === 0 ? {} : { readKeyspace }),
     ...(writeKeyspace.length === 0 ? {} : { writeKeyspace }),
+    ...(readRoom.length === 0 ? {} : { readRoom }),
+    ...(writeRoom.length === 0 ? {} : { writeRoom }),
   };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
-      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --lock, --machine, --metrics or --admin`,
+      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-room, --write-room, --lock, --machine, --metrics or --admin`,
     );
   }
   const token = newToken();
@@ -120,6 +131,8 @@ function describeGrants(token: StoredToken): string {
     write,
     "read-keyspace": readKeyspace,
     "write-keyspace": writeKeyspace,
+    "read-room": token.readRoom ?? [],
+    "write-room": token.writeRoom ?? [],
     lock,
     machine: machines,
   }).flatMap(([permission, names]) => names.map((name) => `${permission} ${JSON.stringify(name)}`));

@@ -19,3 +19,4 @@ export { REVISION_JUMP } from "./snapshot/restored-revision.ts";
 export type { MemoryUse } from "./memory-meter.ts";
 export type { MemoryLimits } from "./node-limits.ts";
 export type { RangeLimits } from "@quorate/placement";
+export { parseRoomGrant } from "./security/room-permissions.ts";

@@ -65,7 +65,12 @@ export class NodeParts {
     this.#settings = settings;
     const { onError = printNodeError, onEvent = (): void => undefined } = options;
     this.#onError = guardCallback("onError", onError, ({ message }) => message);
-    this.#security = new NodeSecurity(options, readTokens, (error) => this.#report(error));
+    this.#security = new NodeSecurity(
+      options,
+      readTokens,
+      (error) => this.#report(error),
+      () => this.#transport.endpoints.size,
+    );
     this.#descriptors = createDescriptorReserve();
     const disk = createNodeDisk(options.data, this.#descriptors);
     const reportEvent = guardCallback("onEvent", onEvent, ({ kind }) => kind);

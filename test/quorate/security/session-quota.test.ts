@@ -31,6 +31,23 @@ test("the clients with one token cannot open all sessions, until their own have 
   assert.ok(!connect("greedy").countSession(1, opened, 1_000), "the renewed session counts");
 });
 
+test("through all nodes together, one token gets at most half of the sessions of a group", () => {
+  let nowMs = 0;
+  const access = new ClientAccess(
+    "c",
+    [{ ...GRANTS, name: "greedy", sha256: hashOf("greedy") }],
+    () => nowMs,
+    () => 20,
+  );
+  const { countSession } = access.admit("greedy", null) as Rights;
+  let opened = 0;
+  while (countSession(1, opened, 60_000)) opened += 1;
+  assert.equal(20 * opened, 50_000);
+  assert.ok(countSession(1, 0, 100));
+  nowMs = 1_000;
+  assert.ok(!countSession(1, opened, 100), "repeating an opening with a shorter lifetime frees nothing");
+});
+
 test("the sessions of all groups count together", (context) => {
   let nowMs = 0;
   context.mock.method(performance, "now", () => nowMs);

@@ -2,6 +2,7 @@ import type { Access, CertificateOwner, Rights } from "@quorate/net";
 import { framePermissions } from "./frame-permissions.ts";
 import { coversInKeyspace } from "./keyspace-permissions.ts";
 import type { NameSet, Permission } from "./permission.ts";
+import { allowsRooms } from "./room-permissions.ts";
 import { SessionQuota } from "./session-quota.ts";
 import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.ts";
 
@@ -14,12 +15,22 @@ const ALL_RIGHTS: Rights = { isAdmin: true, isCurrent: () => true, findRefusal: 
 export class ClientAccess implements Access {
   readonly #cluster: string;
   readonly #nowMs: () => number;
+  readonly #countNodes: () => number;
   #tokens: ReadonlyMap<string, StoredToken> = new Map();
   /** Counts the sessions of all clients that use a token. The key is the hash of the token. */
   readonly #quotas = new Map<string, SessionQuota>();
 
-  /** @param nowMs - returns monotonic milliseconds. */
-  constructor(cluster: string, tokens: readonly StoredToken[], nowMs: () => number = () => performance.now()) {
+  /**
+   * @param nowMs - returns monotonic milliseconds.
+   * @param countNodes - returns the number of nodes that admit clients.
+   */
+  constructor(
+    cluster: string,
+    tokens: readonly StoredToken[],
+    nowMs: () => number = () => performance.now(),
+    countNodes: () => number = () => 1,
+  ) {
+    this.#countNodes = countNodes;
     this.#cluster = cluster;
     this.#nowMs = nowMs;
     this.replaceTokens(tokens);
@@ -48,7 +59,7 @@ export class ClientAccess implements Access {
     // Every admitted client may open sessions, and a cluster can have only a limited number of
     // sessions. So a token that only allows reading metrics does not admit a client.
     if (!allowsRequests(token)) return `token "${token.name}" allows reading the metrics alone`;
-    const quota = this.#quotas.get(hash) ?? new SessionQuota();
+    const quota = this.#quotas.get(hash) ?? new SessionQuota(this.#countNodes);
     this.#quotas.set(hash, quota);
     return {
       isAdmin: token.admin,
@@ -89,7 +100,7 @@ export function allows(grants: Grants, permission: Permission): boolean {
     case "metrics":
       return grants.metrics;
     case "machine":
-      return grants.machines.includes(permission.name);
+      return grants.machines.includes(permission.name) || allowsRooms(grants, permission.name, permission.rooms());
     case "any-lock":
       return grants.lock.length > 0;
     case "lock":
@@ -126,8 +137,13 @@ function describe(permission: Permission): string {
   switch (permission.role) {
     case "admin":
       return "this: it needs the role admin";
-    case "machine":
-      return `the state machine "${permission.name}"`;
+    case "machine": {
+      const use = permission.rooms();
+      const machine = `the state machine "${permission.name}"`;
+      if (use === null || use.role === "locate") return machine;
+      const rooms = JSON.stringify(`${permission.name}/${use.prefix}`);
+      return `${machine}, nor ${use.role === "read" ? "reading" : "writing"} ${rooms} (--${use.role}-room)`;
+    }
     case "any-lock":
       return "locks";
     case "metrics":

@@ -2,6 +2,7 @@ import { KEYSPACE_MACHINE, keyspaceCodecs, keyspaceMachine } from "@quorate/kv";
 import { type CommitRequest, machineNameOf, type MachineSpan, type Part } from "@quorate/machine";
 import { keyspaceSpanPermissions } from "./keyspace-permissions.ts";
 import { NO_PERMISSIONS, type Permission } from "./permission.ts";
+import { roomUseOfSpan } from "./room-permissions.ts";
 
 const { sharding } = keyspaceMachine();
 
@@ -25,7 +26,7 @@ export function commitPermissions(
     : [...needed, ...parts.flatMap(claimedSpans).flatMap((each) => spanPermissions("write", each))];
 }
 
-/** The right to use a machine of rooms includes writing. */
+/** Every command for a room needs the right to write already. */
 function claimedSpans(part: Part): readonly MachineSpan[] {
   if (part.kind === "read") return [part];
   if (machineNameOf(part.address) !== KEYSPACE_MACHINE) return [];
@@ -36,5 +37,7 @@ function claimedSpans(part: Part): readonly MachineSpan[] {
 
 function spanPermissions(role: "read" | "write", { machine, span }: MachineSpan): readonly Permission[] {
   const name = machineNameOf(machine);
-  return name === KEYSPACE_MACHINE ? keyspaceSpanPermissions(role, span) : [{ role: "machine", name }];
+  return name === KEYSPACE_MACHINE
+    ? keyspaceSpanPermissions(role, span)
+    : [{ role: "machine", name, rooms: () => roomUseOfSpan(role, span) }];
 }

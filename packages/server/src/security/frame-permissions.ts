@@ -13,6 +13,7 @@ import {
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { lockCommandPermissions, lockQueryPermissions, lockWatchPermissions } from "./lock-permissions.ts";
 import { ADMIN, type Permission, NO_PERMISSIONS } from "./permission.ts";
+import { ROOM_USES } from "./room-permissions.ts";
 
 /**
  * Each function returns the permissions that a request to one state machine requires. It throws if
@@ -104,7 +105,9 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
 function lookupPermissions(content: Uint8Array): readonly Permission[] {
   try {
     const { machine, key } = locateCodecs.request.decode(content);
-    return machine === KEYSPACE_MACHINE ? locatePermissions(key) : [{ role: "machine", name: machine }];
+    return machine === KEYSPACE_MACHINE
+      ? locatePermissions(key)
+      : [{ role: "machine", name: machine, rooms: () => ({ role: "locate" }) }];
   } catch {
     return ADMIN;
   }
@@ -117,7 +120,7 @@ function partPermissions(address: string, command: Uint8Array): readonly Permiss
 function machinePermissions(address: string, kind: keyof MachinePermissions, bytes: Uint8Array): readonly Permission[] {
   const name = machineNameOf(address);
   const permissions = PERMISSIONS_BY_MACHINE.get(name);
-  if (permissions === undefined) return [{ role: "machine", name }];
+  if (permissions === undefined) return [{ role: "machine", name, rooms: () => ROOM_USES[kind](bytes) }];
   try {
     return permissions[kind](bytes);
   } catch {

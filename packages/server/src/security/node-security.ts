@@ -67,13 +67,18 @@ export class NodeSecurity {
    *   then keeps the previous certificates and tokens.
    * @throws QuorateError `BAD_OPTION` if the files cannot be used.
    */
-  constructor(options: SecurityOptions, readTokens: TokenSource, report: (error: QuorateError) => void) {
+  constructor(
+    options: SecurityOptions,
+    readTokens: TokenSource,
+    report: (error: QuorateError) => void,
+    countNodes?: () => number,
+  ) {
     this.#options = options;
     this.#readTokens = readTokens;
     this.#report = report;
     const { tls, tokens, cluster } = options;
     if (tls !== undefined || tokens !== undefined) {
-      this.access = new ClientAccess(cluster, readTokens());
+      this.access = new ClientAccess(cluster, readTokens(), undefined, countNodes);
     }
     if (tls === undefined) return;
     this.#certificates = readNodeTls(tls, cluster, options.id);

@@ -7,6 +7,9 @@ export type NameSet =
   | { readonly kind: "one" | "prefix"; readonly from: string }
   | { readonly kind: "range"; readonly from: string; readonly end: string };
 
+/** What a request does with rooms. `prefix` is the key of one room, or the prefix of a list. */
+export type RoomUse = { readonly role: "read" | "write"; readonly prefix: string } | { readonly role: "locate" };
+
 /** A permission that a request requires. */
 export type Permission =
   | { readonly role: "read" | "write" | "lock"; readonly names: NameSet }
@@ -14,8 +17,11 @@ export type Permission =
   | { readonly role: "read-keyspace" | "write-keyspace"; readonly names: NameSet }
   /** To use at least one key of a tenant, whose prefix is `NAME/TENANT/`. */
   | { readonly role: "tenant"; readonly prefix: string }
-  /** To use a state machine of the application. */
-  | { readonly role: "machine"; readonly name: string }
+  /**
+   * To use a state machine of the application, or only the rooms that `rooms` returns. That function decodes the
+   * request, which a token for the whole machine does not need.
+   */
+  | { readonly role: "machine"; readonly name: string; readonly rooms: () => RoomUse | null }
   /** To use at least one lock. It does not matter which one. */
   | { readonly role: "any-lock" }
   /** To read the metrics of a node. */

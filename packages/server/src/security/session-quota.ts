@@ -7,6 +7,9 @@ import { SESSION_LIMITS } from "@quorate/machine";
  */
 export const SESSIONS_PER_GROUP_MAX = 10_000;
 
+/** The nodes do not know each other's counts, so each allows an equal share of this. */
+const SESSIONS_THROUGH_ALL_NODES_MAX = SESSION_LIMITS.sessionsMax / 2;
+
 /**
  * Maximum number of sessions that all clients with one token may have in all groups together through
  * one node. A client with keyed machines may have one or two in each group.
@@ -30,6 +33,11 @@ export class SessionQuota {
   #count = 0;
   /** No session expires before this time. */
   #earliestEndMs = Infinity;
+  readonly #countNodes: () => number;
+
+  constructor(countNodes: () => number) {
+    this.#countNodes = countNodes;
+  }
 
   /**
    * Records that a session may live for `ttlMs` from now on. Returns false, and records nothing, if
@@ -45,7 +53,8 @@ export class SessionQuota {
     }
     const sessions = this.#groups.get(group) ?? new Map<number, number>();
     this.#groups.set(group, sessions);
-    const endMs = nowMs + Math.min(ttlMs, SESSION_LIMITS.ttlMsMax);
+    // A repeated opening may ask for a shorter lifetime, but the log keeps the first one.
+    const endMs = Math.max(sessions.get(number) ?? 0, nowMs + Math.min(ttlMs, SESSION_LIMITS.ttlMsMax));
     sessions.set(number, endMs);
     this.#earliestEndMs = Math.min(this.#earliestEndMs, endMs);
     return true;
@@ -56,7 +65,8 @@ export class SessionQuota {
   }
 
   #isFull(group: number): boolean {
-    return (this.#groups.get(group)?.size ?? 0) >= SESSIONS_PER_GROUP_MAX || this.#count >= SESSIONS_PER_TOKEN_MAX;
+    const share = Math.min(SESSIONS_PER_GROUP_MAX, Math.floor(SESSIONS_THROUGH_ALL_NODES_MAX / this.#countNodes()));
+    return (this.#groups.get(group)?.size ?? 0) >= share || this.#count >= SESSIONS_PER_TOKEN_MAX;
   }
 
   #removeExpired(nowMs: number): void {

@@ -4,9 +4,15 @@ import { readTextFile, replaceFile, shellWord } from "@quorate/io";
 import { converted, fields, flag, listOf, nullish, optional, readJson, text, unknown } from "@quorate/io/json";
 import { QuorateError } from "@quorate/machine";
 
+import { parseRoomGrant } from "./room-permissions.ts";
 import type { StoredToken } from "./tokens.ts";
 
 const names = nullish(listOf(text), []);
+const rooms = optional(
+  listOf(
+    converted(text, (grant, refuse) => (parseRoomGrant(grant) === null ? refuse("must be MACHINE/PREFIX") : grant)),
+  ),
+);
 
 // The message must not show the value: somebody may have pasted the token instead of its hash.
 const sha256 = converted(unknown(), (hash, refuse) =>
@@ -23,6 +29,8 @@ const token = fields(
     write: names,
     readKeyspace: optional(listOf(text)),
     writeKeyspace: optional(listOf(text)),
+    readRoom: rooms,
+    writeRoom: rooms,
     lock: names,
     machines: names,
     metrics: nullish(flag, false),

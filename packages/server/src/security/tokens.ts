@@ -15,6 +15,9 @@ export interface Grants {
    */
   readonly readKeyspace?: readonly string[] | undefined;
   readonly writeKeyspace?: readonly string[] | undefined;
+  /** `MACHINE/PREFIX` of the rooms that may be read, and that may be read and called. Absent if empty, as above. */
+  readonly readRoom?: readonly string[] | undefined;
+  readonly writeRoom?: readonly string[] | undefined;
   /** Prefixes of the names of locks that may be acquired and queried. */
   readonly lock: readonly string[];
   /** Names of the application's own state machines that may be used. */
@@ -41,8 +44,13 @@ export interface StoredToken extends Grants {
  * such a request.
  */
 export function allowsRequests(grants: Grants): boolean {
-  const { admin, read, write, lock, machines, readKeyspace = [], writeKeyspace = [] } = grants;
-  return admin || [read, write, lock, machines, readKeyspace, writeKeyspace].some((names) => names.length > 0);
+  const { admin, read, write, lock, machines, readKeyspace, writeKeyspace, readRoom, writeRoom } = grants;
+  return (
+    admin ||
+    [read, write, lock, machines, readKeyspace, writeKeyspace, readRoom, writeRoom].some(
+      (names = []) => names.length > 0,
+    )
+  );
 }
 
 /**

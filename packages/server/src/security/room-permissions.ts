@@ -1,0 +1,55 @@
+import { decodeCbor, type Span } from "@quorate/machine";
+import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
+import type { RoomUse } from "./permission.ts";
+import type { Grants } from "./tokens.ts";
+
+/** Each function returns what a message to a keyed machine does; null if it needs the whole machine. */
+export const ROOM_USES: Readonly<Record<"command" | "query" | "watch", (bytes: Uint8Array) => RoomUse | null>> = {
+  command(bytes) {
+    const command = decodeOrNull(bytes);
+    // The empty key marks a command for the machine itself.
+    return Array.isArray(command) && command.length === 2 && command[0] !== "" ? useOf("write", command[0]) : null;
+  },
+  query(bytes) {
+    // Without a map of the groups, a client sends an empty query to learn whether the main group has the machine.
+    if (bytes.length === 0) return { role: "locate" };
+    const { kind, key, prefix } = (decodeOrNull(bytes) ?? {}) as Readonly<Record<string, unknown>>;
+    if (kind === "ask" || kind === "peek") return useOf("read", key);
+    return kind === "page" ? useOf("read", prefix) : null;
+  },
+  watch: (bytes) => useOf("read", decodeOrNull(bytes)),
+};
+
+/** Returns the use of a span that a transaction reads or claims; null unless it is one room. */
+export function roomUseOfSpan(role: "read" | "write", span: Span): RoomUse | null {
+  const key = roomOfRoutingKey(span.from);
+  return isOneKey(span) && routingKeyOfRoom(key) === span.from ? { role, prefix: key } : null;
+}
+
+/** Splits `MACHINE/PREFIX`; null if it has another form. */
+export function parseRoomGrant(grant: string): { readonly machine: string; readonly prefix: string } | null {
+  const end = grant.indexOf("/");
+  return end < 1 ? null : { machine: grant.slice(0, end), prefix: grant.slice(end + 1) };
+}
+
+export function allowsRooms({ readRoom = [], writeRoom = [] }: Grants, machine: string, use: RoomUse | null): boolean {
+  if (use === null) return false;
+  const covers = (grant: string): boolean => {
+    const granted = parseRoomGrant(grant);
+    return granted?.machine === machine && (use.role === "locate" || use.prefix.startsWith(granted.prefix));
+  };
+  return writeRoom.some(covers) || (use.role !== "write" && readRoom.some(covers));
+}
+
+function useOf(role: "read" | "write", prefix: unknown): RoomUse | null {
+  return typeof prefix === "string" ? { role, prefix } : null;
+}
+
+function decodeOrNull(bytes: Uint8Array): unknown {
+  try {
+    return decodeCbor(bytes);
+  } catch {
+    // Then nobody knows which rooms the message uses.
+    return null;
+  }
+}
