@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
@@ -5,8 +6,12 @@ const PERIOD_MS = 500;
 /** A process is under load once it has used this share of a core in each of `LOADED_PERIODS` periods in a row. */
 const LOADED_SHARE = 0.15;
 const LOADED_PERIODS = 2;
-/** The bytes of bytecode that a function runs between two checks whether to optimize it: an eighth of V8's default. */
+/** The bytes of bytecode that a function runs between two checks whether to optimize it. */
 const INTERRUPT_BUDGET = 8_000;
+const INTERRUPT_BUDGET_DEFAULT = 66 << 10;
+/** Cores are spare if the main thread waits for one for less than this share of a period, until it exceeds the next. */
+const SPARE_WAIT_SHARE = 0.25;
+const SCARCE_WAIT_SHARE = 0.5;
 /** A small heap may grow by about this much between two full collections. */
 const GARBAGE_BYTES = 96 << 20;
 /** Below this growth, V8's own choice is as good. */
@@ -22,6 +27,8 @@ export interface Runtime {
   /** The memory of the container, or else of the machine. */
   readonly machineBytes: number;
   cpuMs(): number;
+  /** How long the main thread has waited for a core; 0 if the system does not say. */
+  waitedMs(): number;
   oldGenerationBytes(): number;
   /** Calls `run` periodically, without keeping the process alive. */
   every(ms: number, run: () => void): void;
@@ -33,7 +40,8 @@ export interface Runtime {
  * nothing. Only a process that runs nothing but a node may call this.
  *
  * - V8 optimizes functions sooner. A write passes hundreds of small functions once each, so by
- *   default they need some 10,000 slots to get hot.
+ *   default they need some 10,000 slots to get hot. Compiling them all takes seconds of CPU time, so
+ *   this holds only while cores are spare. Otherwise, the compiler would starve the first calls.
  * - A small heap may grow more. Log entries are buffers, which count towards the limit of the heap.
  *   By default, every 8 MB of them would cause a full collection.
  *
@@ -42,7 +50,7 @@ export interface Runtime {
  */
 export function tuneV8UnderLoad(runtime: Runtime = describeThisProcess()): void {
   if (!runtime.v8Version.startsWith("11.3.")) return;
-  const values = new Map<string, number>();
+  const values = new Map([["--interrupt-budget", INTERRUPT_BUDGET_DEFAULT]]);
   const set = (name: string, value: number): void => {
     if (value === (values.get(name) ?? 0)) return;
     values.set(name, value);
@@ -50,13 +58,18 @@ export function tuneV8UnderLoad(runtime: Runtime = describeThisProcess()): void 
     if (!isChosen) runtime.setFlag(`${name}=${value}`);
   };
   let usedMs = runtime.cpuMs();
+  let waitedMs = runtime.waitedMs();
   let loadedPeriods = 0;
   runtime.every(PERIOD_MS, () => {
     const beforeMs = usedMs;
     usedMs = runtime.cpuMs();
     loadedPeriods = usedMs - beforeMs >= LOADED_SHARE * PERIOD_MS ? loadedPeriods + 1 : 0;
     const isLoaded = loadedPeriods >= LOADED_PERIODS;
-    if (isLoaded) set("--interrupt-budget", INTERRUPT_BUDGET);
+    const waitedBeforeMs = waitedMs;
+    waitedMs = runtime.waitedMs();
+    const waitShare = (waitedMs - waitedBeforeMs) / PERIOD_MS;
+    if (waitShare > SCARCE_WAIT_SHARE) set("--interrupt-budget", INTERRUPT_BUDGET_DEFAULT);
+    else if (isLoaded && waitShare < SPARE_WAIT_SHARE) set("--interrupt-budget", INTERRUPT_BUDGET);
     set("--heap-growing-percent", isLoaded ? chooseGrowingPercent(runtime) : 0);
   });
 }
@@ -77,6 +90,7 @@ function describeThisProcess(): Runtime {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1_000;
     },
+    waitedMs: readWaitedMs,
     oldGenerationBytes: () =>
       getHeapSpaceStatistics()
         .filter((space) => !space.space_name.startsWith("new_"))
@@ -84,4 +98,13 @@ function describeThisProcess(): Runtime {
     every: (ms, run) => void setInterval(run, ms).unref(),
     setFlag: setFlagsFromString,
   };
+}
+
+/** Linux lists the nanoseconds that the main thread has run, and those that it has waited in a run queue. */
+function readWaitedMs(): number {
+  try {
+    return Number(readFileSync("/proc/self/schedstat", "latin1").split(" ")[1]) / 1e6;
+  } catch {
+    return 0;
+  }
 }

@@ -8,6 +8,7 @@ const MIB = 2 ** 20;
 /** Returns a function that lets one period pass, and returns the flags that were set in it. */
 function tune(changes = {}) {
   let cpuMs = 5_000;
+  let waitedMs = 5_000;
   let heapBytes = 0;
   let check = () => {};
   const flags: string[] = [];
@@ -16,12 +17,14 @@ function tune(changes = {}) {
     options: [],
     machineBytes: 8_192 * MIB,
     cpuMs: () => cpuMs,
+    waitedMs: () => waitedMs,
     oldGenerationBytes: () => heapBytes,
     every: (_ms, run) => void (check = run),
     setFlag: (flag) => void flags.push(flag),
     ...changes,
   });
-  return (usedMs: number, heapMiB = 24) => {
+  return (usedMs: number, heapMiB = 24, waitMs = 0) => {
+    waitedMs += waitMs;
     cpuMs += usedMs;
     heapBytes = heapMiB * MIB;
     check();
@@ -47,6 +50,17 @@ describe("the V8 flags of a node", () => {
     assert.deepEqual(pass(100, 65), ["--heap-growing-percent=0"]);
     assert.deepEqual(pass(100), ["--heap-growing-percent=400"]);
     assert.deepEqual(pass(10), ["--heap-growing-percent=0"]);
+  });
+
+  it("Make V8 compile early only while cores are spare.", () => {
+    const pass = tune();
+    const wait = (waitMs: number) => pass(100, 100, waitMs);
+    assert.deepEqual([300, 300, 200].flatMap(wait), []);
+    assert.deepEqual([100, 200].flatMap(wait), ["--interrupt-budget=8000"]);
+    const restored = wait(300);
+    assert.equal(restored.length, 1);
+    if (process.versions.v8.startsWith("11.3."))
+      assert.ok(execFileSync(process.execPath, ["--v8-options"]).includes(`default: ${restored[0]}\n`));
   });
 
   it("Respect a small container, the operator's flags and other versions of V8.", () => {
