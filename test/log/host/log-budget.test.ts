@@ -4,6 +4,7 @@ import { initialMembers, LOG_LIMITS, type Replica } from "@quorate/log";
 import { compose, encodeCbor } from "@quorate/machine";
 import type { OpenedFolder } from "../../../packages/log/src/host/data-folder.ts";
 import { LogBudget } from "../../../packages/log/src/host/log-budget.ts";
+import { ReplayBudget } from "../../../packages/log/src/host/replay-budget.ts";
 import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { Turns } from "../turns.ts";
@@ -85,6 +86,33 @@ test("groups take checkpoints before a start would have to read too many of thei
     cluster.time.run(5_000);
     for (const replica of idle) assert.equal(replica.status().checkpointTo > 0, takesCheckpoint);
   }
+});
+
+test("a node with a large state takes the checkpoints that shorten its start, but only once it is quiet", () => {
+  const MIB = KIB * KIB;
+  const requests = new Set<number>();
+  const replicas = [300, 10].map((mebibytes, group) => ({
+    group,
+    replayBytes: mebibytes * MIB,
+    requestCheckpoint: () => requests.add(group),
+  }));
+  let nowMs = 0;
+  const budget = new ReplayBudget(
+    { nowMs: () => nowMs } as never,
+    LOG_LIMITS,
+    { fileBytes: () => 500 * MIB },
+    new Map(replicas.entries()) as never,
+  );
+  const grow = (...steps: number[]) => {
+    for (const bytes of steps) {
+      nowMs += 1_000;
+      replicas[0]!.replayBytes += bytes;
+      budget.requestCheckpoints();
+    }
+    return [...requests];
+  };
+  assert.deepEqual(grow(MIB, MIB, 0, 0, -MIB, 0, MIB, 0, KIB), []);
+  assert.deepEqual(grow(0), [0]);
 });
 
 test("a group that does not run takes no checkpoint, but the log stays short and keeps its entries", () => {

@@ -9,6 +9,13 @@ const SNAPSHOT_BYTES_MIN = 256 * 1024;
 /** Interval between two calculations, in milliseconds. */
 const CHECK_INTERVAL_MS = 1_000;
 
+/** A node is quiet once the entries to replay have grown by at most so many bytes in several intervals in a row. */
+const QUIET_BYTES_MAX = 64 * 1024;
+const QUIET_INTERVALS = 3;
+
+/** Applying a byte of the log again takes at least as long as restoring this many bytes of a snapshot. */
+const REPLAY_COST = 4;
+
 /**
  * Limits the log entries that the next start must read into memory and apply again: those that no
  * snapshot covers yet. Without this limit, each of many groups could have a few such entries, and
@@ -16,6 +23,9 @@ const CHECK_INTERVAL_MS = 1_000;
  *
  * If there are too many, this class requests checkpoints. It begins with the groups whose checkpoint
  * saves most, compared with the size of their snapshot.
+ *
+ * Under load, the limit rises with the snapshots, so that a large state is not rewritten too often. A
+ * quiet node has time for that, and takes the checkpoints that would shorten its next start most.
  */
 export class ReplayBudget {
   readonly #clock: Clock;
@@ -23,6 +33,8 @@ export class ReplayBudget {
   readonly #snapshots: Pick<Snapshots, "fileBytes">;
   readonly #replicas: ReadonlyMap<number, GroupReplica>;
   #nextCheckMs = -Infinity;
+  #lastBytes = 0;
+  #quietIntervals = 0;
 
   constructor(
     clock: Clock,
@@ -43,6 +55,10 @@ export class ReplayBudget {
     this.#nextCheckMs = nowMs + CHECK_INTERVAL_MS;
     let bytes = 0;
     for (const { replayBytes } of this.#replicas.values()) bytes += replayBytes;
+    // If the sum has fallen, a checkpoint has begun, which hides the growth.
+    const isQuiet = bytes >= this.#lastBytes && bytes - this.#lastBytes <= QUIET_BYTES_MAX;
+    this.#quietIntervals = isQuiet ? this.#quietIntervals + 1 : 0;
+    this.#lastBytes = bytes;
     if (bytes <= this.#limits.replayBytesMax) return;
     let snapshotBytes = 0;
     const candidates = [...this.#replicas.values()].map((replica) => {
@@ -51,6 +67,10 @@ export class ReplayBudget {
       return { replica, worth: replica.replayBytes / (costBytes + SNAPSHOT_BYTES_MIN) };
     });
     const bytesMax = Math.max(this.#limits.replayBytesMax, snapshotBytes);
+    if (this.#quietIntervals >= QUIET_INTERVALS) {
+      for (const { replica, worth } of candidates)
+        if (worth * REPLAY_COST >= 1) replica.requestCheckpoint(replica.appliedTo);
+    }
     if (bytes <= bytesMax) return;
     // Continue down to half of the limit. Otherwise, one busy group could exceed the limit again and
     // again, and only this group would take checkpoints.
