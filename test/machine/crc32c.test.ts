@@ -13,7 +13,7 @@ test("the checksums are those of RFC 3720, appendix B.4", () => {
   assert.equal(crc32c(new Uint8Array(0)), 0);
 });
 
-test("eight bytes a turn give what one bit a turn gives, at any length and place", () => {
+test("several bytes a turn give what one bit a turn gives, at any length and place", () => {
   const bitByBit = (bytes: Uint8Array): number => {
     let crc = 0xffffffff;
     for (const byte of bytes) {
@@ -30,6 +30,9 @@ test("eight bytes a turn give what one bit a turn gives, at any length and place
     }),
     { seed: 1 },
   );
+  const long = Uint8Array.from({ length: 600 }, (_, index) => Math.imul(index, 0x9e3779b1) >>> 24).subarray(3);
+  for (let end = 510; end < 550; end++)
+    assert.equal(crc32c(long, crc32c(long, 0, 0, 5), 5, end), bitByBit(long.subarray(0, end)));
 });
 
 test("the checksum of two parts is that of the whole", () => {

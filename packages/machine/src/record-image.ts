@@ -31,6 +31,8 @@ class RecordImage implements Image {
   /** Position of the next unread byte of the record. The bytes of its length are at −4 to −1. */
   #position = 0;
   #isRecordCopied = false;
+  /** The length of the last chunk. The next one is probably as long. */
+  #chunkBytes = 0;
   #isReleased = false;
 
   constructor(records: Iterator<Uint8Array>, onRelease: () => void) {
@@ -45,7 +47,8 @@ class RecordImage implements Image {
       const record = this.#findUnreadRecord();
       if (record === null) break;
       const end = Math.min(bytesMax, length + record.length - this.#position);
-      if (end > chunk.length) chunk = grow(chunk, Math.min(bytesMax, length + end + GROWTH_BYTES_MIN));
+      if (end > chunk.length)
+        chunk = grow(chunk, Math.min(bytesMax, Math.max(this.#chunkBytes, length + end + GROWTH_BYTES_MIN)));
       for (; this.#position < 0 && length < end; this.#position++)
         chunk[length++] = record.length >>> (8 * (LENGTH_BYTES + this.#position));
       if (length === end) continue;
@@ -56,6 +59,7 @@ class RecordImage implements Image {
     }
     if (length === 0) return null;
     this.#keepUnreadRecord();
+    this.#chunkBytes = length;
     return length === chunk.length ? chunk : chunk.slice(0, length);
   }
 
@@ -133,6 +137,10 @@ class RecordRestore<M> implements Restore<M> {
     const chunk = plainBytes(bytes);
     let position = 0;
     for (;;) {
+      if (this.#length < 0 && this.#bufferedBytes === 0 && position + LENGTH_BYTES <= chunk.length) {
+        this.#readLength(chunk, position);
+        position += LENGTH_BYTES;
+      }
       const bytesWanted = this.#length < 0 ? LENGTH_BYTES : this.#length;
       const part = chunk.subarray(position, position + bytesWanted - this.#bufferedBytes);
       position += part.length;
@@ -152,14 +160,15 @@ class RecordRestore<M> implements Restore<M> {
   }
 
   #handleCompletePart(bytes: Uint8Array): void {
-    this.#parts = [];
+    if (this.#parts.length > 0) this.#parts = [];
     this.#bufferedBytes = 0;
-    if (this.#length >= 0) {
-      this.#length = -1;
-      this.#onRecord(bytes);
-      return;
-    }
-    this.#length = (bytes[0]! | (bytes[1]! << 8) | (bytes[2]! << 16) | (bytes[3]! << 24)) >>> 0;
+    if (this.#length < 0) return this.#readLength(bytes, 0);
+    this.#length = -1;
+    this.#onRecord(bytes);
+  }
+
+  #readLength(bytes: Uint8Array, at: number): void {
+    this.#length = (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
     if (this.#length > RECORD_BYTES_MAX) throw corruptImage(`a record claims ${this.#length} bytes`);
   }
 }
