@@ -75,7 +75,7 @@ for (const seed of [1, 2, 3]) {
       assert.deepEqual(others, [result, result, result]);
       if (pick(3) === 0) resting.rest();
       if (step % 20 === 0) for (const replica of all) replica.log.pass(20);
-      if (step % 301 === 0) for (const replica of all) replica.endSession();
+      if (step % 301 === 0 || (seed === 3 && step % 7 === 0)) for (const replica of all) replica.endSession();
       if (step % 125 !== 0) continue;
       restarting.log.composite = restored(restarting.log.composite, undefined, 50_000);
       // Images stay open for every other round, while keys change and their bytes move.
@@ -92,15 +92,32 @@ test("idle keys take little more than their bytes, also after they changed often
   const random = seededRandom(1);
   const keys = Array.from({ length: 3_000 }, (_none, index) => `key-${index}`);
   const write = (key: string): void => {
-    replica.call(key, "set", "x".repeat(1_000));
+    replica.call(key, "set", "x".repeat(950 + Math.floor(100 * random())));
     replica.rest();
   };
   for (const key of keys) write(key);
   for (let count = 0; count < 6_000; count++) write(keys[Math.floor(random() * keys.length)]!);
-  const share = replica.memory.encodedBytes / (keys.length * 1_030);
+  const share = replica.memory.encodedBytes / (keys.length * 1_080);
   assert.ok(share > 1 && share < 1.2, String(share));
   for (const key of keys) replica.call(key, "remove", "");
   assert.ok(replica.memory.encodedBytes < 200_000, String(replica.memory.encodedBytes));
+});
+
+test("an image keeps the keys that are overwritten in place, deleted or given a timer while it is open", () => {
+  const replica = new Replica();
+  const keys = Array.from({ length: 200 }, (_none, index) => `key-${index}`);
+  const change = (key: string, ...command: Command): void => {
+    replica.call(key, ...command);
+    // Only a key without sessions is nothing but its record.
+    replica.endSession();
+    replica.rest();
+  };
+  for (const key of keys) change(key, "set", key.padEnd(200, "a"));
+  const [expected, image] = [replica.image(), replica.log.composite.image()];
+  const kinds = ["set", "remove", "ring"] as const;
+  for (const [index, key] of keys.entries()) change(key, kinds[index % 3]!, key.padEnd(200, "b"));
+  for (const key of keys) change(`new-${key}`, "set", key.padEnd(200, "c"));
+  assert.ok(Buffer.from(expected).equals(imageBytes(image)));
 });
 
 test("a busy key is encoded only once it rests, or once the busy keys take too much of the heap", () => {

@@ -6,8 +6,10 @@ import type { Image, Restore } from "../state-machine.ts";
 import { cbor, encodePreparedAsView } from "../value/cbor.ts";
 import { prepareValue } from "../value/prepare.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
-import { type FrozenKeyStates, type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
+import type { KeyStates } from "./key-states.ts";
 import { checkClockOffset, checkEnded, createExtrasPool } from "./room-extras.ts";
+import type { FrozenKeyStates } from "./state-cells.ts";
+import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /**

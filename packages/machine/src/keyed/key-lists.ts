@@ -47,7 +47,7 @@ export function listOutdatedKeys<State>(
     next = stored.key;
     if (stored.version === version) continue;
     keys.push(stored.key);
-    bytes += stored.bytes?.length ?? states.cells.codec.weigh(states.cells.peek(stored));
+    bytes += states.cells.sizeOf(stored);
   }
   return { kind: "outdated", version, counts, keys, next: null };
 }

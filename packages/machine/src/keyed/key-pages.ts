@@ -2,7 +2,8 @@ import { isOneKey, positionOf, roomOfRoutingKey, routingKeyOfRoom, spanOfKey, sp
 import type { OwnedRanges } from "../ranges/shardable.ts";
 import { compareKeys } from "../sorted/sorted-map.ts";
 import type { KeyedPageQuery } from "./definition.ts";
-import type { KeyStates, StoredKey } from "./key-states.ts";
+import type { KeyStates } from "./key-states.ts";
+import type { StoredKey } from "./stored-key.ts";
 
 /** These keep one query short. */
 const SCANNED_KEYS_MAX = 20_000;
@@ -27,7 +28,7 @@ export function readPage<State>(
   let next = after;
   let bytes = 0;
   let scanned = 0;
-  for (const stored of prefix > after ? states.from(prefix) : states.after(after)) {
+  for (const stored of prefix > after ? states.cells.from(prefix) : states.after(after)) {
     const { key } = stored;
     if (!key.startsWith(prefix) || (reserved !== undefined && key >= reserved)) break;
     if (rooms.length === limit || bytes > PAGE_BYTES_MAX || scanned++ === SCANNED_KEYS_MAX) return { rooms, next };

@@ -7,11 +7,12 @@ import type { At, EnterKey, Image, MachineContext, PostponeFailure, StateMachine
 import { cbor } from "../value/cbor.ts";
 import type { KeyedConvertCommand, KeyedMachineDefinition, KeyedPageQuery, KeyedShape } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
-import { type KeyState, type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
+import type { KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import { RoomShards } from "./room-shards.ts";
+import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import {
   checkUpgradeProofs,
   findUnprovenKeys,
@@ -66,7 +67,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   /** The version in force. */
   #version: number;
   readonly #watches = new Map<string, StateWatches<State>>();
-  /** For busy keys of an older version, by `StateCell.decoded`. */
+  /** For busy keys of an older version, by `StoredKey.decoded`. */
   readonly #conversions = new WeakMap<object, Conversion<State>>();
   /** The key of the last command, and its content before that command, for `undo`. */
   #lastKey = "";
@@ -243,11 +244,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   image(): Image {
     const head = { initial: this.#initialBytes, proofs: neededProofs(this.#proofs, this.#states) };
-    return keyedImage(head, this.#states.freeze());
+    return keyedImage(head, this.#states.cells.freeze());
   }
 
   parts(): Iterable<readonly [key: string, bytes: Uint8Array]> {
-    return keyedParts(this.#states.freeze());
+    return keyedParts(this.#states.cells.freeze());
   }
 
   #read(stored: StoredKey<State> | undefined): KeyState<State> | undefined {

@@ -22,7 +22,7 @@ import type { At, Shape } from "../state-machine.ts";
 import { compareKeys } from "../sorted/sorted-map.ts";
 import { decodeTuple, encodeTuple } from "../tuple-codec.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
-import { type KeyStates, NO_SESSIONS, type StoredKey } from "./key-states.ts";
+import type { KeyStates } from "./key-states.ts";
 import {
   atInRoom,
   checkClockOffset,
@@ -32,6 +32,7 @@ import {
   NO_EXTRAS,
   sessionInRoom,
 } from "./room-extras.ts";
+import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /** The rough memory of a room besides its key and state. */

@@ -1,5 +1,19 @@
-import { ByteArena, type StoredBytes, viewOf } from "./byte-arena.ts";
+import { compareKeys, createSortedMap, type SortedMap } from "../sorted/sorted-map.ts";
+import { type ArenaView, ByteArena, NO_HANDLE } from "./byte-arena.ts";
 import type { BusyKey, BusyKeys, KeyUsage } from "./key-memory.ts";
+import {
+  createStoredKey,
+  isIdle,
+  type KeyFacts,
+  type KeyState,
+  loadKey,
+  stateLengthOf,
+  type StoredKey,
+  viewState,
+  writeFacts,
+  writeRecord,
+  writeUsedSecond,
+} from "./stored-key.ts";
 
 /** The bytes that the answer to a query has besides the state. */
 const ANSWER_OVERHEAD_BYTES = 17;
@@ -9,19 +23,6 @@ const BYTES_PER_WEIGHT_MAX = 3;
 const MEASURED_CHANGE = 1.1;
 /** A heavier state stays decoded: encoding it could fail, and then on some replicas only. */
 const ENCODED_WEIGHT_MAX = 256 << 20;
-
-/** Releases frozen copies that nobody can read any more. */
-const abandonedReaders = new FinalizationRegistry<() => void>((release) => release());
-
-/** Returns the function that removes the reader, however often it is called. */
-function addReader(arena: ByteArena): () => void {
-  let open: ByteArena | null = arena;
-  open.readers += 1;
-  return () => {
-    if (open !== null) open.readers -= 1;
-    open = null;
-  };
-}
 
 /** Converts the states of one machine to bytes and back. */
 export interface StateCodec<State> {
@@ -34,19 +35,24 @@ export interface StateCodec<State> {
   isLossless(): boolean;
 }
 
-/** Holds the state of one key: encoded, decoded, or both. Only {@link StateCells} may use the fields. */
-export interface StateCell<State> {
-  readonly key: string;
-  /** Null if the state has changed since it was last encoded. */
-  bytes: StoredBytes | null;
-  decoded: { readonly state: State } | null;
-  usedSecond: number;
+/** All keys at one moment. */
+export interface FrozenKeyStates<State> {
+  readonly size: number;
+  /** In key order. */
+  keys(): IterableIterator<StoredKey<State>>;
+  /** Returns the encoded state of one of `keys`, as a view that is valid until the next call or step. */
+  bytesOf(stored: StoredKey<State>): Uint8Array;
+  /** Until this is called, each change copies its key. */
+  release(): void;
 }
+
+/** An idle key has only the handle of its record. */
+type Entries<State> = SortedMap<string, StoredKey<State> | number>;
 
 /** The decoded state of a busy key. */
 class Decoded<State> implements BusyKey {
   state: State;
-  cell: StateCell<State>;
+  cell: StoredKey<State>;
   weight: number;
   /** The weight when the state was last encoded. */
   measuredWeight: number;
@@ -57,7 +63,7 @@ class Decoded<State> implements BusyKey {
   readonly #busyKeys: BusyKeys;
 
   constructor(
-    cell: StateCell<State>,
+    cell: StoredKey<State>,
     state: State,
     weight: number,
     owner: WeakRef<StateCells<State>>,
@@ -85,14 +91,15 @@ class Decoded<State> implements BusyKey {
 }
 
 /**
- * Keeps the states of one replica: those of busy keys decoded, and all others as bytes outside of the
- * heap. A key that is used only now and then is decoded for each use, and encoded again at once. So
- * its objects die young, which costs the garbage collector nothing.
+ * Keeps the keys of one replica: busy ones decoded, and all others as bytes outside of the heap. A key
+ * that is used only now and then is decoded for each use, and encoded again at once. So its objects die
+ * young, which costs the garbage collector nothing.
  */
 export class StateCells<State> {
   /** Returns whether `read` must return the same object for `key` until its state changes. */
   isWatched: (key: string) => boolean = () => false;
   readonly codec: StateCodec<State>;
+  readonly #entries: Entries<State> = createSortedMap(compareKeys);
   readonly #busyKeys: BusyKeys;
   readonly #usage: KeyUsage;
   readonly #arena: ByteArena;
@@ -109,28 +116,8 @@ export class StateCells<State> {
     this.#readableBytesMax = answerBytesMax - ANSWER_OVERHEAD_BYTES;
   }
 
-  /** Whether a frozen copy is open. Its cells must not get another state then: use `move` first. */
-  get isFrozen(): boolean {
-    return this.#arena.readers > 0;
-  }
-
-  read(cell: StateCell<State>): State {
-    const busyKeys = this.#busyKeys;
-    const { decoded, usedSecond } = cell;
-    cell.usedSecond = busyKeys.second;
-    if (decoded instanceof Decoded) decoded.isRecent = true;
-    if (decoded !== null) return decoded.state;
-    const state = this.peek(cell);
-    if (busyKeys.isBusy(usedSecond) || this.isWatched(cell.key)) {
-      busyKeys.makeRoom(null);
-      this.#keepDecoded(cell, state);
-    }
-    return state;
-  }
-
-  /** Like `read`, but does not count as a use. */
-  peek({ decoded, bytes }: StateCell<State>): State {
-    return decoded === null ? this.codec.decode(viewOf(bytes!)) : decoded.state;
+  get size(): number {
+    return this.#entries.size;
   }
 
   /** The rough size of all states. Like `sizeOf`, it may differ between replicas. */
@@ -138,17 +125,151 @@ export class StateCells<State> {
     return this.#usage.bytes + this.#usage.decodedWeight;
   }
 
-  sizeOf({ bytes, decoded }: StateCell<State>): number {
-    return bytes?.length ?? this.codec.weigh(decoded!.state);
+  keys(): Iterable<string> {
+    return this.#entries.keys();
   }
 
-  copyBytes({ bytes, decoded }: StateCell<State>): Uint8Array {
-    return new Uint8Array(bytes === null ? this.codec.encode(decoded!.state) : viewOf(bytes));
+  get(key: string): StoredKey<State> | undefined {
+    const entry = this.#entries.get(key);
+    return typeof entry === "number" ? loadKey(this.#arena, key, entry) : entry;
   }
 
-  /** If this throws, the cell still has its old state. */
-  write(cell: StateCell<State>, state: State): void {
+  /** Yields the keys from `first` on, in order. */
+  from(first: string): Generator<StoredKey<State>> {
+    return loadKeys(this.#arena, this.#entries, first);
+  }
+
+  read(stored: StoredKey<State>): State {
     const busyKeys = this.#busyKeys;
+    const { decoded, usedSecond } = stored;
+    stored.usedSecond = busyKeys.second;
+    if (decoded instanceof Decoded) decoded.isRecent = true;
+    if (decoded !== null) return decoded.state;
+    const state = this.peek(stored);
+    if (!busyKeys.isBusy(usedSecond) && !this.isWatched(stored.key)) {
+      writeUsedSecond(this.#arena, stored);
+      return state;
+    }
+    busyKeys.makeRoom(null);
+    const cell = this.#current(stored);
+    cell.usedSecond = busyKeys.second;
+    if (cell.decoded !== null) return cell.decoded.state;
+    this.#keepDecoded(cell, state);
+    this.#updateEntry(cell);
+    return state;
+  }
+
+  /** Like `read`, but does not count as a use. */
+  peek({ decoded, handle }: StoredKey<State>): State {
+    return decoded === null ? this.codec.decode(viewState(this.#arena, handle)) : decoded.state;
+  }
+
+  sizeOf({ handle, decoded }: StoredKey<State>): number {
+    return handle === NO_HANDLE ? this.codec.weigh(decoded!.state) : stateLengthOf(this.#arena, handle);
+  }
+
+  copyBytes(stored: StoredKey<State>): Uint8Array {
+    return new Uint8Array(this.#bytesOf(this.#arena, stored));
+  }
+
+  /** Adds a key that is not stored. If this throws, nothing has changed. */
+  add(key: string, content: KeyState<State>): void {
+    const cell = createStoredKey<State>(key, content);
+    this.#writeState(cell, content);
+    this.#setEntry(cell);
+  }
+
+  /** Like `add`, but does not decode the state. */
+  restore(key: string, facts: KeyFacts, bytes: Uint8Array): void {
+    const cell = createStoredKey<State>(key, facts);
+    this.#store(cell, facts, bytes);
+    this.#setEntry(cell);
+  }
+
+  /**
+   * If this throws, the key still has its old content.
+   *
+   * @returns the key as the map has it, which retains no longer text.
+   */
+  write(stored: StoredKey<State>, next: KeyState<State>, isSameState: boolean): string {
+    const cell = this.#unshare(this.#current(stored));
+    if (!isSameState) this.#writeState(cell, next);
+    else if (cell.decoded === null) writeFacts(this.#arena, cell, next);
+    cell.dueMs = next.dueMs;
+    cell.version = next.version;
+    cell.sessions = next.sessions;
+    cell.revision = next.revision;
+    cell.extras = next.extras;
+    this.#updateEntry(cell);
+    return cell.key;
+  }
+
+  delete(stored: StoredKey<State>): void {
+    const cell = this.#current(stored);
+    if (cell.handle !== NO_HANDLE) this.#arena.free(cell.handle);
+    if (cell.decoded instanceof Decoded) this.#busyKeys.remove(cell.decoded);
+    cell.isListed = false;
+    this.#entries.delete(cell.key);
+    this.#noteSize(cell.key, 0);
+  }
+
+  evict(listed: StoredKey<State>): void {
+    const cell = this.#unshare(listed);
+    if (cell.handle === NO_HANDLE) this.#store(cell, cell, this.codec.encode(cell.decoded!.state));
+    else writeFacts(this.#arena, cell, cell);
+    if (this.isWatched(cell.key)) return;
+    if (cell.decoded instanceof Decoded) this.#busyKeys.remove(cell.decoded);
+    cell.decoded = null;
+    writeUsedSecond(this.#arena, cell);
+    this.#updateEntry(cell);
+  }
+
+  /** Returns the present keys, without copying their states. Later changes do not affect the result. */
+  freeze(): FrozenKeyStates<State> {
+    const entries = this.#entries.clone();
+    const { view, release } = this.#arena.freeze();
+    const bytesOf = (stored: StoredKey<State>): Uint8Array => this.#bytesOf(view, stored);
+    return { size: entries.size, keys: () => loadKeys(view, entries, ""), bytesOf, release };
+  }
+
+  #bytesOf(arena: ArenaView, { handle, decoded }: StoredKey<State>): Uint8Array {
+    return handle === NO_HANDLE ? this.codec.encode(decoded!.state) : viewState(arena, handle);
+  }
+
+  /** A key may have become busy or idle since `stored` was looked up. */
+  #current(stored: StoredKey<State>): StoredKey<State> {
+    if (stored.isListed) return stored;
+    const [key, entry] = this.#entries.getPairOrNextLower(stored.key)!;
+    return loadKey(this.#arena, key, entry);
+  }
+
+  /** Returns an object that may be changed. Frozen copies keep `cell`. */
+  #unshare(cell: StoredKey<State>): StoredKey<State> {
+    if (!cell.isListed || !this.#arena.isFrozen) return cell;
+    const { key, handle, decoded, usedSecond } = cell;
+    const copy = createStoredKey<State>(key, cell, handle, usedSecond);
+    copy.decoded = decoded;
+    if (decoded instanceof Decoded) {
+      decoded.cell = copy;
+      cell.decoded = handle === NO_HANDLE ? { state: (decoded as Decoded<State>).state } : null;
+    }
+    cell.isListed = false;
+    this.#setEntry(copy);
+    return copy;
+  }
+
+  #setEntry(cell: StoredKey<State>): void {
+    cell.isListed = !isIdle(cell);
+    this.#entries.set(cell.key, cell.isListed ? cell : cell.handle);
+  }
+
+  #updateEntry(cell: StoredKey<State>): void {
+    if (cell.isListed === isIdle(cell)) this.#setEntry(cell);
+  }
+
+  #writeState(cell: StoredKey<State>, next: KeyState<State>): void {
+    const busyKeys = this.#busyKeys;
+    const { state } = next;
     const decoded = cell.decoded instanceof Decoded ? (cell.decoded as Decoded<State>) : null;
     const weight = this.codec.isLossless() ? this.codec.weigh(state) : null;
     busyKeys.makeRoom(decoded);
@@ -159,54 +280,17 @@ export class StateCells<State> {
       if (decoded !== null) busyKeys.remove(decoded);
       cell.decoded = { state };
     } else if (decoded === null) {
-      this.#store(cell, this.codec.encode(state));
+      this.#store(cell, next, this.codec.encode(state));
       cell.decoded = null;
       if (this.isWatched(cell.key)) this.#keepDecoded(cell, state);
     } else {
       if (this.#mustMeasure(decoded, weight)) {
-        this.#store(cell, this.codec.encode(state));
+        this.#store(cell, next, this.codec.encode(state));
         decoded.measuredWeight = weight;
       } else this.#dropBytes(cell);
       decoded.state = state;
       busyKeys.reweigh(decoded, weight);
     }
-  }
-
-  restore(cell: StateCell<State>, bytes: Uint8Array): void {
-    this.#store(cell, bytes);
-  }
-
-  /** Leaves `cell` readable for frozen copies. */
-  delete(cell: StateCell<State>): void {
-    this.#arena.reclaim();
-    if (cell.bytes !== null) this.#arena.free(cell.bytes);
-    if (cell.decoded instanceof Decoded) this.#busyKeys.remove(cell.decoded);
-    this.#noteSize(cell.key, 0);
-  }
-
-  /** Passes a state on to a new cell. `from` stays readable for frozen copies, and never changes again. */
-  move(from: StateCell<State>, to: StateCell<State>): void {
-    const { bytes, decoded, usedSecond } = from;
-    to.bytes = bytes;
-    to.decoded = decoded;
-    to.usedSecond = usedSecond;
-    if (!(decoded instanceof Decoded)) return;
-    decoded.cell = to;
-    from.decoded = bytes === null ? { state: (decoded as Decoded<State>).state } : null;
-  }
-
-  evict(cell: StateCell<State>): void {
-    if (cell.bytes === null) this.#store(cell, this.codec.encode(cell.decoded!.state));
-    if (!this.isWatched(cell.key)) this.#dropDecoded(cell);
-  }
-
-  /** Keeps the present state of all cells readable until `release`, if no cell is written before `move`. */
-  freeze(): { bytesOf(cell: StateCell<State>): Uint8Array; release(): void } {
-    const release = addReader(this.#arena);
-    const bytesOf = ({ bytes, decoded }: StateCell<State>): Uint8Array =>
-      bytes === null ? this.codec.encode(decoded!.state) : viewOf(bytes);
-    abandonedReaders.register(bytesOf, release);
-    return { bytesOf, release };
   }
 
   /** Whether a busy state may have crossed the size that can be read. */
@@ -215,30 +299,21 @@ export class StateCells<State> {
     return weight > measuredWeight * MEASURED_CHANGE || weight * MEASURED_CHANGE < measuredWeight;
   }
 
-  #keepDecoded(cell: StateCell<State>, state: State): void {
+  #keepDecoded(cell: StoredKey<State>, state: State): void {
     const decoded = new Decoded(cell, state, this.codec.weigh(state), this.#self, this.#busyKeys, this.#usage);
     cell.decoded = decoded;
     this.#busyKeys.add(decoded);
   }
 
-  #dropDecoded(cell: StateCell<State>): void {
-    if (cell.decoded instanceof Decoded) this.#busyKeys.remove(cell.decoded);
-    cell.decoded = null;
-  }
-
-  #store(cell: StateCell<State>, bytes: Uint8Array): void {
-    this.#arena.reclaim();
-    const stored = this.#arena.add(bytes);
-    if (cell.bytes !== null) this.#arena.free(cell.bytes);
-    cell.bytes = stored;
+  #store(cell: StoredKey<State>, facts: KeyFacts, bytes: Uint8Array): void {
+    writeRecord(this.#arena, cell, facts, bytes);
     this.#noteSize(cell.key, bytes.length);
   }
 
-  #dropBytes(cell: StateCell<State>): void {
-    if (cell.bytes === null) return;
-    this.#arena.reclaim();
-    this.#arena.free(cell.bytes);
-    cell.bytes = null;
+  #dropBytes(cell: StoredKey<State>): void {
+    if (cell.handle === NO_HANDLE) return;
+    this.#arena.free(cell.handle);
+    cell.handle = NO_HANDLE;
   }
 
   #noteSize(key: string, bytes: number): void {
@@ -253,4 +328,8 @@ export class StateCells<State> {
     }
     this.#usage.oversizedKeys = oversized.size;
   }
+}
+
+function* loadKeys<State>(arena: ArenaView, entries: Entries<State>, first: string): Generator<StoredKey<State>> {
+  for (const pair of entries.entries(first, [])) yield loadKey(arena, pair[0], pair[1]);
 }

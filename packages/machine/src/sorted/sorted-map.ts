@@ -13,6 +13,8 @@ export interface SortedMap<K, V> {
   minKey(): K | undefined;
   /** Returns the lowest key above `key`. */
   nextHigherKey(key: K): K | undefined;
+  /** Returns the pair of `key`, or else of the highest key below it. */
+  getPairOrNextLower(key: K): [K, V] | undefined;
   keys(): IterableIterator<K>;
   values(): IterableIterator<V>;
   /**
