@@ -9,7 +9,14 @@ export interface Aim extends Partial<RunConfig> {
 }
 
 const BUSY = { thinkMs: 20, valueBytes: 0 } as const;
-const LAGGING = { ...BUSY, checkpointEntries: 10, groups: 1, wire: false, kinds: ["isolate", "kill"] } as const;
+const LAGGING = {
+  ...BUSY,
+  checkpointEntries: 10,
+  segmentBytes: 16_384,
+  groups: 1,
+  wire: false,
+  kinds: ["isolate", "kill"],
+} as const;
 const RELAYING = { oneNodeClients: true, kvClients: 3 } as const;
 const KEYED = { groups: 2, keyedClients: 3, nodes: 3 } as const;
 
@@ -59,6 +66,9 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     leaseMs: 100,
     readClients: 3,
     groups: 1,
+    nodes: 3,
+    spares: 0,
+    gapMs: 250,
     weight: 4,
   },
 };

@@ -41,3 +41,13 @@ test("a promise that is sent before it is on disk is found within a few seeds, i
   assert.equal(clean.violation, null);
   assert.ok(clean.complete);
 });
+
+test("a bug that names a scenario is hunted in that scenario", async () => {
+  const patch = {
+    file: "sim/src/scenarios/counters/scenario.ts",
+    anchor: "[sum + 1, sum + 1]",
+    replacement: "[sum, sum + 1]",
+  };
+  const { kill } = await hunt({ ...SLOT_SKIPPED, scenario: "counters", patches: [patch] }, FEW);
+  assert.deepEqual([kill?.invariant, kill?.seeds], ["V1", 1]);
+});
