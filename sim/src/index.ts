@@ -17,12 +17,20 @@ export type { ConfigOptions, PlantedBug, RunConfig } from "./facts/config.ts";
 export { runOnce, type RunResult } from "./run/run.ts";
 export {
   type ClientProgram,
-  type ClientTools,
   simulate,
   type SimulateOptions,
   type SimulateResult,
   type UserInvariant,
 } from "./simulate.ts";
+export type { ClientTools } from "./clients/client-tools.ts";
+export {
+  APPLICATION_FAULTS,
+  type ApplicationFailure,
+  type ApplicationFault,
+  type ApplicationOptions,
+  type ApplicationResult,
+  type ApplicationRun,
+} from "./application/options.ts";
 export { tracePage } from "./report/page/trace-page.ts";
 export { type Lane, type Trace, type TraceEvent, type TraceKind } from "./report/trace/trace.ts";
 export { traceText } from "./report/trace/trace-text.ts";

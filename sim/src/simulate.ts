@@ -1,5 +1,7 @@
-import type { Caller, Clock, MachineDefinition, Shape } from "@quorate/machine";
-import fc from "fast-check";
+import { type Caller, type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
+import type { ApplicationOptions, ApplicationResult } from "./application/options.ts";
+import { simulateApplication } from "./application/simulate-application.ts";
+import { type ClientTools, createClientTools } from "./clients/client-tools.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 import type { Program, SystemUnderTest, CreateSystemUnderTest } from "./clients/program.ts";
 import { scheduleOf } from "./faults/schedule.ts";
@@ -9,39 +11,7 @@ import { replayRepro } from "./report/replay-repro.ts";
 import type { Repro } from "./report/repro.ts";
 import type { Failure } from "./report/write-failure.ts";
 import { configOf } from "./faults/swarm.ts";
-import { keyedBits, keyedFraction, Purpose } from "./facts/keyed-random.ts";
 import { runOnce } from "./run/run.ts";
-
-/**
- * Tools that a client program receives in addition to its `Caller`, which sends its calls to the
- * cluster. Use these tools instead of the platform's clocks, timers and random sources, which throw
- * inside a run.
- */
-export interface ClientTools {
-  /**
-   * A number that identifies this client in the run. The client that replaces a dead one gets a new
-   * number.
-   */
-  readonly number: number;
-  /** The clock of this client's machine. It runs slightly too fast or too slow. */
-  readonly clock: Clock;
-  /** Resolves after `ms` milliseconds on `clock`. */
-  sleep(ms: number): Promise<void>;
-  /**
-   * Returns a number from 0 to less than 1. It depends only on the seed, the client and `what`, so
-   * use another `what` for each decision.
-   */
-  random(what: number): number;
-  /**
-   * Draws a value of a fast-check arbitrary. It depends only on the seed, the client and `what`, so
-   * use another `what` for each draw.
-   */
-  draw<T>(arbitrary: fc.Arbitrary<T>, what: number): T;
-  /** Whether the load phase still runs. The program must return soon after this becomes false. */
-  isLoaded(): boolean;
-  /** Reports a violation of an invariant, described by `witness`, and ends the run. */
-  violated(witness: string): void;
-}
 
 /**
  * A simulated client: an async program that uses the production client through `caller`. It must
@@ -117,6 +87,11 @@ const SHRINK_RUNS_MAX = 400;
 const REPEAT_EVERY = 25;
 
 /**
+ * Simulates a whole application under faults. Its clients and invariants get what `connect` returns, so they can use
+ * rooms, transactions, keyspaces and jobs. A failure is shrunk to few calls and faults.
+ */
+export function simulate(options: ApplicationOptions): Promise<ApplicationResult>;
+/**
  * Simulates your own state machine on the production replicated log, with your clients, under
  * faults. Each seed gives a different run.
  *
@@ -130,7 +105,14 @@ const REPEAT_EVERY = 25;
  *
  * @throws ReproError `OTHER_MACHINE` if `replay` is a run of another machine.
  */
-export async function simulate<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult> {
+export function simulate<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult>;
+export async function simulate<S extends Shape>(
+  options: ApplicationOptions | SimulateOptions<S>,
+): Promise<ApplicationResult | SimulateResult> {
+  return "machines" in options ? simulateApplication(options) : simulateMachine(options);
+}
+
+async function simulateMachine<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult> {
   const { faults = FAULT_KINDS, seed: seedFrom = 1, seeds = 100, seconds = 10, nodes = 0 } = options;
   const systemUnderTest = createSystemUnderTest(options);
   const systemUnderTestFor = (): SystemUnderTest => systemUnderTest;
@@ -162,6 +144,15 @@ async function replay(repro: Repro, systemUnderTestFor: CreateSystemUnderTest): 
   return { runs: 1, simulatedSeconds: simulatedMs / 1000, failure, isSame };
 }
 
+/** Explains what `keyedClient(caller, …)` and `caller.keyed(…)` need. */
+function withoutRooms(caller: Caller): Caller {
+  const get = (): never => {
+    const message = "With the option machine, a client has no rooms. Call simulate({ machines: [rooms], … }) instead.";
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  };
+  return Object.defineProperties(caller, { groups: { get, configurable: true }, keyed: { get, configurable: true } });
+}
+
 function createSystemUnderTest<S extends Shape>({
   machine,
   next = machine,
@@ -172,16 +163,16 @@ function createSystemUnderTest<S extends Shape>({
   const programs = clients.map(
     (program): Program =>
       (world, client, number) =>
-        program(client.caller, {
-          number,
-          clock: client.process.clock,
-          sleep: (ms) => client.sleep(ms),
-          random: (what) => keyedFraction(world.seed, Purpose.program, number, what),
-          draw: (arbitrary, what) =>
-            fc.sample(arbitrary, { seed: keyedBits(world.seed, Purpose.program, number, what, 1) | 0, numRuns: 1 })[0]!,
-          isLoaded: () => world.isLoaded,
-          violated: (witness) => world.report("U1", witness),
-        }),
+        program(
+          withoutRooms(client.caller),
+          createClientTools(world.seed, {
+            number,
+            clock: client.process.clock,
+            sleep: (ms) => client.sleep(ms),
+            isLoaded: () => world.isLoaded,
+            violated: (witness) => world.report("U1", witness),
+          }),
+        ),
   );
   const machines = {
     machines: [machine as unknown as MachineDefinition<Shape>],
@@ -195,7 +186,7 @@ function createSystemUnderTest<S extends Shape>({
     begin,
     readBack: async (world, client) => {
       for (const invariant of invariants) {
-        const witness = await invariant(client.caller);
+        const witness = await invariant(withoutRooms(client.caller));
         if (witness !== null) world.report("U1", witness);
       }
     },

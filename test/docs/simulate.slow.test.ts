@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { finished } from "../quorate/command.ts";
+import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -31,4 +32,10 @@ test("the program of the guide runs as it stands there", async () => {
   } finally {
     rmSync(file);
   }
+});
+
+test("the mistake on the page on applications is found and shrunk", async () => {
+  await using folder = exampleFolder();
+  const { stdout, stderr } = await runExample(folder.path, examplesOf("simulate-application.md")[0]!, []);
+  assert.match(stdout, /^U1 in seed \d+: the accounts hold -5 together\n.*"ann".*\n$/u, stderr);
 });

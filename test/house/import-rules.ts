@@ -227,6 +227,7 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     shrink: ["facts", "ghost", "invariants", "world", "clients", "faults", "run"],
     virtual: ["facts", "world", "run"],
     scenarios: ["facts", "ghost", "invariants", "world", "clients", "run", "shrink", "virtual"],
+    application: ["facts", "clients", "virtual", "scenarios"],
     report: ["facts", "ghost", "invariants", "world", "clients", "faults", "run", "shrink"],
     campaign: ["facts", "ghost", "invariants", "world", "clients", "faults", "run", "shrink", "report", "scenarios"],
     mutants: [
@@ -255,6 +256,7 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
       "campaign",
       "mutants",
       "scenarios",
+      "application",
     ],
   },
 };

@@ -1,3 +1,4 @@
+import type { KeyedMachineDefinition } from "../keyed/definition.ts";
 import type { MachineDefinition, Shape } from "../state-machine.ts";
 import { checkQueries, checkWatches } from "./answer-checks.ts";
 import {
@@ -7,6 +8,7 @@ import {
   checkRestore,
   checkRestoredMachine,
 } from "./image-checks.ts";
+import { withKeys } from "./rooms.ts";
 import { createSeededRandom, makeScript } from "./script.ts";
 import {
   checkAdvance,
@@ -59,6 +61,22 @@ export interface MachineSuiteOptions<S extends Shape> {
   readonly steps?: number;
 }
 
+/** Options of the suite for a keyed machine. `command` and `query` return messages for one room. */
+export interface RoomSuiteOptions<Command, Query> extends Pick<
+  MachineSuiteOptions<Shape>,
+  "previous" | "seed" | "runs" | "steps"
+> {
+  command(random: () => number): Command;
+  readonly query?: (random: () => number) => Query;
+  /** The rooms that get the messages; three by default. Required if commands are pairs that begin with a text. */
+  readonly keys?: readonly string[];
+}
+
+/** Returns the acceptance checks for a machine made by `keyed`. */
+export function machineSuite<State, Command, Result, Query, Answer>(
+  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+  options: RoomSuiteOptions<NoInfer<Command>, NoInfer<Query>>,
+): readonly MachineCheck[];
 /**
  * Returns the acceptance checks that every state machine must pass:
  *
@@ -76,7 +94,12 @@ export interface MachineSuiteOptions<S extends Shape> {
 export function machineSuite<S extends Shape>(
   definition: MachineDefinition<S>,
   options: MachineSuiteOptions<S>,
+): readonly MachineCheck[];
+export function machineSuite(
+  definition: MachineDefinition<Shape>,
+  given: MachineSuiteOptions<Shape>,
 ): readonly MachineCheck[] {
+  const options = withKeys(definition, given);
   const { seed = 1, runs = 12, steps = 60 } = options;
   return propertiesOf(options).map(([name, check]) => ({
     name: `${definition.name}: ${name}`,

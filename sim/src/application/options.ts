@@ -1,0 +1,78 @@
+import type { MachineDefinition, Shape } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import type { ClientTools } from "../clients/client-tools.ts";
+
+/** The faults of a simulation with `machines`. `move` splits or merges the ranges of a keyed machine. */
+export const APPLICATION_FAULTS = [
+  "kill",
+  "power-loss",
+  "blackout",
+  "pause",
+  "disk-stall",
+  "wall-jump",
+  "isolate",
+  "one-way",
+  "slow-link",
+  "split",
+  "client-stop",
+  "client-cut",
+  "client-deaf",
+  "client-slow",
+  "client-kill",
+  "move",
+] as const;
+
+export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];
+
+/** Options of `simulate` for a whole application: keyed and other machines, and clients that use all of Quorate. */
+export interface ApplicationOptions {
+  readonly machines: readonly MachineDefinition<Shape>[];
+  /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
+  readonly begin?: (quorate: Quorate, tools: ClientTools) => void | Promise<void>;
+  /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
+  readonly clients: readonly ((quorate: Quorate, tools: ClientTools) => Promise<void>)[];
+  /** Each is called at the end of a run, and resolves to null or to a description of the violation. */
+  readonly invariants?: readonly ((quorate: Quorate, tools: ClientTools) => Promise<string | null>)[];
+  /** The default is all. */
+  readonly faults?: readonly ApplicationFault[];
+  /** The seed of the first run. The default is 1. */
+  readonly seed?: number;
+  /** The maximum number of runs. The default is 20. */
+  readonly seeds?: number;
+  /** Simulated seconds of load in each run. The default is 4. */
+  readonly seconds?: number;
+  /** Simulated seconds between the end of the clients and the invariants, for timers and effects. The default is 5. */
+  readonly settleSeconds?: number;
+  /** The default is 3. */
+  readonly nodes?: number;
+  /** `failure.replay` of an earlier result. Only this run is simulated. */
+  readonly replay?: ApplicationRun;
+}
+
+/** Identifies one run of a simulation. It survives JSON. */
+export interface ApplicationRun {
+  readonly seed: number;
+  /** The numbers of the faults that strike; null for all. */
+  readonly faults: readonly number[] | null;
+  /** The ids of the calls that are sent; null for all. The others fail with the outcome `not-applied`. */
+  readonly calls: readonly string[] | null;
+}
+
+export interface ApplicationFailure {
+  /** U1 for an invariant of the application. */
+  readonly invariant: string;
+  readonly witness: string;
+  /** The calls and faults that remain after shrinking, one line each. */
+  readonly calls: readonly string[];
+  readonly faults: readonly string[];
+  /** All of this, for a terminal. */
+  readonly text: string;
+  readonly replay: ApplicationRun;
+}
+
+export interface ApplicationResult {
+  readonly runs: number;
+  readonly simulatedSeconds: number;
+  /** The first failure, after shrinking; null if all runs held. */
+  readonly failure: ApplicationFailure | null;
+}

@@ -1,0 +1,175 @@
+import { RangeOperator } from "@quorate/cluster";
+import { QuorateError } from "@quorate/machine";
+import { ALL_KEYS } from "@quorate/ranges";
+import { type ClientTools, createClientTools } from "../clients/client-tools.ts";
+import { clientFaults, nodeFaults } from "../scenarios/faults.ts";
+import {
+  runScenario,
+  type ScenarioResult,
+  type ScenarioRun,
+  type Strike,
+  type Strikes,
+} from "../scenarios/scenario.ts";
+import type { VirtualCluster } from "../virtual/virtual-cluster.ts";
+import type { VirtualClient } from "../virtual/virtual-world.ts";
+import { CallLog, type LoggedCall } from "./call-log.ts";
+import { APPLICATION_FAULTS, type ApplicationOptions, type ApplicationRun } from "./options.ts";
+
+/** A client must return within this time after the load. */
+const RETURN_MS_MAX = 60_000;
+
+export interface RunOutcome extends ScenarioResult {
+  readonly calls: readonly LoggedCall[];
+  /** The index of the application's invariant that ran last; −1 if the run ended before them. */
+  readonly lastInvariant: number;
+}
+
+export async function runApplication(
+  options: ApplicationOptions,
+  { seed, faults, calls }: ApplicationRun,
+): Promise<RunOutcome> {
+  let application: Application | undefined;
+  const run = (scenarioRun: ScenarioRun): Promise<void> =>
+    (application = new Application(scenarioRun, options, calls)).run();
+  const result = await runScenario({ name: "application", invariants: {}, events: [], run }, seed, faults);
+  return { ...result, calls: application!.log.calls, lastInvariant: application!.lastInvariant };
+}
+
+class Application {
+  readonly log: CallLog;
+  lastInvariant = -1;
+  readonly #run: ScenarioRun;
+  readonly #options: ApplicationOptions;
+  readonly #cluster: VirtualCluster;
+  readonly #keyedNames: readonly string[];
+  /** The present process of each client program. */
+  readonly #clients: VirtualClient[] = [];
+  readonly #running = new Set<VirtualClient>();
+  #loadEndMs = 0;
+
+  constructor(run: ScenarioRun, options: ApplicationOptions, keptCalls: readonly string[] | null) {
+    const { machines, nodes = 3 } = options;
+    this.#run = run;
+    this.#options = options;
+    this.log = new CallLog(keptCalls, () => run.world.nowMs);
+    this.#keyedNames = machines.filter(({ positions }) => positions !== undefined).map(({ name }) => name);
+    this.#cluster = run.createCluster({
+      nodes,
+      machines,
+      limits: { checkpointEntries: run.random("sizes").pick([20, 1000]) },
+      hooks: { onError: (error) => this.#judge(error) },
+    });
+  }
+
+  async run(): Promise<void> {
+    const {
+      begin,
+      clients,
+      invariants = [],
+      faults = APPLICATION_FAULTS,
+      seconds = 4,
+      settleSeconds = 5,
+    } = this.#options;
+    const { world } = this.#run;
+    const first = (await this.#cluster.start()).connect();
+    for (const name of this.#keyedNames) await first.client.groups.locate(name, "a");
+    await begin?.(first, this.#toolsOf(first, 0));
+    await first.close();
+    this.#loadEndMs = world.nowMs + 1000 * seconds;
+    for (const index of clients.keys()) this.#startClient(index, index + 1);
+    const strikes = this.#createStrikes();
+    await this.#run.disturb({
+      ms: 1000 * seconds,
+      faults: Object.fromEntries(faults.map((kind) => [kind, strikes[kind]!])),
+    });
+    for (; this.#running.size > 0; await world.sleep(100)) {
+      if (world.nowMs > this.#loadEndMs + RETURN_MS_MAX)
+        this.#run.fail("K1", "a client has not returned a minute after isLoaded() became false");
+    }
+    await world.sleep(1000 * settleSeconds);
+    this.#judgeReplicas();
+    for (const invariant of invariants) {
+      this.lastInvariant += 1;
+      const checker = this.#cluster.connect();
+      const witness = await invariant(checker, this.#toolsOf(checker, 0));
+      if (witness !== null) this.#run.fail("U1", witness);
+      await checker.close();
+    }
+  }
+
+  /** The nodes themselves notice a machine that throws, and their audits one that is not deterministic. */
+  #judge({ code, message }: QuorateError): void {
+    if (code === "MACHINE_FAULT") this.#run.fail("X3", message);
+    if (code === "DIVERGED") this.#run.fail("D5", message);
+  }
+
+  /** A replica may have been repaired before its node reported the halt. */
+  #judgeReplicas(): void {
+    for (const node of this.#cluster.nodes.filter(({ isUp }) => isUp)) {
+      for (const replica of [node.replica(), ...node.assembled.keyedGroups.replicas]) {
+        if (replica === undefined || !replica.status().counters["diverged"]) continue;
+        this.#run.fail(
+          "D5",
+          `in group ${replica.group}, node ${node.id} has computed another state or result than the others`,
+        );
+      }
+    }
+  }
+
+  #startClient(index: number, number: number): void {
+    const client = this.#cluster.connect();
+    this.#clients[index] = client;
+    this.#running.add(client);
+    const program = async (): Promise<void> => {
+      await this.#options.clients[index]!(
+        this.log.wrap(client, number, client.process.clock),
+        this.#toolsOf(client, number),
+      );
+      await client.close();
+      this.#running.delete(client);
+    };
+    this.#run.spawn(program());
+  }
+
+  #toolsOf({ process: { clock } }: VirtualClient, number: number): ClientTools {
+    return createClientTools(this.#run.seed, {
+      number,
+      clock,
+      sleep: (ms) => new Promise((resolve) => clock.after(ms, resolve)),
+      isLoaded: () => this.#run.world.nowMs < this.#loadEndMs,
+      violated: (witness) => this.#run.fail("U1", witness),
+    });
+  }
+
+  #createStrikes(): Strikes {
+    const numbers = this.#clients.map((_, index) => index + 1);
+    const killClient: Strike = (random) => {
+      const index = random.below(numbers.length);
+      const client = this.#clients[index];
+      if (client === undefined || !this.#running.delete(client)) return null;
+      client.process.end();
+      const end = (): void => this.#startClient(index, (numbers[index]! += numbers.length));
+      return { target: `client ${numbers[index]}`, end };
+    };
+    const move: Strike = (random) => {
+      if (this.#keyedNames.length === 0) return null;
+      const within = { machine: random.pick(this.#keyedNames), ...ALL_KEYS };
+      this.#run.spawn(this.#moveRooms(within, random.fraction() < 0.5));
+      return { target: `rooms of "${within.machine}"` };
+    };
+    return { ...nodeFaults(this.#cluster.nodes), ...clientFaults(this.#clients), "client-kill": killClient, move };
+  }
+
+  async #moveRooms(within: Parameters<RangeOperator["split"]>[0], movesBack: boolean): Promise<void> {
+    const admin = this.#cluster.connect();
+    const operator = new RangeOperator(admin, { clock: admin.process.clock, timeoutMs: 2_000 });
+    try {
+      await operator.split(within);
+      if (movesBack) await operator.merge(within);
+    } catch (error) {
+      // Other faults may keep the operator from it.
+      if (!(error instanceof QuorateError)) throw error;
+    }
+    await admin.close();
+  }
+}

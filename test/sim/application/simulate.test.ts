@@ -1,0 +1,142 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fromReducer, keyed, QuorateError, refuse } from "@quorate/machine";
+import { machineSuite } from "@quorate/machine/suite";
+import type { Quorate } from "@quorate/sdk";
+import { type ApplicationOptions, simulate } from "@quorate/sim";
+
+const accounts = keyed(
+  fromReducer({
+    name: "accounts",
+    version: 1,
+    initial: 0,
+    apply: (sum, add: number) => (sum + add < 0 ? refuse("too little") : [sum + add, sum + add]),
+  }),
+);
+const tally = fromReducer({ name: "tally", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, null] });
+const NAMES = ["ann", "ben", "eve"];
+
+function bank(transfer: (q: Quorate, from: string, to: string, count: number) => Promise<unknown>): ApplicationOptions {
+  const client: ApplicationOptions["clients"][number] = async (q, { random, sleep, isLoaded }) => {
+    for (let count = 0; isLoaded(); count++) {
+      const from = Math.floor(3 * random(count));
+      await transfer(q, NAMES[from]!, NAMES[(from + 1) % 3]!, count).catch((error: unknown) => {
+        if (!(error instanceof QuorateError)) throw error;
+      });
+      await sleep(200);
+    }
+  };
+  const total = async (q: Quorate) => {
+    let sum = 0;
+    for await (const [, balance] of q.keyed(accounts).entries()) sum += balance;
+    return sum === 300 ? null : `the sum is ${sum}`;
+  };
+  return {
+    machines: [accounts, tally],
+    async begin(q) {
+      for (const name of NAMES) await q.keyed(accounts).at(name).call(100);
+    },
+    clients: [client, client],
+    invariants: [total],
+    seconds: 2,
+    settleSeconds: 2,
+  };
+}
+
+const right = bank(async (q, from, to, count) => {
+  const [source, target] = [q.keyed(accounts).at(from), q.keyed(accounts).at(to)];
+  await q.machine(tally).call(1);
+  if (count % 2 === 0) return q.atomic().call(source, -10).call(target, 10).commit();
+  return q.transact(async (tx) => {
+    const all = await tx.in(source).read();
+    tx.in(source).call(-all);
+    tx.in(target).call(all);
+  });
+});
+
+test("transactions between rooms keep the sum under faults and moves", async () => {
+  for (const options of [{ seeds: 2 }, { seeds: 1, faults: ["move"] as const }])
+    assert.equal((await simulate({ ...right, ...options })).failure?.text, undefined);
+});
+
+test("a mistake that needs no fault shrinks to one call, which can be replayed", async () => {
+  const wrong = bank((q, from, to) =>
+    q
+      .atomic()
+      .call(q.keyed(accounts).at(from), -10)
+      .call(q.keyed(accounts).at(to), to === "eve" ? 9 : 10)
+      .commit(),
+  );
+  const { failure } = await simulate(wrong);
+  assert.match(
+    failure!.text,
+    /^U1 in seed 1: the sum is 299\n.* client \d: atomic\(\)\.call\(accounts\.at\("ben"\), -10\).*succeeded: true.*$/u,
+  );
+  assert.deepEqual(
+    (await simulate({ ...wrong, replay: JSON.parse(JSON.stringify(failure!.replay)) })).failure,
+    failure,
+  );
+});
+
+test("a machine that throws, one that is not deterministic, and a client that keeps a variable are found", async () => {
+  let counted = 0;
+  const find = async (apply: (state: number) => readonly [number, null], command = () => 0) => {
+    const rooms = keyed(
+      fromReducer({ name: "rooms", version: 1, initial: 0, apply: (state, _add: number) => apply(state) }),
+    );
+    const client = (q: Quorate) =>
+      q
+        .keyed(rooms)
+        .at("a")
+        .call(command())
+        .then(
+          () => undefined,
+          () => undefined,
+        );
+    return (await simulate({ machines: [rooms], clients: [client], faults: [], seeds: 1, seconds: 0 })).failure
+      ?.invariant;
+  };
+  assert.equal(await find(() => assert.fail("broken")), "X3");
+  assert.equal(await find(() => [++counted, null]), "D5");
+  assert.equal(
+    await find(
+      (state) => [state, null],
+      () => ++counted,
+    ),
+    "L1",
+  );
+});
+
+test("wrong options are refused, and so is a keyed client without `machines`", async () => {
+  await assert.rejects(simulate({ ...right, faults: ["crash" as never] }), {
+    code: "BAD_OPTION",
+    message: /client-kill/u,
+  });
+  await assert.rejects(simulate({ ...right, machine: tally } as never), { code: "BAD_OPTION" });
+  const client = async (caller: unknown) => void (await (caller as Quorate).keyed(accounts).at("a").call(1));
+  const { failure } = await simulate({
+    machine: accounts,
+    clients: [client],
+    faults: [],
+    seeds: 1,
+    seconds: 1,
+    nodes: 1,
+  });
+  assert.match(failure!.witness, /machines: \[/u);
+});
+
+test("machineSuite takes the commands and queries of one room", () => {
+  const command = (random: () => number) => Math.floor(random() * 9) - 3;
+  for (const { run } of machineSuite(accounts, { command, query: () => null, runs: 2 })) run();
+  let counted = 0;
+  const impure = keyed(
+    fromReducer({
+      name: "impure",
+      version: 1,
+      initial: 0,
+      apply: (_state, _pair: [string, number]) => [++counted, null],
+    }),
+  );
+  const checks = machineSuite(impure, { command: (): [string, number] => ["x", 1], keys: ["a"] });
+  assert.throws(checks.find(({ name }) => name.includes("the same steps"))!.run, /does not hold/u);
+});
