@@ -71,8 +71,10 @@ test("the runbook survives the death of the primary under load in each mode, and
         .then(() => delay(20));
   })();
   const first = ["--arbiter", arbiter!, "--failover-after", "never"];
-  while ((await run("site set --primary east --standby west --mode availability", ...first)).code !== 0)
-    await delay(1_000);
+  const setUp = "site set --primary east --standby west --mode availability";
+  // The nodes may not have registered their sites yet.
+  for (let tries = 0; tries < 5 && (await run(setUp, ...first)).code !== 0; tries++) await delay(1_000);
+  await succeed(setUp, ...first);
 
   for (const [mode, lost, next] of [
     ["protection", "east", "west"],

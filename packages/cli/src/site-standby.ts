@@ -38,11 +38,10 @@ export function operatorOf(
 
 /** Adds the options of {@link StandbyOptions}. */
 export function withStandbyOptions(command: Command): Command {
-  const conflicts = ["primary", "mode", "arbiter", "failoverAfter"];
   return command
     .option("--primary <site>", "the site with all voters, if there is a standby", parseSite)
     .option("--standby <site>", "the site that has a copy of all data, and can take over", parseSite)
-    .addOption(new Option("--no-standby", "make the cluster an ordinary one again").conflicts(conflicts))
+    .option("--no-standby", "make the cluster an ordinary one again")
     .addOption(new Option("--mode <mode>", "whether writes wait for the standby").choices(STANDBY_MODES))
     .option("--arbiter <endpoints>", "another cluster, at a third place, that allows an automatic failover", (text) =>
       parseEndpoints(text).join(","),
@@ -63,7 +62,11 @@ export function standbyChangeOf({
   arbiter,
   failoverAfter,
 }: StandbyOptions): Partial<StandbySettings> | null {
-  if (standby === false) return null;
+  if (standby === false) {
+    // Commander's `conflicts` would also apply to `--standby <site>`.
+    if ([primary, mode, arbiter, failoverAfter].every((value) => value === undefined)) return null;
+    throw new QuorateError("BAD_OPTION", "not-applied", "--no-standby cannot be used with other settings of a standby");
+  }
   const all = { primary, standby, mode, arbiter: arbiter === false ? "" : arbiter, failoverAfterMs: failoverAfter };
   return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }
