@@ -41,6 +41,9 @@ class Chunk {
   readonly previousStates: (KeyState | null)[] = [];
   readonly causes: ChangeCause[] = [];
   readonly logTimesMs: Float64Array = new Float64Array(CHUNK_CHANGES_MAX);
+  /** By the time a change is dropped, reading these sizes from its states would miss the CPU's cache. */
+  readonly sizes: number[] = [];
+  readonly replacedSizes: number[] = [];
   bytes = 0;
 
   get isFull(): boolean {
@@ -64,6 +67,10 @@ class Chunk {
  * oldest ones.
  */
 export class Changes {
+  /** The sum of `countBytes` over the states after the changes. */
+  bytes = 0;
+  /** The size of the values that the changes have replaced. */
+  replacedBytes = 0;
   readonly #chunks: Chunk[] = [];
   /** Number of dropped changes at the start of the first chunk. */
   #dropped = 0;
@@ -95,7 +102,13 @@ export class Changes {
     chunk.states.push(state);
     chunk.previousStates.push(state.before);
     chunk.causes.push(cause);
-    chunk.bytes += countBytes(state);
+    const size = countBytes(state);
+    const replacedSize = state.before === null ? 0 : state.before.value.length;
+    chunk.sizes.push(size);
+    chunk.replacedSizes.push(replacedSize);
+    chunk.bytes += size;
+    this.bytes += size;
+    this.replacedBytes += replacedSize;
     if (state.modRevision === this.#lastRevision) return;
     this.#lastRevision = state.modRevision;
     this.#revisions += 1;
@@ -105,6 +118,8 @@ export class Changes {
   dropOldest(): KeyState {
     const chunk = this.#chunks[0] as Chunk;
     const state = chunk.states[this.#dropped] as KeyState;
+    this.bytes -= chunk.sizes[this.#dropped] as number;
+    this.replacedBytes -= chunk.replacedSizes[this.#dropped] as number;
     this.#dropped += 1;
     if (this.#dropped === chunk.states.length) {
       this.#chunks.shift();

@@ -1,6 +1,6 @@
 import { Changes, type ChangesView, type RevisionRecord } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";
-import { type KeyState, countBytes } from "./key-state.ts";
+import type { KeyState } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
 import { compareKeys, createSortedMap, type SortedMap } from "@quorate/machine";
 
@@ -39,8 +39,6 @@ export class History {
   readonly #deleted: SortedMap<string, KeyState> = createSortedMap<string, KeyState>(compareKeys);
   readonly #limits: KvLimits;
   #departures: Departure[] = [];
-  #bytes = 0;
-  #replacedBytes = 0;
   #compactedTo = 0;
   #lastRevision = 0;
 
@@ -49,12 +47,12 @@ export class History {
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#changes.bytes;
   }
 
   /** The most memory that dropping the history can free. Unlike `bytes`, it counts replaced and deleted values. */
   get heldBytes(): number {
-    return this.#bytes + this.#replacedBytes + this.#departures.length * DEPARTURE_BYTES;
+    return this.#changes.bytes + this.#changes.replacedBytes + this.#departures.length * DEPARTURE_BYTES;
   }
 
   /** The departures after `compactedTo`, oldest first. */
@@ -173,8 +171,6 @@ export class History {
     if (state.version === 0) this.#deleted.set(state.key, state);
     else if (state.before !== null && state.before.version === 0) this.#deleted.delete(state.key);
     this.#changes.append(state, cause, logTimeMs);
-    this.#bytes += countBytes(state);
-    this.#replacedBytes += countReplacedBytes(state);
     this.#lastRevision = state.modRevision;
   }
 
@@ -209,21 +205,15 @@ export class History {
     return (
       oldest <= this.#compactedTo ||
       this.#changes.revisions > limits.historyRevisionsMax ||
-      this.#bytes > limits.historyBytesMax ||
+      this.#changes.bytes > limits.historyBytesMax ||
       (limits.historyAgeMs !== 0 && this.#changes.oldestLogTimeMs + limits.historyAgeMs < nowMs)
     );
   }
 
   #forgetDroppedState(state: KeyState): void {
-    this.#bytes -= countBytes(state);
-    this.#replacedBytes -= countReplacedBytes(state);
     state.before = null;
     if (state.version === 0 && this.#deleted.get(state.key) === state) this.#deleted.delete(state.key);
   }
-}
-
-function countReplacedBytes({ before }: KeyState): number {
-  return before === null ? 0 : before.value.length;
 }
 
 /**
