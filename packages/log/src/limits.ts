@@ -97,7 +97,7 @@ export interface LogLimits {
   /**
    * Greatest size, in memory, of the applied entries of all groups that no snapshot covers yet, in
    * bytes. A node reads them when it starts. If there are more, some groups take a checkpoint early.
-   * The default is 128 MiB. The limit is never lower than the total size of the newest snapshots.
+   * The default is 128 MiB. Under load, the limit is never lower than the total size of the newest snapshots.
    */
   readonly replayBytesMax: number;
   /**
