@@ -1,15 +1,11 @@
-import { checkInt, checkList, checkText, checkTuple, expectList } from "../check.ts";
+import { checkInt, checkTuple } from "../check.ts";
 import { concatenate } from "../concatenate.ts";
 import { corruptImage, recordImage, recordViewRestore } from "../record-image.ts";
-import { decodeDueMs, encodeDueMs } from "../reducer/timed-reducer.ts";
 import type { Image, Restore } from "../state-machine.ts";
 import { cbor, encodePreparedAsView } from "../value/cbor.ts";
-import { prepareValue } from "../value/prepare.ts";
-import { KEY_LENGTH_MAX } from "./definition.ts";
+import { decodeKeyHead, encodeKeyHead, type KeyHead } from "./key-head.ts";
 import type { KeyStates } from "./key-states.ts";
-import { checkClockOffset, checkEnded, createExtrasPool } from "./room-extras.ts";
 import type { FrozenKeyStates } from "./state-cells.ts";
-import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /**
@@ -20,23 +16,6 @@ import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
  * - for each key, in key order: its head, then its state
  */
 
-/**
- * The key, the version of its state, the time at which its timer fires, and its sessions. From log
- * version 3 on, its revision may follow, and then its clock offset and its ended sessions.
- */
-const checkKeyHead = checkTuple(
-  checkText(KEY_LENGTH_MAX),
-  checkInt(1, Number.MAX_SAFE_INTEGER),
-  decodeDueMs,
-  checkList(checkInt(1, Number.MAX_SAFE_INTEGER), Infinity),
-  checkInt(0, Number.MAX_SAFE_INTEGER),
-  checkClockOffset,
-  checkEnded,
-);
-const keyHeadCodec = cbor((value) => {
-  const [key, version, dueMs, sessions, revision = 0, offsetMs = null, ended = []] = expectList(value, 7);
-  return checkKeyHead([key, version, dueMs, sessions, revision, offsetMs, ended]);
-});
 const checkCount = checkInt(0, Number.MAX_SAFE_INTEGER);
 const checkHead = checkTuple(checkCount, checkUpgradeProofs);
 const headCodec = cbor((value) => checkHead(typeof value === "number" ? [value, []] : value));
@@ -80,41 +59,22 @@ export function keyedParts<State>(states: FrozenKeyStates<State>): IterableItera
   return parts;
 }
 
-function encodeKeyHead<State>({ key, version, dueMs, sessions, revision, extras }: StoredKey<State>): Uint8Array {
-  // `prepareValue` is slow for arrays. Only the due time needs it, because cbor-x writes −0 as 0.
-  const head = [key, version, dueMs === 0 ? prepareValue(dueMs) : encodeDueMs(dueMs), sessions];
-  if (extras.clockOffsetMs !== null || extras.ended.length > 0) head.push(revision, extras.clockOffsetMs, extras.ended);
-  else if (revision > 0) head.push(revision);
-  return encodePreparedAsView(head);
-}
-
 /** Returns a reader that adds the keys of an image to `states`, and at the end calls `make`. */
 export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head: KeyedHead) => M): Restore<M> {
   let keysLeft = -1;
   let proofs: readonly UpgradeProof[] = [];
   let initial: Uint8Array | null = null;
-  let keyHead: ReturnType<typeof keyHeadCodec.decode> | null = null;
+  let keyHead: KeyHead | null = null;
   let lastKey = "";
-  const extrasOf = createExtrasPool();
   return recordViewRestore(
     (bytes) => {
       if (keysLeft < 0) [keysLeft, proofs] = headCodec.decode(bytes);
       else if (initial === null) initial = bytes.slice();
-      else if (keyHead === null) keyHead = keyHeadCodec.decode(bytes);
+      else if (keyHead === null) keyHead = decodeKeyHead(bytes);
       else {
-        const [key, version, dueMs, sessions, revision, offsetMs, ended] = keyHead;
+        const { key } = keyHead;
         if (key <= lastKey || keysLeft === 0) throw corruptImage("its keys are out of order, or more than it says");
-        states.restore(
-          key,
-          {
-            version,
-            dueMs,
-            sessions: sessions.length === 0 ? NO_SESSIONS : sessions,
-            revision,
-            extras: extrasOf(offsetMs, ended),
-          },
-          bytes,
-        );
+        states.restore(key, keyHead, bytes);
         keyHead = null;
         lastKey = key;
         keysLeft -= 1;

@@ -4,7 +4,7 @@ import type { At } from "../state-machine.ts";
 /** A session as the room has seen it, and whether a move has ended it. */
 export type EndedSession = readonly [session: number, isMove: boolean];
 
-/** What only rooms have that have moved or were reserved. Rooms share equal objects, to save memory. */
+/** What only rooms have that have moved or were reserved. */
 export interface RoomExtras {
   /** The room's clock minus log time; null if the room has never moved. */
   readonly clockOffsetMs: number | null;
@@ -19,16 +19,6 @@ export const checkEnded: Check<readonly EndedSession[]> = checkList(
   checkTuple(checkInt(1, Number.MAX_SAFE_INTEGER), checkBoolean),
   Infinity,
 );
-
-/** Returns a function that makes extras, and shares those without ended sessions. */
-export function createExtrasPool(): (clockOffsetMs: number | null, ended: readonly EndedSession[]) => RoomExtras {
-  const shared = new Map<number | null, RoomExtras>([[null, NO_EXTRAS]]);
-  return (clockOffsetMs, ended) => {
-    if (ended.length > 0) return { clockOffsetMs, ended };
-    if (!shared.has(clockOffsetMs)) shared.set(clockOffsetMs, { clockOffsetMs, ended: NO_EXTRAS.ended });
-    return shared.get(clockOffsetMs)!;
-  };
-}
 
 /** Returns the log time at which a room needs a clock step. `dueMs` is a time of the room's clock. */
 export function logDueMs({ dueMs, extras }: { readonly dueMs: number; readonly extras: RoomExtras }): number {

@@ -23,15 +23,7 @@ import { compareKeys } from "../sorted/sorted-map.ts";
 import { decodeTuple, encodeTuple } from "../tuple-codec.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
-import {
-  atInRoom,
-  checkClockOffset,
-  checkEnded,
-  createExtrasPool,
-  logDueMs,
-  NO_EXTRAS,
-  sessionInRoom,
-} from "./room-extras.ts";
+import { atInRoom, checkClockOffset, checkEnded, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
@@ -185,10 +177,9 @@ export class RoomShards<State> implements Shardable<Shape> {
     const [leftMs, proofs, rooms] = checkExport(decodeTuple(exported));
     if (rooms.some(([key]) => this.#states.get(key) !== undefined))
       throw new TypeError("a room to import exists already");
-    const extrasOf = createExtrasPool();
     for (const [key, version, dueMs, revision, offsetMs, ended, bytes] of rooms) {
       // The clock continues where it stopped. Rounding up keeps it from going back; `|| 0` removes −0.
-      const extras = extrasOf(Math.ceil(leftMs + (offsetMs ?? 0) - at.logTimeMs) || 0, ended);
+      const extras = { clockOffsetMs: Math.ceil(leftMs + (offsetMs ?? 0) - at.logTimeMs) || 0, ended };
       this.#states.restore(key, { dueMs, version, sessions: NO_SESSIONS, revision, extras }, bytes);
     }
     this.#rooms.addProofs(proofs);
