@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { KEYSPACE_MACHINE, keyspaceCodecs, keyspaceMachine } from "@quorate/kv";
 import {
   CallFailure,
   compose,
+  type Composite,
   decodeCbor,
   decodeReport,
   encodeBatch,
@@ -18,12 +20,19 @@ import {
   rangesMachine,
   rangesQueries,
   rangesResults,
+  SESSION_MACHINE,
   type Settlement,
 } from "@quorate/machine";
 import { ALL_KEYS, POSITIONS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { put } from "../kv/keyspace/group.ts";
 import { imageBytes, LogOfMachines, restored } from "./log-of-machines.ts";
 
 const overflow = (): number => overflow() + 1;
+function revokedProxy() {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  return proxy;
+}
 /** Records what happens. A number sets the timer. */
 const rooms = keyed(
   fromReducer({
@@ -32,6 +41,7 @@ const rooms = keyed(
     initial: { seen: [] as readonly unknown[], dueMs: Infinity },
     apply(state, command: string | number, at) {
       if (command === "overflow") overflow();
+      if (command === "revoked") throw revokedProxy();
       if (typeof command === "number") return [{ ...state, dueMs: at.logTimeMs + command }, at.session];
       return [{ ...state, seen: [...state.seen, command] }, at.session];
     },
@@ -51,6 +61,8 @@ const write = (command: string): Part => ({
   expected: null,
   isNegated: false,
 });
+const putPart = (key: string): Part =>
+  ({ ...write(""), address: KEYSPACE_MACHINE, command: keyspaceCodecs.command.encode(put(key, "new")) }) as Part;
 const read = (keys: number, revision: number): Part => ({
   kind: "read",
   index: 0,
@@ -62,10 +74,11 @@ const read = (keys: number, revision: number): Part => ({
 const outcomeOf = ({ error, bytes }: Settlement) =>
   error === "" ? rangesResults.decode(bytes).kind : new TextDecoder().decode(bytes).split(" ")[0];
 
-function createGroup(group = 2) {
-  const log = new LogOfMachines(
-    compose([rangesMachine(group === 2 ? [{ from: 0, end: POSITIONS }] : []), rooms], { group }),
-  );
+function createGroup(group = 2, begin = (_composite: Composite): void => undefined) {
+  const ranges = rangesMachine(group === 2 ? [{ from: 0, end: POSITIONS }] : []);
+  const composite = compose([ranges, keyspaceMachine(), rooms], { group });
+  begin(composite);
+  const log = new LogOfMachines(composite);
   const session = log.open(60_000);
   let number = 0;
   // Each command meets a state that was read from an image.
@@ -259,4 +272,61 @@ test("rule 28: a part that overflows the stack aborts alike, whether a replica r
   );
   assert.deepEqual(outcomes, ["MACHINE_FAULT", "MACHINE_FAULT"]);
   assert.deepEqual(imageBytes(skipping.image()), imageBytes(log.composite.image()));
+});
+
+test("a part aborts whatever its reducer throws", () => {
+  assert.equal(createGroup().reserve("1", write("revoked")), "MACHINE_FAULT");
+});
+
+test("rule 30: a read of several keys passes no transaction, because the other keys may be newer", () => {
+  const { log, reserve } = createGroup();
+  const arrivedAt = log.composite.revision;
+  reserve("1", putPart("a"));
+  const ask = (...keys: string[]) => {
+    const operations = keys.map((from) => ({ kind: "range", range: { kind: "key", from, end: "" } }));
+    const reads = operations.map((each) => ({ ...each, after: "", limit: 0, flags: 0 }));
+    const query = keyspaceCodecs.query.encode({ kind: "transaction", when: [], operations: reads, otherwise: [] } as never);
+    return log.composite.query(KEYSPACE_MACHINE, query, arrivedAt);
+  };
+  ask("a");
+  assert.throws(() => ask("a", "b"), { code: "OVERLOADED" });
+});
+
+for (const hadRanges of [true, false]) {
+  test(`rule 37: a read from before the upgrade does not hold (${hadRanges ? "with" : "without"} quorate.ranges 1)`, () => {
+    const activate = (composite: Composite, versions: [string, number][]) => {
+      const activations = versions.map(([name, version]) => composite.activation(name, version, versions[0]![1]));
+      composite.step(encodeBatch(0, [], activations), () => undefined);
+    };
+    const { log, run, call, decide } = createGroup(2, (composite) =>
+      activate(composite, [[SESSION_MACHINE, 2], ["rooms", 1], ...(hadRanges ? [[RANGES_MACHINE, 1]] : [])] as never),
+    );
+    const { revision } = call("read");
+    // The room stores no revision yet.
+    call("changed");
+    assert.equal(run({ kind: "forget", ids: [] }).error, hadRanges ? "NOT_ACTIVE" : "UNKNOWN_MACHINE");
+    activate(log.composite, [
+      [SESSION_MACHINE, 3],
+      [RANGES_MACHINE, 2],
+    ]);
+    const upgradedAt = log.composite.revision;
+    assert.deepEqual([decide("1", read(1, revision)), decide("2", read(1, upgradedAt))], ["changed", "committed"]);
+  });
+}
+
+test("rule 44: a closed group stands still, and its repair gives each commit a revision", () => {
+  const { log, run, reserve, resolve } = createGroup();
+  reserve("1", putPart("a"));
+  reserve("2", putPart("b"));
+  const { revision: closedAt } = run({ kind: "close", lastRevision: null, mayLackEntries: false });
+  assert.deepEqual(
+    [resolve("1"), resolve("2", 0), outcomeOf(run({ kind: "forget", ids: [] }))],
+    ["declined", "declined", "declined"],
+  );
+  run({ kind: "repair", closedAt, commits: ["1", "2"].map((id) => ({ id, committedAt: 1 })), assignments: [] });
+  const range = { kind: "span", from: "a", end: "z" } as const;
+  const request = keyspaceCodecs.watch.encode({ range, afterRevision: closedAt, flags: 0 });
+  const events = log.composite.watch(KEYSPACE_MACHINE, request, () => undefined).pull(1e6);
+  const changes = events.map((bytes) => keyspaceCodecs.event.decode(bytes)).filter(({ kind }) => kind === "changes");
+  assert.equal(new Set(changes.map(({ revision }) => revision)).size, 2);
 });

@@ -46,12 +46,13 @@ interface NodeWorld extends DiskWorld {
   createSocketOpener(from: End, process: Process): OpenSocket;
 }
 
-/** Any options of `assembleNode`, and two shorthands for `hostLimits`. */
+/** Any options of `assembleNode`, and shorthands for `hostLimits`. */
 export interface NodeOptions extends Partial<Omit<AssembleNodeOptions, "hooks">> {
   readonly hooks?: Partial<NodeHooks>;
   /** The defaults are those of production, but segments have 256 KiB and commands at most 64 KiB. */
   readonly limits?: Partial<LogLimits & WalLimits & SnapshotLimits>;
   readonly electionTimeoutMs?: number;
+  readonly isMemoryFull?: () => boolean;
 }
 
 /** What a process that is about to start can use. */
@@ -203,7 +204,7 @@ export class VirtualNode implements End {
     const world = this.#world;
     const { clock } = process;
     const { hooks, limits: changedLimits, electionTimeoutMs = 300, ...options } = this.#optionsOf(process);
-    const { cluster = this.#cluster, initialNodes = [id] } = options;
+    const { cluster = this.#cluster, initialNodes = [id], isMemoryFull = (): boolean => false } = options;
     const seed = keyedSeed(world.seed, Purpose.nodeSeed, this.address, this.#starts);
     const limits = { ...LOG_LIMITS, ...WAL_DEFAULTS, ...SNAPSHOT_DEFAULTS, ...SMALL_FILES, ...changedLimits };
     const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / 6 };
@@ -236,7 +237,7 @@ export class VirtualNode implements End {
       machines: [],
       skippedRequests: [],
       upgradesAutomatically: true,
-      hostLimits: { limits, walLimits: limits, snapshotLimits: limits, protocol },
+      hostLimits: { limits, walLimits: limits, snapshotLimits: limits, protocol, isMemoryFull },
       portLimits: {},
       ...options,
       hooks: {

@@ -12,7 +12,7 @@ import {
 } from "@quorate/machine";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import type { TestContext } from "node:test";
-import { startCluster } from "../virtual-cluster.ts";
+import { type ClusterOptions, startCluster } from "../virtual-cluster.ts";
 
 export const accounts = keyed(
   fromReducer({
@@ -31,6 +31,12 @@ export const blobs = keyed(
   fromReducer({ name: "blobs", version: 1, initial: "", apply: (all: string, more: string) => [all + more, null] }),
 );
 
+/** A room that exists only while it has the token. */
+export const holders = keyed(
+  fromReducer({ name: "holders", version: 1, initial: false, apply: (_had, has: boolean) => [has || undefined, null] }),
+);
+
+export const MACHINES = [accounts, blobs, holders];
 const GROUPS = [2, 3, 4];
 const map = initialGroupMap(1, GROUPS.length, []);
 
@@ -41,8 +47,8 @@ export function keysIn(group: number, count = 1): string[] {
   return keys;
 }
 
-export async function startBank(t: TestContext) {
-  const cluster = await startCluster(t, { groups: GROUPS.length, machines: [accounts, blobs] });
+export async function startBank(t: TestContext, options: ClusterOptions = {}) {
+  const cluster = await startCluster(t, { groups: GROUPS.length, machines: MACHINES, ...options });
   const q = cluster.connect();
   const [a, b, c] = GROUPS.map((group) => q.keyed(accounts).at(keysIn(group)[0]!));
   await a!.call(100);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compare, operation } from "@quorate/kv";
-import { blobs, keysIn, startBank } from "./accounts.ts";
+import { blobs, holders, keysIn, startBank, stepOf } from "./accounts.ts";
 
 const times = <T>(count: number, run: (index: number) => Promise<T>) =>
   Promise.all(Array.from({ length: count }, (_, index) => run(index)));
@@ -92,6 +92,36 @@ test("phantoms: a limit on the number of keys in a range holds", async (t) => {
     }, PATIENT),
   );
   assert.deepEqual([(await seats.range({ prefix: "s/" })).entries.length, await a.read()], [2, 98]);
+});
+
+test("a transaction that only reads never misses a key that goes back and forth between two groups", async (t) => {
+  const { cluster, world, q } = await startBank(t);
+  const reader = cluster.connect();
+  const keys = [2, 3].map((group) => keysIn(group)[0]!);
+  const [left, right] = keys.map((key) => q.keyed(holders).at(key));
+  const moveTo = (room: typeof left) => q.atomic().call(left!, room === left).call(right!, room === right).commit();
+  const secondCheck = world.hold(
+    (packet) =>
+      packet.kind === "request" &&
+      packet.from.address === reader.address &&
+      stepOf(packet.frame) === "commit" &&
+      packet.frame.group === 3,
+  );
+  let tries = 0;
+  const seen = reader.transact(async (tx) => {
+    const isFirst = ++tries === 1;
+    const found = [];
+    if (isFirst) await moveTo(right);
+    for (const [index, key] of keys.entries()) {
+      found.push(await tx.in(reader.keyed(holders).at(key)).read());
+      if (isFirst) await moveTo([left, right][index]);
+    }
+    return found;
+  });
+  await world.sleep(500);
+  await moveTo(left);
+  secondCheck.end();
+  assert.equal((await seen).filter(Boolean).length, 1);
 });
 
 test("otherwise runs in place of all other parts if a condition is false", async (t) => {

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemoryDisk } from "@quorate/log";
+import { restoreFolders } from "@quorate/server/portable";
+import { openBackup, saveBackup } from "../../../sim/src/clients/backup-file.ts";
+import { createCluster } from "../virtual-cluster.ts";
+import { accounts, keysIn, MACHINES, startBank, stepOf } from "./accounts.ts";
+
+test("a restored backup finishes a decided transaction, and aborts an undecided one", async (t) => {
+  const { cluster, world, q, a, b } = await startBank(t);
+  const others = [2, 3, 4].map((group) => keysIn(group, 2)[1]!);
+  const [first, second, third] = others.map((key) => q.keyed(accounts).at(key));
+  const lost = world.drop((packet) => {
+    const step = packet.kind === "request" ? stepOf(packet.frame) : "";
+    return step === "resolve" || step === "inquire" || (step === "reserve" && packet.frame.group === 4);
+  });
+  await q.atomic().call(a, -30).call(b, 30).commit();
+  const undecided = q.atomic().call(first!, 1).call(second!, 1).call(third!, 1).commit({ timeoutMs: 1_000 });
+  const abandoned = assert.rejects(undecided, { outcome: "unknown" });
+  await world.sleep(50);
+  const { clock } = q.process;
+  const read = await openBackup(await saveBackup(q, clock, cluster.endpoints, 10_000), clock);
+  await abandoned;
+  for (const node of cluster.nodes) node.kill();
+  lost.end();
+
+  const copy = createCluster(t, { world, nodes: 1, machines: MACHINES, cluster: "copy" });
+  const node = copy.node(1);
+  const disk = new MemoryDisk({ runLater: (run) => world.time.after(0, run) });
+  const nowMs = Math.floor(node.clocks.wallMs());
+  const members = [{ node: 1, incarnation: nowMs }];
+  await restoreFolders({ cluster: "copy", members, groupCount: 3, nowMs, diskOf: () => disk, read });
+  node.disk.replaceBy(disk);
+  await copy.start();
+  const rooms = copy.connect().keyed(accounts);
+  assert.equal(await rooms.at(b.key).read(null, { level: "stale" }), 0, "the backup has the intent");
+  const balances = await Promise.all([a.key, b.key, ...others].map((key) => rooms.at(key).call(0)));
+  assert.deepEqual(balances, [70, 30, 0, 0, 0]);
+  assert.ok(node.assembled.transactions.recovered >= 2);
+});
