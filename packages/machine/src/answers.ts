@@ -23,9 +23,10 @@ export function answerQuery(
   const decoded = decodeRequest(name, () => codecs.query.decode(query));
   calls.beginQuery(name, keyOf(active, decoded));
   const { ranges } = machines;
-  if (ranges !== null && sharding !== undefined && (positions === undefined || !ranges.isPlain))
-    for (const span of sharding.spansOfQuery(decoded)) ranges.requireReadable(name, span);
-  else if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
+  if (ranges !== null && sharding !== undefined && (positions === undefined || !ranges.isPlain)) {
+    const spans = sharding.spansOfQuery(decoded);
+    for (const span of spans) ranges.requireReadable(name, span, spans.length === 1);
+  } else if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
   return callMachine(name, "query", onFault, () =>
     encodeAnswer(name, codecs.answer, machine.query!(decoded, at), machines.resultBytesMax),
   );

@@ -90,6 +90,8 @@ class RangesMachine implements StateMachine<RangesShape> {
   /** Called when the machine becomes part of a log. */
   join(machines: ActiveMachines): RangesState {
     this.#machines = machines;
+    // As in `upgrade`, for a log that began without this machine. During a restore, the revision is 0.
+    this.#state.readsFrom = Math.max(this.#state.readsFrom, machines.position.revision);
     return this.#state;
   }
 
@@ -120,8 +122,10 @@ class RangesMachine implements StateMachine<RangesShape> {
     if (this.#version >= ATTEMPTS_SINCE) this.#state.close({ at: revision, lastRevision, mayLackEntries: true });
   }
 
-  upgrade({ version }: At): void {
+  upgrade({ version, revision }: At): void {
     this.#version = version;
+    // Until this batch, a change left no revision in its room.
+    this.#state.readsFrom = revision;
   }
 
   query(query: RangesQuery, at: At): OwnedPositions | RangesReport {

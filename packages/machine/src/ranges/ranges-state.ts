@@ -36,7 +36,7 @@ export class RangesState implements OwnedRanges {
   readonly pauses: Map<string, number> = new Map();
   /** An attempt that began at a lower revision can no longer commit here (rule 35). */
   attemptsFrom = 0;
-  /** A read of a lower revision may show a write that a restore or a repair has lost (rule 37). */
+  /** A read of a lower revision may show a lost write, or a room that stored no revision (rule 37). */
   readsFrom = 0;
   closing: Closing | null = null;
   isEntangled = false;
@@ -116,12 +116,13 @@ export class RangesState implements OwnedRanges {
     return this.ownership.initial;
   }
 
-  requireReadable(machine: string, span: Span): void {
+  /** @param isAlone - whether the query reads no other span. */
+  requireReadable(machine: string, span: Span, isAlone: boolean = true): void {
     this.requireOwned(machine, span);
     if (this.readWaitsUpTo === 0 || this.intents.size === 0) return;
     // A transaction that reserved the key after the read arrived may be ordered after the read. Several
     // keys may have changed since, and after a move the key changes in another group.
-    const mayPassLater = isOneKey(span);
+    const mayPassLater = isAlone && isOneKey(span);
     for (const { holder } of this.intents.conflicts(machine, span, false))
       if (!mayPassLater || holder.slice !== null || holder.revision <= this.readWaitsUpTo) throw KEY_RESERVED;
   }

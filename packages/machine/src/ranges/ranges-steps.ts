@@ -73,12 +73,14 @@ export class RangesStep {
       case "import":
         return this.#import(command);
       case "resolve":
-        return this.#resolve(command);
+        // The plan of a repair relies on the intents, outcomes and keys that it has found (rule 44).
+        return this.#state.isClosed ? DECLINED : this.#resolve(command);
       case "inquire":
         return this.#inquire(command.attempt);
       case "forget":
         // A participant's image may still have the intent (rule 43).
         if (pauses.size > 0) return DECLINED;
+        if (this.#state.isClosed) return DECLINED;
         for (const id of command.ids) outcomes.delete(id);
         return DONE;
       case "claim":
@@ -244,7 +246,11 @@ export class RangesStep {
     const state = this.#state;
     if (state.closing?.at !== closedAt) return DECLINED;
     state.pauses.clear();
-    for (const commit of commits) this.#resolve({ kind: "resolve", ...commit });
+    for (const commit of commits) {
+      // A watch takes two events of one revision for a repetition.
+      position.revision++;
+      this.#resolve({ kind: "resolve", ...commit });
+    }
     for (const { attempt } of [...state.intents.values()]) state.intents.delete(attempt.id);
     for (const { machine, group, ...span } of assignments) {
       const forward = group === machines.group ? null : { group, revision: 0 };

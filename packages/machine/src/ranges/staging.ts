@@ -142,7 +142,6 @@ export class Staging {
   }
 
   #stage(active: ActiveMachine, parts: readonly DecodedPart[]): LocalAbort | null {
-    const { calls } = this.#host;
     try {
       const bytes = active.shardable!.stage(this.#host.at(active), (draft) => {
         for (const part of parts) this.#apply(draft, part);
@@ -150,11 +149,8 @@ export class Staging {
       this.changes.push({ machine: active.definition.name, bytes });
       return null;
     } catch (error) {
-      calls.refuseResourceFailure(error);
-      const reason = findRefusal(error);
-      if (reason !== null) return { cause: "refused", part: this.part, reason };
-      if (error instanceof SkippedPart) throw error;
-      return error instanceof Aborted ? error.abort : this.#fault(calls.current, error);
+      if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
+      return error instanceof Aborted ? error.abort : this.#explain(error);
     }
   }
 
@@ -163,11 +159,24 @@ export class Staging {
     this.part = part.index;
     const { name, codecs } = active.definition;
     if (!this.#host.begin(name, "apply", keyOf(active, command), this.#request)) throw new SkippedPart();
-    const bytes = encodeWithin(codecs.result, draft.apply(command), this.#resultBytesLeft);
+    let bytes: Uint8Array | null;
+    try {
+      bytes = encodeWithin(codecs.result, draft.apply(command), this.#resultBytesLeft);
+    } catch (error) {
+      // A reducer can throw anything, also an object on which `instanceof` throws.
+      throw new Aborted(this.#explain(error));
+    }
     if (bytes === null) throw this.#aborted("TOO_LARGE", "its results are too large");
     if (part.expected !== null && isEqual(bytes, part.expected) === part.isNegated) throw this.#aborted("unmet");
     this.#resultBytesLeft -= bytes.length;
     this.results.push({ index: part.index, bytes });
+  }
+
+  #explain(thrown: unknown): LocalAbort {
+    const { calls } = this.#host;
+    calls.refuseResourceFailure(thrown);
+    const reason = findRefusal(thrown);
+    return reason === null ? this.#fault(calls.current, thrown) : { cause: "refused", part: this.part, reason };
   }
 
   #fault(call: MachineCall, error: unknown): LocalAbort {
