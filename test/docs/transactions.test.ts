@@ -19,8 +19,11 @@ test("the program on the page on transactions prints what it says, is counted, a
     cluster.endpoints.map(async (endpoint) => (await fetch(`${endpoint.replace("ws:", "http:")}/metrics`)).text()),
   );
   const attempts = (outcome: string) =>
-    [...pages.join("").matchAll(new RegExp(`^quorate_transaction_attempts_total\\{.*outcome="${outcome}".*\\} (\\d+)$`, "gmu"))]
-      .reduce((sum, [, count]) => sum + Number(count), 0);
+    [
+      ...pages
+        .join("")
+        .matchAll(new RegExp(`^quorate_transaction_attempts_total\\{.*outcome="${outcome}".*\\} (\\d+)$`, "gmu")),
+    ].reduce((sum, [, count]) => sum + Number(count), 0);
   assert.deepEqual([attempts("committed"), attempts("refused")], [2, 1]);
   await using q = connect(cluster.endpoints);
   const saved = await saveSnapshot(q, { endpoints: cluster.endpoints, file: join(folder.path, "saved") });

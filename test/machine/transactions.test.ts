@@ -28,8 +28,8 @@ import { put } from "../kv/keyspace/group.ts";
 import { imageBytes, LogOfMachines, restored } from "./log-of-machines.ts";
 
 const overflow = (): number => overflow() + 1;
-function revokedProxy() {
-  const { proxy, revoke } = Proxy.revocable({}, {});
+function revokedProxy(): Error {
+  const { proxy, revoke } = Proxy.revocable(new Error("revoked"), {});
   revoke();
   return proxy;
 }
@@ -285,7 +285,12 @@ test("rule 30: a read of several keys passes no transaction, because the other k
   const ask = (...keys: string[]) => {
     const operations = keys.map((from) => ({ kind: "range", range: { kind: "key", from, end: "" } }));
     const reads = operations.map((each) => ({ ...each, after: "", limit: 0, flags: 0 }));
-    const query = keyspaceCodecs.query.encode({ kind: "transaction", when: [], operations: reads, otherwise: [] } as never);
+    const query = keyspaceCodecs.query.encode({
+      kind: "transaction",
+      when: [],
+      operations: reads,
+      otherwise: [],
+    } as never);
     return log.composite.query(KEYSPACE_MACHINE, query, arrivedAt);
   };
   ask("a");

@@ -64,6 +64,7 @@ export class AssembledNode {
       clock,
       seed: random48Bits(options.seed, "attempts"),
       definitions: () => this.machines.definitions,
+      countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
       connect: () => this.connectInProcess(),
     });
     this.machines = new GroupMachines({

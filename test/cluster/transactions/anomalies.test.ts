@@ -99,7 +99,12 @@ test("a transaction that only reads never misses a key that goes back and forth 
   const reader = cluster.connect();
   const keys = [2, 3].map((group) => keysIn(group)[0]!);
   const [left, right] = keys.map((key) => q.keyed(holders).at(key));
-  const moveTo = (room: typeof left) => q.atomic().call(left!, room === left).call(right!, room === right).commit();
+  const moveTo = (room: typeof left) =>
+    q
+      .atomic()
+      .call(left!, room === left)
+      .call(right!, room === right)
+      .commit();
   const secondCheck = world.hold(
     (packet) =>
       packet.kind === "request" &&

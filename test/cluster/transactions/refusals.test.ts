@@ -85,7 +85,12 @@ test("1,000 parts commit, and a transaction beyond a limit is not sent", async (
   const { q, a, b } = bank;
   const orders = q.keyspace("orders");
   const puts = (count: number) => Array.from({ length: count }, (_, index) => operation.put(`${index}`, ""));
-  const withPuts = (count: number) => q.atomic().call(a, -1).call(b, 1).do(orders, ...puts(count));
+  const withPuts = (count: number) =>
+    q
+      .atomic()
+      .call(a, -1)
+      .call(b, 1)
+      .do(orders, ...puts(count));
   assert.equal((await withPuts(998).commit()).results.length, 1_000);
   const sent = recordSteps(bank, "commit", "reserve");
   const half = "x".repeat(1.5 * 2 ** 20);

@@ -65,6 +65,7 @@ test("a claim needs the right to write", () => {
     parts.map((part) => mayCommit(part, true)),
     [true, false, false],
   );
-  const claim = (key: string) => may({ kind: "claim", claimant, spans: [{ machine: KEYSPACE_MACHINE, span: spanOfKey(key) }] });
+  const claim = (key: string) =>
+    may({ kind: "claim", claimant, spans: [{ machine: KEYSPACE_MACHINE, span: spanOfKey(key) }] });
   assert.deepEqual([claim(`${ann}out/1`), claim(`${ann}in/1`)], [true, false]);
 });

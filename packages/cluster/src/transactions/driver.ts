@@ -2,6 +2,7 @@ import type { Done } from "@quorate/log";
 import {
   type Abort,
   type Attempt,
+  type Code,
   type CommitRequest,
   earlierAbort,
   type GroupParts,
@@ -16,6 +17,9 @@ import {
 } from "@quorate/machine";
 import type { CleanUp } from "./clean-up.ts";
 import { abortOf, type GroupCalls } from "./group-calls.ts";
+
+/** The outcome of the call is unknown, because an earlier copy may have been applied. This copy was not. */
+const NEVER_APPLIES: ReadonlySet<Code> = new Set<Code>(["SESSION_ENDED", "RELEASED"]);
 
 export type Commit = Extract<CommitRequest, { kind: "commit" }>;
 
@@ -50,7 +54,7 @@ export class Driver {
     this.#commit = commit;
   }
 
-  /** @param mayReserve - false if `decide` will be refused anyway. */
+  /** @param mayReserve - false if the attempt cannot commit anyway. */
   run(mayReserve: boolean, done: Done<Reply>): void {
     const others = this.#commit.groups.slice(1);
     if (others.length > 0 && mayReserve)
@@ -102,10 +106,8 @@ export class Driver {
     const { calls, cleanUp, count } = this.#context;
     const { id, coordinator } = this.#attempt;
     const participants = this.#ballots.holders;
-    const result = rangesResults.decode(bytes);
     // The stored result may be that of another driver for the same call (rule 32).
-    if (result.kind !== "committed" || result.id !== id)
-      return void calls.resolve(participants, id, 0).then(() => this.#unclaim());
+    if (readCommittedId(bytes) !== id) return void calls.resolve(participants, id, 0).then(() => this.#unclaim());
     count("committed");
     if (participants.length > 0) void cleanUp.finishCommit(coordinator, { id, revision, participants });
   }
@@ -113,7 +115,8 @@ export class Driver {
   #handleError(error: QuorateError, done: Done<Reply>): void {
     const { calls, count } = this.#context;
     // If `decide` may still be applied, only the coordinator can tell the participants (rule 33).
-    if (error.outcome === "not-applied") void calls.resolve(this.#ballots.holders, this.#attempt.id, 0);
+    if (error.outcome === "not-applied" || NEVER_APPLIES.has(error.code))
+      void calls.resolve(this.#ballots.holders, this.#attempt.id, 0);
     const abort = readAbort(error);
     if (abort === null) return done(error, undefined as never);
     count(abort.cause);
@@ -126,5 +129,16 @@ export class Driver {
     if (claimant === null) return;
     for (const { group } of groups.slice(1))
       void this.#context.calls.tryCall(group, { kind: "unclaim", id: claimant.id });
+  }
+}
+
+/** Returns the attempt that a stored result commits; null if there is none. */
+function readCommittedId(bytes: Uint8Array): string | null {
+  try {
+    const result = rangesResults.decode(bytes);
+    return result.kind === "committed" ? result.id : null;
+  } catch {
+    // The client has used the request id for a call to another machine.
+    return null;
   }
 }

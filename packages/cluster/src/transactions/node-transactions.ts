@@ -7,6 +7,7 @@ import {
   commitRequests,
   type MachineDefinition,
   PARTS_MAX,
+  PATIENCE_MS_MIN,
   QuorateError,
   RANGES_ADDRESS,
   RANGES_MACHINE,
@@ -33,6 +34,8 @@ export interface NodeTransactionsContext {
   readonly seed: number;
   readonly definitions: () => readonly MachineDefinition<Shape>[];
   readonly connect: () => Quorate;
+  /** Returns the number of keyed groups that this node knows. */
+  readonly countGroups: () => number;
 }
 
 /** Runs the transactions that this node coordinates as a leader, and the moves that it is asked for. */
@@ -79,6 +82,8 @@ export class NodeTransactions {
     this.#replicas.set(group, replica);
     replica.followLeader(() => {
       if (this.#replicas.get(group) === replica && replica.state().error !== null) this.#replicas.delete(group);
+      // A snapshot reports its intents when it is read, which may be long before the replica shows them.
+      this.noteUnfinished(group);
     });
     this.#cleanUp.flag(group);
     return {
@@ -142,10 +147,13 @@ export class NodeTransactions {
       id: this.#createId(),
       coordinator: replica.group,
       beganAt: revision,
-      patienceMs: request.patienceMs,
+      // An early inquiry would also abort the attempts of other clients (rule 35).
+      patienceMs: Math.max(PATIENCE_MS_MIN, request.patienceMs),
     };
     const count = (outcome: string): void => void this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
-    const mayReserve = openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
+    // The others would hold their keys while the driver waits for a group that does not exist.
+    const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
+    const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
     new Driver({ calls: this.#calls, cleanUp: this.#cleanUp, submit, count }, attempt, request).run(mayReserve, done);
   }
 

@@ -13,7 +13,7 @@ import {
   type Transactional,
   type TransactionScope,
 } from "@quorate/machine";
-import { intersect, overlaps } from "@quorate/ranges";
+import { intersect, isOneKey, overlaps } from "@quorate/ranges";
 import { misuse, participantOf, TRANSACT_ARGUMENTS } from "./arguments.ts";
 import { abortError, Contest, type TransactionContext } from "./contest.ts";
 import { requireFewParts, tryCommit } from "./try-commit.ts";
@@ -114,19 +114,25 @@ class Scope implements TransactionScope {
     return isOfCall ? Promise.resolve(null) : this.#checkReads();
   }
 
-  /**
-   * Each check follows all reads. So if all succeed, all reads held when the last one ended, and the groups
-   * need no common commit.
-   */
   async #checkReads(): Promise<Abort | null> {
     if (this.#reads.length < 2) return null;
+    const checks = this.#divideReads().map((reads) => tryCommit(this.#contest, reads));
+    const tried = await Promise.all(checks).catch(throwNotApplied);
+    return tried.find(({ abort }) => abort !== undefined)?.abort ?? null;
+  }
+
+  /**
+   * If an existing key passes its check, it has not changed since its read. So all such reads held when the
+   * last one ended, and the groups need no common commit. Any other span may have gained a key and lost it.
+   */
+  #divideReads(): readonly (readonly Read[])[] {
+    if (!this.#reads.every(({ check }) => check.keys === 1 && isOneKey(check.span))) return [this.#reads];
     const byGroup = new Map<number | undefined, Read[]>();
     for (const read of this.#reads) {
       const group = this.#contest.router.find(read.machine, read.check.span.from)?.group;
       byGroup.set(group, [...(byGroup.get(group) ?? []), read]);
     }
-    const tried = await Promise.all([...byGroup.values()].map((reads) => tryCommit(this.#contest, reads)));
-    return tried.find(({ abort }) => abort !== undefined)?.abort ?? null;
+    return [...byGroup.values()];
   }
 
   /** Keeps single calls from overtaking this transaction again (rule 38). */
@@ -135,18 +141,11 @@ class Scope implements TransactionScope {
     const { claimant } = contest;
     if (claimant === null) return;
     const ranges = await contest.router.owners(machine, span, contest.remaining());
-    try {
-      await Promise.all(
-        ranges.map((range) =>
-          contest.send(range.group, { kind: "claim", claimant, spans: [{ machine, span: intersect(range, span) }] }),
-        ),
-      );
-    } catch (error) {
-      // Whatever became of the claim, the transaction was not applied.
-      throw error instanceof QuorateError
-        ? new QuorateError(error.code, "not-applied", error.message, error.detail, null, error)
-        : error;
-    }
+    await Promise.all(
+      ranges.map((range) =>
+        contest.send(range.group, { kind: "claim", claimant, spans: [{ machine, span: intersect(range, span) }] }),
+      ),
+    ).catch(throwNotApplied);
   }
 
   #addRead(read: Read): void {
@@ -163,4 +162,11 @@ class Scope implements TransactionScope {
     if (this.#isClosed)
       throw misuse("transact: its function has returned, so the transaction cannot be used any more.");
   }
+}
+
+/** Whatever became of a claim or a check, the writes of the transaction were not applied. */
+function throwNotApplied(error: unknown): never {
+  throw error instanceof QuorateError
+    ? new QuorateError(error.code, "not-applied", error.message, error.detail, null, error)
+    : error;
 }
