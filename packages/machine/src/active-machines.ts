@@ -62,6 +62,7 @@ export class ActiveMachines implements MachineContext {
   ranges: RangesState | null = null;
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number } = { revision: 0 };
+  restoredRevision = 0;
   /** See `Composite.timeline`. */
   timeline = 0;
   locksFromMs = 0;

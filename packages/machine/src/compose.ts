@@ -111,6 +111,7 @@ class ComposedMachine implements Composite {
     this.logTimeMs = position.logTimeMs;
     this.digest = position.digest;
     machines.position = this;
+    machines.restoredRevision = position.revision;
     machines.ranges?.noteRestored(position.revision);
     if (machines.ranges !== null) this.#noteUnfinished(machines.ranges);
     if (machines.all.some(({ definition }) => settings.auditedOften.has(definition.name))) this.auditedChanges = 1;

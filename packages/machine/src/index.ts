@@ -51,6 +51,7 @@ export type {
   ReducerTimer,
   ReducerVersions,
 } from "./reducer/definition.ts";
+export type { Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
 export { fromReducer } from "./reducer/from-reducer.ts";
 export {
   type OpenResult,

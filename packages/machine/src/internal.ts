@@ -100,3 +100,4 @@ export { clipReason, reasonInMessage } from "./refuse.ts";
 export { encodeTimelineBatch } from "./timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./ranges/aborts.ts";
 export { closeOffline } from "./ranges/close-offline.ts";
+export type { FeedEvent, FeedRequest } from "./keyed/room-feed.ts";

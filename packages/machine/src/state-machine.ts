@@ -173,6 +173,10 @@ export interface MachineContext {
    * returns to 0 after the first clock step at or after that time.
    */
   readonly locksFromMs?: number;
+  /** Has the revision of the present step, or else of the last one. */
+  readonly position?: { readonly revision: number };
+  /** The revision of the image from which this replica has its state. It differs between replicas: no step may use it. */
+  readonly restoredRevision?: number;
   /** The group that has this log. The default is 1. */
   readonly group?: number;
   /** Absent or null while the log owns all keys, and has no transactions. */

@@ -12,6 +12,7 @@ export {
   type KeysOptions,
   type RoomInTransaction,
 } from "./keyed-client.ts";
+export type { RoomEvent, RoomsWatch, WatchAllOptions } from "./rooms-watch.ts";
 export type { Atomic, AtomicResult } from "./transactions/atomic.ts";
 export type { Transaction } from "./transactions/transact.ts";
 export { type MachineClient, machineClient, type RequestArguments, type WatchRequest } from "./machine-client.ts";
@@ -51,7 +52,10 @@ export {
   type SessionLease,
   type Settled,
   type Reply,
+  type Replying,
+  type ReplyTo,
   type RequestId,
+  type WithReply,
   type RequiresEncodable,
   type Restore,
   type Shape,

@@ -13,10 +13,13 @@ import {
   type KeyedMachineDefinition,
   type KeyedShape,
   type ReadOptions,
+  type Replying,
+  type ReplyTo,
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { machineClient, prepare, type RequestArguments } from "./machine-client.ts";
 import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
+import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
 
 /** Typed client of the state machine of one key. */
 export interface KeyClient<State, Command, Result, Query, Answer> extends Transactional<
@@ -25,11 +28,20 @@ export interface KeyClient<State, Command, Result, Query, Answer> extends Transa
   RoomInTransaction<Command, Query, Answer>
 > {
   readonly key: string;
+  /** Applies a command exactly once, and returns the result that it declares by `WithReply`. */
+  // `All` is inferred from `this`. A conditional type of `Command` would make the interface invariant in it.
+  call<All, Sent extends Replying<All>>(
+    this: { call(command: All): unknown },
+    command: Sent,
+    options?: CallOptions,
+  ): Promise<ReplyTo<All, Sent, Result>>;
   /**
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
    * whether the command was applied.
    */
   call(command: Command, options?: CallOptions): Promise<Result>;
+  /** Returns the answer that a query declares by `WithReply`. */
+  read<Sent extends Replying<Query>>(query: Sent, options?: ReadOptions): Promise<ReplyTo<Query, Sent, Answer>>;
   /**
    * Answers a query without writing to the log. The answer is linearizable unless `options.level`
    * says otherwise. If the machine has no `query` function, call `read()` without a query. It then
@@ -63,10 +75,19 @@ export interface KeyedClient<State, Command, Result, Query, Answer> {
    * to each page.
    */
   keys(options?: KeysOptions): AsyncIterable<string>;
+  /** Like `keys`, but yields each key with the answer that `query` declares by `WithReply`. */
+  entries<Sent extends Replying<Query>>(
+    options: KeysOptions & { readonly query: Sent },
+  ): AsyncIterable<[key: string, answer: ReplyTo<Query, Sent, Answer>]>;
   /** Like `keys`, but yields each key with the answer to `query`. */
   entries(options: KeysOptions & { readonly query: Query }): AsyncIterable<[key: string, answer: Answer]>;
   /** Like `keys`, but yields each key with its state. */
   entries(options?: KeysOptions): AsyncIterable<[key: string, state: State]>;
+  /**
+   * Yields all rooms, and then each room that changes. It continues after lost connections, outages and moves, and
+   * ends when you leave the loop. Changes of different rooms have no common order.
+   */
+  watchAll(options?: WatchAllOptions): RoomsWatch<State>;
 }
 
 /** Options of `keys` and `entries`. */
@@ -79,6 +100,7 @@ export interface KeysOptions extends ReadOptions {
 
 /** A room within `transact`. */
 export interface RoomInTransaction<Command, Query, Answer> {
+  read<Sent extends Replying<Query>>(query: Sent): Promise<ReplyTo<Query, Sent, Answer>>;
   read(...query: null extends Query ? [query?: Query] : [query: Query]): Promise<Answer>;
   /** Applies a command at the commit. If the room refuses it, `transact` throws `REFUSED`. */
   call(command: Command): void;
@@ -86,6 +108,15 @@ export interface RoomInTransaction<Command, Query, Answer> {
 
 const KEYS_ARGUMENTS = {
   options: argument.options({ prefix: argument.text(0, KEY_LENGTH_MAX), after: argument.text(0, KEY_LENGTH_MAX) }),
+};
+
+const WATCH_ALL_ARGUMENTS = {
+  options: argument.options({
+    prefix: argument.text(0, KEY_LENGTH_MAX),
+    cursor: argument.text(),
+    timeoutMs: argument.duration,
+    signal: argument.abortSignal,
+  }),
 };
 
 /** Creates a typed client of the state machines that `definition` defines. */
@@ -117,12 +148,12 @@ export function keyedClient<State, Command, Result, Query, Answer>(
           plan: (command) => roomParticipant(definition, key, caller).plan(command),
           view: (scope) => roomParticipant(definition, key, caller).view(scope),
         },
-        call: (command, options) => machine.call([key, command], options),
-        async read(...request) {
+        call: (command: Command, options?: CallOptions) => machine.call([key, command], options) as Promise<never>,
+        async read(...request: [query?: Query, options?: ReadOptions]) {
           const [query = null, options = {}] = request;
           const reply = await machine.read({ kind: "ask", key, query: query as Query }, options);
           if (reply.kind !== "ask") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
-          return reply.answer;
+          return reply.answer as never;
         },
         watch: (options = {}) => machine.watch(key, options),
         location: (options) => groups.locate(name, key, options),
@@ -132,6 +163,10 @@ export function keyedClient<State, Command, Result, Query, Answer>(
       for await (const [key] of list("keys", options)) yield key;
     },
     entries: (options?: KeysOptions) => list("entries", options) as AsyncIterable<[string, never]>,
+    watchAll(options = {}) {
+      argument.checkArguments("watchAll", WATCH_ALL_ARGUMENTS, [options]);
+      return new GroupsWatch(routerOf({ groups }), name, options);
+    },
   };
 }
 
@@ -159,7 +194,8 @@ function roomParticipant<State, Command, Result, Query, Answer>(
   return {
     plan,
     view: (scope) => ({
-      read: (...[query = null]) => scope.read(name, span, (options) => peek(query as Query, options)),
+      read: (query: Query | null = null) =>
+        scope.read(name, span, (options) => peek(query as Query, options)) as Promise<never>,
       call: (command) => scope.write(plan(command)),
     }),
   };

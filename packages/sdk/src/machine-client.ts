@@ -6,6 +6,8 @@ import {
   type MachineDefinition,
   QuorateError,
   type ReadOptions,
+  type Replying,
+  type ReplyTo,
   type Shape,
 } from "@quorate/machine";
 
@@ -22,11 +24,21 @@ export type WatchRequest<S extends Shape> = (afterRevision: number) => S["watch"
 
 /** Typed client of an application's own state machine. */
 export interface MachineClient<S extends Shape> {
+  /** Applies a command exactly once, and returns the result that it declares by `WithReply`. */
+  call<Sent extends Replying<S["command"]>>(
+    command: Sent,
+    options?: CallOptions,
+  ): Promise<ReplyTo<S["command"], Sent, S["result"]>>;
   /**
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
    * whether the command was applied.
    */
   call(command: S["command"], options?: CallOptions): Promise<S["result"]>;
+  /** Returns the answer that a query declares by `WithReply`. */
+  read<Sent extends Replying<S["query"]>>(
+    query: Sent,
+    options?: ReadOptions,
+  ): Promise<ReplyTo<S["query"], Sent, S["answer"]>>;
   /**
    * Answers a query without writing to the log. Linearizable unless `options.level` says otherwise.
    * A machine made by `fromReducer` returns its whole state: `await client.read()`.
@@ -51,22 +63,22 @@ export interface MachineClient<S extends Shape> {
 export function machineClient<S extends Shape>(caller: Caller, definition: MachineDefinition<S>): MachineClient<S> {
   const { name, codecs } = definition;
   return {
-    async call(command, options) {
+    async call(command: S["command"], options?: CallOptions) {
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
       const reply = await caller.call(
         prepare(name, "command", () => machineAddress(definition, command)),
         bytes,
         options,
       );
-      return codecs.result.decode(reply.bytes);
+      return codecs.result.decode(reply.bytes) as never;
     },
-    async read(query = null, options = {}) {
+    async read(query: S["query"] = null, options: ReadOptions = {}) {
       const reply = await caller.read(
         name,
         prepare(name, "query", () => codecs.query.encode(query)),
         options,
       );
-      return codecs.answer.decode(reply.bytes);
+      return codecs.answer.decode(reply.bytes) as never;
     },
     async *watch(request = null, options = {}) {
       const requestAfter = typeof request === "function" ? (request as WatchRequest<S>) : (): unknown => request;

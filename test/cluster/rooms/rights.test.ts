@@ -31,6 +31,8 @@ test("a token allows exactly the requests that a client sends for its rooms", as
     [true, () => collect(rooms.entries({ prefix: "all/x" }))],
     [true, () => q.atomic().call(rooms.at("ann/1"), 1).call(rooms.at("ann/2"), 1).commit()],
     [true, () => copy("all/1", "ann/1")],
+    [true, () => first(rooms.watchAll({ prefix: "all/" }))],
+    [false, () => first(rooms.watchAll())],
     [false, () => rooms.at("all/1").call(1)],
     [false, () => rooms.at("anna").read()],
     [false, () => first(rooms.at("ben/1").watch())],

@@ -11,6 +11,7 @@ import type { KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
+import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import {
@@ -28,8 +29,6 @@ import {
  * before the next command for their key.
  */
 const FIRED_MAX = 1_000;
-/** The first log version in which rooms store a revision. */
-const REVISIONS_SINCE = 3;
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -67,6 +66,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   /** The version in force. */
   #version: number;
   readonly #watches = new Map<string, StateWatches<State>>();
+  readonly #feed: RoomFeed<State>;
   /** For busy keys of an older version, by `StoredKey.decoded`. */
   readonly #conversions = new WeakMap<object, Conversion<State>>();
   /** The key of the last command, and its content before that command, for `undo`. */
@@ -84,6 +84,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#initial = parts.reducer.decode(head.initial);
     this.#proofs = head.proofs;
     this.#version = version;
+    this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek: (stored) => this.#peek(stored) });
     parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
     requireUpgrades(this.#upgrader(), head.proofs);
     const warning = findUnprovenKeys(this.#upgrader(), head.proofs);
@@ -171,8 +172,12 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       apply: (state, command, at) => this.#reducer.apply(state, command as Command, at),
       proofs: () => neededProofs(this.#proofs, this.#states),
       addProofs: (proofs) => this.#addProofs(proofs),
-      wake: (key) => this.#watches.get(key)?.wake(),
+      wake: (key) => {
+        this.#watches.get(key)?.wake();
+        this.#feed.noteChange(key, this.#states.get(key) === undefined);
+      },
       endWatches: (span) => {
+        this.#feed.noteMove(span);
         for (const [key, watches] of this.#watches) if (hasKey(span, routingKeyOfRoom(key))) watches.wake();
       },
     });
@@ -199,6 +204,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#addProofs(proofs);
     this.#version = version;
     for (const watches of this.#watches.values()) watches.wake();
+    this.#feed.noteUnknownChanges();
+  }
+
+  entriesLost(): void {
+    this.#feed.noteUnknownChanges();
   }
 
   oldestVersion(): number {
@@ -224,7 +234,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     }
   }
 
-  watch(key: string, wake: () => void): Watcher<State> {
+  watch(key: string | FeedRequest, wake: () => void): Watcher<State> {
+    // The public types know only the watch of one room.
+    if (typeof key !== "string") return this.#feed.watch(key, wake) as Watcher<State>;
     const watches = this.#watches.get(key) ?? new StateWatches<State>();
     this.#watches.set(key, watches);
     const span = spanOfKey(routingKeyOfRoom(key));
@@ -258,6 +270,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   #currentState(key: string): State {
     const stored = this.#states.get(key);
     return this.#stateOf(stored, this.#read(stored));
+  }
+
+  /** For scans, which must not make all rooms busy. */
+  #peek(stored: StoredKey<State>): State {
+    return this.#stateOf(stored, { ...stored, state: this.#states.cells.peek(stored) });
   }
 
   /** Returns the state of a key in the format of the version in force. */
@@ -396,8 +413,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const { content } = query;
     const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
     const values = (content === "keys" ? [] : rooms).map((stored) => {
-      // A scan must not make all rooms busy.
-      const state = this.#stateOf(stored, { ...stored, state: this.#states.cells.peek(stored) });
+      const state = this.#peek(stored);
       return typeof content === "string" ? state : this.#reducer.query(state, content.query);
     });
     return { kind: "page", keys: rooms.map(({ key }) => key), values, next };
@@ -411,7 +427,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   ): void {
     const isSameState = Object.is(next?.state, before?.state);
     this.#states.set(key, stored, next, isSameState);
-    if (!isSameState && this.#watches.size > 0) this.#watches.get(key)?.wake();
+    if (isSameState) return;
+    if (this.#watches.size > 0) this.#watches.get(key)?.wake();
+    if (next === undefined || this.#feed.isWatched) this.#feed.noteChange(stored?.key ?? key, next === undefined);
   }
 }
 

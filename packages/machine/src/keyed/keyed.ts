@@ -20,6 +20,7 @@ import { restoreKeyStates } from "./image.ts";
 import { BusyKeys } from "./key-memory.ts";
 import { KeyStates } from "./key-states.ts";
 import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
+import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
 
 /**
@@ -95,18 +96,18 @@ export function keyed<State, Command, Result, Query, Answer>(
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
       answer: cbor((value) => value as KeyedShape<State, Command, Result, Query, Answer>["answer"]),
-      watch: cbor(checkKey),
+      watch: cbor(checkWatch),
       event: codecs.event,
     },
     positions: {
       ofCommand: ([key]) => (key === "" ? null : positionOf(key)),
       ofQuery: (query) => ("key" in query ? positionOf(query.key) : null),
-      ofWatch: positionOf,
+      ofWatch: (key: string | FeedRequest) => (typeof key === "string" ? positionOf(key) : null),
     },
     sharding: {
       spansOfCommand: ([key]) => (key === "" ? [] : [{ span: spanOfRoom(key), writes: true }]),
       spansOfQuery: (query) => ("key" in query ? [spanOfRoom(query.key)] : []),
-      spansOfWatch: (key) => [spanOfRoom(key)],
+      spansOfWatch: (key: string | FeedRequest) => (typeof key === "string" ? [spanOfRoom(key)] : spansOfFeed(key)),
       endsSessionsOnMove: options.endsSessionsOnMove ?? false,
       shardable: (rooms) =>
         (rooms as KeyedMachine<State, Command, Result, Query, Answer>).shardable() as Shardable<
@@ -124,6 +125,11 @@ export function keyed<State, Command, Result, Query, Answer>(
     },
   };
   return keyedDefinition;
+}
+
+/** The public types know only the watch of one room. */
+function checkWatch(value: unknown): string {
+  return typeof value === "object" && value !== null ? (checkFeedRequest(value) as never) : checkKey(value);
 }
 
 function checkConvert(value: unknown): KeyedConvertCommand[1] {

@@ -4,6 +4,8 @@ import {
   encodeCbor,
   mayPass,
   type PlannedCommand,
+  type Replying,
+  type ReplyTo,
   type Transactional,
 } from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
@@ -30,6 +32,14 @@ export type AtomicResult<Results extends readonly unknown[]> =
  * await q.atomic().call(players.at("ann"), { take: "sword" }).call(players.at("ben"), { give: "sword" }).commit();
  */
 export interface Atomic<Results extends readonly unknown[] = []> {
+  /** Adds a command that declares its result by `WithReply`. */
+  call<Command, Result, Sent extends Replying<Command>>(
+    room: Transactional<Command, Result, unknown>,
+    command: Sent,
+    options?: {
+      readonly expect?: NoInfer<ReplyTo<Command, Sent, Result>> & (string | number | boolean | bigint | null);
+    },
+  ): Atomic<[...Results, ReplyTo<Command, Sent, Result>]>;
   /** Adds a command for a room. With `expect`, any other result aborts the transaction. */
   call<Command, Result>(
     room: Transactional<Command, Result, unknown>,
@@ -88,7 +98,7 @@ export function createAtomic(context: TransactionContext): Atomic {
     return added.map((command) => participant.plan(command));
   };
   const atomic: Atomic = {
-    call(room, command, options) {
+    call(room: Transactional<unknown, unknown, unknown>, command: unknown, options?: { readonly expect?: unknown }) {
       argument.checkArguments("atomic.call", CALL_ARGUMENTS, [options]);
       const expected = options?.expect === undefined ? {} : { expected: encodeCbor(options.expect) };
       return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);

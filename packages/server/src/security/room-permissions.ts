@@ -17,7 +17,10 @@ export const ROOM_USES: Readonly<Record<"command" | "query" | "watch", (bytes: U
     if (kind === "ask" || kind === "peek") return useOf("read", key);
     return kind === "page" ? useOf("read", prefix) : null;
   },
-  watch: (bytes) => useOf("read", decodeOrNull(bytes)),
+  watch(bytes) {
+    const request = decodeOrNull(bytes) as string | { readonly prefix?: unknown } | null;
+    return useOf("read", typeof request === "string" ? request : request?.prefix);
+  },
 };
 
 /** Returns the use of a span that a transaction reads or claims; null unless it is one room. */

@@ -1,0 +1,46 @@
+/** `npm run typecheck` compiles this file. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { fromReducer, keyed, type WithReply } from "@quorate/machine";
+import type { KeyClient } from "@quorate/sdk/client-exports";
+import { startCluster } from "../virtual-cluster.ts";
+
+type Command = WithReply<{ add: string }, number> | WithReply<{ remove: string }, boolean> | { clear: true };
+type Query = WithReply<{ ask: "count" }, number> | WithReply<{ ask: "first" }, string | undefined>;
+
+const reducer = {
+  version: 1,
+  initial: [] as readonly string[],
+  apply(names: readonly string[], command: Command): [readonly string[], number | boolean | null] {
+    if ("add" in command) return [[...names, command.add], names.length + 1];
+    if ("clear" in command) return [[], null];
+    return [names.filter((name) => name !== command.remove), names.includes(command.remove)];
+  },
+  query: (names: readonly string[], { ask }: Query) => (ask === "count" ? names.length : names[0]),
+};
+const lists = keyed(fromReducer({ name: "lists", ...reducer }));
+const list = fromReducer({ name: "list", ...reducer });
+
+test("the type of a reply follows its command or query", async (t) => {
+  const q = (await startCluster(t, { nodes: 1, machines: [lists, list] })).connect();
+  const room = q.keyed(lists).at("a");
+  const numbers: number[] = [await room.call({ add: "Ann" }), await room.read({ ask: "count" })];
+  numbers.push(await q.machine(list).call({ add: "Ann" }), await q.machine(list).read({ ask: "count" }));
+  numbers.push(await q.transact((tx) => tx.in(room).read({ ask: "count" })));
+  for await (const [, count] of q.keyed(lists).entries({ query: { ask: "count" } })) numbers.push(count);
+  assert.deepEqual(numbers, [1, 1, 1, 1, 1, 1]);
+  const both = await q.atomic().call(room, { add: "Ben" }).call(room, { remove: "Ann" }).commit();
+  const results: [number, boolean] | null = both.succeeded ? both.results : null;
+  assert.deepEqual(results, [2, true]);
+  // @ts-expect-error The reply is a boolean.
+  numbers.push(await room.call({ remove: "Ben" }));
+  const undeclared: number | boolean | null = await room.call({ clear: true });
+  assert.equal(undeclared, null);
+});
+
+type Plain = KeyClient<number, { add: number }, number, null, number>;
+export const widen = (room: Plain): KeyClient<unknown, { add: number }, unknown, null, unknown> => room;
+export const loosen = (room: Plain): KeyClient<unknown, unknown, unknown, null, unknown> => room;
+export const fake: Pick<Plain, "call" | "read"> = { call: async () => 1, read: async () => 1 };
+export const generic = <C, R>(room: KeyClient<unknown, C, R, null, unknown>, command: C): Promise<R> =>
+  room.call(command);
