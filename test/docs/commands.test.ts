@@ -10,33 +10,60 @@ import { createProgram } from "../../packages/cli/src/program.ts";
 
 const PAGE = fileURLToPath(new URL("../../docs/commands.md", import.meta.url));
 
+/** Options that several commands have. The page lists them once. */
+interface OptionSet {
+  readonly name: string;
+  readonly options: readonly Option[];
+}
+
+/** Returns the help of a command without its usage line, the titles of its lists, and empty arguments. */
 function helpOf(command: Command): string {
   let help = "";
   command
-    .configureHelp({ ...command.configureHelp(), helpWidth: 100 })
+    .helpOption(false)
+    .configureHelp({ ...command.configureHelp(), helpWidth: 120 })
     .configureOutput({ writeOut: (text) => (help += text) });
   command.outputHelp();
-  return `\`\`\`\n${help.trim()}\n\`\`\`\n`;
+  return help
+    .replace(/^Usage: .*\n/u, "")
+    .replaceAll(/\n\n(?:Arguments|Options):$|\n {2}\w+ *$/gmu, "")
+    .trim();
+}
+
+function sectionOf(command: Command, sets: readonly OptionSet[]): string {
+  const usage = [pathOf(command)];
+  for (const { name, options } of sets) {
+    const shared = command.options.filter(({ flags, description }) =>
+      options.some((option) => option.flags === flags && option.description === description),
+    );
+    if (shared.length < options.length) continue;
+    for (const option of shared) option.hideHelp();
+    usage.push(`[${name} options]`);
+  }
+  const hasOwn = command.options.some((option) => !option.hidden);
+  usage.push(hasOwn ? command.usage() : command.usage().replace("[options]", "").trim());
+  return `## ${pathOf(command)}\n\n\`\`\`\n${usage.filter(Boolean).join(" ")}\n${helpOf(command)}\n\`\`\`\n`;
 }
 
 /** The reference page of all commands, generated from their help texts. */
 async function commandsPage(): Promise<string> {
-  const common = withCommon(new Command("quorate").usage("<command> [options]"));
-  const isCommon = ({ flags, description }: Option): boolean =>
-    common.options.some((option) => option.flags === flags && option.description === description);
-  const sections = allCommands(await createProgram("all"))
-    .filter((command) => command.commands.length === 0)
-    .map((command) => {
-      const hasAll = command.options.filter(isCommon).length === common.options.length;
-      if (hasAll) for (const option of command.options.filter(isCommon)) option.hideHelp();
-      const note = hasAll ? "Takes the common options.\n\n" : "";
-      return `## ${pathOf(command)}\n\n${note}${helpOf(command.helpOption(false))}`;
-    });
+  const commands = allCommands(await createProgram("all")).filter((command) => command.commands.length === 0);
+  const optionsOf = (path: string, names: RegExp): readonly Option[] =>
+    commands.find((command) => pathOf(command) === path)!.options.filter((option) => names.test(option.name()));
+  const sets: readonly OptionSet[] = [
+    { name: "common", options: withCommon(new Command()).options },
+    { name: "keyspace", options: optionsOf("quorate kv get", /^(keyspace|tenant)$/u) },
+    { name: "store", options: optionsOf("quorate register repair", /^(?!accept-loss$)/u) },
+  ];
+  const setSections = sets.map(({ name, options }) => {
+    const holder = options.reduce((command, option) => command.addOption(option), new Command());
+    return `The ${name} options:\n\n\`\`\`\n  ${helpOf(holder).replace(/^Options:\s*/u, "")}\n\`\`\`\n`;
+  });
   return [
     "# Commands\n",
-    "These are the help texts of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.test.ts`.\n",
-    `## Common options\n\n${helpOf(common)}`,
-    ...sections,
+    "This is the `--help` of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.test.ts`.\n",
+    ...setSections,
+    ...commands.map((command) => sectionOf(command, sets)),
   ].join("\n");
 }
 
