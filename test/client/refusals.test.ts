@@ -41,7 +41,7 @@ test("calls to a keyed group leave a node that is full and knows no leader", () 
   const endpoints = { links, current: links[0] } as never;
   const calls = new ReportedLeader({ group: 2, clock, endpoints, refusals, hedgeMs: 100, staysAtOneNode: false });
   const first = calls.choose()!;
-  calls.pauseAfterRefusal(first, { code: "OVERLOADED" } as ErrorFrame);
+  refusals.pauseAt(first, { code: "OVERLOADED" } as ErrorFrame);
   calls.handleRefusal(first, { code: "NO_LEADER", leader: 0 } as ErrorFrame);
   time.run(CLIENT_LIMITS.retryMsMax);
   assert.deepEqual([first.node, calls.choose()?.node], [1, 2]);

@@ -77,6 +77,14 @@ export class Refusals {
     this.pausedToMs = this.#clock.nowMs() + choosePauseMs(retryMsMin, pauseMsMax, this.count - 1, this.#seed, 1);
   }
 
+  /** Handles the refusal of a replica that may serve again soon. The client stays there, but pauses. */
+  pauseAt(link: Link, refusal: ErrorFrame): void {
+    this.setReason(link, describeRefusal(refusal));
+    if (this.isPaused) return;
+    this.add(refusal);
+    this.pause();
+  }
+
   /** Forgets all refused calls, because the replica at `link` has answered one. */
   end(link: Link): void {
     this.count = 0;

@@ -208,7 +208,7 @@ export class Requests implements RequestOwner {
     if (code !== null && FINAL_CODES.has(code) && !waitsForSpace) return this.#handleFinalRefusal(request, code, frame);
     const responder = chooseResponder(request.content);
     if (responder === "any") links.replicas.avoid(link, frame.message);
-    else if (responder === "leader" && code === "OVERLOADED") links.calls.pauseAfterRefusal(link, frame);
+    else if (responder === "leader" && code === "OVERLOADED") links.refusals.pauseAt(link, frame);
     else if (responder === "leader" && !waitsForSpace) links.calls.handleRefusal(link, frame);
     if (request.content.kind === "read" || waitsForSpace) request.pauseAfterRefusal(clock.nowMs(), limits, seed);
     this.#waiting.set(request.serial, request);
@@ -333,7 +333,7 @@ export class Requests implements RequestOwner {
       request.clearNumber();
       if (frame.message.includes(RESERVED_WORDS)) return this.#waitForKey(request, link);
       this.#unnumbered.add(request);
-      if (isOverloadRefusal) links.calls.pauseAfterRefusal(link, frame);
+      if (isOverloadRefusal) links.refusals.pauseAt(link, frame);
       return wakeAt(0);
     }
     links.calls.handleReply(link);

@@ -22,11 +22,6 @@ export interface CallLinks {
    * that were sent together are refused together. These refusals count only once.
    */
   handleRefusal(link: Link, refusal: ErrorFrame): void;
-  /**
-   * Handles the refusal of a replica that may serve again soon, for example because it is
-   * overloaded. The client keeps using this replica, but pauses.
-   */
-  pauseAfterRefusal(link: Link, refusal: ErrorFrame): void;
   /** Handles a reply: the replica at `link` works. */
   handleReply(link: Link): void;
 }

@@ -67,8 +67,7 @@ export class LeaderSearch implements CallLinks {
   handleRefusal(link: Link, refusal: ErrorFrame): void {
     const { endpoints, refusals } = this.#options;
     const mayBeElection = refusals.lastedMs < TRY_OTHERS_AFTER_MS;
-    if (link === endpoints.current && this.passesOn(link) && mayBeElection)
-      return this.pauseAfterRefusal(link, refusal);
+    if (link === endpoints.current && this.passesOn(link) && mayBeElection) return refusals.pauseAt(link, refusal);
     const { leader } = refusal;
     refusals.setReason(link, describeRefusal(refusal));
     if (link !== endpoints.current) return;
@@ -91,14 +90,6 @@ export class LeaderSearch implements CallLinks {
     if (!mayBeElection) endpoints.leaveIfBehindProxy(link);
     endpoints.current = endpoints.nextLinkAfter(link, this.#tried);
     if (this.#tried.has(endpoints.current)) this.#tried.clear();
-    refusals.pause();
-  }
-
-  pauseAfterRefusal(link: Link, refusal: ErrorFrame): void {
-    const { refusals } = this.#options;
-    refusals.setReason(link, describeRefusal(refusal));
-    if (refusals.isPaused) return;
-    refusals.add(refusal);
     refusals.pause();
   }
 

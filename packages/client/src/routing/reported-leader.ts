@@ -85,14 +85,6 @@ export class ReportedLeader implements CallLinks {
     this.#tried.add(link);
   }
 
-  pauseAfterRefusal(link: Link, refusal: ErrorFrame): void {
-    const { refusals } = this.#options;
-    refusals.setReason(link, describeRefusal(refusal));
-    if (refusals.isPaused) return;
-    refusals.add(refusal);
-    refusals.pause();
-  }
-
   handleReply(link: Link): void {
     const { refusals } = this.#options;
     if (refusals.count === 0) return;
