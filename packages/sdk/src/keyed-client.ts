@@ -185,7 +185,7 @@ function roomParticipant<State, Command, Result, Query, Answer>(
   const peek = async (query: Query, options: ReadOptions): Promise<{ value: Answer; checks: ReadCheck[] }> => {
     const encoded = prepare(name, "query", () => codecs.query.encode({ kind: "peek", key, query }));
     const { bytes, revision } = await caller.read(name, encoded, options).catch((error: unknown) => {
-      throw isUnknownQuery(error, "peek") ? needsNewerNodes("transact", error) : error;
+      throw isUnknownQuery(error) ? needsNewerNodes("transact", error) : error;
     });
     const reply = codecs.answer.decode(bytes);
     if (reply.kind !== "peek") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);

@@ -68,7 +68,7 @@ async function readPage(listing: Listing, group: number, query: KeyedPageQuery<u
   try {
     return (await listing.read(group, query)) as Page;
   } catch (cause) {
-    if (!isUnknownQuery(cause, "page")) throw cause;
+    if (!isUnknownQuery(cause)) throw cause;
     // A cluster with such a node has no moves either.
     if (query.content !== "keys") throw needsNewerNodes("entries", cause);
   }
@@ -85,12 +85,12 @@ async function readPage(listing: Listing, group: number, query: KeyedPageQuery<u
   };
 }
 
-/** Whether a node of an older release has refused a query of this kind. */
-export function isUnknownQuery(error: unknown, kind: string): boolean {
+/** Whether a node of an older release has refused a query. Newer ones add their reason after a colon. */
+export function isUnknownQuery(error: unknown): boolean {
   return (
     error instanceof QuorateError &&
     error.code === "BAD_COMMAND" &&
-    new RegExp(`expected a query of kind .*, not ${kind}`, "u").test(error.message)
+    error.message.includes("it does not understand the request.")
   );
 }
 
