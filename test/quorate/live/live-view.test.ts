@@ -16,6 +16,7 @@ test("a node reads its state once for all pages that ask at about the same time"
     replica: () => null, // as before the replica serves
     status: () => ({ node: (reads += 1) }) as ReplicaReport,
     replicas: () => [],
+    ranges: async () => ({}) as LiveData["ranges"],
   });
   const read = async (): Promise<LiveData> => JSON.parse(await view.read()) as LiveData;
   const states = await Promise.all(Array.from({ length: 10 }, read));
