@@ -259,7 +259,10 @@ test("standby rule 9: entries above a lost one take no effect", () => {
   lab.arrive = (flying) => (flying.message.kind === "learn" ? undefined : arrive.call(lab, flying));
   lab.turn(leader, () => leader.engine.campaignNow());
   lab.run(100);
-  lab.proposeOne(leader, "depends on it");
+  // The second batch is not anchored, and must not hide the loss from the third.
+  lab.propose(leader, leader.openBallot, "depends on it", "follows at once");
+  lab.run(100);
+  lab.proposeOne(leader, "anchored again");
   lab.run(100);
   assert.ok(lab.node(4).durable.accepted.some(({ kind }) => kind === "batch"));
   lab.arrive = arrive;

@@ -17,7 +17,7 @@ import { PreparePhase } from "../election/prepare-phase.ts";
 import { PrepareRequests } from "../election/prepare-requests.ts";
 import { QuorumDeadline } from "./quorum-deadline.ts";
 import { type StandbyProgress, StandbyWait, type SyncMark } from "../standby/standby-wait.ts";
-import { followsLostEntry } from "../standby/lost-entries.ts";
+import { unlessAfterLoss } from "../standby/lost-entries.ts";
 import { firstMembers, type Takeover } from "../standby/takeover.ts";
 
 /**
@@ -152,13 +152,9 @@ export class Leadership {
     while (accepts.nextSlot <= prepare.highestReportedSlot && this.mayPropose()) {
       const slot = accepts.nextSlot;
       const reportedEntry = prepare.valueAt(slot);
-      if (reportedEntry !== null && followsLostEntry(core, reportedEntry)) {
-        prepare.forgetTo(slot);
-        continue;
-      }
       if (!accepts.hasRoom(reportedEntry?.bytes.length ?? 0)) return;
       if (reportedEntry === null) this.proposeAt("noop", NO_BYTES);
-      else this.proposeEntry({ ...reportedEntry, ballot: this.ballot });
+      else this.proposeEntry({ ...unlessAfterLoss(core, reportedEntry), ballot: this.ballot });
       this.isOpen = false;
       accepts.openSlot = slot;
     }

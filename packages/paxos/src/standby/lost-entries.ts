@@ -1,13 +1,16 @@
 import type { Core } from "../core.ts";
-import type { Entry } from "../entry.ts";
+import { type Entry, NO_BYTES } from "../entry.ts";
 
 /**
- * Whether the reported `entry` was anchored on an entry that a failover has lost, and so must give
- * way to a no-op: the log ends at the first lost entry. A leader anchors on entries of its own ballot
- * or earlier ones, but the no-op in a lost slot has a later origin. The result depends only on the
- * slot below, so all leaders of the new timeline agree on it.
+ * Returns the reported `entry`, or a no-op if it follows an entry that a failover has lost: the log ends
+ * at the first lost entry.
+ *
+ * The no-op in a lost slot has a later origin than all entries of the old timeline. Each replacement
+ * passes that origin on to the next slot. Where nothing is lost, origins fall only at entries that are
+ * void anyway. The result depends only on the slot below, so all leaders of the new timeline agree on it.
  */
-export function followsLostEntry({ learner, votes }: Core, { slot, anchored, origin }: Entry): boolean {
-  if (learner.pendingTakeover?.isComplete !== false) return false;
-  return anchored && origin < (votes.get(slot - 1)?.origin ?? learner.lastOrigin);
+export function unlessAfterLoss({ learner, votes }: Core, entry: Entry): Entry {
+  if (learner.pendingTakeover?.isComplete !== false) return entry;
+  const origin = votes.get(entry.slot - 1)?.origin ?? learner.lastOrigin;
+  return entry.origin < origin ? { ...entry, origin, anchored: false, kind: "noop", bytes: NO_BYTES } : entry;
 }
