@@ -1,4 +1,4 @@
-import { openSalvage, type SalvagedFolder } from "@quorate/log";
+import { FIRST_TIMELINE, isSameTimeline, openSalvage, type SalvagedFolder } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { argument, QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -35,7 +35,7 @@ export interface SavedFolders extends SavedCluster {
  * and every later entry that one of the nodes accepted. If a majority of the group's voters is among
  * these nodes, and their data is intact, this includes everything that was acknowledged.
  *
- * @throws QuorateError `BAD_OPTION` if the folders belong to different clusters, or if none of them
+ * @throws QuorateError `BAD_OPTION` if the folders belong to different clusters or timelines, or if none of them
  * has intact data of the main group; `FOLDER_IN_USE`, `LOG_CORRUPT`, `LOG_NEWER`, `LOG_FAILED`,
  * `UNKNOWN_MACHINE`, `NOT_WRITABLE`, `DISK_FULL`.
  */
@@ -62,6 +62,10 @@ async function openFolders(paths: readonly string[]): Promise<readonly SalvagedF
     // A restored cluster may have the name of the old one, but its logs have other entries.
     if (!belongToSameCluster(first, folder)) {
       const why = `${paths[0]} and ${path} belong to different clusters: only use the folders of one cluster`;
+      throw new QuorateError("BAD_OPTION", "not-applied", `nothing was saved: ${why}`, { data: path });
+    }
+    if (!isSameTimeline(first.identity.timeline ?? FIRST_TIMELINE, folder.identity.timeline ?? FIRST_TIMELINE)) {
+      const why = `${paths[0]} and ${path} are in different timelines: only use the folders of one side of a failover`;
       throw new QuorateError("BAD_OPTION", "not-applied", `nothing was saved: ${why}`, { data: path });
     }
     folders.push(folder);
