@@ -145,6 +145,7 @@ class ComposedMachine implements Composite {
     this.#calls.beginBatch(place);
     try {
       for (const activation of remaining) this.#activate(activation);
+      if (this.#activeMachines.hasLostAll) this.#notifyOfLoss(0);
       this.#clockStep();
       const failure = this.#calls.takePostponed();
       if (failure !== null) throw this.#resumable(failure, () => this.#applyCommands(commands, reply));
@@ -362,6 +363,13 @@ class ComposedMachine implements Composite {
     if (pauseMs > 0) machines.locksFromMs = Math.max(machines.locksFromMs, this.logTimeMs + pauseMs);
     for (const { id } of sessions) this.#table.end(id);
     this.#notifyOfEndedSessions(sessions.map(({ id }) => id));
+    this.#notifyOfLoss(survivingRevision);
+  }
+
+  /** A log without machines tells those that it starts with. They would take their first state for the newest. */
+  #notifyOfLoss(survivingRevision: number): void {
+    const machines = this.#activeMachines;
+    machines.hasLostAll = machines.all.length === 0;
     for (const active of machines.all) {
       if (active.machine.entriesLost === undefined) continue;
       this.#runCatching(active, "advance", () =>

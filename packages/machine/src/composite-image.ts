@@ -2,6 +2,7 @@ import { decodeTuple, tupleCodec } from "./tuple-codec.ts";
 import {
   type Check,
   checkBytes,
+  checkBoolean,
   checkInt,
   checkList,
   checkNumber,
@@ -37,7 +38,7 @@ import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "./versions.ts";
 
 /** Format version: the first item of the head. */
 const IMAGE_FORMAT = 1;
-/** The format of a log that has seen a failover. Its head has two more items. */
+/** The format of a log that has seen a failover. Its head has three more items. */
 const FORMAT_WITH_TIMELINE = 2;
 /**
  * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
@@ -68,7 +69,7 @@ type Head = readonly [
   /** The versions in force. */
   machines: readonly (readonly [name: string, version: number])[],
 ];
-type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number];
+type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number, hasLostAll: boolean];
 const headChecks = [
   checkNatural,
   checkTimeMs,
@@ -79,13 +80,13 @@ const headChecks = [
 ] as const;
 const headCodec: Codec<Head> = tupleCodec(checkTuple(checkOneOf(IMAGE_FORMAT), ...headChecks));
 const timelineHeadCodec: Codec<TimelineHead> = tupleCodec(
-  checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...headChecks, checkNatural, checkTimeMs),
+  checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...headChecks, checkNatural, checkTimeMs, checkBoolean),
 );
 
 /** Decodes the head, which is the first record of every image. */
 function decodeHead(bytes: Uint8Array): TimelineHead {
   if (readFormat(bytes) === FORMAT_WITH_TIMELINE) return decodeRecord(timelineHeadCodec, bytes);
-  return [...decodeRecord(headCodec, bytes), 0, 0];
+  return [...decodeRecord(headCodec, bytes), 0, 0, false];
 }
 
 /** Returns the head for a restored cluster, which begins with `revision` and in timeline 0. */
@@ -132,18 +133,18 @@ const settlementCodec: Codec<SettlementTuple> = tupleCodec(
 export function compositeImage(
   position: LogPosition,
   machines: Pick<ActiveMachines, "table" | "versions" | "all"> &
-    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs">>,
+    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll">>,
   onFault: (machine: string, error: unknown) => void,
 ): Image {
   const { revision, logTimeMs, digest } = position;
-  const { table, versions, all, timeline = 0, locksFromMs = 0 } = machines;
+  const { table, versions, all, timeline = 0, locksFromMs = 0, hasLostAll = false } = machines;
   const sessions = table.freeze();
   const images = all.map((active) => createFaultReportingImage(active, onFault));
   const items = [revision, logTimeMs, digest, limitsList(table.limits), sessions.length, [...versions]] as const;
   const headRecord =
     timeline === 0
       ? headCodec.encode([IMAGE_FORMAT, ...items])
-      : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs]);
+      : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
   return recordImage(encodeRecords(headRecord, sessions, images), () => {
     for (const image of images) image.release();
   });
@@ -254,9 +255,8 @@ class ImageReader {
   }
 
   #readHead(bytes: Uint8Array): void {
-    const [, revision, logTimeMs, digest, limits, sessionCount, machines, timeline, locksFromMs] = decodeHead(bytes);
-    this.#machines.timeline = timeline;
-    this.#machines.locksFromMs = locksFromMs;
+    const [, revision, logTimeMs, digest, limits, sessionCount, machines, ...failover] = decodeHead(bytes);
+    [this.#machines.timeline, this.#machines.locksFromMs, this.#machines.hasLostAll] = failover;
     // The first release had no machine "session", and no limit for the size of one result.
     const isOldLog = machines.length > 0 && machines.every(([name]) => name !== SESSION_MACHINE);
     const isOldFormat = isOldLog && limits.length === LIMIT_NAMES.length - 1;

@@ -138,7 +138,8 @@ function continuesFrom(
   lastBatch: Applier["lastBatch"],
   { voters }: Members,
 ): boolean {
-  if (lastBatch.slot <= claim.openedTo) return true;
+  // After a failover with a loss, these slots may have batches of later ballots.
+  if (lastBatch.slot <= claim.openedTo) return lastBatch.origin <= claim.ballot;
   // If the earlier leader's node got a new disk, its processes with the old and the new disk may
   // both have led in this ballot. Only the process whose disk is a voter can have proposed the
   // batch.
