@@ -17,7 +17,7 @@ export type { NodeHooks } from "./node-options.ts";
 export { changeSiteSettings } from "./site-settings.ts";
 export { delay } from "./timers.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
-export { FREEZE_TOPIC, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
+export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export { type Moved, RangeOperator } from "./ranges/operations.ts";

@@ -72,6 +72,7 @@ import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 import { statesNotCompared } from "./71-states-not-compared.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
+import { rangeBugs } from "./160-ranges.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -152,4 +153,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...standbyBugs,
   ...registerBugs,
   ...actorBugs,
+  ...rangeBugs,
 ];

@@ -1,16 +1,16 @@
-import { FREEZE_TOPIC, GroupMachines } from "@quorate/cluster";
+import { FREEZE_TOPIC, freezeCodec, GroupMachines } from "@quorate/cluster";
 import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import { type Composite, type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";
 import type { ClusterOptions, VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
-import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "./group-ghost.ts";
 import type { Copy } from "./workload.ts";
+
+/** Long enough for a coordinator to forget a commit. */
+export const SLOW_FREEZE_MS = 500;
 
 /** A saved file, with what it must have. */
 export interface Saved extends Copy {
@@ -21,39 +21,32 @@ export interface Saved extends Copy {
 export interface Disks {
   readonly atMs: number;
   readonly disks: readonly MemoryDisk[];
+  /** Whether a group may continue from these disks. By default, all may. */
+  readonly isFor?: (group: number) => boolean;
 }
 
-/** Saves up to three backups until `endMs`. The groups are paused and frozen at very different times. */
-export async function saveBackups(run: ScenarioRun, cluster: VirtualCluster, endMs: number): Promise<Saved[]> {
-  const { world } = run;
-  const random = run.random("backups");
-  const saved: Saved[] = [];
-  for (await world.sleep(random.below(500)); world.nowMs < endMs && saved.length < 3; await world.sleep(100)) {
-    const client = cluster.connect();
-    const wholeAtMs = world.nowMs;
-    const heal = slowDown(run, client, random.pick(cluster.nodes), random);
-    try {
-      const bytes = await saveBackup(client, client.process.clock, cluster.endpoints, 3_000);
-      saved.push({ bytes, wholeAtMs, survivors: [] });
-    } catch (error) {
-      if (!(error instanceof QuorateError)) throw error;
-    }
-    heal();
+/** Saves a backup, unless faults prevent it. The request to freeze `slowGroup` is held back for `SLOW_FREEZE_MS`. */
+export async function tryBackup(cluster: VirtualCluster, slowGroup: number | null): Promise<Saved[]> {
+  const { world, endpoints } = cluster;
+  const client = cluster.connect();
+  const wholeAtMs = world.nowMs;
+  const held = world.hold((packet) => {
+    if (packet.from !== client || packet.kind !== "request" || packet.frame.kind !== "node-request") return false;
+    if (packet.frame.topic !== FREEZE_TOPIC) return false;
+    const isSlow = freezeCodec.decode(packet.frame.content) === slowGroup;
+    if (isSlow) world.time.after(SLOW_FREEZE_MS, () => held.end());
+    return isSlow;
+  });
+  if (slowGroup === null) held.end();
+  try {
+    return [{ bytes: await saveBackup(client, client.process.clock, endpoints, 3_000), wholeAtMs, survivors: [] }];
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return [];
+  } finally {
+    held.end();
     await client.close();
   }
-  return saved;
-}
-
-function slowDown({ world }: ScenarioRun, client: VirtualClient, node: VirtualNode, random: Random): () => void {
-  if (random.below(3) === 0) return world.delay(client, node, 40, { isOneWay: true });
-  const held = world.hold((packet) => {
-    const isFreeze =
-      packet.kind === "request" && packet.frame.kind === "node-request" && packet.frame.topic === FREEZE_TOPIC;
-    if (!isFreeze || packet.from !== client || packet.to !== node) return false;
-    world.time.after(random.pick([150, 500]), () => held.end());
-    return true;
-  });
-  return () => held.end();
 }
 
 /** Returns the disks as they would be if all nodes were killed now. */
@@ -72,8 +65,10 @@ export async function saveDisks(
   machines: readonly MachineDefinition<Shape>[],
 ): Promise<Saved> {
   const open = (disk: MemoryDisk): Promise<SalvagedFolder> => promiseOf((done) => openSalvage(disk, done));
-  const all = await Promise.all(moments.flatMap(({ disks }) => disks.map(open)));
-  const ofGroup = (group: number): SalvagedFolder => run.random(`disk of ${group}`).pick(all);
+  const opened = await Promise.all(moments.map(({ disks }) => Promise.all(disks.map(open))));
+  const all = opened.flat();
+  const ofGroup = (group: number): SalvagedFolder =>
+    run.random(`disk of ${group}`).pick(opened.filter((_, index) => moments[index]!.isFor?.(group) ?? true).flat());
   const mixed: SalvagedFolder = {
     identity: all[0]!.identity,
     find: (group) => ofGroup(group).find(group),

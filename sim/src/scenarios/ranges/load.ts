@@ -5,7 +5,7 @@ import type { Workload } from "./workload.ts";
 
 const CLIENTS = 3;
 /** More than one, so that a reserved key does not stop a client. */
-const WORKERS_PER_CLIENT = 3;
+const WORKERS_PER_CLIENT = 2;
 /** Each worker pauses for up to this time. */
 const PAUSE_MS = 120;
 
@@ -59,7 +59,7 @@ export class Load {
     const { world } = this.#run;
     const random = this.#run.random(`${client.owner} ${worker}`);
     for (; world.nowMs < this.#endMs && client.process.isAlive; await world.sleep(random.below(PAUSE_MS))) {
-      const timeoutMs = random.pick(worker === 0 ? [1_000, 5_000] : [100, 400]);
+      const timeoutMs = random.pick(worker === 0 ? [300, 300, 300, 3_000] : [70, 150]);
       await random.pick(this.#workloads).step(client, random, { timeoutMs });
     }
   }

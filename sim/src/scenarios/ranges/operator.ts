@@ -85,7 +85,7 @@ export async function driveMoves(
   { ghost, targets, endMs }: { ghost: GroupGhost; targets: readonly Target[]; endMs: number },
 ): Promise<void> {
   const random = run.random("moves");
-  const gapMs = random.pick([150, 500]);
+  const gapMs = random.pick([100, 300]);
   for (; run.world.nowMs < endMs; await run.world.sleep(random.below(gapMs))) {
     const node = random.pick(cluster.nodes);
     const move = drawMove(ghost, random.pick(targets), random);

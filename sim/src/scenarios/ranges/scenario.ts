@@ -6,10 +6,11 @@ import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { clientFaults, nodeFaults } from "../faults.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { contend } from "./contention.ts";
-import { copyDisks, type Disks, saveBackups, type Saved, saveDisks, startCopy } from "./copies.ts";
+import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup } from "./copies.ts";
 import { COUNTED_STEPS, GroupGhost } from "./group-ghost.ts";
 import { Load } from "./load.ts";
 import { driveMoves, operate } from "./operator.ts";
+import { arriveTooLate, cutDuringMove, staggerBackups, stopBeforeResolve } from "./rare-orders.ts";
 import { StepFaults } from "./step-faults.ts";
 import { eventually, PATIENT, type Workload } from "./workload.ts";
 import { createBallast } from "./workloads/ballast.ts";
@@ -20,7 +21,10 @@ import { createSeats } from "./workloads/seats.ts";
 import { alarms, Timers } from "./workloads/timers.ts";
 import { createVisits, visited } from "./workloads/visits.ts";
 
-const LOAD_MS = 2_500;
+/** The seed picks one. A short run finds more per second of CPU time. */
+const LOADS_MS = [800, 800, 800, 800, 800, 1_200, 1_200, 3_000];
+/** What a run restores. The first three are made under load. */
+const COPIES = ["backup", "disks", "cut logs", "slow backups", "cut move", "cut commit", "none", "none"] as const;
 const CLEAN_UP_MS = 10_000;
 const RANGE_LIMITS = { rangeRoundMs: 500, moveRetryMs: 2_000 };
 const TINY_LIMITS = { splitBytes: 1_500, mergeBytes: 500, mergeAfterMs: 500, mergeCommandsPerSecond: 1_000 };
@@ -76,9 +80,10 @@ class RangesRun {
   readonly #stepFaults = new StepFaults();
   readonly #machines: readonly MachineDefinition<Shape>[];
   readonly #cluster: VirtualCluster;
+  readonly #lists: Lists;
   readonly #workloads: readonly Workload[];
   readonly #mover: "operator" | "planner" | "drivers" | "none";
-  readonly #copies: "backups" | "disks" | "cut logs" | "none";
+  readonly #copies: (typeof COPIES)[number];
   #loadEndMs = 0;
 
   constructor(run: ScenarioRun) {
@@ -88,12 +93,12 @@ class RangesRun {
     this.#ghost = new GroupGhost(run);
     this.#machines = [lists, ...extraMachines] as MachineDefinition<Shape>[];
     this.#mover = random.pick(["operator", "operator", "planner", "drivers", "drivers", "drivers", "none"] as const);
-    this.#copies = random.pick(["backups", "backups", "disks", "cut logs", "cut logs", "none"] as const);
+    this.#copies = random.pick(COPIES);
     const hasBusyNode = random.below(2) === 0;
     const planner = this.#mover === "planner" ? { ...TINY_LIMITS, splitAfterMs: 600 } : {};
     this.#cluster = run.createCluster({
       ...this.#optionsFor(this.#ghost),
-      nodes: random.pick([3, 3, 3, 3, 4, 5]),
+      nodes: random.pick([3, 3, 3, 3, 3, 3, 4, 5]),
       groups: random.pick([2, 3, 3]),
       limits: { checkpointEntries: random.pick([30, 1000]) },
       rangeLimits: { ...RANGE_LIMITS, ...planner },
@@ -103,7 +108,8 @@ class RangesRun {
       }),
     });
     const ballast = random.below(6) === 0 ? [createBallast(run)] : [];
-    this.#workloads = [new Lists(run), createExtra(run, this.#cluster), ...ballast];
+    this.#lists = new Lists(run);
+    this.#workloads = [this.#lists, createExtra(run, this.#cluster), ...ballast];
   }
 
   async complete(): Promise<void> {
@@ -114,10 +120,16 @@ class RangesRun {
     const moments: Disks[] = [];
     const saved = await this.#runLoad(watcher, moments);
     await this.#settle(this.#ghost);
+    const parts = { cluster, ghost: this.#ghost, stepFaults: this.#stepFaults, lists: this.#lists };
+    if (this.#copies === "slow backups") saved.push(...(await staggerBackups(run, parts)));
+    else if (this.#copies === "cut move") moments.push(...(await cutDuringMove(run, parts)));
+    else if (this.#copies === "cut commit") moments.push(...(await stopBeforeResolve(run, parts)));
+    else if (run.random("late").below(3) > 0) await arriveTooLate(run, parts);
+    await this.#settle(this.#ghost);
     const reader = cluster.connect();
     for (const workload of this.#workloads) await workload.verify(reader);
     if (this.#mover === "operator") await this.#checkCatalog(reader);
-    if (this.#mover !== "planner" && run.random("hot").below(5) === 0) await contend(run, cluster, this.#ghost);
+    if (this.#mover !== "planner" && run.random("hot").below(8) === 0) await contend(run, cluster, this.#ghost);
     if (moments.length > 0) saved.push(await saveDisks(run, cluster, this.#ghost, moments, this.#machines));
     for (const { process } of [watcher, reader]) process.end();
     for (const node of cluster.nodes) node.kill();
@@ -129,26 +141,26 @@ class RangesRun {
     const run = this.#run;
     const cluster = this.#cluster;
     const random = run.random("load");
-    const endMs = (this.#loadEndMs = run.world.nowMs + LOAD_MS);
-    const [first, ...others] = this.#workloads;
-    const load = new Load(run, cluster, [first!, first!, ...others], endMs);
+    const loadMs = random.pick(LOADS_MS);
+    const endMs = (this.#loadEndMs = run.world.nowMs + loadMs);
+    const load = new Load(run, cluster, [this.#lists, ...this.#workloads], endMs);
     const moves = { ghost: this.#ghost, targets: this.#workloads.flatMap(({ targets }) => targets), endMs };
-    const momentCount = { disks: 1, "cut logs": 3, backups: 0, none: 0 }[this.#copies];
-    for (let count = 0; count < momentCount; count++)
-      run.world.time.after(random.below(LOAD_MS), () => moments.push(copyDisks(cluster)));
+    const momentCount = this.#copies === "disks" ? 1 : this.#copies === "cut logs" ? 3 : 0;
+    const copyAtResolve = (): void => this.#stepFaults.beforeNext("resolve", () => moments.push(copyDisks(cluster)));
+    for (let count = 0; count < momentCount; count++) run.world.time.after(random.below(loadMs), copyAtResolve);
     const general = { ...nodeFaults(cluster.nodes), ...clientFaults(load.clients), ...load.strikes };
     const faults = { ...general, "watcher-cut": clientFaults([watcher])["client-cut"]! };
     const aimed = this.#stepFaults.strikes(cluster.nodes, load.clients);
     const disturb = async (): Promise<void> => {
       await Promise.all([
-        run.disturb({ ms: LOAD_MS, faults: aimed, gapMs: random.pick([200, 500]) }),
-        random.below(2) === 0 && run.disturb({ ms: LOAD_MS, faults, gapMs: random.pick([400, 1000]) }),
+        run.disturb({ ms: loadMs, faults: aimed, gapMs: random.pick([150, 300]) }),
+        random.below(2) === 0 && run.disturb({ ms: loadMs, faults, gapMs: random.pick([300, 600]) }),
       ]);
       await this.#stepFaults.heal(run);
       await load.end();
     };
     const [saved] = await Promise.all([
-      this.#copies === "backups" ? saveBackups(run, cluster, endMs) : [],
+      this.#copies === "backup" ? run.world.sleep(random.below(loadMs)).then(() => tryBackup(cluster, null)) : [],
       this.#mover === "operator" && operate(run, cluster, moves),
       this.#mover === "drivers" && driveMoves(run, cluster, moves),
       disturb(),

@@ -22,7 +22,7 @@ const AIMS: readonly (readonly Kind[])[] = [
   ["forget", "pause", "resume", "claim"],
 ];
 /** After this time, the participants of a first attempt have asked for its outcome. */
-const TOO_LATE_MS = 2_600;
+export const TOO_LATE_MS = 2_600;
 
 /** A command of the protocol that has reached the leader of its group. */
 interface Arrival {
@@ -62,6 +62,18 @@ export class StepFaults {
     };
   }
 
+  /** Delays the next `count` steps of a kind. */
+  delayNext(run: ScenarioRun, kind: Kind, count: number, ms: number): void {
+    this.#arm("", [kind], count, ({ clock, submit, done }) => clock.after(this.#lasting(run, ms), () => submit(done)));
+  }
+
+  beforeNext(kind: Kind, act: () => void): void {
+    this.#arm("", [kind], 1, ({ submit, done }) => {
+      act();
+      submit(done);
+    });
+  }
+
   /** Disarms the traps, and waits until all effects have ended. */
   async heal({ world }: ScenarioRun): Promise<void> {
     this.#traps.clear();
@@ -96,11 +108,13 @@ export class StepFaults {
 
   #delay(pass: (arrival: Arrival, later: (run: () => void) => void) => void): Strike {
     return (random, run) => {
-      const [ms, count] = random.pick([
-        [30, 20],
-        [300, 4],
-        [TOO_LATE_MS, 1],
-      ] as const);
+      const [ms, count] =
+        random.below(12) === 0
+          ? [TOO_LATE_MS, 1]
+          : random.pick([
+              [30, 20],
+              [300, 3],
+            ] as const);
       return this.#arm(`, by ${ms} ms`, random.pick(AIMS), count, (arrival) =>
         pass(arrival, (later) => arrival.clock.after(this.#lasting(run, ms), later)),
       );

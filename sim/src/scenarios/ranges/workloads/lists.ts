@@ -32,7 +32,7 @@ export class Lists implements Workload {
 
   constructor(run: ScenarioRun) {
     const random = run.random("lists");
-    const count = random.pick([3, 5, 8]);
+    const count = random.pick([3, 5, 5]);
     this.#run = run;
     this.#history = new ListHistory(run);
     this.#rooms = drawNames(random, count).map(roomCell);
@@ -42,14 +42,15 @@ export class Lists implements Workload {
       ...this.#keys,
       ...drawNames(random, 2).map((name) => keyCell("mail", name, "inbox")),
     ];
-    this.targets = this.#cells.map(({ target }) => target);
+    // Watches and scans are harder if the keys are often split, and move back and forth.
+    this.targets = [...this.#cells, ...this.#keys, ...this.#keys].map(({ target }) => target);
   }
 
   async prepare(client: VirtualClient): Promise<void> {
     const run = this.#run;
     const random = run.random("watches");
     this.#roomWatcher = new RoomWatcher(run, client.keyed(lists).at(this.#rooms[0]!.key), (list) => list);
-    for (const afterMs of [0, random.below(2000)]) {
+    for (const afterMs of [0, random.below(800)]) {
       const watcher = new KeysWatcher(run, this.#history, run.random(`watch ${this.#keysWatchers.length}`));
       this.#keysWatchers.push(watcher);
       run.spawn(run.world.sleep(afterMs).then(() => watcher.follow(client.keyspace(ORDERS), PREFIX)));
@@ -90,6 +91,12 @@ export class Lists implements Workload {
     const { value } = await attempt(() => cell.read({ ...options, level: "session" }, client));
     if (value?.includes(element) === false)
       this.#run.fail("R2", `${client.owner} misses its ${element} in ${cell.name}`);
+  }
+
+  /** Appends to all lists in one transaction. */
+  async appendToAll(client: VirtualClient): Promise<void> {
+    const steps = this.#cells.map((cell) => ({ cell, element: this.#history.nextElement() }));
+    await this.#history.record(steps, () => this.#commit(client, steps, false, PATIENT));
   }
 
   async verify(client: VirtualClient): Promise<void> {

@@ -84,23 +84,23 @@ export class Timers implements Workload {
   }
 
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
-    const afterMs = random.pick([10, 60, 300, 1000]);
-    // Log time may run 2 % too fast, and is rounded.
-    const earliestMs = Math.floor(this.#run.world.nowMs + afterMs / 1.02 - 2);
-    const room = client.keyed(alarms).at(random.pick(this.#names));
+    const drawTime = (choices: readonly number[]): SetAlarm => {
+      const afterMs = random.pick(choices);
+      // Log time may run 2 % too fast, and is rounded.
+      return [afterMs, Math.floor(this.#run.world.nowMs + afterMs / 1.02 - 2)];
+    };
+    const rooms = this.#names.map((name) => client.keyed(alarms).at(name));
     const orders = client.keyspace(ORDERS);
-    const put = [random.pick(KEYS), String(earliestMs), { ttlMs: afterMs }] as const;
-    const calls = [
-      () => room.call([afterMs, earliestMs], options),
-      () => orders.put(put[0], put[1], { ...put[2], ...options }),
-      () =>
-        client
-          .atomic()
-          .call(room, [afterMs, earliestMs])
-          .do(orders, operation.put(...put))
-          .commit(options),
-    ];
-    await attempt<unknown>(calls[random.pick([0, 1, 2, 2])]!);
+    const [ttlMs, earliestMs] = drawTime([10, 60, 300, 1000]);
+    const key = random.pick(KEYS);
+    await attempt(async () => {
+      if (random.below(4) === 0) return void (await orders.put(key, String(earliestMs), { ...options, ttlMs }));
+      // These alarms are due while the transaction has the rooms.
+      await Promise.all(rooms.map((room) => room.call(drawTime([4, 8, 15]), options)));
+      const atomic = client.atomic().do(orders, operation.put(key, String(earliestMs), { ttlMs }));
+      for (const room of rooms) atomic.call(room, drawTime([10, 300, 1000]));
+      await atomic.commit(options);
+    });
   }
 
   async verify(client: VirtualClient): Promise<void> {

@@ -15,6 +15,8 @@ export class KeysWatcher {
   readonly #seen = new Map<string, { readonly list: List; readonly revision: number }>();
   /** Higher elements were appended after the watch had started. */
   #lastBeforeStart = Infinity;
+  /** Each continues from an earlier cursor, and so has to follow many moves at once. */
+  readonly #forks: (() => KeysWatcher)[] = [];
 
   constructor(run: ScenarioRun, history: ListHistory, random: Random) {
     this.#run = run;
@@ -22,9 +24,9 @@ export class KeysWatcher {
     this.#random = random;
   }
 
-  async follow(keyspace: Keyspace, prefix: string): Promise<never> {
+  async follow(keyspace: Keyspace, prefix: string, from = ""): Promise<never> {
     const random = this.#random;
-    for (let cursor = ""; ; await this.#run.world.sleep(random.pick([1, 100, 800]))) {
+    for (let cursor = from; ; await this.#run.world.sleep(random.pick([1, 50, 300]))) {
       const watch = keyspace.watch({ prefix }, cursor === "" ? {} : { cursor });
       await attempt(async () => {
         await watch.started();
@@ -32,17 +34,29 @@ export class KeysWatcher {
         else this.#run.hit("watch resumed");
         for await (const event of watch) {
           this.#check(event);
-          if (random.below(20) === 0) return;
+          if (from === "" && random.below(8) === 0) return;
         }
       });
       ({ cursor } = watch);
+      if (from === "" && cursor !== "") this.#addFork(keyspace, prefix, cursor);
     }
   }
 
-  reach(final: ReadonlyMap<string, List>): Promise<void> {
-    return eventually(this.#run, "R4", CATCH_UP_MS, () => {
+  async reach(final: ReadonlyMap<string, List>): Promise<void> {
+    await Promise.all(this.#forks.splice(0, 3).map((resume) => resume().reach(final)));
+    await eventually(this.#run, "R4", CATCH_UP_MS, () => {
       const [key, list] = [...final].find((entry) => !this.#hasReported(...entry)) ?? [];
       return list === undefined ? "" : `a watch has not reported [${list.join()}] of ${key}`;
+    });
+  }
+
+  #addFork(keyspace: Keyspace, prefix: string, cursor: string): void {
+    const fork = new KeysWatcher(this.#run, this.#history, this.#random);
+    fork.#lastBeforeStart = this.#lastBeforeStart;
+    for (const [key, state] of this.#seen) fork.#seen.set(key, state);
+    this.#forks.push(() => {
+      this.#run.spawn(fork.follow(keyspace, prefix, cursor));
+      return fork;
     });
   }
 

@@ -1,0 +1,87 @@
+/** Orders of events that random faults seldom produce. They run after the load, when waiting is cheap. */
+import { routerOf } from "@quorate/client";
+import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
+import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { ScenarioRun } from "../scenario.ts";
+import { copyDisks, type Disks, type Saved, SLOW_FREEZE_MS, tryBackup } from "./copies.ts";
+import type { GroupGhost } from "./group-ghost.ts";
+import { drawMove } from "./operator.ts";
+import { type StepFaults, TOO_LATE_MS } from "./step-faults.ts";
+import { PATIENT } from "./workload.ts";
+import type { Lists } from "./workloads/lists.ts";
+
+interface Parts {
+  readonly cluster: VirtualCluster;
+  readonly ghost: GroupGhost;
+  readonly stepFaults: StepFaults;
+  readonly lists: Lists;
+}
+
+/** Lets one step arrive after the participants have asked for the outcome, while its sender still waits. */
+export async function arriveTooLate(run: ScenarioRun, { cluster, ghost, stepFaults, lists }: Parts): Promise<void> {
+  const random = run.random("too late");
+  const kind = random.pick(["decide", "decide", "decide", "resolve", "resolve", "reserve", "import"] as const);
+  const move = kind === "import" ? drawMove(ghost, random.pick(lists.targets), random) : null;
+  const client = cluster.connect();
+  stepFaults.delayNext(run, kind, 1, TOO_LATE_MS);
+  await (move === null ? lists.appendToAll(client) : cluster.node(1).assembled.transactions.moveSlice(move));
+  await run.world.sleep(20);
+  await stepFaults.heal(run);
+  await client.close();
+}
+
+/** Saves backups in which one group is paused or frozen late. A commit is unresolved at the start, and another follows. */
+export async function staggerBackups(run: ScenarioRun, { cluster, ghost, stepFaults, lists }: Parts): Promise<Saved[]> {
+  const groups = lists.targets.flatMap((target) => ghost.findOwner(target)?.group ?? []);
+  const client = cluster.connect();
+  const saved: Saved[] = [];
+  for (const slowGroup of [Math.min(...groups), run.random("stagger").pick([Math.max(...groups), null])]) {
+    stepFaults.delayNext(run, "resolve", 1, 100);
+    await lists.appendToAll(client);
+    if (slowGroup === null) stepFaults.delayNext(run, "pause", 1, SLOW_FREEZE_MS);
+    const backup = tryBackup(cluster, slowGroup);
+    await run.world.sleep(SLOW_FREEZE_MS - 50);
+    await lists.appendToAll(client);
+    saved.push(...(await backup));
+    await stepFaults.heal(run);
+  }
+  await client.close();
+  return saved;
+}
+
+/** Returns the disks at a moment when a transaction has committed, and is not resolved. */
+export async function stopBeforeResolve(run: ScenarioRun, { cluster, stepFaults, lists }: Parts): Promise<Disks[]> {
+  const client = cluster.connect();
+  stepFaults.delayNext(run, "resolve", 1, 30);
+  await lists.appendToAll(client);
+  const disks = copyDisks(cluster);
+  await run.world.sleep(20);
+  await stepFaults.heal(run);
+  await client.close();
+  return [disks];
+}
+
+/** Returns disks on which a busy source still has a slice, and its target has changed it since. */
+export async function cutDuringMove(run: ScenarioRun, { cluster, ghost, stepFaults, lists }: Parts): Promise<Disks[]> {
+  const random = run.random("cut move");
+  const move = drawMove(ghost, random.pick(lists.targets), random);
+  if (move === null) return [];
+  const client = cluster.connect();
+  stepFaults.delayNext(run, "import", 1, 100);
+  const moved = cluster.node(1).assembled.transactions.moveSlice(move);
+  await run.world.sleep(30);
+  // This raises the revision of the source far above that of the target, as a heavy load would.
+  const attempt = { id: "none", coordinator: move.from, beganAt: 100_000, patienceMs: 1 };
+  const source = routerOf(client.client).callerOf(move.from);
+  await source.call(RANGES_ADDRESS, rangesCommands.encode({ kind: "inquire", attempt }), PATIENT);
+  const before = copyDisks(cluster);
+  await moved;
+  await lists.appendToAll(client);
+  await run.world.sleep(30);
+  await stepFaults.heal(run);
+  await client.close();
+  return [
+    { ...before, isFor: (group) => group === move.from },
+    { ...copyDisks(cluster), isFor: (group) => group !== move.from },
+  ];
+}
