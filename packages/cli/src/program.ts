@@ -64,6 +64,11 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   { name: "kv", summary: "read, write and watch keys", load: async () => (await import("./kv.ts")).addKv },
   {
+    name: "room",
+    summary: "list, read, call, watch, export and import rooms",
+    load: async () => (await import("./room.ts")).addRoom,
+  },
+  {
     name: "register",
     summary: "read, write and repair keys that several clusters store without a leader",
     load: async () => (await import("./register.ts")).addRegister,

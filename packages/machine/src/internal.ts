@@ -101,3 +101,5 @@ export { encodeTimelineBatch } from "./timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./ranges/aborts.ts";
 export { closeOffline } from "./ranges/close-offline.ts";
 export type { FeedEvent, FeedRequest } from "./keyed/room-feed.ts";
+export { checkRoomEdit, isRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } from "./keyed/room-edits.ts";
+export { highest, type Ranking, type RankingQuery } from "./keyed/room-ranking.ts";

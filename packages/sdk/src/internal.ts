@@ -26,3 +26,4 @@ export { type Quorums, registers, type Registers } from "./registers/registers.t
 export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
 export type { Atomic } from "./transactions/atomic.ts";
 export type { Transaction } from "./transactions/transact.ts";
+export { UntypedRooms } from "./untyped-rooms.ts";

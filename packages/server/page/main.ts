@@ -7,6 +7,7 @@ import { ObservedCluster, readNode } from "./observed.ts";
 import { Plot } from "./plot.ts";
 import { RangesPanel } from "./ranges-panel.ts";
 import { Rates } from "./rates.ts";
+import { RoomsPanel } from "./rooms-panel.ts";
 import { SiteReader } from "./site-reader.ts";
 import { SitesPanel } from "./sites-panel.ts";
 import { judgeSites } from "./sites-verdict.ts";
@@ -155,6 +156,7 @@ const siteReader = new SiteReader(quorate, cluster);
 const sitesPanel = new SitesPanel((action, target) => attempt(() => controlSite(cluster, action, target)));
 const groupsPanel = new GroupsPanel();
 const rangesPanel = new RangesPanel();
+const roomsPanel = new RoomsPanel(quorate, attempt);
 const rates = new Rates(
   new Plot("rate-plot", "", ["--accent"]),
   new Plot("latency-plot", " ms", ["--accent", "--soft"]),
@@ -166,6 +168,7 @@ for (let update = 0; ; update++) {
   else {
     cluster.refresh();
     siteReader.refresh();
+    roomsPanel.refresh();
     showVerdict(cluster);
     sitesPanel.show(cluster, siteReader.status);
     nodesPanel.show(cluster);

@@ -40,8 +40,8 @@ export interface KeyedPageQuery<Query> {
   readonly prefix: string;
   readonly after: string;
   readonly limit: number;
-  /** What the page has for each key: nothing more, its state, or the answer to a query. */
-  readonly content: "keys" | "states" | { readonly query: Query };
+  /** What the page has for each key: nothing more, its state, a record for an export, or the answer to a query. */
+  readonly content: "keys" | "states" | "records" | { readonly query: Query };
 }
 
 /** Asks how many keys each version has, and for one page of the keys that are not in the version in force. */
@@ -75,11 +75,26 @@ export const CONVERTS_SINCE = 3;
 export interface KeyedShape<State, Command, Result, Query, Answer> {
   command: readonly [key: string, command: Command];
   result: Result;
-  query: KeyedAskQuery<Query> | KeyedListQuery | KeyedOutdatedQuery | KeyedPeekQuery<Query> | KeyedPageQuery<Query>;
+  query:
+    | KeyedAskQuery<Query>
+    | KeyedListQuery
+    | KeyedOutdatedQuery
+    | KeyedPeekQuery<Query>
+    | KeyedPageQuery<Query>
+    /** For the live page: the changes since a revision, and the sizes of some keys after `after`. */
+    | { readonly kind: "ranking"; readonly after: string; readonly afterRevision: number };
   answer:
     | { readonly kind: "ask"; readonly answer: Answer }
     | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean }
     | KeyedOutdatedAnswer
+    | {
+        readonly kind: "ranking";
+        readonly rooms: number;
+        readonly busiest: readonly (readonly [key: string, changes: number])[];
+        readonly largest: readonly (readonly [key: string, bytes: number])[];
+        /** The next `after`; empty after the last key. */
+        readonly next: string;
+      }
     | { readonly kind: "peek"; readonly answer: Answer; readonly isStored: boolean }
     /** `next` is the `after` of the next page; null if this is the last one. A page may be empty. */
     | {

@@ -11,6 +11,7 @@ import type { KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
+import { isRoomEdit, recordOfRoom, type RoomEdit, type RoomEditResult, roomOfRecord } from "./room-edits.ts";
 import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
@@ -92,7 +93,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   apply([key, command]: readonly [string, Command], at: At): Result {
-    if (key === "") return this.#convertKeys(command as KeyedConvertCommand[1]) as Result;
+    if (key === "")
+      return (
+        isRoomEdit(command) ? this.#edit(command, at) : this.#convertKeys(command as KeyedConvertCommand[1])
+      ) as Result;
     const stored = this.#states.get(key);
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
@@ -120,7 +124,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
-    if (key === "") return true;
+    if (key === "") return !isRoomEdit(command) || command.record !== null;
     const stored = this.#states.get(key);
     const state = this.#stateOf(stored, this.#read(stored));
     const [{ state: next }] = this.#reducer.apply(
@@ -217,6 +221,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
 
   query(
     query: KeyedShape<State, Command, Result, Query, Answer>["query"],
+    at: At,
   ): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
     switch (query.kind) {
       case "ask":
@@ -226,7 +231,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
         return { kind: "peek", answer, isStored: this.#states.get(query.key) !== undefined };
       }
       case "page":
-        return this.#readPage(query);
+        return this.#readPage(query, at);
+      case "ranking":
+        return this.#feed.ranking.read(this.#states, query, at.revision);
       case "list":
         return listKeys(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
       case "outdated":
@@ -310,6 +317,20 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       states: this.#states,
       convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to).state,
     };
+  }
+
+  #edit({ replaceRoom: key, record, overwrites }: RoomEdit, at: At): RoomEditResult {
+    this.forgetUndo();
+    const stored = this.#states.get(key);
+    if (record === null && stored === undefined) return "absent";
+    if ((record?.[1] ?? at.version) !== at.version) return "other-version";
+    const next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
+    if (stored !== undefined && !overwrites) {
+      const [old, bytes] = [encodeCopy(this.#reducer, this.#peek(stored)), record?.[0]];
+      return old.length === bytes?.length && old.every((byte, index) => byte === bytes[index]) ? "done" : "exists";
+    }
+    this.#set(key, stored, this.#read(stored), next);
+    return "done";
   }
 
   /** Stores keys in the version in force. Returns those for which `upgrade` threw. */
@@ -409,11 +430,13 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
   }
 
-  #readPage(query: KeyedPageQuery<Query>): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
+  #readPage(query: KeyedPageQuery<Query>, at: At): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
     const { content } = query;
     const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
     const values = (content === "keys" ? [] : rooms).map((stored) => {
       const state = this.#peek(stored);
+      if (content === "records")
+        return recordOfRoom(encodeCopy(this.#reducer, state), stored, this.#group, at) as Answer;
       return typeof content === "string" ? state : this.#reducer.query(state, content.query);
     });
     return { kind: "page", keys: rooms.map(({ key }) => key), values, next };

@@ -1,7 +1,7 @@
 import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@quorate/ranges";
 import * as argument from "../arguments.ts";
 import { type Check, checkInt, checkList, checkText, checkTuple, expectInt, expectTuple } from "../check.ts";
-import type { Shardable } from "../ranges/shardable.ts";
+import type { Access, Shardable } from "../ranges/shardable.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
 import { TimedReducer } from "../reducer/timed-reducer.ts";
@@ -20,6 +20,7 @@ import { restoreKeyStates } from "./image.ts";
 import { BusyKeys } from "./key-memory.ts";
 import { KeyStates } from "./key-states.ts";
 import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
+import { checkRoomEdit, isRoomEdit } from "./room-edits.ts";
 import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
 
@@ -35,6 +36,11 @@ const OPTIONS = { options: argument.options({ endsSessionsOnMove: argument.flag 
 
 function spanOfRoom(key: string): Span {
   return spanOfKey(routingKeyOfRoom(key));
+}
+
+function spansOfCommand([key, command]: readonly [string, unknown]): readonly Access[] {
+  if (key !== "") return [{ span: spanOfRoom(key), writes: true }];
+  return isRoomEdit(command) ? [{ span: spanOfRoom(command.replaceRoom), writes: true }] : [];
 }
 
 function checkKey(value: unknown): string {
@@ -91,7 +97,9 @@ export function keyed<State, Command, Result, Query, Answer>(
     codecs: {
       command: cbor((value) => {
         const [key, command] = expectTuple(value, 2);
-        return key === "" ? [key, checkConvert(command) as Command] : [checkKey(key), checkCommand(command)];
+        return key === ""
+          ? [key, (isRoomEdit(command) ? checkRoomEdit(command) : checkConvert(command)) as Command]
+          : [checkKey(key), checkCommand(command)];
       }),
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
@@ -100,12 +108,13 @@ export function keyed<State, Command, Result, Query, Answer>(
       event: codecs.event,
     },
     positions: {
-      ofCommand: ([key]) => (key === "" ? null : positionOf(key)),
+      ofCommand: ([key, command]) =>
+        key !== "" ? positionOf(key) : isRoomEdit(command) ? positionOf(command.replaceRoom) : null,
       ofQuery: (query) => ("key" in query ? positionOf(query.key) : null),
       ofWatch: (key: string | FeedRequest) => (typeof key === "string" ? positionOf(key) : null),
     },
     sharding: {
-      spansOfCommand: ([key]) => (key === "" ? [] : [{ span: spanOfRoom(key), writes: true }]),
+      spansOfCommand,
       spansOfQuery: (query) => ("key" in query ? [spanOfRoom(query.key)] : []),
       spansOfWatch: (key: string | FeedRequest) => (typeof key === "string" ? [spanOfRoom(key)] : spansOfFeed(key)),
       endsSessionsOnMove: options.endsSessionsOnMove ?? false,
@@ -142,12 +151,18 @@ function createKeyedQueryCheck<Query>(
   check: Check<Query>,
 ): Check<KeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
   return (value) => {
-    const { kind, key, query, after, limit, positions, prefix, content } = (value ?? {}) as Readonly<
+    const { kind, key, query, after, limit, positions, prefix, content, afterRevision } = (value ?? {}) as Readonly<
       Record<string, unknown>
     >;
     if (kind === "ask" || kind === "peek") return { kind, key: checkKey(key), query: check(query) };
     if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
+    if (kind === "ranking")
+      return {
+        kind,
+        after: checkKeyLength(after),
+        afterRevision: expectInt(afterRevision, 0, Number.MAX_SAFE_INTEGER),
+      };
     if (kind === "page") {
       return {
         kind,
@@ -156,7 +171,7 @@ function createKeyedQueryCheck<Query>(
         after: checkKeyLength(after),
         limit: expectInt(limit, 1, KEY_LIST_MAX),
         content:
-          content === "keys" || content === "states"
+          content === "keys" || content === "states" || content === "records"
             ? content
             : { query: check((content as { readonly query: unknown }).query) },
       };

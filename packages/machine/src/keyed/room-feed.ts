@@ -6,6 +6,7 @@ import type { MachineContext, Watcher } from "../state-machine.ts";
 import { encodeCbor } from "../value/cbor.ts";
 import { KEY_LENGTH_MAX } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
+import { RoomRanking } from "./room-ranking.ts";
 import type { StoredKey } from "./stored-key.ts";
 
 /** A watch of many rooms. */
@@ -65,6 +66,7 @@ interface FeedSource<State> {
  * stores, and by a list of recent deletions and moves, which is not replicated.
  */
 export class RoomFeed<State> {
+  readonly ranking: RoomRanking = new RoomRanking();
   readonly #source: FeedSource<State>;
   readonly #watchers = new Set<FeedWatcher<State>>();
   /** A deleted key, or a span that has moved away. */
@@ -77,11 +79,12 @@ export class RoomFeed<State> {
   }
 
   get isWatched(): boolean {
-    return this.#watchers.size > 0;
+    return this.#watchers.size > 0 || this.ranking.isSampling;
   }
 
   /** Must be called for each deletion, and for each change while `isWatched`. */
   noteChange(key: string, isDeleted: boolean): void {
+    this.ranking.noteChange(key, revisionOf(this.#source));
     if (isDeleted) this.#noteDeparture(key);
     for (const watcher of this.#watchers) watcher.noteChange(key);
   }

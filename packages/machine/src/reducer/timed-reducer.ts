@@ -87,6 +87,11 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return this.#rules.keep(this.#definition.initial);
   }
 
+  /** Starts the timer of a state that no function of the reducer has returned. */
+  timed(state: State, version: number): TimedState<State> {
+    return this.#withDueTime(state, version);
+  }
+
   initial(): TimedState<State> {
     return this.#withDueTime(this.initialState(), this.#definition.version);
   }

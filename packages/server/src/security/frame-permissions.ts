@@ -13,7 +13,7 @@ import {
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { lockCommandPermissions, lockQueryPermissions, lockWatchPermissions } from "./lock-permissions.ts";
 import { ADMIN, type Permission, NO_PERMISSIONS } from "./permission.ts";
-import { ROOM_USES } from "./room-permissions.ts";
+import { editsRoom, ROOM_USES } from "./room-permissions.ts";
 
 /**
  * Each function returns the permissions that a request to one state machine requires. It throws if
@@ -120,6 +120,7 @@ function partPermissions(address: string, command: Uint8Array): readonly Permiss
 function machinePermissions(address: string, kind: keyof MachinePermissions, bytes: Uint8Array): readonly Permission[] {
   const name = machineNameOf(address);
   const permissions = PERMISSIONS_BY_MACHINE.get(name);
+  if (permissions === undefined && kind === "command" && editsRoom(bytes)) return ADMIN;
   if (permissions === undefined) return [{ role: "machine", name, rooms: () => ROOM_USES[kind](bytes) }];
   try {
     return permissions[kind](bytes);

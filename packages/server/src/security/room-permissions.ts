@@ -1,4 +1,4 @@
-import { decodeCbor, type Span } from "@quorate/machine";
+import { decodeCbor, isRoomEdit, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
 import type { RoomUse } from "./permission.ts";
 import type { Grants } from "./tokens.ts";
@@ -22,6 +22,19 @@ export const ROOM_USES: Readonly<Record<"command" | "query" | "watch", (bytes: U
     return useOf("read", typeof request === "string" ? request : request?.prefix);
   },
 };
+
+/** Whether a command replaces or deletes a room without its reducer. */
+export function editsRoom(bytes: Uint8Array): boolean {
+  // The first bytes of the CBOR rule out most commands: those that are no pair, and pairs that begin with a key.
+  const head = bytes[0] ?? 0;
+  const next = bytes[1] ?? 0;
+  if (
+    head === 0x82 ? (next > 0x60 && next < 0x78) || (next === 0x78 && bytes[2] !== 0) : head < 0x98 || head >> 5 === 5
+  )
+    return false;
+  const command = decodeOrNull(bytes);
+  return Array.isArray(command) && command[0] === "" && isRoomEdit(command[1]);
+}
 
 /** Returns the use of a span that a transaction reads or claims; null unless it is one room. */
 export function roomUseOfSpan(role: "read" | "write", span: Span): RoomUse | null {

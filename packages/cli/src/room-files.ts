@@ -1,0 +1,118 @@
+import { once } from "node:events";
+
+import { escapeControls, inputError, inputName, readLines, replaceFile } from "@quorate/io";
+import { checkRoomEdit, encodeCbor, QuorateError, reasonOf, type RoomEdit } from "@quorate/machine";
+import type { UntypedRooms } from "@quorate/sdk";
+import { parseRoomJson, toRoomJson } from "./room-json.ts";
+
+const LINE_BYTES_MAX = 32 << 20;
+const BATCH_CHARACTERS = 64 << 10;
+const CALLS_AT_ONCE = 64;
+const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/u;
+
+interface Limit {
+  readonly timeoutMs: number;
+}
+
+/** Writes a line of JSON for each room to a new file, or to standard output for `-`. Returns their number. */
+export async function exportRooms(rooms: UntypedRooms, prefix: string, file: string, limit: Limit): Promise<number> {
+  let count = 0;
+  const writeAll = async (write: (text: string) => Promise<unknown>): Promise<void> => {
+    let text = "";
+    for await (const [key, [state, version, clockMs, sessions]] of rooms.records(prefix, limit)) {
+      const line = {
+        key,
+        ...toRoomJson("state", state),
+        version,
+        clockMs,
+        ...(sessions.length === 0 ? {} : { sessions }),
+      };
+      text += `${escapeControls(JSON.stringify(line))}\n`;
+      count += 1;
+      if (text.length < BATCH_CHARACTERS) continue;
+      await write(text);
+      text = "";
+    }
+    await write(text);
+  };
+  if (file === "-") await writeAll(async (text) => process.stdout.write(text) || once(process.stdout, "drain"));
+  else await replaceFile(file, (handle) => writeAll((text) => handle.writeFile(text)), { mustBeNew: true });
+  return count;
+}
+
+/** Reads and checks a whole export, so that a bad line changes nothing. */
+export async function readRooms(file: string, overwrites: boolean): Promise<readonly RoomEdit[]> {
+  const edits = new Map<string, RoomEdit>();
+  for await (const { text, number } of readLines(file, LINE_BYTES_MAX)) {
+    if (text.trim() === "") continue;
+    try {
+      const edit = parseLine(text, overwrites);
+      if (edits.has(edit.replaceRoom)) throw new TypeError("an earlier line has the same key");
+      edits.set(edit.replaceRoom, edit);
+    } catch (error) {
+      throw inputError(inputName(file), number, `${reasonOf(error)}. Nothing was imported`);
+    }
+  }
+  return [...edits.values()];
+}
+
+function parseLine(text: string, overwrites: boolean): RoomEdit {
+  const line = parseRoomJson(text);
+  if (typeof line !== "object" || line === null || Array.isArray(line)) throw new TypeError("expected an object");
+  const {
+    key,
+    state,
+    cbor,
+    version = null,
+    clockMs = null,
+    sessions = [],
+    ...others
+  } = line as Record<string, unknown>;
+  const [unknownField] = Object.keys(others);
+  if (unknownField !== undefined) throw new TypeError(`unknown field ${JSON.stringify(unknownField)}`);
+  if (typeof key !== "string") throw new TypeError('"key" must be a string');
+  if ((state === undefined) === (cbor === undefined)) throw new TypeError('expected either "state" or "cbor"');
+  if (cbor !== undefined && !(typeof cbor === "string" && BASE64.test(cbor)))
+    throw new TypeError('"cbor" must be base64');
+  const bytes = typeof cbor === "string" ? new Uint8Array(Buffer.from(cbor, "base64")) : encodeCbor(state);
+  // This refuses a key with half a surrogate pair.
+  encodeCbor(key);
+  return checkRoomEdit({ replaceRoom: key, record: [bytes, version, clockMs, sessions], overwrites } as RoomEdit);
+}
+
+/** Returns the number of rooms that now have the state of the file, and the keys of those that kept another one. */
+export async function importRooms(
+  rooms: UntypedRooms,
+  edits: readonly RoomEdit[],
+  limit: Limit,
+): Promise<{ imported: number; skipped: string[] }> {
+  const result = { imported: 0, skipped: [] as string[] };
+  const waiting = edits.values();
+  const failures: (readonly [string, unknown])[] = [];
+  const importOne = async (edit: RoomEdit): Promise<void> => {
+    const outcome = await rooms.edit(edit, limit);
+    if (outcome === "other-version")
+      throw new QuorateError("NOT_ACTIVE", "not-applied", `its version ${edit.record![1]} is not the one in force`);
+    if (outcome === "done") result.imported += 1;
+    else result.skipped.push(edit.replaceRoom);
+  };
+  const work = async (): Promise<void> => {
+    for (const edit of waiting) {
+      if (failures.length > 0) return;
+      await importOne(edit).catch((error: unknown) => failures.push([edit.replaceRoom, error]));
+    }
+  };
+  await Promise.all(Array.from({ length: CALLS_AT_ONCE }, work));
+  if (failures.length === 0) return { ...result, skipped: result.skipped.sort() };
+  const [key, error] = failures[0]!;
+  if (!(error instanceof QuorateError)) throw error;
+  const message = `the import stopped at room ${JSON.stringify(key)}, after ${result.imported} rooms, and can be repeated: ${error.message}`;
+  throw new QuorateError(
+    error.code,
+    result.imported > 0 || failures.length > 1 ? "unknown" : error.outcome,
+    message,
+    { key },
+    null,
+    error,
+  );
+}

@@ -1,0 +1,97 @@
+import { type Client, routerOf } from "@quorate/client";
+import {
+  type Caller,
+  type CallOptions,
+  decodeCbor,
+  encodeCbor,
+  fromReducer,
+  keyed,
+  type KeyedShape,
+  QuorateError,
+  type Ranking,
+  type RankingQuery,
+  type RoomEdit,
+  type RoomEditResult,
+  type RoomRecord,
+} from "@quorate/machine";
+import { ALL_KEYS, positionOf } from "@quorate/ranges";
+import { type KeyedClient, keyedClient } from "./keyed-client.ts";
+import { listRooms, needsNewerNodes } from "./room-pages.ts";
+
+type AnyShape = KeyedShape<unknown, unknown, unknown, unknown, unknown>;
+
+/** The rooms of a machine whose code the caller does not have, for the command line and the live page. */
+export class UntypedRooms {
+  readonly rooms: KeyedClient<unknown, unknown, unknown, unknown, unknown>;
+  readonly #client: Client;
+  readonly #machine: string;
+
+  constructor(client: Client, machine: string) {
+    this.#client = client;
+    this.#machine = machine;
+    // A client runs none of these functions. With `sessionEnded`, its session ends when it closes.
+    const standIn = fromReducer<unknown, unknown, unknown, unknown, unknown>({
+      name: machine,
+      version: 1,
+      initial: null,
+      apply: (state) => [state, null],
+      query: (state) => state,
+      sessionEnded: (state) => state,
+    });
+    this.rooms = keyedClient(client, keyed(standIn));
+  }
+
+  /** Returns the whole state, even if the machine has a `query`; null if the room is not stored. */
+  async get(key: string, options: CallOptions): Promise<{ readonly state: unknown } | null> {
+    const positions = [[positionOf(key), positionOf(key) + 1] as const];
+    const query = { kind: "page", positions, prefix: key, after: "", limit: 1, content: "states" } as const;
+    const page = await this.#read(this.#client.groups.callerOf(this.#machine, key), query, options);
+    return page.kind === "page" && page.keys[0] === key ? { state: page.values[0] } : null;
+  }
+
+  /** Yields the rooms in key order. */
+  records(prefix: string, options: CallOptions): AsyncIterable<readonly [key: string, record: RoomRecord]> {
+    const router = routerOf(this.#client);
+    const read = (group: number, query: AnyShape["query"]): Promise<AnyShape["answer"]> =>
+      this.#read(router.callerOf(group), query, options);
+    return listRooms(
+      { router, machine: this.#machine, options, prefix, content: "records", read },
+      [ALL_KEYS],
+      "",
+    ) as AsyncIterable<never>;
+  }
+
+  /** Replaces or deletes a room, without its reducer. */
+  async edit(edit: RoomEdit, options: CallOptions): Promise<RoomEditResult> {
+    const caller = this.#client.groups.callerOf(this.#machine, edit.replaceRoom);
+    const { bytes } = await caller.call(this.#machine, encodeCbor(["", edit]), options).catch(explain);
+    return decodeCbor(bytes) as RoomEditResult;
+  }
+
+  async rank(
+    group: number,
+    query: Omit<RankingQuery, "kind">,
+    options: CallOptions,
+  ): Promise<Ranking & { readonly revision: number }> {
+    const caller = routerOf(this.#client).callerOf(group);
+    const { bytes, revision } = await caller.read(this.#machine, encodeCbor({ kind: "ranking", ...query }), {
+      ...options,
+      level: "stale",
+    });
+    return { ...(decodeCbor(bytes) as Ranking), revision };
+  }
+
+  async #read(caller: Caller, query: AnyShape["query"], options: CallOptions): Promise<AnyShape["answer"]> {
+    return decodeCbor(
+      (await caller.read(this.#machine, encodeCbor(query), options).catch(explain)).bytes,
+    ) as AnyShape["answer"];
+  }
+}
+
+function explain(error: unknown): never {
+  const isUnknown =
+    error instanceof QuorateError &&
+    error.code === "BAD_COMMAND" &&
+    /not page|not an empty text|not all nodes/u.test(error.message);
+  throw isUnknown ? needsNewerNodes("This command", error) : error;
+}

@@ -1,0 +1,147 @@
+import { catalogMachine } from "@quorate/catalog";
+import { highest, type Ranking } from "@quorate/machine";
+import { isTransient, UntypedRooms } from "@quorate/sdk";
+import type { Quorate } from "@quorate/sdk/browser";
+import { byId, element, row, setChildren, setText } from "./dom.ts";
+
+const PAUSE_MS = 1_500;
+const LIMIT = { timeoutMs: 2_000 };
+/** A busy room is drawn at most once in this time. */
+const DRAW_MS = 250;
+const STATE_LENGTH_MAX = 20_000;
+
+type Ranks = Ranking["largest"];
+
+/** What one group has answered. */
+interface GroupRanks {
+  readonly rooms: number;
+  readonly revision: number;
+  readonly atMs: number;
+  readonly rates: Ranks;
+  /** The scan for large rooms takes many answers: where it continues, what it has found, and what the last one found. */
+  readonly next: string;
+  readonly found: Ranks;
+  readonly foundBefore: Ranks;
+}
+
+/** Shows the busiest and the largest rooms of one keyed machine, and the state of one room. */
+export class RoomsPanel {
+  readonly #quorate: Quorate;
+  readonly #attempt: (work: () => Promise<unknown>) => Promise<void>;
+  readonly #machine = byId<HTMLSelectElement>("room-machine");
+  readonly #key = byId<HTMLInputElement>("room-key");
+  #groups = new Map<number, GroupRanks>();
+  #watch = new AbortController();
+  #dueMs = 0;
+
+  /** @param attempt - shows the error of `work`. */
+  constructor(quorate: Quorate, attempt: (work: () => Promise<unknown>) => Promise<void>) {
+    this.#quorate = quorate;
+    this.#attempt = attempt;
+    this.#machine.addEventListener("change", () => {
+      this.#groups = new Map();
+      this.#watch.abort();
+      setText(byId("room-state"), "");
+    });
+    byId("room").addEventListener("submit", (event) => {
+      event.preventDefault();
+      this.#open(this.#key.value);
+    });
+  }
+
+  /** Begins a reading if one is due. */
+  refresh(): void {
+    if (performance.now() < this.#dueMs) return;
+    this.#dueMs = Infinity;
+    this.#read()
+      .catch((error: unknown) => {
+        // The top of the page reports outages.
+        if (!isTransient(error)) setText(byId("rooms-count"), String(error));
+      })
+      .finally(() => (this.#dueMs = performance.now() + PAUSE_MS));
+  }
+
+  async #read(): Promise<void> {
+    const catalog = await this.#quorate.machine(catalogMachine).read(null, { ...LIMIT, level: "stale" });
+    const names = [...new Set(catalog.nodes.flatMap(({ state, keyed }) => (state === "removed" ? [] : keyed)))].sort();
+    byId("rooms-section").hidden = names.length === 0;
+    if (names.length === 0) return;
+    setChildren(this.#machine, names, () => names.map((name) => element("option", { value: name }, name)));
+    const machine = this.#machine.value;
+    const rooms = new UntypedRooms(this.#quorate.client, machine);
+    const ids = catalog.inMainGroup.includes(machine) ? [1] : catalog.groups.map((_, index) => index + 2);
+    const groups = this.#groups;
+    const answers = await Promise.allSettled(
+      ids.map(async (id) => groups.set(id, await rank(rooms, id, groups.get(id)))),
+    );
+    for (const [index, { status }] of answers.entries()) if (status === "rejected") groups.delete(ids[index]!);
+    if (groups !== this.#groups) return;
+    const all = [...groups.values()];
+    const count = all.reduce((sum, group) => sum + group.rooms, 0).toLocaleString("en");
+    setText(
+      byId("rooms-count"),
+      all.length === ids.length ? count : `${count} in the ${all.length} of ${ids.length} groups that answer`,
+    );
+    const sizes = new Map(all.flatMap(({ found, foundBefore }) => [...foundBefore, ...found]));
+    this.#showRanks("busiest", highest(all.flatMap(({ rates }) => rates)), (rate) => `${rate.toFixed(1)} changes/s`);
+    this.#showRanks("largest", highest(sizes), (bytes) => `about ${bytes.toLocaleString("en")} bytes`);
+  }
+
+  #showRanks(id: string, ranks: Ranks, format: (value: number) => string): void {
+    const content = ranks.map(([key, value]) => [key, format(value)] as const);
+    setChildren(byId(id), content, () =>
+      content.map(([key, words]) => {
+        const button = element("button", { class: "room", title: key }, key);
+        button.addEventListener("click", () => this.#open(key));
+        return row(button, words);
+      }),
+    );
+  }
+
+  #open(key: string): void {
+    this.#key.value = key;
+    this.#watch.abort();
+    const { signal } = (this.#watch = new AbortController());
+    const { rooms } = new UntypedRooms(this.#quorate.client, this.#machine.value);
+    setText(byId("room-state"), "");
+    void this.#attempt(async () => {
+      try {
+        for await (const state of rooms.at(key).watch({ signal })) {
+          if (!signal.aborted) setText(byId("room-state"), showState(state));
+          await new Promise((resolve) => setTimeout(resolve, DRAW_MS));
+        }
+      } catch (error) {
+        if (!signal.aborted) throw error;
+      }
+    });
+  }
+}
+
+async function rank(rooms: UntypedRooms, group: number, last: GroupRanks | undefined): Promise<GroupRanks> {
+  const after = last?.next ?? "";
+  const answer = await rooms.rank(group, { after, afterRevision: last?.revision ?? Number.MAX_SAFE_INTEGER }, LIMIT);
+  const atMs = performance.now();
+  const found = highest([...(after === "" ? [] : last!.found), ...answer.largest]);
+  return {
+    ...answer,
+    atMs,
+    rates: answer.busiest.map(([key, changes]) => [key, (1_000 * changes) / (atMs - (last?.atMs ?? 0))]),
+    found,
+    foundBefore: answer.next === "" ? found : (last?.foundBefore ?? []),
+  };
+}
+
+function showState(state: unknown): string {
+  const text = JSON.stringify(state, replaceSpecial, 2);
+  return text.length > STATE_LENGTH_MAX ? `${text.slice(0, STATE_LENGTH_MAX)}\n… (cut; see quorate room get)` : text;
+}
+
+/** JSON would drop these values, or fail. */
+function replaceSpecial(_name: string, value: unknown): unknown {
+  if (value instanceof Map) return { Map: [...value] };
+  if (value instanceof Set) return { Set: [...value] };
+  if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
+  if (typeof value === "bigint") return `${value}n`;
+  if (value === undefined) return "undefined";
+  return typeof value === "number" && !Number.isFinite(value) ? String(value) : value;
+}
