@@ -85,3 +85,14 @@ export async function cutDuringMove(run: ScenarioRun, { cluster, ghost, stepFaul
     { ...copyDisks(cluster), isFor: (group) => group !== move.from },
   ];
 }
+
+/** Restarts the only node of a restored cluster when all groups but one have followed the plan of a repair. */
+export function interruptRepair(run: ScenarioRun, copy: VirtualCluster, stepFaults: StepFaults): void {
+  stepFaults.delayNext(run, "repair", 1, 100);
+  stepFaults.beforeNext("repair", () =>
+    run.world.time.after(30, () => {
+      run.hit("repair interrupted");
+      run.spawn(copy.node(1).restart());
+    }),
+  );
+}

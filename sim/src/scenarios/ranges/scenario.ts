@@ -10,7 +10,7 @@ import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup } fr
 import { COUNTED_STEPS, GroupGhost } from "./group-ghost.ts";
 import { Load } from "./load.ts";
 import { driveMoves, operate } from "./operator.ts";
-import { arriveTooLate, cutDuringMove, staggerBackups, stopBeforeResolve } from "./rare-orders.ts";
+import { arriveTooLate, cutDuringMove, interruptRepair, staggerBackups, stopBeforeResolve } from "./rare-orders.ts";
 import { StepFaults } from "./step-faults.ts";
 import { eventually, PATIENT, type Workload } from "./workload.ts";
 import { createBallast } from "./workloads/ballast.ts";
@@ -68,6 +68,7 @@ export const ranges: Scenario = {
     "key expired",
     "session ended by a move",
     "hot key shared",
+    "repair interrupted",
     "copy verified",
     "logs cut at known states",
   ],
@@ -104,7 +105,7 @@ class RangesRun {
       rangeLimits: { ...RANGE_LIMITS, ...planner },
       perNode: (process) => ({
         busyMs: () => (hasBusyNode && process.id === 1 ? Math.min(run.world.nowMs, this.#loadEndMs) : 0),
-        hooks: { serve: (replica) => this.#stepFaults.serve(replica, process) },
+        hooks: this.#stepFaults.hooksOf(process),
       }),
     });
     const ballast = random.below(6) === 0 ? [createBallast(run)] : [];
@@ -197,9 +198,14 @@ class RangesRun {
   async #verifyCopy(name: string, saved: Saved): Promise<void> {
     const ghost = new GroupGhost(this.#run);
     const options = { ...this.#optionsFor(ghost), cluster: name, rangeLimits: RANGE_LIMITS };
-    const copy = await startCopy(this.#run, saved, options);
+    const copy = await startCopy(this.#run, saved, {
+      ...options,
+      perNode: (process) => ({ hooks: this.#stepFaults.hooksOf(process) }),
+    });
+    if (this.#run.random(name).below(3) === 0) interruptRepair(this.#run, copy, this.#stepFaults);
     const reader = copy.connect();
     for (const workload of this.#workloads) await workload.verifyCopy?.(reader, saved);
+    await this.#stepFaults.heal(this.#run);
     await this.#settle(ghost);
     reader.process.end();
     copy.node(1).kill();

@@ -1,3 +1,4 @@
+import type { NodeHooks } from "@quorate/cluster";
 import type { Done, Replica } from "@quorate/log";
 import { type Clock, RANGES_ADDRESS, type RangesCommand, rangesCommands, type Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
@@ -47,8 +48,11 @@ export class StepFaults {
   /** When the last effect of a fault ends. */
   #endMs = 0;
 
-  /** See `NodeHooks.serve`. */
-  serve(replica: Replica, { node, clock }: StartingProcess): ServedReplica {
+  hooksOf(process: StartingProcess): Pick<NodeHooks, "serve"> {
+    return { serve: (replica) => this.#serve(replica, process) };
+  }
+
+  #serve(replica: Replica, { node, clock }: StartingProcess): ServedReplica {
     const served = servedOf(replica, false);
     return {
       ...served,
