@@ -247,6 +247,27 @@ test("live, resumed and following watches report each change once and in order, 
   await Promise.all([live.done, liveKey.done, resumed.done, later.done]);
 });
 
+test("a resumed watch follows a key back, also if it sees the return before the departure", async (t) => {
+  const { cluster, orders, home, move } = await setUp(t);
+  await move("m", "~");
+  // The watch takes events from both groups in turn, so these cursors give different orders.
+  const cursors: string[] = [];
+  for (const key of "aazaz") {
+    cursors.push(await orders.watch(ALL).started());
+    await orders.put(key, "");
+  }
+  await move("e", "f");
+  await move("e", "f", home);
+  await orders.put("z", "away");
+  await orders.put("e", "back");
+  for (const cursor of cursors) {
+    for await (const event of orders.watch(ALL, { cursor, progress: true, timeoutMs: 5000 })) {
+      if (event.kind === "changes" && event.changes[0]!.key === "e") break;
+      await cluster.world.sleep(20);
+    }
+  }
+});
+
 test("a watch ends with its signal or time limit, and with compacted if its cursor is too old", async (t) => {
   const { cluster, orders, move } = await setUp(t);
   const cursor = await orders.watch(ALL).started();

@@ -107,6 +107,11 @@ export const rangeBugs: readonly Mutant[] = [
     "stream.revision > (lowest.get(stream.group) ?? -1)",
     "!lowest.has(stream.group)",
   ]),
+  bug("169c", "A watch keeps a stream that has passed a move of keys which it finds there only later.", "R4", [
+    "packages/kv/src/keyspace/client/watch.ts",
+    "stream.revision = event.revision;",
+    ";",
+  ]),
   bug("170a", "A paused group commits.", "V5 R1", [STEPS, "this.#state.pauses.size > 0", "false"]),
   bug("170b", "A paused group resolves a commit.", "V5 R1", [
     STEPS,

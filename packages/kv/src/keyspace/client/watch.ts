@@ -121,10 +121,14 @@ export class RangesWatch implements KeyspaceWatch {
     return this.#options.progress === true ? { kind: "progress" } : null;
   }
 
-  #follow({ group }: Stream, event: MovedEvent): KeyspaceWatchEvent | null {
+  #follow(stream: Stream, event: MovedEvent): KeyspaceWatchEvent | null {
     if (event.importRevision === 0) return { kind: "compacted" };
-    if (this.#cursor!.move(group, event)) this.#openStreams();
-    return null;
+    const hasMoved = this.#cursor!.move(stream.group, event);
+    // Also if no mark has followed: one that arrives later needs this event, and so a new stream.
+    stream.revision = event.revision;
+    this.#cursor!.advance(stream.group, event.revision);
+    if (hasMoved) this.#openStreams();
+    return this.#options.progress === true ? { kind: "progress" } : null;
   }
 
   /** Gives each group of the cursor a stream that is not past any of its marks, and closes the others. */
