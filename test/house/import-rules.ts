@@ -108,6 +108,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
     ],
     ...pure,
+    libraries: { croner: "recipes/" },
   },
   cluster: {
     folder: "packages/cluster",

@@ -53,6 +53,11 @@ const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./range.ts")).addRange,
   },
   {
+    name: "effect",
+    summary: "show, retry and drop the effects of rooms that were not delivered",
+    load: async () => (await import("./effect.ts")).addEffect,
+  },
+  {
     name: "placement",
     summary: "explain which nodes have and lead the data of keyed state machines",
     load: async () => (await import("./placement.ts")).addPlacement,

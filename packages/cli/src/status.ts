@@ -34,6 +34,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
         ...unresolvedPeersIn(answers),
+        ...clocksAndEffectsIn(answers),
       ])
         printMessage(line);
     }
@@ -99,6 +100,13 @@ function missingCopiesIn(answers: readonly NodeAnswer[]): readonly string[] {
   const count = answers.reduce((sum, { groupsLackingCopies = 0 }) => sum + Number(groupsLackingCopies), 0);
   if (count === 0) return [];
   return [`too few copies exist of ${count} of the groups of keyed state machines. To see more: quorate group list`];
+}
+
+function clocksAndEffectsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  const sum = (field: string): number => answers.reduce((all, answer) => all + Number(answer[field] ?? 0), 0);
+  const clocks = answers.flatMap(({ clockProblems = "" }) => String(clockProblems).split("\n").filter(Boolean));
+  const effects = `effects: ${sum("effectsFailed")} failed, of ${sum("effectsPending")} pending. See: quorate effect list`;
+  return [...new Set(clocks), ...(sum("effectsFailed") === 0 ? [] : [effects])];
 }
 
 function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {

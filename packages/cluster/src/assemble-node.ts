@@ -5,6 +5,8 @@ import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } 
 import { startStep } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { connectFrom, type Quorate } from "@quorate/sdk";
+import { NodeDates } from "./dates/node-dates.ts";
+import { NodeEffects } from "./effects/node-effects.ts";
 import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
@@ -43,6 +45,8 @@ export class AssembledNode {
   readonly placement: NodePlacement;
   readonly ranges: NodeRanges;
   readonly transactions: NodeTransactions;
+  readonly dates: NodeDates;
+  readonly effects: NodeEffects;
   readonly standby: NodeStandby;
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
@@ -65,10 +69,21 @@ export class AssembledNode {
       seed: random48Bits(options.seed, "attempts"),
       definitions: () => this.machines.definitions,
       countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
+      mainReplica: () => this.#replica,
       connect: () => this.connectInProcess(),
+    });
+    const parts = { node: options.id, clock, warn: (what: string) => hooks.onWarning?.(what) };
+    this.effects = new NodeEffects({ ...parts, connect: () => this.connectInProcess() });
+    this.dates = new NodeDates({
+      ...parts,
+      seed: random48Bits(options.seed, "dates"),
+      machines: options.machines,
+      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      mainReplica: () => this.#replica,
     });
     this.machines = new GroupMachines({
       ...options,
+      onEffects: (group) => this.effects.wake(group),
       onUnfinished: (group) => this.transactions.noteUnfinished(group),
       onFault: (group, fault) => {
         hooks.onMachineFault?.(group, fault);
@@ -142,6 +157,8 @@ export class AssembledNode {
     this.#replica = null;
     this.#stopUpkeep();
     void this.transactions.close();
+    void this.effects.close();
+    this.dates.close();
     void this.ranges.close();
     const arbitersClosed = this.standby.close();
     this.clients.close();
@@ -154,7 +171,12 @@ export class AssembledNode {
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null = this.#replica): ReplicaReport {
     const parts = { ...this.keyedGroups.status(), ...this.ranges.status(), ...this.standby.status() };
-    const fields = { ...this.#options.hooks.moreStatus?.(), ...parts };
+    const fields = {
+      ...this.#options.hooks.moreStatus?.(),
+      ...parts,
+      ...this.dates.status(),
+      ...this.effects.status(),
+    };
     return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups);
   }
 
@@ -223,6 +245,7 @@ export class AssembledNode {
         ...this.standby.topics,
         ...this.ranges.topics,
         ...this.transactions.topics,
+        ...this.dates.topics,
       }),
       clock,
       limits: portLimits,
@@ -242,11 +265,16 @@ export class AssembledNode {
       upgradesAutomatically,
       beforeOpen: (options) => this.#completeOptions(options),
       observe: (replica) =>
-        this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, hooks.serve(replica))),
+        this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, this.#serve(replica))),
       connect: () => this.connectInProcess(),
       warn: (what) => hooks.onWarning?.(what),
       report: hooks.onGroupFailed,
     });
+  }
+
+  #serve(replica: Replica): ServedReplica {
+    this.effects.add(replica);
+    return this.dates.serve(replica, this.#options.hooks.serve(replica));
   }
 
   #completeOptions(options: ReplicaOptions): ReplicaOptions {
@@ -315,7 +343,7 @@ export class AssembledNode {
       const host = this.#createHost();
       this.#host = host;
       this.keyedGroups.begin(host);
-      const { leaseMs, upgradesAutomatically, hooks } = this.#options;
+      const { leaseMs, upgradesAutomatically } = this.#options;
       const options = {
         group: MAIN_GROUP,
         machine: this.machines.composeMainGroup(),
@@ -325,7 +353,7 @@ export class AssembledNode {
       host.open(this.#completeOptions(options), (error, replica) => {
         if (error !== null) return reject(error);
         this.#replica = replica;
-        this.#served = hooks.serve(replica);
+        this.#served = this.#serve(replica);
         this.keyedGroups.start(replica).then(() => resolve(replica), reject);
       });
     });

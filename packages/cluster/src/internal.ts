@@ -24,3 +24,4 @@ export { type Moved, RangeOperator } from "./ranges/operations.ts";
 export { type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
 export type { FailoverResult } from "./standby/messages.ts";
 export { StandbyOperator } from "./standby/operator.ts";
+export { callEffects, hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";

@@ -1,4 +1,8 @@
 import type { SupportedMachine } from "./composite.ts";
+import { DATE_MACHINE } from "./date/date-machine.ts";
+import type { LogDate } from "./date/due-dates.ts";
+import type { EffectsMachine } from "./effects/effects-machine.ts";
+import { EFFECTS_MACHINE } from "./effects/messages.ts";
 import { RANGES_MACHINE } from "./ranges/commands.ts";
 import type { RangesState } from "./ranges/ranges-state.ts";
 import type { Shardable } from "./ranges/shardable.ts";
@@ -60,8 +64,11 @@ export class ActiveMachines implements MachineContext {
   readonly group: number;
   /** The state of `RANGES_MACHINE`; null if the log does not have it. */
   ranges: RangesState | null = null;
+  /** See `LogServices`. */
+  date: LogDate | null = null;
+  outbox: EffectsMachine | null = null;
   /** Set by the log that these machines belong to. */
-  position: { readonly revision: number } = { revision: 0 };
+  position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
   restoredRevision = 0;
   /** See `Composite.timeline`. */
   timeline = 0;
@@ -192,6 +199,8 @@ export class ActiveMachines implements MachineContext {
     this.versions.set(definition.name, version);
     if (definition.lockKeeper !== undefined) this.#lockKeeper = definition.lockKeeper(machine);
     if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
+    if (definition.name === DATE_MACHINE) this.date = machine as unknown as LogDate;
+    if (definition.name === EFFECTS_MACHINE) this.outbox = machine as unknown as EffectsMachine;
     if (definition.name === RANGES_MACHINE && "join" in machine)
       this.ranges = (machine.join as (log: this) => RangesState)(this);
   }

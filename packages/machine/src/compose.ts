@@ -6,9 +6,11 @@ import { decodeCommand, type DecodedCommand, keyOf, keyOfEncoded, openingTtlMs }
 import { type ComposeOptions, type ComposeSettings, composeSettings, type OnMachineFault } from "./compose-options.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
 import type { Composite, FrozenMachine, Settlement, SupportedMachine } from "./composite.ts";
+import { DATE_MACHINE } from "./date/date-machine.ts";
 import { checkDefinitions } from "./definitions.ts";
 import { reasonOf } from "./describe-thrown.ts";
 import { digestReply, digestStep } from "./digest.ts";
+import { EFFECTS_MACHINE, type EffectsCommand } from "./effects/messages.ts";
 import type { Code, RequestId } from "./errors.ts";
 import { OldLog } from "./first-release/log.ts";
 import { nextLogTimeMs } from "./log-time.ts";
@@ -443,6 +445,7 @@ class ComposedMachine implements Composite {
    * returns the same result again and opens no second session.
    */
   #openSession({ request, machine, command }: BatchCommand): Settlement {
+    if (machine === DATE_MACHINE && this.#activeMachines.date !== null) return this.#setDate(request, command);
     if (!this.versions.has(SESSION_MACHINE)) return this.#refusedSettlement("UNKNOWN_MACHINE", "the log has not begun");
     const requestedTtlMs = machine === SESSION_MACHINE ? openingTtlMs(command) : -1;
     if (requestedTtlMs < 0 || request.number < 1) return this.#refusedSettlement("BAD_COMMAND");
@@ -461,6 +464,13 @@ class ComposedMachine implements Composite {
       revision: session.id,
       logTimeMs: session.openedMs,
     };
+  }
+
+  /** The leader sends this command without a session. The commands after it must find overdue timers fired. */
+  #setDate(request: RequestId, command: Uint8Array): Settlement {
+    const settlement = this.#checkAndApply(this.#activeMachines.get(DATE_MACHINE), request, command);
+    this.#clockStep();
+    return settlement;
   }
 
   /**
@@ -507,7 +517,12 @@ class ComposedMachine implements Composite {
     return this.#checkAndApply(active, request, command);
   }
 
-  #checkAndApply(active: ActiveMachine, request: RequestId, command: Uint8Array): Settlement {
+  #checkAndApply(
+    active: ActiveMachine,
+    request: RequestId,
+    command: Uint8Array,
+    session: number = request.session,
+  ): Settlement {
     const { name } = active.definition;
     const calls = this.#calls;
     if (!calls.begin(name, "checkCommand", "", request))
@@ -520,7 +535,11 @@ class ComposedMachine implements Composite {
     }
     if ("reason" in decoded)
       return { ...this.#refusedSettlement("BAD_COMMAND", "the machine does not understand the command"), ...decoded };
-    const { ranges } = this.#activeMachines;
+    const { ranges, outbox } = this.#activeMachines;
+    if (outbox !== null && name === EFFECTS_MACHINE) {
+      const delivery = decoded.command as EffectsCommand;
+      if (outbox.isDue(delivery)) return outbox.deliver(delivery, (...effect) => this.#applyEffect(request, ...effect));
+    }
     if (ranges !== null && name === RANGES_MACHINE)
       return this.#applyToRanges(ranges, request, decoded.command as RangesCommand);
     const refusal = this.#findKeyRefusal(active, decoded, request);
@@ -532,13 +551,20 @@ class ComposedMachine implements Composite {
     if (this.#settings.isSkipped(request)) return this.#settleFault(calls.current, request, null, SKIPPED);
     let result: unknown;
     try {
-      result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(request.session, active)));
+      result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(session, active)));
     } catch (error) {
       const reason = this.#activeMachines.logVersion < REFUSES_SINCE ? null : findRefusal(error);
       if (reason !== null) return this.#refusedSettlement("REFUSED", reason);
       return this.#settleFault(calls.current, request, error, "the machine failed at the command");
     }
     return this.#settleResult(active, request, result);
+  }
+
+  #applyEffect(request: RequestId, machine: string, command: Uint8Array, isKeyed: boolean): Settlement {
+    const active = this.#activeMachines.find(machine);
+    if (active !== undefined && (!isKeyed || active.definition.positions !== undefined))
+      return this.#checkAndApply(active, request, command, 0);
+    return this.#refusedSettlement("UNKNOWN_MACHINE", `there is no keyed machine "${machine}"`);
   }
 
   /** Refuses a command for keys that another group owns, or that are reserved. */

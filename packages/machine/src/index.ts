@@ -44,12 +44,17 @@ export { keyed } from "./keyed/keyed.ts";
 export { LeaseClock, type LeaseTime } from "./lease-clock.ts";
 export { recordImage, recordRestore } from "./record-image.ts";
 export type {
+  ReducerDateTimer,
   ReducerDefinition,
   ReducerFunctions,
   ReducerMachineDefinition,
   ReducerShape,
   ReducerTimer,
   ReducerVersions,
+  Room,
+  RoomJobOptions,
+  RoomTarget,
+  RoomView,
 } from "./reducer/definition.ts";
 export type { Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
 export { fromReducer } from "./reducer/from-reducer.ts";

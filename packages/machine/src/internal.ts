@@ -103,3 +103,22 @@ export { closeOffline } from "./ranges/close-offline.ts";
 export type { FeedEvent, FeedRequest } from "./keyed/room-feed.ts";
 export { checkRoomEdit, isRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } from "./keyed/room-edits.ts";
 export { highest, type Ranking, type RankingQuery } from "./keyed/room-ranking.ts";
+export { DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./date/date-machine.ts";
+export { type ApplyCommand, effectsMachine } from "./effects/effects-machine.ts";
+export {
+  type Delivery,
+  type EffectId,
+  EFFECTS_MACHINE,
+  type EffectsAnswer,
+  effectsAnswers,
+  type EffectsCommand,
+  effectsCommands,
+  effectsQueries,
+  type EffectsQuery,
+  type EffectsResult,
+  effectsResults,
+  type PendingEffect,
+  QUEUE,
+  routeOf,
+} from "./effects/messages.ts";
+export { jobCodec, needsOf } from "./reducer/room.ts";

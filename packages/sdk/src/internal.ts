@@ -27,3 +27,6 @@ export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
 export type { Atomic } from "./transactions/atomic.ts";
 export type { Transaction } from "./transactions/transact.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
+export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";
+export { dueMark } from "./recipes/due-jobs.ts";
+export { JobKeys, jobName } from "./recipes/job-keys.ts";

@@ -319,6 +319,8 @@ export class NodeParts {
       groups: this.#node.keyedGroups.counts,
       ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
+      effects: this.#node.effects.backlog,
+      clockProblems: this.#node.dates.problemCount,
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };

@@ -62,7 +62,7 @@ export class PlainKeys {
   /** Fires all timers that are due. */
   fireTimers(at: At): void {
     const { timer } = this.#reducer;
-    if (timer === undefined) return;
+    if (timer?.dueMs === undefined) return;
     for (const key of this.#keys.values()) {
       for (let state = lastOf(key.states); state !== undefined && timer.dueMs(state, at) <= at.logTimeMs;) {
         state = timer.fire(state, at);

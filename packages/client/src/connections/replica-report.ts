@@ -85,6 +85,11 @@ export interface ReplicaReport {
   readonly groupsWithoutLeader?: number;
   /** Number of keyed groups that this node leads, and that have fewer voters than they should. */
   readonly groupsLackingCopies?: number;
+  /** The undelivered effects of the groups that this node leads, and how many of them have failed. */
+  readonly effectsPending?: number;
+  readonly effectsFailed?: number;
+  /** The wrong clocks that this node has noticed, one line for each. */
+  readonly clockProblems?: string;
   /** The peers whose host names do not resolve on this node, one line for each. */
   readonly unresolvedPeers?: string;
   /** Why keyed state machines do not work on this node; empty if there is no problem. */

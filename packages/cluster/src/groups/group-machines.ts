@@ -6,14 +6,20 @@ import {
   compose,
   type ComposeOptions,
   type Composite,
+  DATE_MACHINE,
+  dateMachine,
+  EFFECTS_MACHINE,
+  effectsMachine,
   type MachineDefinition,
   type MachineFault,
+  needsOf,
   RANGES_MACHINE,
   type RequestId,
   rangesMachine,
   type Shape,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, initialPositions, MAIN_GROUP } from "@quorate/ranges";
+import { addJob } from "../effects/add-job.ts";
 import { initialCountOf, type KnownGroups, machinesInMainGroup } from "./known-groups.ts";
 
 /** Options of {@link GroupMachines}. */
@@ -30,6 +36,8 @@ export interface GroupMachinesOptions {
   readonly onFault: (group: number, fault: MachineFault) => void;
   /** See `ComposeOptions.onUnfinished`. */
   readonly onUnfinished?: (group: number) => void;
+  /** See `EffectsOptions.onWork`. */
+  readonly onEffects?: (group: number) => void;
 }
 
 /** Creates the state machines of each group. */
@@ -39,6 +47,8 @@ export class GroupMachines {
   /** All machines, in the order in which they are added to a new log. */
   readonly definitions: readonly MachineDefinition<Shape>[];
   readonly #options: GroupMachinesOptions;
+  /** The machines for dates and effects join the logs only if the application needs them. */
+  readonly #unneeded: readonly string[];
 
   constructor(options: GroupMachinesOptions) {
     this.#options = options;
@@ -47,6 +57,13 @@ export class GroupMachines {
       catalogMachine,
       rangesMachine([]),
       keyspaceMachine(),
+      dateMachine,
+      effectsMachine({ onWork: (group) => options.onEffects?.(group), addJob }),
+    ];
+    const needs = options.machines.map(needsOf);
+    this.#unneeded = [
+      ...(needs.some(({ dates }) => dates) ? [] : [DATE_MACHINE]),
+      ...(needs.some(({ effects }) => effects) ? [] : [EFFECTS_MACHINE]),
     ];
     this.definitions = [...(ownMachines as MachineDefinition<Shape>[]), ...options.machines];
     this.keyedNames = this.definitions
@@ -88,7 +105,7 @@ export class GroupMachines {
       skippedRequests,
       onFault: (fault) => onFault(group, fault),
       onUnfinished: () => this.#options.onUnfinished?.(group),
-      onlyIfPresent,
+      onlyIfPresent: [...onlyIfPresent, ...this.#unneeded],
       auditedOften: machines.map(({ name }) => name),
       ...(tracer === undefined ? {} : { tracer }),
     });
@@ -96,7 +113,7 @@ export class GroupMachines {
 }
 
 function isInKeyedGroups(machine: MachineDefinition<Shape>): boolean {
-  return isKeyed(machine) || machine.name === KEYSPACE_MACHINE;
+  return isKeyed(machine) || [KEYSPACE_MACHINE, DATE_MACHINE, EFFECTS_MACHINE].includes(machine.name);
 }
 
 /** Returns whether a machine was made by `keyed`. */

@@ -1,6 +1,8 @@
 import { routerOf } from "@quorate/client";
 import { QuorateError, RANGES_ADDRESS, type RangesCommand, rangesCommands, rangesResults } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import { callEffects } from "../effects/effect-calls.ts";
 import { FREEZE_TOPIC, freezeCodec } from "./backup-images.ts";
 
 const PAUSE_MS = 5_000;
@@ -14,6 +16,7 @@ export interface FrozenGroup {
 
 /**
  * Freezes the states of all keyed groups so that they have each transaction fully or not at all (rule 43).
+ * If the cluster has effects, `groups` must include the main group (rule 50).
  *
  * @param id - names the pause; new for each call.
  * @throws QuorateError `TOO_STALE` if a pause has expired; the error of a group that does not answer.
@@ -23,7 +26,12 @@ export async function freezeGroups(
   groups: readonly number[],
   id: string,
 ): Promise<readonly FrozenGroup[]> {
-  const send = async (group: number, command: RangesCommand): Promise<boolean> => {
+  const send = async (
+    group: number,
+    command: Extract<RangesCommand, { kind: "pause" | "resume" }>,
+  ): Promise<boolean> => {
+    if (group === MAIN_GROUP)
+      return (await callEffects({ client }, group, command, { timeoutMs: PAUSE_MS })) === "done";
     const { bytes } = await routerOf(client)
       .callerOf(group)
       .call(RANGES_ADDRESS, rangesCommands.encode(command), { timeoutMs: PAUSE_MS });

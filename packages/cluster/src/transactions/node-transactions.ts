@@ -18,7 +18,7 @@ import {
   type Shape,
 } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
-import { FIRST_KEYED_GROUP, GROUPS_MAX } from "@quorate/ranges";
+import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { AnswerTopic } from "../node-requests.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
@@ -33,6 +33,7 @@ export interface NodeTransactionsContext {
   /** A random integer, new at each start. */
   readonly seed: number;
   readonly definitions: () => readonly MachineDefinition<Shape>[];
+  readonly mainReplica: () => Replica | null;
   readonly connect: () => Quorate;
   /** Returns the number of keyed groups that this node knows. */
   readonly countGroups: () => number;
@@ -66,7 +67,8 @@ export class NodeTransactions {
     return {
       [FREEZE_TOPIC]: (content) => {
         const group = freezeCodec.decode(content);
-        return freezeReplica(this.#replicas.get(group), group);
+        const replica = group === MAIN_GROUP ? this.#context.mainReplica() : this.#replicas.get(group);
+        return freezeReplica(replica ?? undefined, group);
       },
     };
   }

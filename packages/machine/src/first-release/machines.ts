@@ -2,6 +2,7 @@ import type { Codec } from "../codec.ts";
 import { concatenate } from "../concatenate.ts";
 import type { ReducerDefinition } from "../reducer/definition.ts";
 import { fromReducer } from "../reducer/from-reducer.ts";
+import { CallRoom } from "../reducer/room.ts";
 import type { At, Image, MachineContext, MachineDefinition, Restore, Shape, StateMachine } from "../state-machine.ts";
 import { decodeCbor, encodeCbor } from "../value/cbor.ts";
 import { decodeOldValue, withSortedKeys } from "./values.ts";
@@ -83,7 +84,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   }
 
   apply(command: unknown, at: At): unknown {
-    const [state, result] = this.#reducer.apply(this.#state, command, at);
+    const [state, result] = this.#reducer.apply(this.#state, command, at, new CallRoom(this.#reducer, {}));
     this.#state = state;
     return result;
   }
@@ -91,7 +92,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   sessionEnded(session: number, at: At): void {
     const reducer = this.#reducer;
     if (reducer.sessionEnded !== undefined && at.version >= (reducer.sessionEndedSince ?? 1))
-      this.#state = reducer.sessionEnded(this.#state, session, at);
+      this.#state = reducer.sessionEnded(this.#state, session, at, new CallRoom(reducer, {}));
   }
 
   image(): Image {

@@ -1,5 +1,7 @@
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { checkBytes, checkList, checkTuple } from "../check.ts";
+import { DATE_BASE_MS } from "../date/due-dates.ts";
+import type { LogServices } from "../reducer/room.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import { isResourceFailure } from "../resource-failure.ts";
@@ -56,7 +58,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   KeyedShape<State, Command, Result, Query, Answer>
 > {
   readonly #definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
-  readonly #context: MachineContext;
+  readonly #context: MachineContext & LogServices;
   readonly #group: number;
   readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
   readonly #states: KeyStates<State>;
@@ -73,6 +75,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   /** The key of the last command, and its content before that command, for `undo`. */
   #lastKey = "";
   #lastContent: KeyState<State> | undefined;
+  #unsend: (() => void) | null = null;
 
   /** @throws QuorateError `LOG_OLDER` if this release cannot convert some of the keys. */
   constructor(parts: KeyedMachineParts<State, Command, Result, Query, Answer>, head: KeyedHead, version: number) {
@@ -100,26 +103,37 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     const stored = this.#states.get(key);
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
-    const [next, result] = this.#reducer.apply(state, command, atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS));
+    const [next, result] = this.#reducer.apply(
+      state,
+      command,
+      atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS),
+      key,
+    );
     this.#lastKey = key;
     this.#lastContent = before;
     // A key whose state is still the initial one needs no memory.
-    if (before === undefined && next.state === state) return result;
-    const sessions = before?.sessions ?? NO_SESSIONS;
-    const keepsSessions = !this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);
-    const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
-    this.#set(key, stored, before, this.#contentOf(next, before, nextSessions, at));
+    if (before !== undefined || next.state !== state) {
+      const sessions = before?.sessions ?? NO_SESSIONS;
+      const keepsSessions =
+        at.session === 0 || !this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);
+      const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
+      this.#set(key, stored, before, this.#contentOf(next, before, nextSessions, at));
+    }
+    this.#unsend = this.#reducer.send(next, at);
     return result;
   }
 
   undo(): void {
     const stored = this.#states.get(this.#lastKey);
     this.#set(this.#lastKey, stored, this.#read(stored), this.#lastContent);
+    this.#unsend?.();
+    this.#unsend = null;
   }
 
   forgetUndo(): void {
     this.#lastKey = "";
     this.#lastContent = undefined;
+    this.#unsend = null;
     this.#states.byPosition.endBatch();
   }
 
@@ -131,23 +145,33 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       state,
       command,
       atInRoom(at, this.#group, stored?.extras ?? NO_EXTRAS),
+      key,
     );
     if (next === undefined || next === state) return false;
     return stored === undefined || this.#reducer.weigh(next) > this.#reducer.weigh(state);
   }
 
   dueMs(): number {
-    return this.#states.due.dueMs(this.#reservedTest());
+    const dueMs = this.#states.due.dueMs(this.#reservedTest());
+    if (dueMs === Infinity || !this.#context.date) return dueMs;
+    const [first] = this.#states.due.from(DATE_BASE_MS, this.#reservedTest());
+    return Math.min(dueMs, this.#reducer.inLogTime(first?.[0] ?? Infinity));
   }
 
   advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
     const keys = this.#states.due.readDue(at.logTimeMs, FIRED_MAX, this.#reservedTest());
+    if (this.#context.date) {
+      for (const [dueMs, key] of this.#states.due.from(DATE_BASE_MS, this.#reservedTest())) {
+        if (keys.length === FIRED_MAX || !this.#reducer.isDue(dueMs, at)) break;
+        keys.push(key);
+      }
+    }
     updateEach(keys, (key) => this.#catchUp(key, at, enter, postpone));
   }
 
   dueMsFor([key]: readonly [string, Command]): number {
     const stored = this.#states.get(key);
-    return stored === undefined ? Infinity : logDueMs(stored);
+    return stored === undefined ? Infinity : this.#reducer.inLogTime(logDueMs(stored));
   }
 
   advanceFor([key]: readonly [string, Command], at: At, enter?: EnterKey): void {
@@ -172,8 +196,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     return new RoomShards({
       states: this.#states,
       group: this.#group,
+      machine: this.#definition.name,
+      log: this.#context,
       stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
-      apply: (state, command, at) => this.#reducer.apply(state, command as Command, at),
+      apply: (state, command, at, key) => this.#reducer.apply(state, command as Command, at, key),
       proofs: () => neededProofs(this.#proofs, this.#states),
       addProofs: (proofs) => this.#addProofs(proofs),
       wake: (key) => {
@@ -225,9 +251,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   ): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
     switch (query.kind) {
       case "ask":
-        return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query) };
+        return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query, query.key) };
       case "peek": {
-        const answer = this.#reducer.query(this.#currentState(query.key), query.query);
+        const answer = this.#reducer.query(this.#currentState(query.key), query.query, query.key);
         return { kind: "peek", answer, isStored: this.#states.get(query.key) !== undefined };
       }
       case "page":
@@ -367,7 +393,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     for (let stored = this.#states.get(key); stored !== undefined; stored = this.#states.get(key)) {
       const [first, ...ended] = stored.extras.ended;
       if (first === undefined)
-        return logDueMs(stored) <= at.logTimeMs ? this.#fire(key, at, enter, postpone) : undefined;
+        return this.#reducer.isDue(logDueMs(stored), at) ? this.#fire(key, at, enter, postpone) : undefined;
       const content = { ...this.#states.read(stored), extras: { ...stored.extras, ended } };
       this.#endSession(key, content, first, at, enter, postpone);
     }
@@ -389,8 +415,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     postponing(postpone, () => {
       const stored = this.#states.get(key);
       const roomAt = atInRoom(isMove ? { ...at, isMove } : at, this.#group, before.extras);
-      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, roomAt);
+      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, roomAt, key);
       this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
+      this.#reducer.send(next, at);
     });
   }
 
@@ -406,8 +433,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       const current = this.#convert(stored, before);
       const roomAt = atInRoom(at, this.#group, before.extras);
       // The conversion to a newer version may have moved the due time.
-      const next = current.dueMs > roomAt.logTimeMs ? current : this.#reducer.fire(current.state, roomAt);
+      const next = this.#reducer.isDue(current.dueMs, roomAt)
+        ? this.#reducer.fire(current.state, roomAt, key)
+        : current;
       this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
+      this.#reducer.send(next, at);
     });
   }
 
@@ -437,7 +467,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       const state = this.#peek(stored);
       if (content === "records")
         return recordOfRoom(encodeCopy(this.#reducer, state), stored, this.#group, at) as Answer;
-      return typeof content === "string" ? state : this.#reducer.query(state, content.query);
+      return typeof content === "string" ? state : this.#reducer.query(state, content.query, stored.key);
     });
     return { kind: "page", keys: rooms.map(({ key }) => key), values, next };
   }

@@ -1,4 +1,5 @@
 import { type Check, checkBoolean, checkInt, checkList, checkNullable, checkNumber, checkTuple } from "../check.ts";
+import { isDate } from "../date/due-dates.ts";
 import type { At } from "../state-machine.ts";
 
 /** A session as the room has seen it, and whether a move has ended it. */
@@ -20,10 +21,11 @@ export const checkEnded: Check<readonly EndedSession[]> = checkList(
   Infinity,
 );
 
-/** Returns the log time at which a room needs a clock step. `dueMs` is a time of the room's clock. */
+/** Returns the log time at which a room needs a clock step. `dueMs` is a time of the room's clock, or a date, which stays one. */
 export function logDueMs({ dueMs, extras }: { readonly dueMs: number; readonly extras: RoomExtras }): number {
   if (extras === NO_EXTRAS) return dueMs;
-  return extras.ended.length > 0 ? 0 : dueMs - (extras.clockOffsetMs ?? 0);
+  if (extras.ended.length > 0) return 0;
+  return isDate(dueMs) ? dueMs : dueMs - (extras.clockOffsetMs ?? 0);
 }
 
 /**

@@ -16,7 +16,10 @@ import {
   checkText,
   checkTuple,
 } from "../check.ts";
+import { inLogTime } from "../date/due-dates.ts";
+import { type Effect, effectLists } from "../effects/messages.ts";
 import type { Draft, Measured, Shardable } from "../ranges/shardable.ts";
+import type { LogServices } from "../reducer/room.ts";
 import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
 import type { At, Shape } from "../state-machine.ts";
 import { compareKeys } from "../sorted/sorted-map.ts";
@@ -34,12 +37,18 @@ const POSITION_BOUND = /^(?:|~|[0-9a-f]{4}\/)$/u;
 
 const checkKey = checkText(KEY_LENGTH_MAX);
 const checkNatural = checkInt(0, Number.MAX_SAFE_INTEGER);
-/** For each room: its key, whether it was deleted on the way, and its version, due time and state. */
+/**
+ * For each room: its key, whether it was deleted on the way, and its version, due time and state. The
+ * empty key has the effects in place of a state.
+ */
 const checkChanges = checkList(
   checkTuple(checkKey, checkBoolean, checkNatural, decodeDueMs, checkNullable(checkBytes(Infinity))),
   Infinity,
 );
-/** The log time, the proofs, and for each room: key, version, due time, revision, offset, ended sessions, state. */
+/**
+ * The log time, the proofs, and for each room: key, version, due time, revision, offset, ended sessions,
+ * state. Then the date, and what `EffectOutbox.pack` returned.
+ */
 const checkExport = checkTuple(
   checkNumber(0, Number.MAX_VALUE),
   checkUpgradeProofs,
@@ -47,15 +56,19 @@ const checkExport = checkTuple(
     checkTuple(checkKey, checkNatural, decodeDueMs, checkNatural, checkClockOffset, checkEnded, checkBytes(Infinity)),
     Infinity,
   ),
+  checkNullable(checkNatural),
+  checkNullable(checkBytes(Infinity)),
 );
 
 /** What {@link RoomShards} needs from its keyed machine. */
 export interface Rooms<State> {
   readonly states: KeyStates<State>;
   readonly group: number;
+  readonly machine: string;
+  readonly log: LogServices;
   /** Returns the state in the version in force; the initial one for undefined. */
   stateOf(stored: StoredKey<State> | undefined): State;
-  apply(state: State, command: unknown, at: At): readonly [TimedState<State>, unknown];
+  apply(state: State, command: unknown, at: At, key: string): readonly [TimedState<State>, unknown];
   proofs(): readonly UpgradeProof[];
   addProofs(proofs: readonly UpgradeProof[]): void;
   /** Wakes the watches of a key. */
@@ -72,6 +85,7 @@ interface RoomDraft<State> {
   /** Null until a command has run. */
   next: TimedState<State> | null;
   wasDeleted: boolean;
+  readonly effects: Effect[];
 }
 
 /** Lets the rooms of one machine take part in transactions and moves. */
@@ -95,6 +109,8 @@ export class RoomShards<State> implements Shardable<Shape> {
       const bytes = isAbsent ? null : new Uint8Array(this.#states.cells.codec.encode(state));
       changes.push([key, wasDeleted, at.version, encodeDueMs(dueMs), bytes]);
     }
+    const effects = [...drafts.values()].flatMap((draft) => draft.effects);
+    if (effects.length > 0) changes.push(["", false, 0, null, effectLists.encode(effects)]);
     return encodeTuple(changes);
   }
 
@@ -102,12 +118,19 @@ export class RoomShards<State> implements Shardable<Shape> {
     if (key === "") throw new TypeError("a transaction cannot convert keys");
     const rooms = this.#rooms;
     const stored = this.#states.get(key);
-    const draft = drafts.get(key) ?? { stored, first: rooms.stateOf(stored), next: null, wasDeleted: false };
+    const draft = drafts.get(key) ?? {
+      stored,
+      first: rooms.stateOf(stored),
+      next: null,
+      wasDeleted: false,
+      effects: [],
+    };
     drafts.set(key, draft);
     const last = draft.next === null ? draft.first : draft.next.state;
     const state = last === undefined ? rooms.stateOf(undefined) : last;
     const extras = draft.wasDeleted ? NO_EXTRAS : (stored?.extras ?? NO_EXTRAS);
-    const [next, result] = rooms.apply(state, command, atInRoom(at, rooms.group, extras));
+    const [next, result] = rooms.apply(state, command, atInRoom(at, rooms.group, extras), key);
+    if (next.effects !== undefined) draft.effects.push(...next.effects);
     draft.next = next;
     draft.wasDeleted ||= next.state === undefined;
     return result;
@@ -115,6 +138,10 @@ export class RoomShards<State> implements Shardable<Shape> {
 
   commit(changes: Uint8Array, { revision }: At): void {
     for (const [key, wasDeleted, version, dueMs, bytes] of checkChanges(decodeTuple(changes))) {
+      if (key === "") {
+        this.#rooms.log.outbox!.add(effectLists.decode(bytes!), revision);
+        continue;
+      }
       const stored = this.#states.get(key);
       // Sessions may have ended since the room was staged, so only now take them over.
       const { sessions = NO_SESSIONS, extras = NO_EXTRAS } = (wasDeleted ? undefined : stored) ?? {};
@@ -126,7 +153,7 @@ export class RoomShards<State> implements Shardable<Shape> {
 
   isOverdue(span: Span, logTimeMs: number): boolean {
     for (const [, rooms] of this.#positions(span))
-      if (rooms.some((stored) => logDueMs(stored) <= logTimeMs)) return true;
+      if (rooms.some((stored) => inLogTime(logDueMs(stored), this.#rooms.log.date) <= logTimeMs)) return true;
     return false;
   }
 
@@ -170,11 +197,16 @@ export class RoomShards<State> implements Shardable<Shape> {
         this.#states.cells.copyBytes(stored),
       ];
     });
-    return encodeTuple([logTimeMs, this.#rooms.proofs(), rooms]);
+    const { machine, log } = this.#rooms;
+    const luggage = log.outbox?.pack(machine, span) ?? null;
+    return encodeTuple([logTimeMs, this.#rooms.proofs(), rooms, log.date?.nowMs ?? null, luggage]);
   }
 
   importSpan(_span: Span, exported: Uint8Array, at: At): void {
-    const [leftMs, proofs, rooms] = checkExport(decodeTuple(exported));
+    const [leftMs, proofs, rooms, dateMs, luggage] = checkExport(decodeTuple(exported));
+    const { date, outbox } = this.#rooms.log;
+    if ((dateMs !== null && !date) || (luggage !== null && !outbox))
+      throw new TypeError("this group does not have dates and effects yet");
     if (rooms.some(([key]) => this.#states.get(key) !== undefined))
       throw new TypeError("a room to import exists already");
     for (const [key, version, dueMs, revision, offsetMs, ended, bytes] of rooms) {
@@ -183,6 +215,8 @@ export class RoomShards<State> implements Shardable<Shape> {
       this.#states.restore(key, { dueMs, version, sessions: NO_SESSIONS, revision, extras }, bytes);
     }
     this.#rooms.addProofs(proofs);
+    if (dateMs !== null) date!.raiseTo(dateMs);
+    if (luggage !== null) outbox!.unpack(luggage, at.revision);
   }
 
   dropSpan(span: Span): void {

@@ -17,7 +17,9 @@ export function checkDefinition<State, Command, Result, Query, Answer>(
 ): void {
   const { name, initial, apply, sessionEnded, timer } = definition;
   refuseAsync(name, definition, ["apply", "query", "sessionEnded", "upgrade", "checkCommand", "versionFor"]);
-  if (timer !== undefined) refuseAsync(name, timer, ["dueMs", "fire"]);
+  if (timer !== undefined) refuseAsync(name, timer, ["dueMs", "dueDateMs", "fire"]);
+  for (const field of ["dates", "effects"] as const)
+    if (typeof (definition[field] ?? false) !== "boolean") throw badField(name, `"${field}" must be true or false`);
   // This also freezes `initial`. A reducer may use it as a default, and must not change it either.
   checkState(initial, new WeakMap());
   checkSessionEndedSince(definition);

@@ -26,6 +26,45 @@ export interface ReducerMachineDefinition<
   readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
 }
 
+/** The last argument of `query`. The object is reused between calls. */
+export interface RoomView {
+  /** The key of the room; empty if the machine is not keyed. */
+  readonly key: string;
+  /**
+   * The date of this step, in milliseconds since 1970. It is the same on all replicas, and never goes
+   * back. Needs `dates: true`.
+   */
+  readonly dateMs: number;
+}
+
+/**
+ * The last argument of `apply`, `fire` and `sessionEnded`. Its effects need `effects: true`. They are
+ * stored with the new state, or not at all, and then delivered exactly once, in order for each target.
+ */
+export interface Room extends RoomView {
+  /**
+   * Sends a command of up to 32 KiB to a room, which gets it with `at.session` 0.
+   *
+   * @param target - a machine made by `keyed`, or its name.
+   */
+  send<Command>(target: RoomTarget<Command> | string, key: string, command: NoInfer<Command>): void;
+  /** Adds a job of up to 32 KiB of JSON to the queue that `jobQueue` returns for this name. */
+  addJob(queue: string, data: unknown, options?: RoomJobOptions): void;
+}
+
+/** A machine made by `keyed`. */
+export interface RoomTarget<Command> {
+  readonly name: string;
+  readonly positions?: unknown;
+  readonly codecs: { readonly command: { decode(bytes: Uint8Array): readonly [key: string, command: Command] } };
+}
+
+/** Options of `Room.addJob`. */
+export interface RoomJobOptions {
+  /** No worker starts the job before this date, in milliseconds since 1970. */
+  readonly dueDateMs?: number;
+}
+
 /**
  * The argument of `fromReducer`. All functions must be pure and synchronous.
  *
@@ -71,7 +110,10 @@ export type ReducerVersions<Command> =
       versionFor(command: Command): number;
     };
 
-/** The name, initial state and functions of a reducer. */
+/**
+ * The name, initial state and functions of a reducer. The functions get exactly one `room`. It is declared
+ * as a rest parameter so that a test can call them without it.
+ */
 export interface ReducerFunctions<State, Command, Result, Query = null, Answer = State> {
   /** The name of the machine: 1 to 48 characters, without "@". */
   readonly name: string;
@@ -81,19 +123,23 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
    * Returns the next state and the result. It must not change `state`. If it throws, the command
    * fails with `MACHINE_FAULT` and changes nothing. The error of the caller ends with the message.
    */
-  apply(state: State, command: Command, at: At): readonly [State, Result];
-  /** Changes the state at a certain log time, without a command. By default, there is no timer. */
-  readonly timer?: ReducerTimer<State>;
+  apply(state: State, command: Command, at: At, ...room: Room[]): readonly [State, Result];
+  /** Whether the functions may read `room.dateMs`. By default, only if the timer has `dueDateMs`. */
+  readonly dates?: boolean;
+  /** Whether the functions may call `room.send` and `room.addJob`. The default is false. */
+  readonly effects?: boolean;
+  /** Changes the state at a certain log time or date, without a command. By default, there is no timer. */
+  readonly timer?: ReducerTimer<State> | ReducerDateTimer<State>;
   /**
    * Answers a query from the state. Without this function, the only query is null, which returns
    * the whole state.
    */
-  query?(state: State, query: Query): Answer;
+  query?(state: State, query: Query, ...room: RoomView[]): Answer;
   /**
    * Returns the state after `session` was closed or has expired. By default, the state stays the
    * same.
    */
-  sessionEnded?(state: State, session: number, at: At): State;
+  sessionEnded?(state: State, session: number, at: At, ...room: Room[]): State;
   /**
    * The first version that has `sessionEnded`; 1 if the machine has always had it. While an older
    * version is in force, `sessionEnded` is not called. Required together with `sessionEnded` if
@@ -118,7 +164,7 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
 }
 
 /**
- * The timer of a reducer. It runs on log time (`at.logTimeMs`), which is the same on all replicas.
+ * The timer of a reducer. It runs on log time (`at.logTimeMs`) or on the date (`room.dateMs`).
  */
 export interface ReducerTimer<State> {
   /**
@@ -131,9 +177,21 @@ export interface ReducerTimer<State> {
    */
   dueMs(state: State, at: Pick<At, "version">): number;
   /**
+   * Like `dueMs`, but returns a date, in milliseconds since 1970. If a timer has both functions, one of
+   * them must return Infinity for each state.
+   */
+  dueDateMs?(state: State, at: Pick<At, "version">): number;
+  /**
    * Returns the state after the timer has fired. While that state is due, `fire` is called again, so
    * it may handle one deadline at a time, and a late tick catches up. If `fire` throws, or never moves
    * the due time, the timer is off until the next command or the end of a session.
    */
-  fire(state: State, at: At): State;
+  fire(state: State, at: At, ...room: Room[]): State;
+}
+
+/** A timer that runs only on the date. See {@link ReducerTimer}. */
+export interface ReducerDateTimer<State> {
+  readonly dueMs?: undefined;
+  dueDateMs(state: State, at: Pick<At, "version">): number;
+  fire(state: State, at: At, ...room: Room[]): State;
 }

@@ -81,6 +81,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
   #current: TimedState<State>;
   /** The state before the last command, for `undo`. */
   #previous: TimedState<State>;
+  #unsend: (() => void) | null = null;
 
   constructor(reducer: TimedReducer<State, Command, Result, Query, Answer>, initial: TimedState<State>) {
     this.#reducer = reducer;
@@ -92,15 +93,19 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     const [next, result] = this.#reducer.apply(this.#current.state, command, at);
     this.#previous = this.#current;
     this.#replaceState(next);
+    this.#unsend = this.#reducer.send(next, at);
     return result;
   }
 
   forgetUndo(): void {
+    this.#unsend = null;
     this.#previous = this.#current;
   }
 
   undo(): void {
     this.#replaceState(this.#previous);
+    this.#unsend?.();
+    this.#unsend = null;
   }
 
   needsMemory(command: Command, at: At): boolean {
@@ -110,7 +115,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
   }
 
   dueMs(): number {
-    return this.#current.dueMs;
+    return this.#reducer.inLogTime(this.#current.dueMs);
   }
 
   advance(at: At, enter?: (key: string) => void): void {
@@ -120,11 +125,13 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
     this.#current = { state, dueMs: Infinity };
     enter?.("");
     this.#replaceState(this.#reducer.fire(state, at));
+    this.#reducer.send(this.#current, at);
   }
 
   sessionEnded(session: number, at: At): void {
-    if (this.#reducer.handlesSessionEnd(at.version))
-      this.#replaceState(this.#reducer.sessionEnded(this.#current.state, session, at));
+    if (!this.#reducer.handlesSessionEnd(at.version)) return;
+    this.#replaceState(this.#reducer.sessionEnded(this.#current.state, session, at));
+    this.#reducer.send(this.#current, at);
   }
 
   upgrade(at: At): void {

@@ -1,4 +1,7 @@
 import { checkNullable, checkNumber } from "../check.ts";
+import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../date/due-dates.ts";
+import type { Effect } from "../effects/messages.ts";
+import { refuse } from "../refuse.ts";
 import { isResourceFailure } from "../resource-failure.ts";
 import type { At, MachineContext } from "../state-machine.ts";
 import { VALUE_WEIGHT, weightOf } from "../state/sealed.ts";
@@ -15,12 +18,15 @@ import { ignoreRejectionsIn } from "../state/stray-promises.ts";
 import { ignoreRejection, requireSynchronous } from "../synchronous.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { ReducerDefinition } from "./definition.ts";
+import { CallRoom, type LogServices, NotReady } from "./room.ts";
 
 /** A state, and the log time at which its timer fires. */
 export interface TimedState<State> {
   readonly state: State;
-  /** Infinity if the timer does not run. */
+  /** Infinity if the timer does not run. See `DATE_BASE_MS` for dates. */
   readonly dueMs: number;
+  /** Whoever keeps the state must pass these to `send`. */
+  readonly effects?: readonly Effect[];
 }
 
 const checkDueMs = checkNullable(checkNumber(-Number.MAX_VALUE, Number.MAX_VALUE));
@@ -52,6 +58,9 @@ const FIRINGS_MAX = 100;
  * which could be a deadline.
  */
 const STALLED_FIRINGS_MIN = 1_000;
+/** A timer that needs the date, or space for its effects, fires again after this time. */
+const POSTPONED_MS = 1_000;
+const BACKLOG_FULL = "too many effects wait for delivery. Try again later, or see: quorate effect list";
 
 /**
  * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
@@ -59,16 +68,18 @@ const STALLED_FIRINGS_MIN = 1_000;
  */
 export class TimedReducer<State, Command, Result, Query, Answer> {
   readonly #definition: ReducerDefinition<State, Command, Result, Query, Answer>;
-  readonly #log: Pick<MachineContext, "logVersion">;
+  readonly #log: Pick<MachineContext, "logVersion"> & LogServices;
+  readonly #room: CallRoom;
   /** The guard for the functions that return a state. Others cannot lose a change. */
   readonly #stepGuard: Guard;
 
   constructor(
     definition: ReducerDefinition<State, Command, Result, Query, Answer>,
-    log: Pick<MachineContext, "logVersion">,
+    log: Pick<MachineContext, "logVersion"> & LogServices,
   ) {
     this.#definition = definition;
     this.#log = log;
+    this.#room = new CallRoom(definition, log);
     this.#stepGuard = isSloppy(definition) ? "all" : "small";
   }
 
@@ -96,17 +107,33 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return this.#withDueTime(this.initialState(), this.#definition.version);
   }
 
-  apply(state: State, command: Command, at: At): readonly [TimedState<State>, Result] {
+  /** Converts a due time to log time, if it is a date. */
+  inLogTime(dueMs: number): number {
+    return inLogTime(dueMs, this.#log.date);
+  }
+
+  isDue(dueMs: number, at: At): boolean {
+    return isDate(dueMs) ? dueMs - DATE_BASE_MS <= (this.#log.date?.nowMs ?? -1) : dueMs <= at.logTimeMs;
+  }
+
+  /** Stores the effects of a state that is kept. Returns the function that takes them back, if there are any. */
+  send({ effects }: TimedState<State>, at: At): (() => void) | null {
+    return effects === undefined ? null : this.#log.outbox!.add(effects, at.revision);
+  }
+
+  apply(state: State, command: Command, at: At, key: string = ""): readonly [TimedState<State>, Result] {
     const rules = this.#rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
     const loan = rules.lend(state, this.#stepGuard);
-    const returned = this.#definition.apply(loan.state, command, copyAt(at));
+    const returned = this.#definition.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
     try {
       loan.check("apply", returned);
       if (rules === SEALED_STATES && !Array.isArray(returned))
         throw new TypeError(`"apply" must return an array of the next state and the result.`);
       const [next, result] = returned;
-      return [this.#withDueTime(loan.keep(next), at.version), result];
+      const timed = this.#withEffects(this.#withDueTime(loan.keep(next), at.version));
+      if (timed.effects !== undefined && this.#log.outbox!.isFull(timed.effects, false)) refuse(BACKLOG_FULL);
+      return [timed, result];
     } catch (error) {
       ignoreRejectionsIn(returned);
       throw error;
@@ -119,14 +146,24 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
    *
    * @throws what the timer threw, or a TypeError if it makes no progress.
    */
-  fire(state: State, at: At): TimedState<State> {
-    let current = this.#fireOnce(state, at);
-    if (current.dueMs > at.logTimeMs) return current;
+  fire(state: State, at: At, key: string = ""): TimedState<State> {
+    try {
+      const fired = this.#fireWhileDue(state, at, key);
+      if (fired.effects === undefined || !this.#log.outbox!.isFull(fired.effects, true)) return fired;
+    } catch (error) {
+      if (!(error instanceof NotReady)) throw error;
+    }
+    return { state, dueMs: at.logTimeMs + POSTPONED_MS };
+  }
+
+  #fireWhileDue(state: State, at: At, key: string): TimedState<State> {
+    let current = this.#fireOnce(state, at, key);
+    if (!this.isDue(current.dueMs, at)) return current;
     if (this.#rules === FROZEN_STATES) throw this.#stalled(current, at);
     let reached = this.#withDueTime(state, at.version);
     const first = reached;
     let stallsLeft = this.#stallsMax(state);
-    for (let firings = 1; current.dueMs <= at.logTimeMs; firings++) {
+    for (let firings = 1; this.isDue(current.dueMs, at); firings++) {
       if (current.dueMs > reached.dueMs) {
         if (firings >= FIRINGS_MAX) break;
         reached = current;
@@ -138,7 +175,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       }
       ({ state } = current);
       try {
-        current = this.#fireOnce(state, at);
+        current = this.#fireOnce(state, at, key, current.effects);
       } catch (error) {
         if (isResourceFailure(error)) throw error;
         // Keep the earlier firings. The next clock step meets the error first, and reports it.
@@ -148,9 +185,11 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return current;
   }
 
-  sessionEnded(state: State, session: number, at: At): TimedState<State> {
+  sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
     if (!this.handlesSessionEnd(at.version)) return this.#withDueTime(state, at.version);
-    return this.#step("sessionEnded", state, at, (lent) => this.#definition.sessionEnded!(lent, session, copyAt(at)));
+    const end = (lent: State): State =>
+      this.#definition.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true));
+    return this.#withEffects(this.#step("sessionEnded", state, at, end));
   }
 
   /** Converts a state from the previous version to `version`. */
@@ -166,10 +205,10 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     }
   }
 
-  query(state: State, query: Query): Answer {
+  query(state: State, query: Query, key: string = ""): Answer {
     if (this.#definition.query === undefined) return state as unknown as Answer;
     const loan = this.#rules.lend(state, "small");
-    const answer = this.#definition.query(loan.state, query);
+    const answer = this.#definition.query(loan.state, query, this.#room.begin(key, false));
     try {
       return loan.check("query", answer);
     } catch (error) {
@@ -192,10 +231,18 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return weighState(state);
   }
 
-  #fireOnce(state: State, at: At): TimedState<State> {
+  #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
     const { timer } = this.#definition;
     if (timer === undefined) return { state, dueMs: Infinity };
-    return this.#step("fire", state, at, (lent) => timer.fire(lent, copyAt(at)));
+    const fire = (lent: State): State => timer.fire(lent, copyAt(at), this.#room.begin(key, true));
+    return this.#withEffects(this.#step("fire", state, at, fire), earlier);
+  }
+
+  /** Adds the effects of the call that has just returned. */
+  #withEffects(timed: TimedState<State>, earlier?: readonly Effect[]): TimedState<State> {
+    const effects = this.#room.end();
+    if (effects === null && earlier === undefined) return timed;
+    return { ...timed, effects: [...(earlier ?? []), ...(effects ?? [])] };
   }
 
   #stallsMax(state: State): number {
@@ -204,8 +251,9 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
 
   /** Without this error, the leader would propose one clock step after another for this timer. */
   #stalled({ dueMs }: TimedState<State>, { logTimeMs }: At): TypeError {
+    const due = isDate(dueMs) ? `the date ${dueMs - DATE_BASE_MS}` : dueMs;
     return new TypeError(
-      `The timer of "${this.#definition.name}" fired at log time ${logTimeMs}, and the new state is still due at ${dueMs}. Return a state that is due later.`,
+      `The timer of "${this.#definition.name}" fired at log time ${logTimeMs}, and the new state is still due at ${due}. Return a state that is due later.`,
     );
   }
 
@@ -224,7 +272,20 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     const { name, timer } = this.#definition;
     if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
     const loan = this.#rules.lend(state, "bytes");
-    const dueMs = loan.check("dueMs", ignoreRejection(timer.dueMs(loan.state, { version }))) ?? Infinity;
+    if (timer.dueDateMs !== undefined) {
+      const dateMs = loan.check("dueDateMs", ignoreRejection(timer.dueDateMs(loan.state, { version }))) ?? Infinity;
+      if (dateMs !== Infinity && !Number.isFinite(dateMs))
+        throw new TypeError(
+          `dueDateMs of "${name}" returned ${String(dateMs)}. Return a number, or Infinity for never.`,
+        );
+      if (timer.dueMs === undefined) return { state, dueMs: dueMsOfDate(dateMs) };
+      if (dateMs !== Infinity) {
+        const other = loan.check("dueMs", ignoreRejection(timer.dueMs(loan.state, { version }))) ?? Infinity;
+        if (other === Infinity) return { state, dueMs: dueMsOfDate(dateMs) };
+        throw new TypeError(`dueMs and dueDateMs of "${name}" both returned a time. One of them must return Infinity.`);
+      }
+    }
+    const dueMs = loan.check("dueMs", ignoreRejection(timer.dueMs!(loan.state, { version }))) ?? Infinity;
     if (dueMs === Infinity || Number.isFinite(dueMs)) return { state, dueMs };
     throw new TypeError(`dueMs of "${name}" returned ${String(dueMs)}. Return a log time, or Infinity for never.`);
   }

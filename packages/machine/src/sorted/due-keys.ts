@@ -28,6 +28,11 @@ export class DueKeys {
     return Infinity;
   }
 
+  /** Yields the keys that are due at `fromMs` or later, earliest first. */
+  *from(fromMs: number, isSkipped?: (key: string) => boolean): Generator<DueKey> {
+    for (const [due] of this.#due.entries([fromMs, ""])) if (isSkipped?.(due[1]) !== true) yield due;
+  }
+
   /** Returns at most `max` keys that are due at `nowMs`, earliest first. */
   readDue(nowMs: number, max: number, isSkipped?: (key: string) => boolean): string[] {
     const keys: string[] = [];

@@ -1,4 +1,6 @@
 import type { Codec } from "../codec.ts";
+import type { LogDate } from "../date/due-dates.ts";
+import type { EffectOutbox } from "../reducer/room.ts";
 import type { At, Image, MachineDefinition, MachineContext, Shape, StateMachine } from "../state-machine.ts";
 import type { ScriptStep } from "./script.ts";
 
@@ -18,8 +20,21 @@ const PULLS_MAX = 10_000;
 /** The messages of JavaScript engines after an attempt to change a frozen object. */
 const CHANGED_FROZEN = /read-? ?only|not extensible|delete property/i;
 
+/** The date at log time 0. */
+const FIRST_DATE_MS = 1_700_000_000_000;
+
 /** Stands for the result of a command that threw. */
 export const THREW = "threw";
+
+function createDate(log: { readonly logTimeMs: number }): LogDate {
+  return {
+    get nowMs() {
+      return FIRST_DATE_MS + Math.floor(log.logTimeMs);
+    },
+    logTimeOf: (dateMs) => Math.max(0, dateMs - FIRST_DATE_MS),
+    raiseTo: () => undefined,
+  };
+}
 
 /** A state machine under test. It gets the same calls as in a log. */
 export class TestedMachine<S extends Shape> implements MachineContext {
@@ -29,6 +44,16 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   revision = 0;
   logTimeMs = 0;
   version: number;
+  /** The encoded effects of the last step, with their channels. They are part of its result, and are not delivered. */
+  #effects = "";
+  readonly date: LogDate = createDate(this);
+  readonly outbox: Pick<EffectOutbox, "isFull" | "add"> = {
+    isFull: () => false,
+    add: (effects) => {
+      this.#effects = effects.map(({ channel, bytes }) => ` ${channel} ${hex(bytes)}`).join("");
+      return () => undefined;
+    },
+  };
   readonly #definition: MachineDefinition<S>;
   readonly #reusedAt = { revision: 0, logTimeMs: 0, session: 0, version: 0 };
 
@@ -82,12 +107,13 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     this.liveSessions.add(session);
     const { codecs } = this.#definition;
     const source = command.slice();
+    this.#effects = "";
     const result = resultOrThrew(() => {
       const decoded = codecs.command.decode(source);
       // Overwrite the encoded command, so that a machine that still uses these bytes fails the
       // test.
       source.fill(0xff);
-      return hex(codecs.result.encode(this.machine.apply(decoded, this.at(session))));
+      return hex(codecs.result.encode(this.machine.apply(decoded, this.at(session)))) + this.#effects;
     });
     this.#overwriteReusedAt();
     return result;

@@ -1,6 +1,7 @@
 import { compare, type Operation, operation } from "@quorate/kv";
 import { argument, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
 import type { JobHandler, WorkOptions } from "./job.ts";
 import { JobKeys, jobName } from "./job-keys.ts";
@@ -13,6 +14,8 @@ import { warn } from "./warn.ts";
 export interface AddJobOptions {
   /** Milliseconds that must pass before a worker may start the job. The default is 0. */
   readonly delayMs?: number;
+  /** In place of `delayMs`: no worker starts the job before this date, in milliseconds since 1970. */
+  readonly dueDateMs?: number;
   /** Operations on keys, applied in the transaction that adds the job. The default is none. */
   readonly operations?: readonly Operation[];
 }
@@ -50,7 +53,11 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
   return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, new JobKeys(name)) as JobQueue<T>, {
     add: {
       data: (value) => (JSON.stringify(value) === undefined ? "a value that JSON can represent" : ""),
-      options: argument.options({ delayMs: argument.wholeNumber(0), operations: argument.listOf(argument.fields({})) }),
+      options: argument.options({
+        delayMs: argument.wholeNumber(0),
+        dueDateMs: argument.wholeNumber(0),
+        operations: argument.listOf(argument.fields({})),
+      }),
     },
     work: {
       handle: argument.callback,
@@ -76,11 +83,15 @@ class KvJobQueue<T> implements JobQueue<T> {
     this.#keys = keys;
   }
 
-  async add(data: T, { delayMs = 0, operations = [] }: AddJobOptions = {}): Promise<number> {
+  async add(data: T, { delayMs = 0, dueDateMs, operations = [] }: AddJobOptions = {}): Promise<number> {
+    if (delayMs > 0 && dueDateMs !== undefined)
+      throw new QuorateError("BAD_OPTION", "not-applied", "jobQueue.add: pass delayMs or dueDateMs, not both.");
     const { kv } = this.#quorate;
     const id = await this.#takeNumber();
     const delayOperations =
       delayMs === 0 ? [] : [operation.put(this.#keys.takenKey(jobName(id)), "delayed", { ttlMs: delayMs })];
+    if (dueDateMs !== undefined)
+      delayOperations.push(operation.put(this.#keys.takenKey(jobName(id)), dueMark(dueDateMs)));
     await kv
       .transaction()
       .do(operation.put(this.#keys.jobKey(jobName(id)), JSON.stringify(data)), ...delayOperations, ...operations)

@@ -9,6 +9,7 @@ import {
 import type { HeldLock } from "@quorate/lock";
 import { describeThrown, forwardAbort, LocalLease, onAbort, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
 import type { Job, JobHandler, WorkOptions } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
@@ -98,13 +99,16 @@ export class JobWorker<T> {
   /** Starts jobs until `stop` aborts. */
   async #startJobs(stop: AbortSignal): Promise<void> {
     this.#tried.clear();
+    let dueJobs: DueJobs | null = null;
     const queue = await this.#quorate.kv.follow(this.#keys.watchedRange, {
       signal: stop,
       onChange: () => {
         this.#tried.clear();
+        dueJobs?.noteChange();
         this.#wake();
       },
     });
+    dueJobs = new DueJobs(this.#quorate, this.#keys, queue);
     onAbort(queue.ended, () => this.#wake());
     try {
       while (!queue.ended.aborted && !stop.aborted) {
@@ -115,6 +119,7 @@ export class JobWorker<T> {
         else await this.#claim(key, queue);
       }
     } finally {
+      dueJobs.close();
       await queue.close();
     }
   }

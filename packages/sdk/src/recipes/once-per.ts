@@ -1,6 +1,7 @@
 import type { HeldLock } from "@quorate/lock";
 import { argument, type CallOptions, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
+import { type Calendar, checkCalendar, parseCalendar } from "./calendar.ts";
 import { HoldingGuard } from "./holding.ts";
 import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
 
@@ -19,7 +20,8 @@ import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
  *
  * @param name - name of the job, and of the lock that it holds. While another machine runs the job,
  * this function returns false immediately.
- * @param periodMs - at least 60,000.
+ * @param periodMs - at least 60,000; or a calendar. The job is then due if a time of the calendar has come
+ * since its last run began. The very first call only starts the calendar.
  * @param job - should end when its signal aborts, because another machine may then run the job
  * soon.
  * @throws what `job` throws, and QuorateError `LOCK_LOST` if the run could not be recorded, because
@@ -28,17 +30,23 @@ import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
 export async function oncePer(
   quorate: Quorate,
   name: string,
-  periodMs: number,
+  periodMs: number | Calendar,
   job: (signal: AbortSignal, held: HeldLock) => void | Promise<void>,
   options: CallOptions = {},
 ): Promise<boolean> {
-  const rules = { periodMs: argument.wholeNumber(PERIOD_MS_MIN), job: argument.callback };
-  argument.checkArguments("oncePer", rules, [periodMs, job]);
+  const isCalendar = typeof periodMs === "object" && periodMs !== null;
+  const rule = isCalendar
+    ? { calendar: argument.fields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
+    : { periodMs: argument.wholeNumber(PERIOD_MS_MIN) };
+  argument.checkArguments("oncePer", { ...rule, job: argument.callback }, [periodMs, job]);
+  const schedule = isCalendar ? parseCalendar(periodMs) : periodMs;
   const held = await quorate.lock.tryAcquire(name, options);
   if (held === null) return false;
   const guard = new HoldingGuard(held);
   try {
-    const period = await checkPeriod(quorate.kv, held, periodMs, quorate.owner, options);
+    const period = await (typeof schedule === "number"
+      ? checkPeriod(quorate.kv, held, schedule, quorate.owner, options)
+      : checkCalendar(quorate, held, schedule, options));
     // The lock may have been lost while `checkPeriod` waited for the cluster.
     if (!period.isDue || !guard.mayContinue()) return false;
     await job(guard.signal, held);

@@ -11,6 +11,8 @@ export interface LastRun {
   readonly startedLogMs: number;
   /** The process that ran it, as `host:pid`. */
   readonly by: string;
+  /** For a job with a calendar: when the run started or the calendar began, by the clocks of the cluster. */
+  readonly dateMs?: number;
 }
 
 /**
@@ -67,22 +69,26 @@ export async function checkPeriod(
   by: string,
   options: CallOptions = {},
 ): Promise<PeriodCheck> {
-  const [name] = held.names;
-  const key = `quorate/runs/${name}`;
-  const { entry, logTimeMs } = await kv.read(key, options);
+  const { entry, logTimeMs } = await kv.read(runKey(held), options);
   const last = entry === null ? null : (JSON.parse(entry.text) as LastRun);
   const startedAtMs = Date.now();
   if (last !== null && !isDue(last, startedAtMs, logTimeMs, periodMs)) return { isDue: false, last };
   const run: LastRun = { startedAtMs, startedLogMs: logTimeMs, by };
-  const record = async (): Promise<boolean> => {
-    const commit = (): Promise<TransactionResult> =>
-      kv
-        .transaction()
-        .when(compare.lockHeld(name!, held.token))
-        .do(operation.put(key, JSON.stringify(run)))
-        .commit({ timeoutMs: Math.max(1, held.remainingMs()) });
-    const { succeeded } = await retryWhileDiskFull(commit, () => held.remainingMs() > 0);
-    return succeeded;
-  };
-  return { isDue: true, record };
+  return { isDue: true, record: () => recordRun(kv, held, run) };
+}
+
+export function runKey({ names }: HeldLock): string {
+  return `quorate/runs/${names[0]}`;
+}
+
+/** Returns false if the lock was lost. */
+export async function recordRun(kv: Kv, held: HeldLock, run: LastRun): Promise<boolean> {
+  const commit = (): Promise<TransactionResult> =>
+    kv
+      .transaction()
+      .when(compare.lockHeld(held.names[0]!, held.token))
+      .do(operation.put(runKey(held), JSON.stringify(run)))
+      .commit({ timeoutMs: Math.max(1, held.remainingMs()) });
+  const { succeeded } = await retryWhileDiskFull(commit, () => held.remainingMs() > 0);
+  return succeeded;
 }

@@ -23,6 +23,8 @@ export interface MetricSources {
   readonly groups: GroupCounts;
   readonly ranges: RangeCounts;
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
+  readonly effects: { readonly pending: number; readonly failed: number };
+  readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
   readonly keyedReplicas: readonly ReplicaState[];
   /** See `SiteSettings.replicas`. */
@@ -125,6 +127,24 @@ export const METRICS: readonly Metric[] = [
     type: "counter",
     help: "Intents and commits that this node has finished because their driver did not.",
     read: ({ transactions }) => singleSample(transactions.recovered),
+  },
+  {
+    name: "quorate_effects_pending",
+    type: "gauge",
+    help: "Effects that the groups which this node leads have not delivered yet.",
+    read: ({ effects }) => singleSample(effects.pending),
+  },
+  {
+    name: "quorate_effects_failed",
+    type: "gauge",
+    help: "Pending effects whose delivery has failed at least once.",
+    read: ({ effects }) => singleSample(effects.failed),
+  },
+  {
+    name: "quorate_clock_problems",
+    type: "gauge",
+    help: "Wrong clocks that this node has noticed while it set the date of a group.",
+    read: ({ clockProblems }) => singleSample(clockProblems),
   },
   {
     name: "quorate_reads_total",

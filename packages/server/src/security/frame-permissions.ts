@@ -2,7 +2,16 @@ import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import { COMMIT_ADDRESS, commitRequests, machineNameOf, RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
+import {
+  COMMIT_ADDRESS,
+  commitRequests,
+  DATE_MACHINE,
+  EFFECTS_MACHINE,
+  machineNameOf,
+  RANGES_MACHINE,
+  SESSION_MACHINE,
+} from "@quorate/machine";
+import { DATE_TOPIC } from "@quorate/sdk";
 import { commitPermissions } from "./commit-permissions.ts";
 import {
   keyspaceCommandPermissions,
@@ -62,6 +71,8 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
   // The catalog decides which nodes keep data. Clients get the map of the groups from the nodes.
   [catalogMachine.name, ADMIN_ONLY],
   [RANGES_MACHINE, ADMIN_ONLY],
+  [DATE_MACHINE, ADMIN_ONLY],
+  [EFFECTS_MACHINE, ADMIN_ONLY],
   [
     COMMIT_ADDRESS,
     { ...ADMIN_ONLY, command: (bytes) => commitPermissions(commitRequests.decode(bytes), partPermissions) },
@@ -91,7 +102,7 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
     case "node-request":
       // Every client of keyed machines needs the map. It says which group has which keys.
       if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
-      return frame.topic === "map" ? NO_PERMISSIONS : ADMIN;
+      return frame.topic === "map" || frame.topic === DATE_TOPIC ? NO_PERMISSIONS : ADMIN;
     // A status contains folder names, addresses and errors of the node. A snapshot contains all
     // data. The other two frames change the whole cluster.
     case "status":

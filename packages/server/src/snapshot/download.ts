@@ -1,5 +1,12 @@
 import { catalogMachine } from "@quorate/catalog";
-import { delay, freezeGroups, type FrozenGroup, NEEDS_PAUSE_WORDS, readClusterView } from "@quorate/cluster";
+import {
+  delay,
+  freezeGroups,
+  type FrozenGroup,
+  hasEffects,
+  NEEDS_PAUSE_WORDS,
+  readClusterView,
+} from "@quorate/cluster";
 import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
@@ -51,10 +58,18 @@ async function planDownloads(
   const { revision } = await quorate.kv.read("quorate/snapshot", { timeoutMs });
   const groupCount = await countKeyedGroups(quorate, timeoutMs);
   const keyedGroups = Array.from({ length: groupCount }, (_, index) => FIRST_KEYED_GROUP + index);
-  const frozen = pauseId === null ? null : await freezeGroups(quorate, keyedGroups, pauseId);
+  const pausesMain = pauseId !== null && (await hasEffects(quorate, MAIN_GROUP, { timeoutMs }));
+  const paused = pausesMain ? [...keyedGroups, MAIN_GROUP] : keyedGroups;
+  const frozen = pauseId === null ? [] : await freezeGroups(quorate, paused, pauseId);
   const download = createDownload(quorate, clock, options, timeoutMs);
+  const save: Download = async (group, minRevision, writer) => {
+    const place = frozen[paused.indexOf(group)];
+    if (place === undefined) return download(group, minRevision, writer);
+    await downloadFrom(quorate, place, { group, minRevision: 0, timeoutMs }, writer);
+    return describeSource(quorate, clock, place.endpoint, timeoutMs);
+  };
   const saveMainGroup: WriteSnapshot = async (writer) => {
-    const note = await download(MAIN_GROUP, revision, writer);
+    const note = await save(MAIN_GROUP, revision, writer);
     // If keyed groups were created meanwhile, the saved catalog may name groups that are not in the
     // file.
     if ((await countKeyedGroups(quorate, timeoutMs)) === groupCount) return note;
@@ -64,12 +79,12 @@ async function planDownloads(
       "the cluster has just created groups for keyed machines: save it again",
     );
   };
-  const saveKeyedGroups = keyedGroups.map((group, index): WriteSnapshot => async (writer) => {
-    // The revision can be 0: a snapshot of these groups always has all acknowledged writes.
-    if (frozen === null) return download(group, 0, writer);
-    await downloadFrom(quorate, frozen[index]!, { group, minRevision: 0, timeoutMs }, writer);
-    return describeSource(quorate, clock, frozen[index]!.endpoint, timeoutMs);
-  });
+  // The revision can be 0: a snapshot of these groups always has all acknowledged writes.
+  const saveKeyedGroups = keyedGroups.map(
+    (group): WriteSnapshot =>
+      (writer) =>
+        save(group, 0, writer),
+  );
   return [saveMainGroup, ...saveKeyedGroups];
 }
 

@@ -1,0 +1,134 @@
+import { checkNumber, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/machine";
+
+/** The node request for the reading of one node's wall clock. */
+export const WALL_CLOCK_TOPIC = "wall-clock";
+export const wallClockCodec: Codec<number> = tupleCodec(checkNumber(-Number.MAX_VALUE, Number.MAX_VALUE));
+
+/** If a majority agrees this closely, the other nodes are not waited for. */
+const CLOSE_MS = 250;
+/** A clock that is further from the majority is wrong. */
+export const WRONG_MS = 2_000;
+/** How long a majority that disagrees waits for the other nodes. */
+const PATIENCE_MS = 500;
+const NO_NODE = 0;
+
+/** Bounds of a date, as offsets from the monotonic clock of this node. */
+export interface DateBounds {
+  readonly earliestMs: number;
+  readonly latestMs: number;
+}
+
+export interface MajorityBounds extends DateBounds {
+  /** The part of the distance between the bounds that the delay of messages does not explain. */
+  readonly spreadMs: number;
+}
+
+interface Sample extends DateBounds {
+  readonly node: number;
+}
+
+export interface MajorityClockContext {
+  readonly node: number;
+  readonly clock: Clock;
+  /** Sends a request to a node, with a time limit. */
+  readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
+  readonly warn: (what: string) => void;
+}
+
+/** Reads the wall clocks of several nodes, so that no minority of them decides the date (rule 45). */
+export class MajorityClock {
+  /** What is wrong with the clock of a node, as last seen. */
+  readonly problems: Map<number, string> = new Map();
+  readonly #context: MajorityClockContext;
+  /** All groups share a request. An answer is not kept, because its clock may be corrected at any time. */
+  readonly #asked = new Map<number, Promise<Sample | null>>();
+
+  constructor(context: MajorityClockContext) {
+    this.#context = context;
+  }
+
+  /** @throws QuorateError `OVERLOADED` if no majority of `nodes` answers. */
+  measure(nodes: readonly number[]): Promise<MajorityBounds> {
+    const samples: Sample[] = [];
+    let unanswered = nodes.length;
+    let isImpatient = false;
+    return new Promise((resolve, reject) => {
+      const decide = (): void => {
+        const bounds = boundsOf(samples, Math.floor(nodes.length / 2) + 1);
+        if (bounds !== null && (bounds.spreadMs <= CLOSE_MS || isImpatient || unanswered === 0)) resolve(bounds);
+        if (unanswered > 0) return;
+        cancelTimer();
+        if (bounds !== null) return this.#judge(samples, bounds);
+        reject(new QuorateError("OVERLOADED", "not-applied", "the date is unknown: no majority has sent its clock"));
+      };
+      const cancelTimer = this.#context.clock.after(PATIENCE_MS, () => {
+        isImpatient = true;
+        decide();
+      });
+      for (const node of nodes) {
+        void this.#sample(node).then((sample) => {
+          if (sample !== null) samples.push(sample);
+          unanswered -= 1;
+          decide();
+        });
+      }
+    });
+  }
+
+  #sample(node: number): Promise<Sample | null> {
+    if (!this.#asked.has(node))
+      this.#asked.set(
+        node,
+        this.#read(node).finally(() => this.#asked.delete(node)),
+      );
+    return this.#asked.get(node)!;
+  }
+
+  async #read(node: number): Promise<Sample | null> {
+    const { node: self, clock, ask } = this.#context;
+    const askedMs = clock.nowMs();
+    try {
+      const wallMs =
+        node === self ? clock.wallMs() : wallClockCodec.decode(await ask(node, WALL_CLOCK_TOPIC, new Uint8Array(0)));
+      return { node, earliestMs: wallMs - clock.nowMs(), latestMs: wallMs - askedMs };
+    } catch {
+      // The node is down, or runs an older release. `measure` fails if too many are.
+      return null;
+    }
+  }
+
+  #judge(samples: readonly Sample[], { earliestMs, latestMs, spreadMs }: MajorityBounds): void {
+    const nodes = samples.map(({ node }) => node).sort((one, other) => one - other);
+    const disagreement = `the clocks of nodes ${nodes.join(", ")} differ by ${seconds(spreadMs)}, and no majority agrees. The date may lag until you correct them`;
+    this.#note(NO_NODE, spreadMs > WRONG_MS ? disagreement : null);
+    if (spreadMs > WRONG_MS) return;
+    for (const sample of samples) {
+      const [aheadMs, behindMs] = [sample.earliestMs - latestMs, earliestMs - sample.latestMs];
+      const distance = aheadMs > 0 ? `${seconds(aheadMs)} ahead of` : `${seconds(behindMs)} behind`;
+      const problem = `the clock of node ${sample.node} is ${distance} the majority, and is ignored. Correct it`;
+      this.#note(sample.node, Math.max(aheadMs, behindMs) > WRONG_MS ? problem : null);
+    }
+  }
+
+  #note(node: number, problem: string | null): void {
+    if (problem === null) return void this.problems.delete(node);
+    if (!this.problems.has(node)) this.#context.warn(problem);
+    this.problems.set(node, problem);
+  }
+}
+
+/** A majority has reached the lower bound, and a majority has not passed the upper one. Null without a majority. */
+function boundsOf(samples: readonly DateBounds[], majority: number): MajorityBounds | null {
+  if (samples.length < majority) return null;
+  const lows = samples.map(({ earliestMs }) => earliestMs).sort((one, other) => one - other);
+  const highs = samples.map(({ latestMs }) => latestMs).sort((one, other) => one - other);
+  return {
+    earliestMs: lows.at(-majority)!,
+    latestMs: highs[majority - 1]!,
+    spreadMs: lows[majority - 1]! - highs.at(-majority)!,
+  };
+}
+
+export function seconds(ms: number): string {
+  return `${Math.round(ms / 1_000)} s`;
+}

@@ -1,0 +1,124 @@
+import type { StatusFields } from "@quorate/client";
+import type { Replica } from "@quorate/log";
+import {
+  EFFECTS_MACHINE,
+  type MachineDefinition,
+  machineNameOf,
+  needsOf,
+  QuorateError,
+  RANGES_MACHINE,
+  type Shape,
+} from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
+import { MAIN_GROUP } from "@quorate/ranges";
+import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
+import type { AnswerTopic } from "../node-requests.ts";
+import { repeat } from "../timers.ts";
+import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
+import { MajorityClock, type MajorityClockContext, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
+
+const TICK_MS = 1_000;
+const TICKS_PER_CHECK = 5;
+
+export interface NodeDatesContext extends MajorityClockContext {
+  /** A random integer below 2^48, new at each start. */
+  readonly seed: number;
+  readonly machines: readonly MachineDefinition<Shape>[];
+  readonly mainReplica: () => Replica | null;
+}
+
+/** Sets the dates of the groups that this node leads. Unless a machine uses dates, it only answers requests. */
+export class NodeDates {
+  readonly #context: NodeDatesContext;
+  readonly #groupContext: GroupDateContext;
+  readonly #groups = new Map<number, GroupDate>();
+  /** The machines whose commands can run a reducer that uses dates. */
+  readonly #commanded: ReadonlySet<string>;
+  readonly #queried: ReadonlySet<string>;
+  #stopTicking: (() => void) | null = null;
+  #ticks = 0;
+
+  constructor(context: NodeDatesContext) {
+    let nonce = context.seed;
+    this.#context = context;
+    this.#groupContext = { ...context, majority: new MajorityClock(context), nextNonce: () => ++nonce };
+    const namesOf = (need: "dates" | "datedQueries"): string[] =>
+      context.machines.filter((machine) => needsOf(machine)[need]).map(({ name }) => name);
+    const dated = namesOf("dates");
+    this.#commanded = new Set(dated.length === 0 ? [] : [...dated, RANGES_MACHINE, EFFECTS_MACHINE]);
+    this.#queried = new Set(namesOf("datedQueries"));
+  }
+
+  readonly topics: Readonly<Record<string, AnswerTopic>> = {
+    [WALL_CLOCK_TOPIC]: () => wallClockCodec.encode(this.#context.clock.wallMs()),
+    [DATE_STEP_TOPIC]: async (content) => {
+      const group = groupCodec.decode(content);
+      const date = this.#groups.get(group);
+      if (date === undefined) throw noLeader(group);
+      await date.stepForFollower();
+      return new Uint8Array(0);
+    },
+    [DATE_TOPIC]: async () => {
+      const voters = this.#context.mainReplica()?.state().membership.members.voters ?? [];
+      if (voters.length === 0) throw noLeader(MAIN_GROUP);
+      const { earliestMs } = await this.#groupContext.majority.measure(voters.map(({ node }) => node));
+      return dateCodec.encode(Math.max(0, Math.floor(this.#context.clock.nowMs() + earliestMs)));
+    },
+  };
+
+  /** The number of problems with clocks that this node has noticed. */
+  get problemCount(): number {
+    return this.#problems.length;
+  }
+
+  status(): StatusFields {
+    return this.problemCount === 0 ? {} : { clockProblems: this.#problems.join("\n") };
+  }
+
+  /** Returns `served`, whose commands and queries wait until the log has the present date. */
+  serve(replica: Replica, served: ServedReplica): ServedReplica {
+    if (this.#commanded.size === 0) return served;
+    const date = new GroupDate(this.#groupContext, replica);
+    this.#groups.set(replica.group, date);
+    this.#stopTicking ??= repeat(this.#context.clock, TICK_MS, () => this.#tick());
+    date.confirm();
+    const submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
+      if (!this.#commanded.has(machineNameOf(machine)) || !date.holdsCommands)
+        return served.submit(request, releasedTo, machine, command, done);
+      date.beforeCommand((error) => {
+        if (error === null) return submit(request, releasedTo, machine, command, done);
+        done(new QuorateError(error.code, "not-applied", error.message, error.detail, request), undefined as never);
+      });
+    };
+    return {
+      ...served,
+      submit,
+      read: (level, minRevision, machine, query, done) => {
+        const read = (): void => served.read(level, minRevision, machine, query, done);
+        if (level === "stale" || level === "session" || !this.#queried.has(machine) || !date.holdsQueries)
+          return read();
+        date.beforeQuery((error) => (error === null ? read() : done(error, undefined as never)));
+      },
+    };
+  }
+
+  close(): void {
+    this.#stopTicking?.();
+  }
+
+  get #problems(): readonly string[] {
+    const standing = [...this.#groups.values()].map(({ problem }) => problem).filter((problem) => problem !== "");
+    return [...this.#groupContext.majority.problems.values(), ...standing.slice(0, 1)];
+  }
+
+  #tick(): void {
+    const checks = ++this.#ticks % TICKS_PER_CHECK === 0;
+    for (const [group, date] of this.#groups) {
+      if (date.isStopped) this.#groups.delete(group);
+      else date.confirm();
+      if (checks) void date.check();
+    }
+    // Only leaders compare clocks, so no other node would notice that a problem has ended.
+    if (![...this.#groups.values()].some(({ leads }) => leads)) this.#groupContext.majority.problems.clear();
+  }
+}

@@ -1,0 +1,207 @@
+import type { Replica } from "@quorate/log";
+import {
+  clipReason,
+  type Clock,
+  type Code,
+  type Delivery,
+  type EffectId,
+  EFFECTS_MACHINE,
+  type EffectsAnswer,
+  effectsAnswers,
+  effectsCommands,
+  effectsQueries,
+  type EffectsResult,
+  effectsResults,
+  type PendingEffect,
+  QuorateError,
+  QUEUE,
+  routeOf,
+} from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import type { OwnClient } from "../ranges/own-client.ts";
+import { delay } from "../timers.ts";
+import { callEffects, queryEffects } from "./effect-calls.ts";
+
+const CALL = { timeoutMs: 5_000 };
+/** The channels that are delivered at the same time. Those that have failed before get half. */
+const CHANNELS_MAX = 128;
+const LATER_MS = 100;
+/** A barrier counts as failed after this many looks, so that it does not keep its place for ever. */
+const BARRIER_POLLS_MAX = 50;
+const FORGET_MS = 2_000;
+/** Errors of the target itself. Any other means that it was not reached. */
+const REFUSALS: ReadonlySet<Code> = new Set<Code>([
+  "BAD_COMMAND",
+  "MACHINE_FAULT",
+  "REFUSED",
+  "TOO_LARGE",
+  "UNKNOWN_MACHINE",
+]);
+const PAUSE_MS_MIN = 1_000;
+const REFUSED_PAUSE_MS_MAX = 300_000;
+const UNREACHED_PAUSE_MS_MAX = 4_000;
+
+export interface CourierContext {
+  readonly node: number;
+  readonly clock: Clock;
+  readonly client: OwnClient;
+  readonly onFailure: (group: number, effect: PendingEffect, reason: string) => void;
+}
+
+type Outcome = EffectsResult | QuorateError;
+
+/** Delivers the effects of one group while this node leads it. It remembers nothing that safety depends on. */
+export class Courier {
+  /** As last seen; 0 unless this node leads. */
+  backlog: Pick<EffectsAnswer, "pending" | "failed"> = { pending: 0, failed: 0 };
+  readonly #context: CourierContext;
+  readonly #replica: Replica;
+  /** The first effect of each channel that is being delivered. */
+  readonly #busy = new Map<string, number>();
+  /** The groups whose receipts are about to be checked. */
+  readonly #forgetting = new Set<number>();
+  readonly #timers = new Set<() => void>();
+  #leads: boolean;
+  #isWoken = false;
+  #isClosed = false;
+
+  constructor(context: CourierContext, replica: Replica) {
+    this.#context = context;
+    this.#replica = replica;
+    this.#leads = replica.state().leader === context.node;
+    replica.followLeader((leader) => {
+      this.#leads = leader === context.node;
+      this.backlog = { pending: 0, failed: 0 };
+      this.wake();
+    });
+  }
+
+  /** May be called within a step. */
+  wake(): void {
+    if (this.#isWoken || !this.#leads || this.#isClosed) return;
+    this.#isWoken = true;
+    this.#context.clock.endOfTurn(() => this.#look());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const cancel of this.#timers) cancel();
+  }
+
+  #look(): void {
+    this.#isWoken = false;
+    const busy = [...this.#busy.values()];
+    const [limit, retryLimit] = [CHANNELS_MAX - busy.length, Math.max(0, CHANNELS_MAX / 2 - busy.length)];
+    const query = effectsQueries.encode({ kind: "next", busy, limit: Math.max(0, limit), retryLimit });
+    this.#replica.read("stale", 0, EFFECTS_MACHINE, query, (error, reply) => {
+      if (!this.#leads || this.#isClosed) return;
+      if (error === null) return this.#begin(effectsAnswers.decode(reply.bytes), reply.revision);
+      const state = this.#replica.state();
+      if (state.error !== null) this.backlog = { pending: 0, failed: 0 };
+      else if (state.versions.has(EFFECTS_MACHINE)) this.#after(LATER_MS, () => this.wake());
+    });
+  }
+
+  #begin({ pending, failed, sources, effects }: EffectsAnswer, asOf: number): void {
+    this.backlog = { pending, failed };
+    const runs = new Map<string, PendingEffect[]>();
+    for (const effect of effects) runs.set(effect.channel, [...(runs.get(effect.channel) ?? []), effect]);
+    for (const [channel, run] of runs) {
+      if (this.#busy.has(channel)) continue;
+      this.#busy.set(channel, run[0]!.id);
+      void this.#work((quorate) => this.#deliver(quorate, run, asOf)).then(() => {
+        this.#busy.delete(channel);
+        this.wake();
+      });
+    }
+    for (const source of sources) {
+      if (this.#forgetting.has(source)) continue;
+      this.#forgetting.add(source);
+      this.#after(FORGET_MS, () => {
+        void this.#work((quorate) => this.#forget(quorate, source)).then(() => {
+          this.#forgetting.delete(source);
+          this.wake();
+        });
+      });
+    }
+  }
+
+  /** What `work` does not finish is still in the log, so the next look finds it again. */
+  async #work(work: (quorate: Quorate) => Promise<boolean>): Promise<void> {
+    const isFinished = this.#leads && (await this.#context.client.use(work).catch(toOutcome)) === true;
+    if (!isFinished && !this.#isClosed) await new Promise<void>((resolve) => this.#after(LATER_MS, resolve));
+  }
+
+  /** Sends the first effects of a channel, and records how far it got. Returns false if it must pause. */
+  async #deliver(quorate: Quorate, effects: readonly PendingEffect[], asOf: number): Promise<boolean> {
+    const { group } = this.#replica;
+    const barrierAt = effects.findIndex(({ awaits }) => awaits !== null);
+    const run = barrierAt < 0 ? effects : effects.slice(0, Math.max(1, barrierAt));
+    const outcomes = await Promise.all(
+      run.map(({ id, channel, bytes, awaits }, index) => {
+        const after = run[index - 1]?.id ?? 0;
+        const delivery: Delivery = { kind: "deliver", group, id, asOf, after, channel, bytes };
+        return (awaits === null ? send(quorate, delivery) : this.#await(quorate, awaits)).catch(toOutcome);
+      }),
+    );
+    // The target applies an effect only after those before it.
+    const doneCount = outcomes.lastIndexOf("done") + 1;
+    const outcome = outcomes[doneCount];
+    const failure = outcome instanceof QuorateError ? failureOf(run[doneCount]!, outcome) : null;
+    if (doneCount === 0 && failure === null) return false;
+    const doneTo = run[doneCount - 1]?.id ?? 0;
+    if ((await callEffects(quorate, group, { kind: "settle", doneTo, failure }, CALL)) !== "done") return false;
+    if (failure !== null) this.#context.onFailure(group, run[doneCount]!, failure.reason);
+    return true;
+  }
+
+  /** Waits until the sender's previous group has finished its effects (rule 49). */
+  async #await(quorate: Quorate, { group, id }: EffectId): Promise<Outcome> {
+    for (let polls = 0; polls < BARRIER_POLLS_MAX && !this.#isClosed; polls++) {
+      const { ids } = await queryEffects(quorate, group, { kind: "finished", ids: [id] }, CALL);
+      if (ids.length > 0) return "done";
+      await delay(this.#context.clock, LATER_MS);
+    }
+    return new QuorateError("DEADLINE", "not-applied", `it waits for effect ${group}:${id}, from before a move`);
+  }
+
+  /** Deletes the receipts of the effects that `source` has finished (rule 48). */
+  async #forget(quorate: Quorate, source: number): Promise<boolean> {
+    const { group } = this.#replica;
+    for (;;) {
+      const receipts = await queryEffects(quorate, group, { kind: "receipts", group: source }, CALL);
+      const { ids, revision } = await queryEffects(quorate, source, { kind: "finished", ids: receipts.ids }, CALL);
+      if (ids.length === 0) return true;
+      const result = await callEffects(quorate, group, { kind: "forget", group: source, asOf: revision, ids }, CALL);
+      // Each `forget` turns away the deliveries that are under way, so go on only while receipts pile up.
+      if (result !== "done" || ids.length < 1_000) return true;
+    }
+  }
+
+  #after(ms: number, run: () => void): void {
+    const cancel = this.#context.clock.after(ms, () => {
+      this.#timers.delete(cancel);
+      run();
+    });
+    this.#timers.add(cancel);
+  }
+}
+
+async function send({ client }: Quorate, delivery: Delivery): Promise<Outcome> {
+  const [, , machine, key] = routeOf(delivery.channel);
+  const caller = machine === QUEUE ? client : client.groups.callerOf(machine, key, { endsWithClient: false });
+  return effectsResults.decode((await caller.call(EFFECTS_MACHINE, effectsCommands.encode(delivery), CALL)).bytes);
+}
+
+function toOutcome(error: unknown): QuorateError {
+  if (error instanceof QuorateError) return error;
+  throw error;
+}
+
+function failureOf(
+  { id, failures }: PendingEffect,
+  { code, message }: QuorateError,
+): { id: number; reason: string; pauseMs: number } {
+  const pauseMsMax = REFUSALS.has(code) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
+  return { id, reason: clipReason(`${code}: ${message}`), pauseMs: Math.min(pauseMsMax, PAUSE_MS_MIN * 2 ** failures) };
+}

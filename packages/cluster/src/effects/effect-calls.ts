@@ -1,0 +1,75 @@
+import { routerOf } from "@quorate/client";
+import {
+  type CallOptions,
+  EFFECTS_MACHINE,
+  type EffectsAnswer,
+  effectsAnswers,
+  type EffectsCommand,
+  effectsCommands,
+  effectsQueries,
+  type EffectsQuery,
+  type EffectsResult,
+  effectsResults,
+  type PendingEffect,
+  QuorateError,
+  QUEUE,
+  routeOf,
+} from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+
+type Connection = Pick<Quorate, "client">;
+
+/** Sends a command to `quorate.effects` in a group. */
+export async function callEffects(
+  { client }: Connection,
+  group: number,
+  command: EffectsCommand,
+  options: CallOptions,
+): Promise<EffectsResult> {
+  const reply = await routerOf(client).callerOf(group).call(EFFECTS_MACHINE, effectsCommands.encode(command), options);
+  return effectsResults.decode(reply.bytes);
+}
+
+export async function queryEffects(
+  { client }: Connection,
+  group: number,
+  query: EffectsQuery,
+  options: CallOptions,
+): Promise<EffectsAnswer & { readonly revision: number }> {
+  const reply = await routerOf(client).callerOf(group).read(EFFECTS_MACHINE, effectsQueries.encode(query), options);
+  return { ...effectsAnswers.decode(reply.bytes), revision: reply.revision };
+}
+
+/** Yields the effects that a group has not delivered, oldest first. */
+export async function* listEffects(
+  quorate: Connection,
+  group: number,
+  onlyFailed: boolean,
+  options: CallOptions,
+): AsyncGenerator<PendingEffect> {
+  if (!(await hasEffects(quorate, group, options))) return;
+  for (let after = 0; ;) {
+    const { effects } = await queryEffects(quorate, group, { kind: "list", after, onlyFailed }, options);
+    if (effects.length === 0) return;
+    yield* effects;
+    after = effects.at(-1)!.id;
+  }
+}
+
+/** Whether the log of a group has `quorate.effects`. */
+export async function hasEffects(quorate: Connection, group: number, options: CallOptions): Promise<boolean> {
+  try {
+    await queryEffects(quorate, group, { kind: "finished", ids: [] }, options);
+    return true;
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "UNKNOWN_MACHINE") return false;
+    throw error;
+  }
+}
+
+/** Names the sender and the target of a channel: `holds "a1"` and `queue "mails"`. */
+export function nameEnds(channel: string): readonly [from: string, to: string] {
+  const [fromMachine, fromKey, toMachine, toKey] = routeOf(channel);
+  const nameOf = (machine: string, key: string): string => (key === "" ? machine : `${machine} ${JSON.stringify(key)}`);
+  return [nameOf(fromMachine, fromKey), nameOf(toMachine === QUEUE ? "queue" : toMachine, toKey)];
+}

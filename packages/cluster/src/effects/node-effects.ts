@@ -1,0 +1,96 @@
+import type { StatusFields } from "@quorate/client";
+import type { Replica } from "@quorate/log";
+import type { Clock, PendingEffect } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
+import { OwnClient } from "../ranges/own-client.ts";
+import { Courier, type CourierContext } from "./courier.ts";
+import { nameEnds } from "./effect-calls.ts";
+
+const WARNING_PAUSE_MS = 10_000;
+
+export interface NodeEffectsContext {
+  readonly node: number;
+  readonly clock: Clock;
+  readonly connect: () => Quorate;
+  readonly warn: (what: string) => void;
+}
+
+/** Delivers the effects of the groups that this node leads. It does nothing for a log without `quorate.effects`. */
+export class NodeEffects {
+  readonly #context: NodeEffectsContext;
+  readonly #courierContext: CourierContext;
+  readonly #replicas = new Map<number, Replica>();
+  /** The groups whose logs have the machine. Null until the replica is open. */
+  readonly #couriers = new Map<number, Courier | null>();
+  #warnedMs = -Infinity;
+  #isClosed = false;
+
+  constructor(context: NodeEffectsContext) {
+    const { node, clock, connect } = context;
+    this.#context = context;
+    this.#courierContext = {
+      node,
+      clock,
+      client: new OwnClient(clock, connect),
+      onFailure: (group, effect, reason) => this.#warn(group, effect, reason),
+    };
+  }
+
+  /** The effects of the groups that this node leads. */
+  get backlog(): { readonly pending: number; readonly failed: number } {
+    const sum = (count: "pending" | "failed"): number =>
+      [...this.#couriers.values()].reduce((all, courier) => all + (courier?.backlog[count] ?? 0), 0);
+    return { pending: sum("pending"), failed: sum("failed") };
+  }
+
+  status(): StatusFields {
+    const { pending, failed } = this.backlog;
+    return this.#couriers.size === 0 ? {} : { effectsPending: pending, effectsFailed: failed };
+  }
+
+  /** Must be called when a replica is open. */
+  add(replica: Replica): void {
+    const { group } = replica;
+    this.#replicas.set(group, replica);
+    replica.followLeader(() => {
+      if (this.#replicas.get(group) !== replica || replica.state().error === null) return;
+      this.#replicas.delete(group);
+      this.#couriers.get(group)?.close();
+      this.#couriers.delete(group);
+    });
+    if (!this.#couriers.has(group)) return;
+    this.#couriers.get(group)?.close();
+    this.#couriers.set(group, null);
+    this.wake(group);
+  }
+
+  /** See `EffectsOptions.onWork`. */
+  wake(group: number): void {
+    const courier = this.#couriers.get(group);
+    if (courier !== undefined && courier !== null) return courier.wake();
+    this.#couriers.set(group, null);
+    // The state of a replica must not be read within its step.
+    this.#context.clock.endOfTurn(() => {
+      const replica = this.#replicas.get(group);
+      if (replica === undefined || this.#couriers.get(group) !== null || this.#isClosed) return;
+      this.#couriers.set(group, new Courier(this.#courierContext, replica));
+      this.wake(group);
+    });
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    for (const courier of this.#couriers.values()) courier?.close();
+    return this.#courierContext.client.close();
+  }
+
+  #warn(group: number, { id, channel }: PendingEffect, reason: string): void {
+    const nowMs = this.#context.clock.nowMs();
+    if (nowMs - this.#warnedMs < WARNING_PAUSE_MS) return;
+    this.#warnedMs = nowMs;
+    const [from, to] = nameEnds(channel);
+    this.#context.warn(
+      `effect ${group}:${id} from ${from} to ${to} was not delivered (${reason}). It is kept and retried. See: quorate effect list`,
+    );
+  }
+}

@@ -1,0 +1,105 @@
+import { compare, type FollowedMap, type KvEntry, operation } from "@quorate/kv";
+import { createAfter } from "@quorate/machine";
+import { findClock } from "../connection-parts.ts";
+import type { Quorate } from "../connection.ts";
+import { readClusterDate } from "./cluster-date.ts";
+import { isTransient } from "./holding.ts";
+import type { JobKeys } from "./job-keys.ts";
+import { warn } from "./warn.ts";
+
+const MARK = "due at ";
+/** A busy queue is searched for marks at most this often. */
+const SEARCH_MS = 250;
+/** The date is read at least this often while a job waits, because this machine may have slept. */
+const READ_MS_MAX = 10_000;
+const RETRY_MS = 1_000;
+const RELEASES_MAX = 100;
+
+const afterByTimers = createAfter((ms, run) => {
+  const timer = setTimeout(run, ms);
+  return () => clearTimeout(timer);
+});
+
+/** Returns the value of `takenKey` for a job that must not start before a date. */
+export function dueMark(dateMs: number): string {
+  return `${MARK}${dateMs}`;
+}
+
+/** Deletes the marks of the jobs whose date has come. Each worker does so, and has a timer only if there are marks. */
+export class DueJobs {
+  readonly #quorate: Quorate;
+  readonly #takenPrefix: string;
+  readonly #queue: FollowedMap;
+  /** The earliest date at the last reading, and the timer of the next one. */
+  #plan: { readonly firstMs: number; readonly cancel: () => void } | null = null;
+  #cancelSearch: (() => void) | null = null;
+  #isReleasing = false;
+  #isClosed = false;
+
+  constructor(quorate: Quorate, keys: JobKeys, queue: FollowedMap) {
+    this.#quorate = quorate;
+    this.#takenPrefix = keys.takenKey("");
+    this.#queue = queue;
+    this.#search();
+  }
+
+  noteChange(): void {
+    if (this.#isClosed) return;
+    this.#cancelSearch ??= this.#after(SEARCH_MS, () => {
+      this.#cancelSearch = null;
+      this.#search();
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelSearch?.();
+    this.#plan?.cancel();
+  }
+
+  /** Returns the marks, earliest first. */
+  #readMarks(): { readonly entry: KvEntry; readonly dateMs: number }[] {
+    return [...this.#queue.values()]
+      .filter((entry) => entry.key.startsWith(this.#takenPrefix) && entry.text.startsWith(MARK))
+      .map((entry) => ({ entry, dateMs: Number(entry.text.slice(MARK.length)) || 0 }))
+      .sort((one, other) => one.dateMs - other.dateMs);
+  }
+
+  #search(): void {
+    const firstMs = this.#readMarks()[0]?.dateMs ?? Infinity;
+    if (!this.#isReleasing && firstMs < (this.#plan?.firstMs ?? Infinity)) void this.#release();
+  }
+
+  async #release(): Promise<void> {
+    this.#plan?.cancel();
+    this.#plan = null;
+    if (this.#readMarks().length === 0) return;
+    this.#isReleasing = true;
+    let nowMs: number | null = null;
+    try {
+      const dateMs = await readClusterDate(this.#quorate, { timeoutMs: READ_MS_MAX });
+      const due = this.#readMarks().filter((mark) => mark.dateMs <= dateMs);
+      await Promise.all(due.slice(0, RELEASES_MAX).map(({ entry }) => this.#deleteMark(entry)));
+      nowMs = dateMs;
+    } catch (error) {
+      if (!isTransient(error) && !this.#isClosed) warn(error as Error);
+    }
+    this.#isReleasing = false;
+    const firstMs = this.#readMarks()[0]?.dateMs;
+    if (firstMs === undefined || this.#isClosed) return;
+    // The watch may still show a mark that was just deleted.
+    const waitMs = nowMs === null ? RETRY_MS : Math.min(READ_MS_MAX, Math.max(firstMs - nowMs, 20));
+    this.#plan = { firstMs, cancel: this.#after(waitMs, () => void this.#release()) };
+  }
+
+  /** Another worker may have deleted the mark, and taken the job under the same key. */
+  async #deleteMark({ key, modRevision }: KvEntry): Promise<void> {
+    const transaction = this.#quorate.kv.transaction().when(compare.modRevision(key, "=", modRevision));
+    await transaction.do(operation.delete(key)).commit();
+  }
+
+  #after(ms: number, run: () => void): () => void {
+    const clock = findClock(this.#quorate);
+    return clock === undefined ? afterByTimers(ms, run) : clock.after(ms, run);
+  }
+}

@@ -1,0 +1,184 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { fromReducer, keyed } from "@quorate/machine";
+import { jobQueue, oncePer } from "@quorate/sdk/client-exports";
+import { parseCalendar } from "../../../packages/sdk/src/recipes/calendar.ts";
+import { startCluster } from "../virtual-cluster.ts";
+import { inboxes, move, sales, YEAR_MS } from "./shop.ts";
+
+const alarm = fromReducer({
+  name: "alarm",
+  version: 1,
+  initial: { atMs: Infinity, rings: 0 },
+  apply: (state, atMs: number | null) => [atMs === null ? state : { ...state, atMs }, state.rings],
+  timer: { dueDateMs: ({ atMs }) => atMs, fire: ({ rings }) => ({ atMs: Infinity, rings: rings + 1 }) },
+});
+
+async function startShop(t: TestContext) {
+  const cluster = await startCluster(t, { machines: [sales, inboxes, alarm], limitMs: 600_000 });
+  const { world } = cluster;
+  const q = cluster.connect();
+  const epochMs = cluster.node(1).clocks.wallMs() - world.nowMs;
+  const nowMs = () => Math.floor(epochMs + world.nowMs);
+  const assertNow = (dateMs: number, withinMs = 100) =>
+    assert.ok(dateMs <= nowMs() + 1 && dateMs > nowMs() - withinMs, `the date is off by ${dateMs - nowMs()} ms`);
+  return { cluster, world, q, sale: q.keyed(sales).at("gala"), nowMs, assertNow };
+}
+
+test("rooms know their key and the date, and timers fire at their date, also after an outage", async (t) => {
+  const { cluster, world, q, sale, nowMs, assertNow } = await startShop(t);
+  const endsMs = nowMs() + 3_000;
+  const first = await sale.call({ endsMs });
+  assert.equal(first.key, "gala");
+  assertNow(first.dateMs);
+  await world.sleep(2_000);
+  for (const at of [1, 2, 3]) {
+    const answer = await sale.read(null, { at });
+    assert.deepEqual([answer.key, answer.closedMs], ["gala", 0]);
+    assertNow(answer.dateMs, 1_000);
+  }
+  await world.sleep(3_000);
+  const { closedMs } = await sale.read();
+  assert.ok(closedMs >= endsMs && closedMs < endsMs + 50);
+
+  const idle = q.keyed(sales).at("idle");
+  await Promise.all([sale, idle].map((each) => each.call({ endsMs: nowMs() + 20_000 })));
+  await q.machine(alarm).call(nowMs() + 20_000);
+  for (const node of cluster.nodes) node.losePower();
+  await world.sleep(30_000);
+  const calls = Promise.all([sale.call({}), q.machine(alarm).call(null)]);
+  await Promise.all(cluster.nodes.map((node) => node.start()));
+  const [late, rings] = await calls;
+  assertNow(late.closedMs, 3_000);
+  assert.equal(rings, 1, "the first command after the outage finds the timer fired");
+  await world.sleep(2_000);
+  assert.deepEqual((await q.keyed(inboxes).at("idle").read()).items, ["closed"]);
+});
+
+test("one wrong clock does not move the date, whether it leads or not, and is reported", async (t) => {
+  const { cluster, world, sale, nowMs, assertNow } = await startShop(t);
+  await sale.call({ endsMs: nowMs() + 3_600_000 });
+  const leader = await cluster.leader((await sale.location()).group);
+  const [follower, third] = cluster.others(leader);
+  for (const [node, ms] of [
+    [leader, -YEAR_MS],
+    [follower!, YEAR_MS],
+    [leader, YEAR_MS],
+  ] as const) {
+    node.clocks.jumpWallClock(ms);
+    assertNow((await sale.call({})).dateMs);
+    await world.sleep(5_100);
+    assertNow((await sale.call({})).dateMs);
+    const problem = new RegExp(`clock of node ${node.id} is \\d+ s ${ms > 0 ? "ahead of" : "behind"} the majority`);
+    assert.match(leader.assembled.status().clockProblems!, problem);
+    node.clocks.jumpWallClock(-ms);
+  }
+  assert.ok(leader.warnings.some((warning) => warning.includes("Correct it")));
+
+  third!.kill();
+  leader.clocks.jumpWallClock(YEAR_MS);
+  const { dateMs, closedMs } = await sale.call({});
+  assertNow(dateMs);
+  assert.equal(closedMs, 0);
+  await world.sleep(4_000);
+  assert.match(leader.assembled.status().clockProblems!, /no majority agrees/);
+});
+
+test("the date does not go back when all clocks do, or when a room moves", async (t) => {
+  const { cluster, world, sale, nowMs } = await startShop(t);
+  const endsMs = nowMs() + 15_000;
+  const { group } = await sale.location();
+  for (const { clocks } of cluster.nodes) clocks.jumpWallClock(10_000);
+  const ahead = (await sale.call({ endsMs })).dateMs;
+  assert.ok(ahead > nowMs() + 9_000);
+  for (const { clocks } of cluster.nodes) clocks.jumpWallClock(-10_000);
+  assert.ok((await sale.call({})).dateMs >= ahead);
+  assert.match((await cluster.leader(group)).assembled.status().clockProblems!, /stands still/);
+  assert.equal(await move(cluster, "sales", "gala", group), "moved");
+  assert.ok((await sale.call({})).dateMs >= ahead);
+  await world.sleep(endsMs - nowMs() + 1_000);
+  const { closedMs } = await sale.read();
+  assert.ok(closedMs >= endsMs && closedMs < endsMs + 50);
+});
+
+test("a cluster that uses neither dates nor effects has no machines for them, and says what to add", async (t) => {
+  const plain = keyed(
+    fromReducer({
+      name: "plain",
+      version: 1,
+      initial: 0,
+      apply(state, use: string, at, room) {
+        if (use === "send") room.send("plain", "b", "");
+        return [state, use === "date" ? room.dateMs : [room.key, ...Object.keys(at)].join()];
+      },
+    }),
+  );
+  const cluster = await startCluster(t, { machines: [plain] });
+  const room = cluster.connect().keyed(plain).at("a");
+  assert.equal(await room.call("key"), "a,revision,logTimeMs,session,version");
+  await assert.rejects(room.call("date"), { code: "MACHINE_FAULT", message: /add "dates: true"/ });
+  await assert.rejects(room.call("send"), { code: "MACHINE_FAULT", message: /add "effects: true"/ });
+  assert.doesNotMatch(cluster.node(1).assembled.status().versions!, /date|effects/);
+});
+
+test("a new version of a machine gets dates and effects in a rolling upgrade", async (t) => {
+  const old = keyed(fromReducer({ name: "later", version: 1, initial: 0, apply: (n, _command: null) => [n + 1, 0] }));
+  const next = keyed(
+    fromReducer({
+      name: "later",
+      version: 2,
+      versionMin: 1,
+      versionFor: () => 1,
+      dates: true,
+      effects: true,
+      initial: 0,
+      apply(n, _command: null, at, room) {
+        if (at.version === 1) return [n + 1, 0];
+        room.send(inboxes, "a", "new");
+        return [n + 1, room.dateMs];
+      },
+    }),
+  );
+  const cluster = await startCluster(t, { machines: [old, inboxes] });
+  const q = cluster.connect();
+  for (const node of cluster.nodes) {
+    assert.equal(await q.keyed(old).at("a").call(null), 0);
+    await node.restart({ machines: [next, inboxes] });
+  }
+  await cluster.world.sleep(3_000);
+  assert.ok((await q.keyed(old).at("a").call(null)) > 1e12);
+  await cluster.world.sleep(500);
+  assert.deepEqual((await q.keyed(inboxes).at("a").read()).items, ["new"]);
+});
+
+test("jobs wait for their date, and a calendar runs a job once for each of its times", async (t) => {
+  const { cluster, world, q, sale, nowMs } = await startShop(t);
+  cluster.node(1).clocks.jumpWallClock(YEAR_MS);
+  const mails = jobQueue<string>(q, "mails");
+  const dueDateMs = nowMs() + 4_000;
+  await mails.add("later", { dueDateMs });
+  await sale.call({ job: { data: "from a room, later", dueDateMs } });
+  await sale.call({ job: { data: "from a room" } });
+  await assert.rejects(mails.add("both", { dueDateMs, delayMs: 1 }), { code: "BAD_OPTION" });
+  const stop = new AbortController();
+  const started: [string, boolean][] = [];
+  const working = mails.work(({ data }) => started.push([data, nowMs() >= dueDateMs]), { signal: stop.signal });
+  await world.sleep(4_500);
+  stop.abort();
+  await working;
+  assert.deepEqual(Object.fromEntries(started), { "from a room": false, "from a room, later": true, later: true });
+
+  const run = () => oncePer(q, "report", { cron: "0 20 * * *", timeZone: "Europe/Berlin" }, () => undefined);
+  assert.deepEqual([await run(), await run()], [false, false]);
+  for (const { clocks } of cluster.nodes) clocks.jumpWallClock(3 * 86_400_000);
+  assert.deepEqual([await run(), await run()], [true, false]);
+});
+
+test("a calendar follows its time zone through daylight saving time, and refuses what it cannot follow", () => {
+  const next = parseCalendar({ cron: "30 2,14 * * *", timeZone: "Europe/Berlin" });
+  assert.equal(next(Date.parse("2025-03-29T23:00Z")), Date.parse("2025-03-30T01:00Z"));
+  assert.equal(next(Date.parse("2025-10-26T00:30Z")), Date.parse("2025-10-26T13:30Z"));
+  for (const cron of ["0 0 32 * *", "0 0 30 2 *", "* * * * * *", "2030-01-01T00:00:00"])
+    assert.throws(() => parseCalendar({ cron, timeZone: "UTC" }), { code: "BAD_OPTION" }, cron);
+  assert.throws(() => parseCalendar({ cron: "0 0 * * *", timeZone: "Mars/Olympus" }), { code: "BAD_OPTION" });
+});
