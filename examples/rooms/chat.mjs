@@ -60,9 +60,19 @@ async function follow(room, name) {
   }
 }
 
+/** Shows the message as pending until the cluster has it, however long an outage lasts. */
 async function say(room, name, text) {
-  // `say` returns 0 if this page is no longer a member, because its session has ended.
-  while ((await room.call({ say: text }, NO_LIMIT)) === 0) await room.call({ join: name }, NO_LIMIT);
+  const pending = byId("pending").appendChild(document.createElement("p"));
+  pending.textContent = `${text} (pending)`;
+  pending.scrollIntoView({ block: "nearest" });
+  try {
+    // `say` returns 0 if this page is no longer a member, because its session has ended.
+    while ((await room.call({ say: text }, NO_LIMIT)) === 0) await room.call({ join: name }, NO_LIMIT);
+    pending.remove();
+  } catch (error) {
+    pending.textContent = `${text} (${error.outcome === "not-applied" ? "not sent" : "perhaps not sent"})`;
+    throw error;
+  }
 }
 
 let lastNumber = 0;

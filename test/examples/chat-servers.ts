@@ -46,7 +46,7 @@ export async function startChatServers(
 }
 
 /** The lines that a process has printed so far. */
-class PrintedLines {
+export class PrintedLines {
   readonly #lines: string[] = [];
   readonly #searches = new Set<() => void>();
   #hasEnded = false;

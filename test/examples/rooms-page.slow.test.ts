@@ -63,6 +63,14 @@ test(
 
       await ben.close();
       await ann.locator("#members", { hasText: /^Here: Ann$/u }).waitFor();
+
+      // The first server that was killed may be down still. Without the two others, there is no quorum either way.
+      for (const address of servers.addresses.filter((_address, index) => `${index + 1}` !== leader))
+        await fetch(`http://${address}/kill`, { method: "POST", headers: { origin: `http://${address}` } });
+      await say(ann, "anybody?");
+      await ann.locator("#pending", { hasText: "anybody? (pending)" }).waitFor();
+      await ann.locator("li", { hasText: "anybody?" }).waitFor();
+      await ann.locator("#pending p").waitFor({ state: "detached" });
     } finally {
       await browser.close();
     }

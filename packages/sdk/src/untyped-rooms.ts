@@ -92,6 +92,6 @@ function explain(error: unknown): never {
   const isUnknown =
     error instanceof QuorateError &&
     error.code === "BAD_COMMAND" &&
-    /not page|not an empty text|not all nodes/u.test(error.message);
+    /does not understand the|not an empty text|not all nodes/u.test(error.message);
   throw isUnknown ? needsNewerNodes("This command", error) : error;
 }

@@ -1,6 +1,7 @@
-import { RangeOperator } from "@quorate/cluster";
+import { catalogMachine } from "@quorate/catalog";
+import { listEffects, nameEnds, RangeOperator } from "@quorate/cluster";
 import { QuorateError } from "@quorate/machine";
-import { ALL_KEYS } from "@quorate/ranges";
+import { ALL_KEYS, MAIN_GROUP } from "@quorate/ranges";
 import { type ClientTools, createClientTools } from "../clients/client-tools.ts";
 import { clientFaults, nodeFaults } from "../scenarios/faults.ts";
 import {
@@ -17,6 +18,8 @@ import { APPLICATION_FAULTS, type ApplicationOptions, type ApplicationRun } from
 
 /** A client must return within this time after the load. */
 const RETURN_MS_MAX = 60_000;
+/** The invariants wait this long for pending effects. */
+const DELIVERY_MS_MAX = 60_000;
 
 export interface RunOutcome extends ScenarioResult {
   readonly calls: readonly LoggedCall[];
@@ -87,6 +90,7 @@ class Application {
         this.#run.fail("K1", "a client has not returned a minute after isLoaded() became false");
     }
     await world.sleep(1000 * settleSeconds);
+    await this.#awaitEffects();
     this.#judgeReplicas();
     for (const invariant of invariants) {
       this.lastInvariant += 1;
@@ -95,6 +99,26 @@ class Application {
       if (witness !== null) this.#run.fail("U1", witness);
       await checker.close();
     }
+  }
+
+  /** Money that is on its way would look lost. */
+  async #awaitEffects(): Promise<void> {
+    const { world } = this.#run;
+    const admin = this.#cluster.connect();
+    const findPending = async (): Promise<string | null> => {
+      const { groups } = await admin.machine(catalogMachine).read(null);
+      for (let group = MAIN_GROUP; group <= MAIN_GROUP + groups.length; group++) {
+        for await (const { channel, reason } of listEffects(admin, group, false, {}))
+          return `an effect from ${nameEnds(channel).join(" to ")} is not delivered${reason === "" ? "" : `: ${reason}`}`;
+      }
+      return null;
+    };
+    const endMs = world.nowMs + DELIVERY_MS_MAX;
+    for (let pending = await findPending(); pending !== null; pending = await findPending()) {
+      if (world.nowMs > endMs) this.#run.fail("K1", pending);
+      await world.sleep(500);
+    }
+    await admin.close();
   }
 
   /** The nodes themselves notice a machine that throws, and their audits one that is not deterministic. */

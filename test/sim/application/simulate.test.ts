@@ -107,6 +107,31 @@ test("a machine that throws, one that is not deterministic, and a client that ke
   );
 });
 
+test("an effect that its target always refuses is a failure", async () => {
+  const debts = keyed(
+    fromReducer({
+      name: "debts",
+      version: 1,
+      effects: true,
+      initial: 0,
+      apply: (state, amount: number, _at, room) => [state, room.send(accounts, room.key, -amount)],
+    }),
+  );
+  const begin = (q: Quorate) => q.keyed(debts).at("ann").call(1);
+  const { failure } = await simulate({
+    machines: [accounts, debts],
+    begin,
+    clients: [],
+    faults: [],
+    seconds: 0,
+    nodes: 1,
+  });
+  assert.match(
+    failure!.text,
+    /^K1 in seed 1: an effect from debts "ann" to accounts "ann" is not delivered: .*too little/u,
+  );
+});
+
 test("wrong options are refused, and so is a keyed client without `machines`", async () => {
   await assert.rejects(simulate({ ...right, faults: ["crash" as never] }), {
     code: "BAD_OPTION",
