@@ -6,7 +6,7 @@ import { startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the rooms on the page on keyed machines run on all nodes, and their client prints what it says", async () => {
-  const [machine, program, ...others] = examplesOf("keyed.md");
+  const [machine, program, watch, ...others] = examplesOf("keyed.md");
   assert.equal(others.length, 0);
   await using folder = exampleFolder();
   const file = join(folder.path, "rooms.ts");
@@ -15,4 +15,6 @@ test("the rooms on the page on keyed machines run on all nodes, and their client
   const { code, stdout, stderr } = await runExample(folder.path, program!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "1\n2\n1\n[ 'Ann', 'Ben' ]\nbar\nlobby\n");
+  const watched = await runExample(folder.path, watch!, cluster.endpoints);
+  assert.equal(watched.stdout, "Map(1) { 'bar' => [ 'Eve' ] }\n", watched.stderr);
 });
