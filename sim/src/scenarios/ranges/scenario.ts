@@ -118,6 +118,8 @@ class RangesRun {
     const cluster = await this.#cluster.start();
     const watcher = cluster.connect();
     for (const workload of this.#workloads) await workload.prepare?.(watcher);
+    // Through a node that has not heard of the groups, a call rightly ends with `UNKNOWN_MACHINE`.
+    await run.world.until(() => cluster.nodes.every(({ assembled }) => assembled.keyedGroups.known !== null));
     const moments: Disks[] = [];
     const saved = await this.#runLoad(watcher, moments);
     await this.#settle(this.#ghost);
