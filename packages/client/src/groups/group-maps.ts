@@ -116,8 +116,8 @@ export class GroupMaps {
   async #askUntilFound(): Promise<void> {
     this.#isAsking = true;
     while (this.#waiters.size > 0) {
-      await this.#askForMap();
-      if (this.#map === null) await this.#askMainGroup();
+      const silence = await this.#askForMap();
+      if (this.#map === null) await this.#askMainGroup(silence);
       for (const waiter of [...this.#waiters]) {
         const map = this.find(waiter.machine);
         if (map !== null && map.version > waiter.versionBefore) waiter.resolve(map);
@@ -127,17 +127,20 @@ export class GroupMaps {
     this.#isAsking = false;
   }
 
-  async #askForMap(): Promise<void> {
+  /** Returns the error if no node has answered. */
+  async #askForMap(): Promise<QuorateError | null> {
     try {
       const map = groupMapAnswer.decode(await this.#options.askForMap({ timeoutMs: ASK_TIMEOUT_MS }));
       if (map !== null) this.#map = this.#map === null ? map : laterMap(this.#map, map);
     } catch (error) {
       this.#lastError = error instanceof QuorateError ? error : invalidMap(error);
+      if (!FINAL_CODES.has(this.#lastError.code)) return this.#lastError;
     }
+    return null;
   }
 
   /** Asks the main group for each machine that a caller waits for. */
-  async #askMainGroup(): Promise<void> {
+  async #askMainGroup(silence: QuorateError | null): Promise<void> {
     for (const machine of new Set([...this.#waiters].map((waiter) => waiter.machine))) {
       try {
         await this.#options.queryMainGroup(machine, { timeoutMs: ASK_TIMEOUT_MS });
@@ -145,7 +148,9 @@ export class GroupMaps {
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (error.code === "BAD_COMMAND") this.#inMainGroup.add(machine);
-        else if (error.code === "UNKNOWN_MACHINE" || !FINAL_CODES.has(error.code)) this.#lastError = error;
+        // The machine may be in keyed groups, unless a node has said that there are none.
+        else if (error.code === "UNKNOWN_MACHINE") this.#lastError = silence ?? error;
+        else if (!FINAL_CODES.has(error.code)) this.#lastError = error;
         else for (const waiter of [...this.#waiters]) if (waiter.machine === machine) waiter.reject(error);
       }
     }
