@@ -10,6 +10,9 @@ const FREEZE = "packages/cluster/src/transactions/freeze-groups.ts";
 const REPAIR = "packages/placement/src/ranges/plan-repair.ts";
 const ROOMS = "packages/machine/src/keyed/room-shards.ts";
 
+/** With a plain `false`, the compiler would refuse the code after it as unreachable. */
+const NEVER = "(false as boolean)";
+
 function bug(id: string, what: string, expects: string, ...patches: (readonly [string, string, string])[]): Mutant {
   return {
     id,
@@ -35,7 +38,7 @@ export const rangeBugs: readonly Mutant[] = [
   bug("160c", "Timers fire and sessions end in a reserved room.", "R3 R4 R5", [
     STATE,
     "this.intents.conflicts(machine, spanOfKey(key), true).length > 0",
-    "false",
+    NEVER,
   ]),
   bug("160d", "A coordinator runs its own parts on keys that another transaction has reserved.", "R2 R4 V3", [
     STEPS,
@@ -61,7 +64,7 @@ export const rangeBugs: readonly Mutant[] = [
   bug("162", "A driver aborts if `decide` has an unknown outcome.", "R2 V3", [
     DRIVER,
     'error.outcome === "not-applied"',
-    "true",
+    `!${NEVER}`,
   ]),
   bug("163", "A late copy of `reserve` or `resolve` is applied again.", "V2 V3 R2 R4", [
     COMPOSE,
@@ -73,7 +76,7 @@ export const rangeBugs: readonly Mutant[] = [
   bug("164a", "A late `decide` or `import` commits, although an inquiry has aborted it.", "R1 R2 V3", [
     STEPS,
     "beganAt < this.#state.attemptsFrom",
-    "false",
+    NEVER,
   ]),
   bug("164b", "A coordinator that answers an inquiry with an abort refuses only older attempts.", "R1 R2 V3", [
     STEPS,
@@ -86,7 +89,7 @@ export const rangeBugs: readonly Mutant[] = [
     "this.#context.calls.resolve(participants, id, revision)",
   ]),
   bug("166a", "The check of a read misses deleted keys.", "V3", [STAGING, "keys !== part.keys", "keys > part.keys"]),
-  bug("166b", "The check of a read misses changed keys.", "R2 V3", [STAGING, "revision > part.revision", "false"]),
+  bug("166b", "The check of a read misses changed keys.", "R2 V3", [STAGING, "revision > part.revision", NEVER]),
   bug("167", "An import does not raise the revision of its group.", "X1 R2 R3 R4", [
     STEPS,
     "Math.max(position.revision, source.revision + 1)",
@@ -94,8 +97,8 @@ export const rangeBugs: readonly Mutant[] = [
   ]),
   bug("168", "A group calls a slice its own while it is reserved for a move.", "R1", [
     "packages/machine/src/ranges/reports.ts",
-    "holder.slice !== null",
-    "false",
+    "state.intents.conflicts(machine, interval, false)",
+    "state.intents.conflicts(machine, interval, false).slice(0, 0)",
   ]),
   bug("169a", "A watch has one cursor for each group, rather than for each span.", "R4", [
     "packages/kv/src/keyspace/client/cursor.ts",
@@ -112,28 +115,28 @@ export const rangeBugs: readonly Mutant[] = [
     "stream.revision = event.revision;",
     ";",
   ]),
-  bug("170a", "A paused group commits.", "V5 R1", [STEPS, "this.#state.pauses.size > 0", "false"]),
-  bug("170b", "A paused group resolves a commit.", "V5 R1", [
+  bug("170a", "A paused group commits.", "V5 R1", [STEPS, "this.#state.pauses.size > 0", NEVER]),
+  bug("170b", "A paused group resolves a commit.", "V5 R1 X1", [
     STEPS,
     "committedAt > 0 && state.pauses.size > 0",
-    "false",
+    NEVER,
   ]),
   bug("170c", "A paused group forgets a commit.", "V5 R1", [STEPS, "if (pauses.size > 0) return DECLINED;", ";"]),
   bug("171", "A backup freezes each group as soon as this group is paused.", "V5 R1", [
     FREEZE,
     'await Promise.all(groups.map((group) => send(group, { kind: "pause", id, ttlMs: PAUSE_MS })));',
-    `return await Promise.all(groups.map((group) => send(group, { kind: "pause", id, ttlMs: PAUSE_MS }).then(() => freezeAndResume(group))));`,
+    `if (groups.length > 0) return await Promise.all(groups.map((group) => send(group, { kind: "pause", id, ttlMs: PAUSE_MS }).then(() => freezeAndResume(group))));`,
   ]),
   bug("172a", "In a repair, a slice that was being moved counts with the last revision of its source.", "V5", [
     REPAIR,
     'state === "owned" ? lastRevision : revision',
     'state === "forwarded" ? revision : lastRevision',
   ]),
-  bug("172b", "A repair aborts all intents.", "V5", [REPAIR, "slice === null && committed.has(attempt.id)", "false"]),
+  bug("172b", "A repair aborts all intents.", "V5", [REPAIR, "slice === null && committed.has(attempt.id)", NEVER]),
   bug("173", "Claims refuse no call.", "R6", [
     "packages/machine/src/ranges/claims.ts",
     "rivals.every((rival) => own !== undefined && isOlder(own, rival))",
-    "true",
+    `!${NEVER}`,
   ]),
   bug("174", "A move ends no session.", "R5", [ROOMS, "[...extras.ended, ...left]", "extras.ended"]),
   bug("175", "A moved room sees the log time of its new group.", "R3", [

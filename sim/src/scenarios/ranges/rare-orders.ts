@@ -35,7 +35,7 @@ export async function staggerBackups(run: ScenarioRun, { cluster, ghost, stepFau
   const groups = lists.targets.flatMap((target) => ghost.findOwner(target)?.group ?? []);
   const client = cluster.connect();
   const saved: Saved[] = [];
-  for (const slowGroup of [Math.min(...groups), run.random("stagger").pick([Math.max(...groups), null])]) {
+  for (const slowGroup of [Math.min(...groups), Math.max(...groups), null]) {
     stepFaults.delayNext(run, "resolve", 1, 100);
     await lists.appendToAll(client);
     if (slowGroup === null) stepFaults.delayNext(run, "pause", 1, SLOW_FREEZE_MS);

@@ -31,12 +31,12 @@ const TINY_LIMITS = { splitBytes: 1_500, mergeBytes: 500, mergeAfterMs: 500, mer
 
 /** Each run has the lists, and one of these. */
 const EXTRAS: readonly (readonly [
-  create: (run: ScenarioRun, cluster: VirtualCluster) => Workload,
+  create: (run: ScenarioRun, cluster: VirtualCluster, stepFaults: StepFaults) => Workload,
   machines: readonly unknown[],
 ])[] = [
   [createBank, [accounts]],
   [createSeats, []],
-  [(run) => new Timers(run), [alarms]],
+  [(run, _, stepFaults) => new Timers(run, stepFaults), [alarms]],
   [createVisits, visited],
 ];
 
@@ -110,7 +110,7 @@ class RangesRun {
     });
     const ballast = random.below(6) === 0 ? [createBallast(run)] : [];
     this.#lists = new Lists(run);
-    this.#workloads = [this.#lists, createExtra(run, this.#cluster), ...ballast];
+    this.#workloads = [this.#lists, createExtra(run, this.#cluster, this.#stepFaults), ...ballast];
   }
 
   async complete(): Promise<void> {
@@ -118,7 +118,7 @@ class RangesRun {
     const cluster = await this.#cluster.start();
     const watcher = cluster.connect();
     for (const workload of this.#workloads) await workload.prepare?.(watcher);
-    // Through a node that has not heard of the groups, a call rightly ends with `UNKNOWN_MACHINE`.
+    // Through a node that has not heard of the groups yet, a call may end with `UNKNOWN_MACHINE`.
     await run.world.until(() => cluster.nodes.every(({ assembled }) => assembled.keyedGroups.known !== null));
     const moments: Disks[] = [];
     const saved = await this.#runLoad(watcher, moments);

@@ -3,6 +3,7 @@ import { type CallOptions, fromReducer, keyed, type KeyedMachineDefinition } fro
 import type { VirtualClient } from "../../../virtual/virtual-world.ts";
 import type { Random } from "../../random.ts";
 import type { ScenarioRun } from "../../scenario.ts";
+import type { StepFaults } from "../step-faults.ts";
 import {
   attempt,
   drawNames,
@@ -55,10 +56,12 @@ export const alarms: KeyedMachineDefinition<Alarms, SetAlarm, null> = keyed(
 export class Timers implements Workload {
   readonly targets: readonly Target[];
   readonly #run: ScenarioRun;
+  readonly #stepFaults: StepFaults;
   readonly #names: readonly string[];
   #watchers: readonly RoomWatcher<Alarms>[] = [];
 
-  constructor(run: ScenarioRun) {
+  constructor(run: ScenarioRun, stepFaults: StepFaults) {
+    this.#stepFaults = stepFaults;
     this.#run = run;
     this.#names = drawNames(run.random("alarms"), 2);
     this.targets = [...this.#names.map((name) => roomTarget(alarms.name, name)), ...KEYS.map((key) => keyTarget(key))];
@@ -97,6 +100,7 @@ export class Timers implements Workload {
       if (random.below(4) === 0) return void (await orders.put(key, String(earliestMs), { ...options, ttlMs }));
       // These alarms are due while the transaction has the rooms.
       await Promise.all(rooms.map((room) => room.call(drawTime([4, 8, 15]), options)));
+      this.#stepFaults.delayNext(this.#run, "decide", 1, 25);
       const atomic = client.atomic().do(orders, operation.put(key, String(earliestMs), { ttlMs }));
       for (const room of rooms) atomic.call(room, drawTime([10, 300, 1000]));
       await atomic.commit(options);
