@@ -36,7 +36,8 @@ function fileWith(content: string | Buffer) {
 const environment = () => ({ ...process.env, QUORATE_ENDPOINTS: node.endpoint });
 const start = (...args: string[]) => spawn(process.execPath, [BIN, ...args], { env: environment(), cwd: folder });
 const importFile = (file: string) => importKeys(file, { json: false, endpoints: [node.endpoint] });
-const exportTo = (file: string, prefix: string) => exportKeys(node as never, { prefix }, file, 10_000);
+const exportTo = (file: string, prefix: string) =>
+  exportKeys(node.kv as never, node.client as never, { prefix }, file, 10_000);
 async function stored(prefix: string) {
   const { entries } = await node.kv.range({ prefix });
   return entries.map(({ key, value, expiresAtMs }) => [key, Buffer.from(value).toString("hex"), expiresAtMs > 0]);
@@ -96,8 +97,8 @@ test("an export has the time that is left, and its ephemeral keys are not import
 
 test("an export that fails leaves no file that looks complete", async () => {
   const file = newFile();
-  const failing = { kv: { count: () => Promise.reject(new Error("gone")) } };
-  await assert.rejects(exportKeys(failing as never, { prefix: "" }, file, 1), /gone/);
+  const failing = { count: () => Promise.reject(new Error("gone")) };
+  await assert.rejects(exportKeys(failing as never, node.client as never, { prefix: "" }, file, 1), /gone/);
   assert.ok(!existsSync(file) && !readdirSync(folder).some((name) => name.endsWith(".new")));
 });
 
