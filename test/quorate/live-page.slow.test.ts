@@ -181,7 +181,8 @@ test("the groups of keyed machines have a map, which says where each group is", 
     // The main group is on the map, too.
     await page.locator("[data-holder='1'] .replica.leads").nth(12).waitFor();
     await page.getByLabel("Node 1 leads 13 groups, and follows in 0").waitFor();
-    await page.hover("[data-group='5']");
+    await page.locator("#ranges .span").nth(11).waitFor({ state: "attached" });
+    await page.hover("#groups [data-group='5']");
     await page.locator("#group", { hasText: "Group 5: node 1 leads." }).waitFor();
     await photograph(page, "groups");
     await page.close();
