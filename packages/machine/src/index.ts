@@ -56,6 +56,7 @@ export type {
   RoomTarget,
   RoomView,
 } from "./reducer/definition.ts";
+export type { Uninferred } from "./uninferred.ts";
 export type { Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
 export { fromReducer } from "./reducer/from-reducer.ts";
 export {
@@ -116,6 +117,8 @@ export type { KeptOutcome, MachineSize, OpenIntent, Place, RangesQuery, RangesRe
 export { refuse } from "./refuse.ts";
 
 export type { TimelineStart } from "./timeline.ts";
+export type { Closing } from "./ranges/queries.ts";
+export type { DueKey } from "./sorted/due-keys.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {

@@ -1,5 +1,6 @@
 import type { Check } from "../check.ts";
 import type { At, MachineDefinition } from "../state-machine.ts";
+import type { Uninferred } from "../uninferred.ts";
 
 /**
  * The message types of a machine made by `fromReducer`. Without a `query` function, its only query
@@ -47,7 +48,7 @@ export interface Room extends RoomView {
    *
    * @param target - a machine made by `keyed`, or its name.
    */
-  send<Command>(target: RoomTarget<Command> | string, key: string, command: NoInfer<Command>): void;
+  send<Command>(target: RoomTarget<Command> | string, key: string, command: Uninferred<Command>): void;
   /** Adds a job of up to 32 KiB of JSON to the queue that `jobQueue` returns for this name. */
   addJob(queue: string, data: unknown, options?: RoomJobOptions): void;
 }

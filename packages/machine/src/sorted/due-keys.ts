@@ -1,6 +1,6 @@
 import { compareKeys, createSortedMap, type SortedMap } from "./sorted-map.ts";
 
-type DueKey = readonly [atMs: number, key: string];
+export type DueKey = readonly [atMs: number, key: string];
 
 function compareDue(left: DueKey, right: DueKey): number {
   return left[0] - right[0] || compareKeys(left[1], right[1]);

@@ -21,6 +21,7 @@ import {
 import { TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 import { checkPreviousVersion, checkUpgrade } from "./upgrade-checks.ts";
+import type { Uninferred } from "../uninferred.ts";
 
 /** One property that every state machine must have. */
 export interface MachineCheck {
@@ -75,7 +76,7 @@ export interface RoomSuiteOptions<Command, Query> extends Pick<
 /** Returns the acceptance checks for a machine made by `keyed`. */
 export function machineSuite<State, Command, Result, Query, Answer>(
   definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
-  options: RoomSuiteOptions<NoInfer<Command>, NoInfer<Query>>,
+  options: RoomSuiteOptions<Uninferred<Command>, Uninferred<Query>>,
 ): readonly MachineCheck[];
 /**
  * Returns the acceptance checks that every state machine must pass:

@@ -7,6 +7,7 @@ import {
   type Replying,
   type ReplyTo,
   type Transactional,
+  type Uninferred,
 } from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
 import { abortError, Contest, type TransactionContext } from "./contest.ts";
@@ -37,29 +38,29 @@ export interface Atomic<Results extends readonly unknown[] = []> {
     room: Transactional<Command, Result, unknown>,
     command: Sent,
     options?: {
-      readonly expect?: NoInfer<ReplyTo<Command, Sent, Result>> & (string | number | boolean | bigint | null);
+      readonly expect?: Uninferred<ReplyTo<Command, Sent, Result>> & (string | number | boolean | bigint | null);
     },
   ): Atomic<[...Results, ReplyTo<Command, Sent, Result>]>;
   /** Adds a command for a room. With `expect`, any other result aborts the transaction. */
   call<Command, Result>(
     room: Transactional<Command, Result, unknown>,
-    command: NoInfer<Command>,
-    options?: { readonly expect?: NoInfer<Result> & (string | number | boolean | bigint | null) },
+    command: Uninferred<Command>,
+    options?: { readonly expect?: Uninferred<Result> & (string | number | boolean | bigint | null) },
   ): Atomic<[...Results, Result]>;
   /** Adds conditions on a keyspace. They see the state before all calls and operations. */
   when<Condition>(
     keyspace: Transactional<never, unknown, unknown, Condition>,
-    ...conditions: readonly NoInfer<Condition>[]
+    ...conditions: readonly Uninferred<Condition>[]
   ): this;
   /** Adds operations on a keyspace. Each sees the changes of those before it. */
   do<Command, Result>(
     keyspace: Transactional<Command, Result, unknown>,
-    ...operations: readonly NoInfer<Command>[]
+    ...operations: readonly Uninferred<Command>[]
   ): Atomic<[...Results, ...Result[]]>;
   /** Adds operations, or commands for a room, that run instead of all others if a condition is false. */
   otherwise<Command>(
     target: Transactional<Command, unknown, unknown>,
-    ...operations: readonly NoInfer<Command>[]
+    ...operations: readonly Uninferred<Command>[]
   ): this;
   /**
    * Retries conflicts until `timeoutMs`. On a QuorateError, `outcome` says whether the transaction was
