@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routerOf } from "@quorate/client";
 import { freezeGroups } from "@quorate/cluster";
-import type { QuorateError } from "@quorate/machine";
+import { type QuorateError, RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
 import { ALL_KEYS, initialPositions, spanOfPositions } from "@quorate/ranges";
 import { accounts, blobs, keysIn, startBank, stepOf } from "./accounts.ts";
 
@@ -162,4 +162,15 @@ test("groups that were part of a transaction give snapshots only after they were
   for (const [index, { endpoint: at, slot }] of frozen.entries())
     assert.equal((await q.client.snapshotPart(at, { group: index + 2, slot, position: 0, minRevision: 0 })).slot, slot);
   assert.deepEqual(await bank.balances(), [10, 30, 60]);
+});
+
+test("a coordinator forgets a commit whose participant the catalog has lost", async (t) => {
+  const { q, world, countLeft } = await startBank(t);
+  const attempt = { id: "old", coordinator: 2, beganAt: 1_000, patienceMs: 2_000 };
+  const votes = [{ group: 9, revision: 1 }];
+  const decide = { kind: "decide", attempt, claimant: null, parts: [], votes, results: [], abort: null } as const;
+  await routerOf(q.client).callerOf(2).call(RANGES_ADDRESS, rangesCommands.encode(decide));
+  assert.equal(await countLeft(), 1);
+  await world.sleep(8_000);
+  assert.equal(await countLeft(), 0);
 });

@@ -1,3 +1,4 @@
+import { catalogMachine } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
 import {
   type Abort,
@@ -19,6 +20,7 @@ import {
   rangesResults,
   readAbort,
 } from "@quorate/machine";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { delay } from "../timers.ts";
 
@@ -86,7 +88,8 @@ export class GroupCalls {
     const resolveAt = async (group: number): Promise<boolean> => {
       for (let polls = 0; ; polls++) {
         const result = await this.tryCall(group, { kind: "resolve", id, committedAt });
-        if (result?.kind !== "declined" || polls === PAUSE_POLLS_MAX) return result?.kind === "done";
+        if (result === null) return this.#isLost(group);
+        if (result.kind !== "declined" || polls === PAUSE_POLLS_MAX) return result.kind === "done";
         await delay(this.#clock, PAUSE_POLL_MS);
       }
     };
@@ -98,10 +101,24 @@ export class GroupCalls {
     await this.#quorate?.close();
   }
 
+  /** A main group that lost the end of its log may have forgotten an added group, which then never answers. */
+  async #isLost(group: number): Promise<boolean> {
+    try {
+      const { groups } = await this.#connected().machine(catalogMachine).read(null, { timeoutMs: CALL_TIMEOUT_MS });
+      return group >= FIRST_KEYED_GROUP + groups.length;
+    } catch (error) {
+      if (error instanceof QuorateError) return false;
+      throw error;
+    }
+  }
+
   #callerOf(group: number): Caller {
+    return routerOf(this.#connected().client).callerOf(group);
+  }
+
+  #connected(): Quorate {
     if (this.#isClosed) throw new QuorateError("CLOSED", "not-applied", "the node stops");
-    this.#quorate ??= this.#connect();
-    return routerOf(this.#quorate.client).callerOf(group);
+    return (this.#quorate ??= this.#connect());
   }
 }
 
