@@ -30,6 +30,15 @@ export async function arriveTooLate(run: ScenarioRun, { cluster, ghost, stepFaul
   await client.close();
 }
 
+/** Lets a transaction commit while its driver does not know it. */
+export async function hideCommit(run: ScenarioRun, { cluster, stepFaults, lists }: Parts): Promise<void> {
+  const client = cluster.connect();
+  stepFaults.hideNextOutcome("decide");
+  await lists.appendToAll(client);
+  await stepFaults.heal(run);
+  await client.close();
+}
+
 /** Saves backups in which one group is paused or frozen late. A commit is unresolved at the start, and another follows. */
 export async function staggerBackups(run: ScenarioRun, { cluster, ghost, stepFaults, lists }: Parts): Promise<Saved[]> {
   const groups = lists.targets.flatMap((target) => ghost.findOwner(target)?.group ?? []);

@@ -10,7 +10,14 @@ import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup } fr
 import { COUNTED_STEPS, GroupGhost } from "./group-ghost.ts";
 import { Load } from "./load.ts";
 import { driveMoves, operate } from "./operator.ts";
-import { arriveTooLate, cutDuringMove, interruptRepair, staggerBackups, stopBeforeResolve } from "./rare-orders.ts";
+import {
+  arriveTooLate,
+  cutDuringMove,
+  hideCommit,
+  interruptRepair,
+  staggerBackups,
+  stopBeforeResolve,
+} from "./rare-orders.ts";
 import { StepFaults } from "./step-faults.ts";
 import { eventually, PATIENT, type Workload } from "./workload.ts";
 import { createBallast } from "./workloads/ballast.ts";
@@ -128,6 +135,7 @@ class RangesRun {
     else if (this.#copies === "cut move") moments.push(...(await cutDuringMove(run, parts)));
     else if (this.#copies === "cut commit") moments.push(...(await stopBeforeResolve(run, parts)));
     else if (run.random("late").below(3) > 0) await arriveTooLate(run, parts);
+    else await hideCommit(run, parts);
     await this.#settle(this.#ghost);
     const reader = cluster.connect();
     for (const workload of this.#workloads) await workload.verify(reader);

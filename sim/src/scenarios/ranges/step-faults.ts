@@ -1,6 +1,13 @@
 import type { NodeHooks } from "@quorate/cluster";
 import type { Done, Replica } from "@quorate/log";
-import { type Clock, RANGES_ADDRESS, type RangesCommand, rangesCommands, type Reply } from "@quorate/machine";
+import {
+  type Clock,
+  QuorateError,
+  RANGES_ADDRESS,
+  type RangesCommand,
+  rangesCommands,
+  type Reply,
+} from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { StartingProcess, VirtualNode } from "../../virtual/virtual-node.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
@@ -69,6 +76,12 @@ export class StepFaults {
   /** Delays the next `count` steps of a kind. */
   delayNext(run: ScenarioRun, kind: Kind, count: number, ms: number): void {
     this.#arm("", [kind], count, ({ clock, submit, done }) => clock.after(this.#lasting(run, ms), () => submit(done)));
+  }
+
+  /** The next step of a kind is applied, but its sender learns no outcome, as when its leader resigns. */
+  hideNextOutcome(kind: Kind): void {
+    const unknown = new QuorateError("NO_LEADER", "unknown", "the leader has resigned");
+    this.#arm("", [kind], 1, ({ submit, done }) => submit(() => done(unknown, undefined as never)));
   }
 
   beforeNext(kind: Kind, act: () => void): void {
