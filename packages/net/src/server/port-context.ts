@@ -29,9 +29,8 @@ export interface ServedReplica {
 /** The events of a watch, as a client port pulls them. */
 export interface ServedWatcher extends Watcher<Uint8Array> {
   /**
-   * The revision up to which all events have been pulled; 0 if it is not known yet. Only valid
-   * after `pull` has returned an empty list. If this field is missing, the present revision of the
-   * replica is used.
+   * The revision up to which all events have been pulled; 0 if it is not known yet. If this field
+   * is missing, the present revision of the replica is used, once `pull` has returned an empty list.
    */
   readonly revision?: number;
 }

@@ -51,6 +51,8 @@ export class RelayedWatch implements ResponseHandler, ServedWatcher, BufferingWa
       bytes += event.bytes.length + EVENT_OVERHEAD_BYTES;
       this.revision = event.revision;
       pulled.push(event.bytes);
+      // Only the last event of a pull keeps its revision.
+      if (event.revision > 0) break;
     }
     this.#events.splice(0, pulled.length);
     this.#relayedEvents.remove(this, bytes);

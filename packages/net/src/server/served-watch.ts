@@ -74,31 +74,31 @@ export class ServedWatch {
     // effect.
     this.#isWoken = false;
     const bytesMax = Math.min(pullBytes, this.#windowBytes);
-    const pulled: Uint8Array[] = [];
+    const pulled: { readonly bytes: Uint8Array; completeTo: number }[] = [];
     let bytes = 0;
     let isComplete = false;
     try {
       // Pull until there are no more events. Only then can this node tell the client that it has
-      // all events up to the present revision.
-      while (!isComplete && bytes < bytesMax) {
-        const events = this.#watcher.pull(bytesMax - bytes);
+      // all events up to the present revision. A single event may be a whole state, which needs its
+      // revision however large it is.
+      while (!isComplete && (bytes < bytesMax || pulled.length === 1)) {
+        const events = this.#watcher.pull(Math.max(1, bytesMax - bytes));
         isComplete = events.length === 0;
         for (const event of events) {
           // Count one more byte, so that empty events also use up the window.
           bytes += event.length + 1;
-          pulled.push(event);
+          pulled.push({ bytes: event, completeTo: 0 });
         }
+        const last = pulled.at(-1);
+        if (last !== undefined) last.completeTo = this.#watcher.revision ?? (isComplete ? revision() : 0);
       }
     } catch (error) {
       this.#fail(error);
       return 0;
     }
     this.#windowBytes -= bytes;
-    const completeTo = isComplete ? (this.#watcher.revision ?? revision()) : 0;
-    pulled.forEach((event, index) => {
-      const revisionOfEvent = index === pulled.length - 1 ? completeTo : 0;
-      write({ kind: "event", id, revision: revisionOfEvent, bytes: event }, event.length);
-    });
+    for (const event of pulled)
+      write({ kind: "event", id, revision: event.completeTo, bytes: event.bytes }, event.bytes.length);
     if (!isComplete) {
       this.#isWoken = true;
       ready();
