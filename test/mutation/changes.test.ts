@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { runInNewContext } from "node:vm";
 import { parseSync } from "oxc-parser";
-import { applyChange, changesOf } from "./changes.ts";
+import { changesOf, withChanges } from "./changes.ts";
+import { Switches } from "./switches.ts";
 
 test("comparisons, increments, conditions, updates and checks are changed, but no assertion or message", () => {
   const source = "// é\nif (a < b + 1 && c) return; this.x = 0; map.delete(k); must(a > 0); log(`${a - 1}`);";
@@ -15,14 +17,33 @@ test("comparisons, increments, conditions, updates and checks are changed, but n
     "a < b + 1 && c → c",
     "a < b + 1 → a <= b + 1",
     "b + 1 → b",
-    "this.x = 0; → {}",
-    "map.delete(k); → {}",
+    "this.x = 0 → undefined",
+    "map.delete(k) → undefined",
   ]);
 });
 
-test("each change of a real file parses", () => {
+const numbered = (source) => new Map(changesOf("a.ts", source).map((change, index) => [index + 1, change]));
+
+test("a real file parses with all of its changes", () => {
   const source = readFileSync(new URL("../../packages/log/src/replica/log-retention.ts", import.meta.url), "utf8");
-  const changes = changesOf("a.ts", source);
-  assert.ok(changes.length > 20);
-  for (const change of changes) assert.deepEqual(parseSync("a.ts", applyChange(source, change)).errors, []);
+  assert.ok(numbered(source).size > 20);
+  assert.deepEqual(parseSync("a.ts", withChanges(source, numbered(source))).errors, []);
+});
+
+test("a change acts as its text does once it is on, and is noted wherever it would alter the result", () => {
+  const source = "(() => { if (a < b + 1 && (c || a >= 2)) return 7; o.x = a - 1; return o.x; })()";
+  const changes = numbered(source);
+  for (const a of [0, 1, 2, 3])
+    for (const c of [false, true]) {
+      const run = (code, switches) => runInNewContext(code, { a, b: 2, c, o: {}, switches });
+      const probes = new Switches();
+      const original = run(source, null);
+      assert.equal(run(withChanges(source, changes), probes), original);
+      for (const [on, { start, end, replacement }] of changes) {
+        const changed = run(`${source.slice(0, start)}(${replacement})${source.slice(end)}`, null);
+        assert.equal(run(withChanges(source, changes), Object.assign(new Switches(), { on })), changed);
+        if (changed !== original) assert.ok(probes.mattered.has(on), replacement);
+        if (replacement === "a <= b + 1") assert.equal(probes.mattered.has(on), a === 3);
+      }
+    }
 });

@@ -28,9 +28,9 @@ export function shareProcesses(files: readonly string[]): string[][] {
   return processes;
 }
 
-/** Matches the files that use `import.meta`. Passing all files through the plugin would double the time. */
-function matchLocatedFiles(): RegExp {
-  const files = ["bench", "bin", "examples", "packages", "release", "sim", "test"]
+/** Returns the files that use `import.meta`. Passing all files through the plugin would double the time. */
+function findLocatedFiles(): string[] {
+  return ["bench", "bin", "examples", "packages", "release", "sim", "test"]
     .flatMap((folder) =>
       readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" }).map((name) => join(ROOT, folder, name)),
     )
@@ -38,18 +38,21 @@ function matchLocatedFiles(): RegExp {
       (path) => /\.(?:ts|mjs)$/u.test(path) && !/(?:^|[/\\])(?:dist|node_modules)[/\\]/u.test(relative(ROOT, path)),
     )
     .filter((path) => readFileSync(path, "utf8").includes("import.meta"));
-  return new RegExp(`^(?:${files.map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&")).join("|")})$`);
 }
-const LOCATED_FILES = matchLocatedFiles();
+const LOCATED_FILES = findLocatedFiles();
+
+function matchPaths(paths: readonly string[]): RegExp {
+  return new RegExp(`^(?:${paths.map((path) => path.replaceAll(/[\\^$.*+?()[\]{}|]/gu, "\\$&")).join("|")})$`);
+}
 
 /** Bundles the workspace packages, and leaves out libraries and `quorate`, the build that users get. */
-const workspace: Plugin = {
+const workspace = (replaced: ReadonlyMap<string, string> = new Map()): Plugin => ({
   name: "workspace",
   setup(bundler) {
     bundler.onResolve({ filter: /^(?:[^./@]|@[^q])/ }, () => ({ external: true }));
-    bundler.onLoad({ filter: LOCATED_FILES }, ({ path }) => {
+    bundler.onLoad({ filter: matchPaths([...LOCATED_FILES, ...replaced.keys()]) }, ({ path }) => {
       const url = JSON.stringify(pathToFileURL(path).href);
-      const contents = readFileSync(path, "utf8")
+      const contents = (replaced.get(path) ?? readFileSync(path, "utf8"))
         .replaceAll("import.meta.url", () => url)
         .replaceAll("import.meta.filename", () => JSON.stringify(path))
         .replaceAll("import.meta.dirname", () => JSON.stringify(dirname(path)))
@@ -57,7 +60,7 @@ const workspace: Plugin = {
       return { contents, loader: "ts" };
     });
   },
-};
+});
 
 export interface BundleOptions {
   /** Must be in the workspace, where Node finds `quorate` and the libraries. */
@@ -65,16 +68,21 @@ export interface BundleOptions {
   /** What the tests see as `process.execArgv`, and pass to the TypeScript programs that they start. */
   readonly execArgv: readonly string[];
   readonly hasSourceMap: boolean;
+  /** Contents to use in place of these files, by absolute path. */
+  readonly replaced?: ReadonlyMap<string, string>;
 }
 
 /** Writes a program that runs `files`, and returns its path. */
-export async function bundle(files: readonly string[], options: BundleOptions): Promise<string> {
-  const outfile = join(options.folder, `${relative(ROOT, files[0]!).replaceAll(/[/\\]/gu, "-")}.mjs`);
+export function bundle(files: readonly string[], options: BundleOptions): Promise<string> {
+  const contents = files.map((file) => `import ${JSON.stringify(`./${relative(ROOT, file)}`)};`).join("\n");
+  return bundleProgram(contents, relative(ROOT, files[0]!).replaceAll(/[/\\]/gu, "-"), options);
+}
+
+/** @param contents - the main module. Its imports start at the root of the repository. */
+export async function bundleProgram(contents: string, name: string, options: BundleOptions): Promise<string> {
+  const outfile = join(options.folder, `${name}.mjs`);
   await build({
-    stdin: {
-      contents: files.map((file) => `import ${JSON.stringify(`./${relative(ROOT, file)}`)};`).join("\n"),
-      resolveDir: ROOT,
-    },
+    stdin: { contents, resolveDir: ROOT },
     outfile,
     bundle: true,
     // The root package declares that its files have no side effects, but those of tests are the point.
@@ -86,7 +94,7 @@ export async function bundle(files: readonly string[], options: BundleOptions): 
     tsconfig: join(ROOT, "tsconfig.base.json"),
     sourcemap: options.hasSourceMap,
     banner: { js: `process.execArgv = ${JSON.stringify(options.execArgv)};` },
-    plugins: [workspace],
+    plugins: [workspace(options.replaced)],
   });
   return outfile;
 }
