@@ -9,9 +9,9 @@
  * - 2: wrong usage, or a file that cannot be replayed.
  */
 import { parseArgs } from "node:util";
-import { type CampaignOptions, type CampaignResult, runCampaign, type Share } from "./campaign/campaign.ts";
+import { type CampaignOptions, type CampaignResult, runDefaultCampaign, type Share } from "./campaign/campaign.ts";
 import { missedByScenario, runScenarioCampaign } from "./campaign/scenario-campaign.ts";
-import { endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
+import { createSharedSteering, endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
 import { MOMENT_PREFIX } from "./facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 import { AIMS, MOMENTS } from "./faults/aims.ts";
@@ -36,7 +36,7 @@ const USAGE = `npm run sim -- [options]
   --nodes N         number of voters, 1 to 9 (default: drawn from the seed)
   --without FAULT   excludes a kind of fault; can be repeated. Kinds: ${FAULT_KINDS.join(", ")}
   --aim NAME        makes all runs aim at a rare moment or event: ${Object.keys(AIMS).join(", ")}
-  --plain           short runs get no low limits and no aim
+  --plain           short runs get no low limits, no aim and no steering
   --plant NAME      plants a bug that the simulator must find: sync-does-nothing, reads-are-stale
   --shrink N        maximum number of runs for shrinking a failure (default 400; 0: no shrinking)
   --out FOLDER      folder for repro-….json, trace-….txt, trace-….html and shiviz-….log (default: the current one)
@@ -145,9 +145,9 @@ function showScenarioFailure({ scenario, seed, invariant, witness, faults, minim
 }
 
 /** Returns the function that runs the campaign which the command line names. */
-function campaignOf(words: readonly string[], name?: string, faults?: string): typeof runCampaign {
+function campaignOf(words: readonly string[], name?: string, faults?: string): typeof runDefaultCampaign {
   if (name === undefined && faults !== undefined) throw new UsageError("--faults needs --scenario");
-  if (name === undefined) return runCampaign;
+  if (name === undefined) return runDefaultCampaign;
   const scenario = SCENARIOS.find((each) => each.name === name);
   if (scenario === undefined) throw new UsageError(`--scenario ${name}: there is no such scenario`);
   const unused = words.find((word) => DEFAULT_RUN_FLAGS.test(word));
@@ -217,7 +217,8 @@ async function main(words: readonly string[]): Promise<number> {
   if (values.share !== undefined && process.send !== undefined) {
     endWithParent();
     const progress: CampaignOptions["progress"] = (...progress) => sendToParent({ progress });
-    sendToParent({ result: await run({ ...options, share: parseShare(values.share), progress }) });
+    const share = parseShare(values.share);
+    sendToParent({ result: await run({ ...options, share, progress, steering: createSharedSteering(share) }) });
     return 0;
   }
   const jobs = parseNumber("jobs", values.jobs, 1, 64);

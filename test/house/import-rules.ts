@@ -87,7 +87,7 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/sdk",
       "@quorate/server/portable",
     ],
-    libraries: { "fast-check": "", esbuild: "mutants/" },
+    libraries: { "fast-check": "", esbuild: "mutants/", "oxc-parser": "mutants/" },
     nodePlaces: ["cli.ts", "cli/", "node/", "report/", "mutants/", "campaign/"],
   },
   io: {

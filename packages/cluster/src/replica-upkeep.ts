@@ -14,6 +14,7 @@ export function adjustLease(clock: Clock, replica: Replica, leaseMs: number): ()
   return repeat(clock, POLL_MS, () => {
     const { role, membership } = replica.state();
     if (role !== "leader" || membership.members.leaseMs === leaseMs) return;
+    clock.reached?.("lease-adjusted");
     // Ignore the result. If the change is refused, for example because another one is in progress,
     // the next check tries again.
     const options = { plannedAtSlot: membership.slot };

@@ -5,9 +5,9 @@ import type { Violation } from "../facts/catalogue.ts";
 import type { ShrinkBudget } from "../shrink/attempts.ts";
 import { type RecordedFailure, recordFailure } from "../report/record-failure.ts";
 import type { FailingCase } from "../shrink/shrink.ts";
-import { configOf } from "../faults/swarm.ts";
 import type { ConfigOptions } from "../facts/config.ts";
 import { type RunResult, runOnce } from "../run/run.ts";
+import { Steering } from "./steering.ts";
 
 /** Every 25th run is repeated to check that it is deterministic. */
 const REPEAT_EVERY = 25;
@@ -76,25 +76,39 @@ export interface CampaignResult {
   readonly missed: readonly string[];
 }
 
+/** The options of a campaign that only the simulator's own commands set. */
+export interface DefaultCampaignOptions extends Omit<CampaignOptions, "failed"> {
+  /** By default, failures are neither shrunk nor traced. */
+  readonly failed?: CampaignOptions["failed"];
+  /** Whether every 25th run is repeated. The default is true. */
+  readonly repeatsRuns?: boolean;
+  /** By default, only the runs of this call steer. */
+  readonly steering?: Steering;
+}
+
 /** Simulates seed after seed until a limit of the options is reached, and shrinks each failure. */
-export async function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
-  const caseOf = (seed: number): FailingCase => {
-    const config = configOf(seed, options);
-    return {
-      config,
-      seed,
-      schedule: scheduleOf(seed, config.kinds, config.seconds, config.gapMs, config.faultsFromMs),
-    };
-  };
+export function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
+  return runDefaultCampaign(options);
+}
+
+export async function runDefaultCampaign(options: DefaultCampaignOptions): Promise<CampaignResult> {
+  const { steering = new Steering(), failed } = options;
+  let last: FailingCase | null = null;
   const result = await runSeeds(
     options,
-    (seed) => {
-      const { config, schedule } = caseOf(seed);
-      return runOnce(config, seed, schedule);
+    async (seed) => {
+      if (last?.seed === seed) return runOnce(last.config, seed, last.schedule);
+      const course = await steering.courseOf(seed - options.seed, seed, options);
+      const { config } = course;
+      const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs, config.faultsFromMs);
+      last = { config, seed, schedule };
+      const run = await runOnce(config, seed, schedule);
+      steering.report(seed - options.seed, course, run.coverage);
+      return run;
     },
     async (seed, { violation }) => {
       options.violationFound?.(violation!, seed - options.seed);
-      options.failed(await recordFailure(caseOf(seed), violation!, budgetOf(options.shrink)));
+      if (failed !== undefined) failed(await recordFailure(last!, violation!, budgetOf(options.shrink)));
     },
   );
   const coverage = { ...new Coverage().all(), ...result.coverage };
@@ -107,7 +121,7 @@ type CountedRun = Omit<RunResult, "violation" | "calls"> & { readonly violation:
 
 /** Runs seed after seed until a limit of the options is reached, and sums up the results. Leaves `missed` empty. */
 export async function runSeeds<Result extends CountedRun>(
-  options: Pick<CampaignOptions, "seed" | "seeds" | "share" | "forMs" | "cpuMsMax" | "failuresMax" | "progress">,
+  options: Omit<DefaultCampaignOptions, "failed" | "violationFound">,
   run: (seed: number) => Promise<Result>,
   handleFailure: (seed: number, result: Result) => Promise<void>,
 ): Promise<CampaignResult> {
@@ -131,7 +145,7 @@ export async function runSeeds<Result extends CountedRun>(
   ) {
     const seed = options.seed + index;
     const result = await run(seed);
-    if (index % REPEAT_EVERY === 0) {
+    if (index % REPEAT_EVERY === 0 && options.repeatsRuns !== false) {
       repeatedRuns += 1;
       if ((await run(seed)).hash !== result.hash) divergedRuns += 1;
     }

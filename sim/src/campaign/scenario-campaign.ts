@@ -1,12 +1,12 @@
 import { LONG_CAMPAIGN_SECONDS } from "../facts/coverage.ts";
-import { runScenario, type Scenario } from "../scenarios/scenario.ts";
+import { runScenario, type Scenario, type ScenarioViolation } from "../scenarios/scenario.ts";
 import { type ScenarioFailure, shrinkScenario } from "../scenarios/shrink.ts";
-import { budgetOf, type CampaignOptions, type CampaignResult, runSeeds } from "./campaign.ts";
+import { budgetOf, type CampaignResult, type DefaultCampaignOptions, runSeeds } from "./campaign.ts";
 
-export interface ScenarioCampaignOptions extends Omit<CampaignOptions, "failed" | "violationFound"> {
+export interface ScenarioCampaignOptions extends Omit<DefaultCampaignOptions, "failed" | "violationFound"> {
   /** The numbers of the faults that may strike. By default, all may. */
   readonly onlyFaults?: readonly number[] | undefined;
-  readonly violationFound?: (violation: unknown, runs: number) => void;
+  readonly violationFound?: (violation: ScenarioViolation, runs: number) => void;
   readonly failed: (failure: ScenarioFailure) => void;
 }
 
@@ -23,7 +23,7 @@ export async function runScenarioCampaign(
       searchVerdict: null,
     }),
     async (seed, failed) => {
-      options.violationFound?.(failed.violation, seed - options.seed);
+      options.violationFound?.(failed.violation!, seed - options.seed);
       options.failed(await shrinkScenario(scenario, seed, failed, budgetOf(options.shrink)));
     },
   );

@@ -1,10 +1,16 @@
 import { fork } from "node:child_process";
-import { type CampaignOptions, type CampaignResult } from "./campaign.ts";
+import { type CampaignOptions, type CampaignResult, type Share } from "./campaign.ts";
 import { mergeResults } from "./merge.ts";
+import { type RunReport, Steering } from "./steering.ts";
 
 /** A message from a process that runs a part of the campaign to the process that started it. */
 type ShareMessage =
-  { readonly progress: Parameters<CampaignOptions["progress"]> } | { readonly result: CampaignResult };
+  | { readonly progress: Parameters<CampaignOptions["progress"]> }
+  | { readonly result: CampaignResult }
+  | { readonly report: RunReport };
+
+/** What such a process learns about the others. */
+type ParentMessage = { readonly report: RunReport } | { readonly endedShare: number };
 
 /**
  * Runs a campaign in `jobs` parallel processes, each with its share of the seeds. Each process
@@ -26,8 +32,14 @@ export async function runShares(
     (child, index) =>
       new Promise<CampaignResult>((resolve, reject) => {
         let result: CampaignResult | null = null;
+        const tellOthers = (message: ParentMessage): void => {
+          // A process that has just ended needs no news, and its exit is handled below.
+          for (const other of children) if (other !== child && other.connected) other.send(message, () => undefined);
+        };
         child.on("message", (message: ShareMessage) => {
+          if ("report" in message) return tellOthers(message);
           if ("result" in message) {
+            tellOthers({ endedShare: index });
             result = message.result;
             return child.disconnect();
           }
@@ -52,6 +64,15 @@ export async function runShares(
 /** Sends a message to the process that started this one. */
 export function sendToParent(message: ShareMessage): void {
   process.send!(message);
+}
+
+/** Returns a steering that knows the runs of all shares, so that the number of jobs does not change any run. */
+export function createSharedSteering(share: Share): Steering {
+  const steering = new Steering(share, (report) => sendToParent({ report }));
+  process.on("message", (message: ParentMessage) =>
+    "report" in message ? steering.receive(message.report) : steering.shareEnded(message.endedShare),
+  );
+  return steering;
 }
 
 /** Ends this process as soon as the one that started it is gone. */

@@ -4,6 +4,7 @@ import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";
+import { repeatUntilAnswered } from "./last-calls.ts";
 import type { Program } from "./program.ts";
 import { TALLY_MACHINE, type TallyCommand, tallyMachine } from "./tally-machine.ts";
 
@@ -64,6 +65,10 @@ export const keyedProgram: Program = async (world, client, number) => {
       await call(world, client, group, key, commandOf(choice, randomBits(count, 5)));
     }
   }
+  const key = KEYS[randomBits(0, 2) % KEYS.length]!;
+  const command = commandCodec.encode([key, { kind: "add", amount: 1 }]);
+  const add = (): Promise<unknown> => callerOfKey(world, client, key).call(TALLY_MACHINE, command);
+  await repeatUntilAnswered(world, client, add, groupOfKey(world, key));
 };
 
 function commandOf(choice: number, bits: number): TallyCommand {
@@ -112,17 +117,11 @@ async function watch(world: World, client: SimulatedClient, group: number, key: 
   const wasCalm = checks?.calm.isCalm === true;
   const abort = new AbortController();
   const cancelAbort = client.process.clock.after(WATCH_MS_MAX, () => abort.abort());
-  // An event that fills a pull has no revision of its own, and carries that of the previous event.
-  const { lowLimits = {} } = world.config;
-  const mayLackRevision = "port.pullBytes" in lowLimits || "client.watchWindowBytes" in lowLimits;
-  let lastRevision = 0;
   let changedAt = 0;
   try {
     for await (const event of caller.watch(TALLY_MACHINE, () => codecs.watch.encode(key), { signal: abort.signal })) {
       const bytes = codecs.answer.encode({ kind: "ask", answer: codecs.event.decode(event.bytes) });
-      if (!mayLackRevision || event.revision > lastRevision)
-        checks?.queryAnswered(who, TALLY_MACHINE, query, { ...event, bytes });
-      lastRevision = event.revision;
+      checks?.queryAnswered(who, TALLY_MACHINE, query, { ...event, bytes });
       changedAt ||= (await caller.call(TALLY_MACHINE, commandCodec.encode([key, { kind: "add", amount: 1 }]))).revision;
       if (event.revision >= changedAt) return world.coverage.hit("change of a key watched");
     }

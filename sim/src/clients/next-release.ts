@@ -6,14 +6,14 @@ export const PROBE_MACHINE = "probe";
 const PROBE_INTERVAL_MS = 400;
 
 /**
- * Returns a state machine as a simulated next release defines it. It supports the current version
- * and a new one, which behaves in the same way.
+ * Returns a state machine as a later release defines it. Each release adds a version, which
+ * behaves in the same way.
  */
-export function nextRelease(definition: MachineDefinition<Shape>): MachineDefinition<Shape> {
+export function laterRelease(definition: MachineDefinition<Shape>, release: number): MachineDefinition<Shape> {
   const { version } = definition;
   return {
     ...definition,
-    version: version + 1,
+    version: version + release,
     versionMin: version,
     versionFor: () => version,
     restore: (context) => definition.restore(context, version),
@@ -24,7 +24,7 @@ export function nextRelease(definition: MachineDefinition<Shape>): MachineDefini
  * Creates the probe machine. Its state depends on the version under which each command was applied.
  * So if two replicas apply a command under different versions, their states differ.
  */
-export function probeMachine(version: 1 | 2): MachineDefinition<Shape> {
+export function probeMachine(version: number): MachineDefinition<Shape> {
   return fromReducer<number, null, number>({
     name: PROBE_MACHINE,
     version,

@@ -7,12 +7,15 @@ import { type LogMachines, MAIN_GROUP } from "../world/machines-under-test.ts";
 import { backupProgram, saveAndRestore } from "./backup-program.ts";
 import { keyedProgram, readAllKeys } from "./keyed-program.ts";
 import { readEverything, kvProgram, readProgram } from "./kv-program.ts";
+import { withLastCalls } from "./last-calls.ts";
 import { createLockProgram } from "./lock-program.ts";
-import { nextRelease, PROBE_MACHINE, probeMachine, probeProgram } from "./next-release.ts";
+import { laterRelease, PROBE_MACHINE, probeMachine, probeProgram } from "./next-release.ts";
 import { type SystemUnderTest, withLimitedToken } from "./program.ts";
 import { storeProgram } from "./store-program.ts";
 import { tallyMachine } from "./tally-machine.ts";
 import { watchProgram } from "./watch-program.ts";
+
+type Definitions = readonly MachineDefinition<Shape>[];
 
 /** Names of the state machines that Quorate itself provides. */
 export const OWN_MACHINES: readonly string[] = [KV_NAME, LOCK_MACHINE];
@@ -46,7 +49,7 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
       probeProgram,
       ...repeatValue(withLimitedToken(keyedProgram), groups === 1 ? 0 : keyedClients),
       ...repeatValue(backupProgram, backupClients),
-    ],
+    ].map(withLastCalls),
     sizes: [
       "lockClients",
       "watchClients",
@@ -74,11 +77,17 @@ export function quorateUnderTest(config: RunConfig): SystemUnderTest {
 function mainMachines({ historyRevisionsMax, tightLimits, groups }: RunConfig): LogMachines {
   const kv = kvMachine({ historyRevisionsMax, ...(tightLimits ? TIGHT_STORE_LIMITS : {}) });
   const quorateMachines = [kv, lockMachine] as unknown as readonly MachineDefinition<Shape>[];
-  const [current, next] = groups === 1 ? [[], []] : [keyedDefinitions(1), keyedDefinitions(2)];
+  const ofKeyedGroups = (version: number): Definitions => (groups === 1 ? [] : keyedDefinitions(version));
+  const later = (release: number): Definitions => [
+    ...quorateMachines.map((machine) => laterRelease(machine, release)),
+    probeMachine(1 + release),
+    ...ofKeyedGroups(1 + release),
+  ];
   return {
-    machines: [...quorateMachines, probeMachine(1), ...current],
-    next: [...quorateMachines.map(nextRelease), probeMachine(2), ...next],
-    onlyAnnounced: current.map(({ name }) => name),
+    machines: [...quorateMachines, probeMachine(1), ...ofKeyedGroups(1)],
+    next: later(1),
+    afterNext: later(2),
+    onlyAnnounced: ofKeyedGroups(1).map(({ name }) => name),
   };
 }
 
@@ -87,12 +96,13 @@ function keyedMachines({ groups }: RunConfig, group: number): LogMachines {
   return {
     machines: keyedDefinitions(1, owned),
     next: keyedDefinitions(2, owned),
+    afterNext: keyedDefinitions(3, owned),
     onlyAnnounced: [...OWN_MACHINES, PROBE_MACHINE],
   };
 }
 
 /** @param owned - the positions of the keys that the group owns. */
-function keyedDefinitions(version: 1 | 2, owned: readonly PositionRange[] = []): readonly MachineDefinition<Shape>[] {
+function keyedDefinitions(version: number, owned: readonly PositionRange[] = []): Definitions {
   return [rangesMachine(owned), tallyMachine(version)] as unknown as readonly MachineDefinition<Shape>[];
 }
 

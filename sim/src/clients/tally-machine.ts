@@ -37,13 +37,22 @@ export type TallyDefinition = KeyedMachineDefinition<Tally, TallyCommand, Tally,
  * Creates the keyed machine. It uses every feature of keyed machines: results, timers, ended
  * sessions, deletion, versions and shared references.
  */
-export function tallyMachine(version: 1 | 2): TallyDefinition {
+export function tallyMachine(version: number): TallyDefinition {
   const machine = fromReducer<Tally, TallyCommand, Tally>({
     name: TALLY_MACHINE,
     version,
     versionMin: 1,
     versionFor: () => 1,
-    initial: { total: 0, alarmsMs: [], recent: [], largest: null, alarms: 0, visitors: [], version },
+    // Any release may bring version 2 into force. One that knows a later version converts the initial state of version 1.
+    initial: {
+      total: version === 2 ? 1 : 0,
+      alarmsMs: [],
+      recent: [],
+      largest: null,
+      alarms: 0,
+      visitors: [],
+      version,
+    },
     apply(state, command, { session, logTimeMs }) {
       if (command.kind === "delete") return [undefined as unknown as Tally, state];
       const visitors = state.visitors.includes(session)

@@ -74,6 +74,7 @@ export const COVERAGE_EVENTS = [
   "step failed on some replicas only",
   "impure replica took a snapshot",
   "fault at a named moment",
+  "machines upgraded again",
 ] as const;
 
 /** One of the {@link COVERAGE_EVENTS}. */

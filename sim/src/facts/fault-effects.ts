@@ -23,7 +23,13 @@ export const DISK_DAMAGE: readonly FaultKind[] = [...MISDIRECTED_WRITES, "bit-ro
 export const DISK_REPLACEMENTS: readonly FaultKind[] = [...DISK_DAMAGE, "wipe", "old-copy"];
 
 /** Faults that end a process, which then restarts from its disk. */
-export const RESTARTS: readonly FaultKind[] = [...POWER_LOSSES, ...SYNC_ERRORS, "kill", ...DISK_REPLACEMENTS];
+export const RESTARTS: readonly FaultKind[] = [
+  ...POWER_LOSSES,
+  ...SYNC_ERRORS,
+  "kill",
+  "reconfigure",
+  ...DISK_REPLACEMENTS,
+];
 
 /**
  * Faults that change the membership. Either the operator asks for a change, or a node joins again
@@ -38,6 +44,7 @@ export const MEMBERSHIP_CHANGES: readonly FaultKind[] = [
   "members-return",
   "leader-removed",
   "candidate-removed",
+  "reconfigure",
   ...DISK_REPLACEMENTS,
 ];
 
@@ -52,5 +59,6 @@ export const CUT_LINKS: readonly FaultKind[] = [
   "split",
   "flap",
   "leader-cut-off",
+  "leader-duel",
   "at-moment",
 ];

@@ -66,6 +66,8 @@ export const FAULT_KINDS = [
   "short-stack",
   "impure-machine",
   "at-moment",
+  "reconfigure",
+  "leader-duel",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

@@ -14,11 +14,17 @@ const LAGGING = {
   checkpointEntries: 10,
   segmentBytes: 16_384,
   groups: 1,
-  wire: false,
+  valueBytes: 1500,
+  historyRevisionsMax: 20,
+  snapshotBytesPerSecond: 1024 * 1024,
+  chunkBytes: 4096,
+  lowLimits: { "log.heldForMs": 200, "log.heldEntriesMax": 1, "log.heldLogBytesMax": 0 },
   kinds: ["isolate", "kill"],
 } as const;
 const RELAYING = { oneNodeClients: true, kvClients: 3 } as const;
 const KEYED = { groups: 2, keyedClients: 3, nodes: 3 } as const;
+/** Nothing else keeps the cluster from serving when the faults begin. */
+const SERVING = { electionTimeoutMs: 90, faultsFromMs: 400 } as const;
 
 /**
  * The moments that runs aim at. Production code names a moment by `clock.reached`, or by a counter. The fault
@@ -34,14 +40,25 @@ export const MOMENTS: Readonly<Record<string, Aim>> = {
   checkpoints: { ...BUSY, kinds: ["delay"], checkpointEntries: 10 },
   "checkpoint-failed-DISK_FULL": { ...BUSY, kinds: ["disk-full"], checkpointEntries: 10 },
   "snapshots-installed": LAGGING,
-  "submit-again": { ...BUSY, kinds: ["client-reset", "disk-stall"] },
+  "submit-again": {
+    ...BUSY,
+    ...SERVING,
+    kinds: ["client-reset", "corrupt-frames", "disk-stall", "delay"],
+    gapMs: 250,
+    lowLimits: { "client.retryMsMax": 20 },
+  },
   "submit-refused-OVERLOADED": { kinds: ["client-burst", "disk-stall"], lowLimits: { "log.waitingCommandsMax": 2 } },
   "inbox-full": { ...BUSY, kinds: ["pause", "starve"], lowLimits: { "log.inboxMessagesMax": 8 } },
   "steps-failed": { ...KEYED, kinds: ["short-stack"] },
-  "steps-skipped": { ...KEYED, kinds: ["short-stack"] },
+  "steps-skipped": { ...KEYED, ...SERVING, thinkMs: 50, batchCommandsMax: 1, kinds: ["short-stack"] },
   "requests-passed-on": { ...RELAYING, kinds: ["leader-crash", "isolate"], weight: 3 },
   "delayed-reads": { kinds: ["client-large", "client-slow"], lowLimits: { "port.readHighWaterBytes": 256 } },
-  "refused-in-flight": { kinds: ["client-burst"], lowLimits: { "port.inFlightMax": 2 } },
+  "refused-in-flight": {
+    ...SERVING,
+    kinds: ["client-burst"],
+    lowLimits: { "port.inFlightMax": 2, "client.windowMax": 8 },
+  },
+  "lease-adjusted": { ...SERVING, kinds: ["reconfigure"], gapMs: 800, seconds: 5 },
   "links-opened": { kinds: ["kill"], wire: true },
 };
 
@@ -49,16 +66,19 @@ export const MOMENTS: Readonly<Record<string, Aim>> = {
 const EVENTS: Readonly<Record<string, Aim>> = {
   "promises of two values for one slot": {
     ...BUSY,
-    kinds: ["leader-storm"],
+    kinds: ["leader-duel"],
     electionTimeoutMs: 90,
     leaseMs: 0,
     groups: 1,
     nodes: 3,
     spares: 0,
     wire: false,
-    gapMs: 500,
-    weight: 8,
+    gapMs: 800,
+    seconds: 5,
+    weight: 6,
   },
+  "machines upgraded again": { ...SERVING, kinds: ["upgrade"], gapMs: 400, seconds: 5, spares: 0, weight: 2 },
+
   "read lease expired while reading": {
     ...BUSY,
     kinds: ["pause"],

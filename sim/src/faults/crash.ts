@@ -113,36 +113,6 @@ function isOrderly({ randomBits }: Fault): boolean {
 }
 
 /**
- * Restarts the nodes with the next release, one after the other. Half of the time it skips some
- * nodes, which keep the old release until the next upgrade.
- */
-export const upgrade: FaultDefinition = {
-  strike: ({ world, fault }) => {
-    let isOver = false;
-    const { nodes } = world;
-    const stepMs = fault.forMs / nodes.length;
-    for (let index = 0; index < upgradedNodeCount(fault, nodes.length); index++) {
-      const node = nodes[(fault.node + index) % nodes.length]!;
-      world.time.after(index * stepMs, () => {
-        if (isOver) return;
-        node.upgrade();
-        world.time.after(stepMs / 2, () => node.start());
-      });
-    }
-    return () => {
-      isOver = true;
-      for (const node of nodes) node.start();
-    };
-  },
-  describe: (_names, fault) =>
-    `${fault.randomBits % 2 === 0 ? "all nodes" : "some nodes"} are restarted with the next release, one after the other ${describeDuration(fault)}`,
-};
-
-function upgradedNodeCount({ randomBits }: Fault, nodes: number): number {
-  return randomBits % 2 === 0 ? nodes : 1 + ((randomBits >>> 1) % nodes);
-}
-
-/**
  * Cuts the power of a machine. Each unsynced sector is kept, lost, or only partly written. Three
  * times out of four, the power fails while the machine writes its log. A power loss at a random
  * moment would rarely hit a write.

@@ -67,7 +67,7 @@ const THEMES: readonly Theme[] = [
   // three leaders that propose in the same slot.
   {
     probability: 0.12,
-    kinds: ["leader-storm", "leader-cut-off", "leader-crash", "partial", "isolate", "flap"],
+    kinds: ["leader-storm", "leader-duel", "leader-cut-off", "leader-crash", "partial", "isolate", "flap"],
     otherKindsProbability: 0.1,
     gapsMs: [150, 250, 400],
   },
@@ -82,12 +82,14 @@ const THEMES: readonly Theme[] = [
   },
   // Processes end repeatedly and restart from their disks.
   {
-    probability: 0.11,
+    probability: 0.09,
     kinds: ["kill", "power-loss", "blackout", "leader-crash", "file-crash", "disk-error"],
     otherKindsProbability: 0.1,
     gapsMs: [250, 500, 1000],
     sizes: { checkpointEntries: [10, 20, 40, 1000], valueBytes: [0, 1500, 3000], segmentKib: [16, 16, 64] },
   },
+  // Nodes get new releases and settings.
+  { probability: 0.02, kinds: ["upgrade", "reconfigure"], otherKindsProbability: 0.03, gapsMs: [500, 1000] },
   // One replica computes a wrong state or result, while nodes restart or are cut off.
   {
     probability: 0.03,

@@ -12,6 +12,7 @@ import * as machine from "./machine.ts";
 import * as members from "./members.ts";
 import * as moment from "./moment.ts";
 import * as partition from "./partition.ts";
+import * as restart from "./rolling-restart.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
 import { type FaultDefinition, type InvolvedNodes, type TargetNames, strengthOf, type Undo } from "./strike.ts";
 
@@ -54,7 +55,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   isolate: partition.isolate,
   split: partition.split,
   kill: crash.kill,
-  upgrade: crash.upgrade,
+  upgrade: restart.upgrade,
   "power-loss": crash.powerLoss,
   "file-crash": crash.fileCrash,
   "leader-cut-off": leader.leaderCutOff,
@@ -80,6 +81,8 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "short-stack": machine.shortStack,
   "impure-machine": machine.impureMachine,
   "at-moment": moment.atMoment,
+  reconfigure: restart.reconfigure,
+  "leader-duel": leader.leaderDuel,
 };
 
 /** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */

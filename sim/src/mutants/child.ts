@@ -1,11 +1,12 @@
 /**
- * This program runs in a copy of the sources that may contain a planted bug. It simulates one seed
- * after the other, as `npm run sim` does, until the first violation. Its argument is a `ChildTask`
- * as JSON, and its output is a `ChildResult` as JSON.
+ * This program is built with planted bugs. For each `ChildOrder` that its parent sends, it simulates one seed after the
+ * other, as `npm run sim` does, until the first violation.
  */
-import { runCampaign } from "../campaign/campaign.ts";
+import { Worker } from "node:worker_threads";
+import { runDefaultCampaign } from "../campaign/campaign.ts";
 import { runScenarioCampaign } from "../campaign/scenario-campaign.ts";
 import type { FaultKind } from "../facts/fault.ts";
+import type { RecordedFailure } from "../report/record-failure.ts";
 import { SCENARIOS } from "../scenarios/index.ts";
 
 /** The campaign to run, that is, a series of runs with consecutive seeds. */
@@ -20,13 +21,19 @@ export interface ChildTask {
   readonly shrinkCpuSecondsMax: number;
 }
 
+export interface ChildOrder {
+  readonly task: ChildTask;
+  /** The index of the bug to switch on; -1 for none. */
+  readonly index: number;
+}
+
 /** The violation that revealed the planted bug, as it was found and after shrinking. */
 export interface Kill {
   /** Number of runs up to and including the failing one. */
   readonly seeds: number;
   /**
-   * CPU time until the violation was found. It includes the start of the process, but not the
-   * shrinking of the failure.
+   * CPU time until the violation was found. It includes the start of the process, if that
+   * was new, but not the shrinking of the failure.
    */
   readonly cpuSeconds: number;
   readonly wallSeconds: number;
@@ -54,63 +61,95 @@ export interface ChildResult {
   readonly kill: Kill | null;
 }
 
+/** A run that exceeds the time limit of its campaign by this many seconds of CPU time is in an endless loop. */
+const HUNG_CPU_SECONDS = 120;
+
+const NOT_SHRUNK = {
+  faults: [],
+  kinds: [],
+  faultsBefore: 0,
+  shrinkRuns: 0,
+  shrinkCpuSeconds: 0,
+  isSmall: false,
+  minimal: false,
+} as const;
+
+const globals = globalThis as unknown as { planted: Uint8Array; readonly askedAtLoad: readonly number[] };
+globals.planted = new Uint8Array(0xffff);
+/** The CPU time of this process when it ended its last task. */
+let idleAtSeconds = 0;
+
+/** The CPU time, in seconds, at which a second thread kills this process. Wall time says nothing on a busy machine. */
+const deadline = new Float64Array(new SharedArrayBuffer(8)).fill(Infinity);
+const WATCHDOG = `const { workerData } = require("node:worker_threads");
+setInterval(() => process.cpuUsage().user / 1e6 > workerData[0] && process.kill(process.pid, "SIGKILL"), 1000);`;
+new Worker(WATCHDOG, { eval: true, workerData: deadline, execArgv: [] }).unref();
+
+/** Returns the CPU time of the present task so far. */
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
-  return Math.round((user + system) / 1e4) / 100;
+  return Math.round((user + system) / 1e4 - 100 * idleAtSeconds) / 100;
 }
 
 async function run(task: ChildTask): Promise<ChildResult> {
-  let firstViolation: Pick<Kill, "seeds" | "cpuSeconds" | "wallSeconds"> | null = null;
   let kill: Kill | null = null;
-  const { seed: first, seeds, seconds, without, cpuSecondsMax, shrinkCpuSecondsMax } = task;
+  const { seed, seeds, seconds, without, cpuSecondsMax, shrinkCpuSecondsMax } = task;
+  const beganMs = performance.now();
+  const isSmall = shrinkCpuSecondsMax > 0;
   const options = {
-    seed: first,
+    seed,
     seeds,
     seconds,
     without,
     nodes: 0,
     plant: "none",
     forMs: Infinity,
-    cpuMsMax: cpuSecondsMax * 1000,
+    cpuMsMax: (idleAtSeconds + cpuSecondsMax) * 1000,
     // The kill table shows which faults a failure needs, but not which clients and nodes. So
     // shrinking only removes faults here.
-    shrink: {
-      runsMax: shrinkCpuSecondsMax === 0 ? 0 : Infinity,
-      cpuMsMax: shrinkCpuSecondsMax * 1000,
-      simplify: false,
-    },
+    shrink: { runsMax: isSmall ? Infinity : 0, cpuMsMax: shrinkCpuSecondsMax * 1000, simplify: false },
     failuresMax: 1,
+    repeatsRuns: false,
     progress: () => undefined,
-    violationFound: (_: unknown, before: number) => {
-      const wallSeconds = Math.round(performance.now() / 10) / 100;
-      firstViolation = { seeds: before + 1, cpuSeconds: cpuSeconds(), wallSeconds };
+    violationFound: ({ invariant, witness }: Pick<Kill, "invariant" | "witness">, before: number) => {
+      const wallSeconds = Math.round((performance.now() - beganMs) / 10) / 100;
+      const found = { invariant, witness, seed: seed + before, seeds: before + 1, cpuSeconds: cpuSeconds() };
+      kill = { ...found, ...NOT_SHRUNK, wallSeconds };
     },
   } as const;
-  const record = (found: Omit<Kill, "seeds" | "cpuSeconds" | "wallSeconds" | "shrinkCpuSeconds" | "isSmall">): void => {
-    const shrinkCpuSeconds = Math.round((cpuSeconds() - firstViolation!.cpuSeconds) * 100) / 100;
-    const kinds = [...new Set(found.kinds)];
-    kill = { ...firstViolation!, ...found, kinds, shrinkCpuSeconds, isSmall: shrinkCpuSecondsMax > 0 };
+  const record = (
+    shrunk: Pick<Kill, "witness" | "faults" | "kinds" | "faultsBefore" | "shrinkRuns" | "minimal">,
+  ): void => {
+    const shrinkCpuSeconds = Math.round((cpuSeconds() - kill!.cpuSeconds) * 100) / 100;
+    kill = { ...kill!, ...shrunk, kinds: [...new Set(shrunk.kinds)], shrinkCpuSeconds, isSmall };
   };
+  const failed = ({ failure: { witness, faultList, schedule }, ...counts }: RecordedFailure): void =>
+    record({ ...counts, witness, faults: faultList, kinds: schedule.map(({ kind }) => kind) });
   const scenario = SCENARIOS.find(({ name }) => name === task.scenario);
   if (scenario?.name !== task.scenario) throw new Error(`there is no scenario ${task.scenario}`);
   const { runs } = await (scenario === undefined
-    ? runCampaign({
-        ...options,
-        failed: ({ failure: { invariant, witness, seed, faultList, schedule }, faultsBefore, shrinkRuns, minimal }) => {
-          const kinds = schedule.map(({ kind }) => kind);
-          record({ invariant, witness, seed, faults: faultList, kinds, faultsBefore, shrinkRuns, minimal });
-        },
-      })
+    ? runDefaultCampaign(isSmall ? { ...options, failed } : options)
     : runScenarioCampaign(scenario, {
         ...options,
-        failed: ({ scenario: _scenario, atMs: _atMs, faults, ...found }) =>
-          record({
-            ...found,
-            faults: faults.map(({ description }) => description),
-            kinds: faults.map(({ kind }) => kind),
-          }),
+        failed: ({ witness, faults, faultsBefore, shrinkRuns, minimal }) => {
+          const [descriptions, kinds] = [faults.map((each) => each.description), faults.map(({ kind }) => kind)];
+          record({ witness, faults: descriptions, kinds, faultsBefore, shrinkRuns, minimal });
+        },
       }));
   return { runs, cpuSeconds: cpuSeconds(), kill };
 }
 
-console.log(JSON.stringify(await run(JSON.parse(process.argv[2]!) as ChildTask)));
+/** Answers null if the bug changes a function that has already run, while the modules loaded. */
+async function obey({ task, index }: ChildOrder): Promise<void> {
+  if (globals.askedAtLoad.includes(index)) return void process.send!({ result: null });
+  globals.planted.fill(0);
+  if (index >= 0) globals.planted[index] = 1;
+  deadline[0] = idleAtSeconds + task.cpuSecondsMax + task.shrinkCpuSecondsMax + HUNG_CPU_SECONDS;
+  const result = await run(task);
+  deadline[0] = Infinity;
+  idleAtSeconds += cpuSeconds();
+  process.send!({ result });
+}
+
+process.on("message", (order: ChildOrder) => void obey(order));
+process.on("disconnect", () => process.exit());

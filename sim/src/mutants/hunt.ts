@@ -1,13 +1,10 @@
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { text } from "node:stream/consumers";
 import { crc32c } from "@quorate/machine";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
-import { bundle } from "./bundle.ts";
 import type { ChildResult, ChildTask, Kill } from "./child.ts";
 import type { Mutant } from "./mutant.ts";
-import { type Patch, withPlanted } from "./plant.ts";
+import type { Patch } from "./plant.ts";
 import { digestOfSources } from "./sources.ts";
+import { Workers } from "./workers.ts";
 
 /** Simulated seconds of load and faults in each run of a hunt, the search for one planted bug. 0 lets the seed decide. */
 export const HUNT_SECONDS = 0;
@@ -22,6 +19,8 @@ export interface HuntOptions {
   readonly cpuMinutes: number;
   /** CPU time limit for shrinking a failure. 0 means that failures are not shrunk. */
   readonly shrinkCpuSecondsMax: number;
+  /** Processes that several hunts share. By default, each starts its own. */
+  readonly workers?: Workers;
 }
 
 /**
@@ -61,14 +60,6 @@ export interface HuntResult {
  * A control run has at least this many seeds, even if the hunt found the bug with the first few.
  */
 const CONTROL_SEEDS_MIN = 50;
-/**
- * Limits the real time of a child process to this many times its CPU time limit, plus one minute. A
- * child process that runs longer is considered hung, and is killed.
- */
-const WALL_TO_CPU_TIME_MAX = 8;
-
-/** Most hunts end within a minute. Inlining would cost more in the compiler than it saves in that time. */
-const V8_FLAGS = ["--no-turbo-inlining", "--single-threaded-gc", "--min-semi-space-size=32"];
 
 /** Returns a checksum of a mutant's patches. */
 export function checksumOf({ patches }: Pick<Mutant, "patches">): number {
@@ -84,28 +75,9 @@ export function faultsOmittedInControl({ revealedBy }: Pick<Mutant, "revealedBy"
 export async function hunt(mutant: Mutant, options: HuntOptions): Promise<HuntResult> {
   const { seed, seconds, shrinkCpuSecondsMax } = options;
   const task = { seed, seeds: 1e9, seconds, without: [], cpuSecondsMax: options.cpuMinutes * 60, shrinkCpuSecondsMax };
-  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, scenario: mutant.scenario });
+  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, scenario: mutant.scenario }, options);
   const sources = digestOfSources();
   return { id: mutant.id, patches: checksumOf(mutant), sources, seconds, runs, cpuSeconds, kill, control: null };
-}
-
-/** Repeats the failing run of a killed mutant, and shrinks the failure. */
-export async function shrinkKill(mutant: Mutant, result: HuntResult, options: HuntOptions): Promise<HuntResult> {
-  const { seconds, shrinkCpuSecondsMax, cpuMinutes } = options;
-  const knownKill = result.kill!;
-  const task = {
-    seed: knownKill.seed,
-    seeds: 1,
-    seconds,
-    without: [],
-    cpuSecondsMax: cpuMinutes * 60,
-    shrinkCpuSecondsMax,
-  };
-  const { kill } = await runChild(mutant.patches, { ...task, scenario: mutant.scenario });
-  if (kill === null)
-    throw new Error(`run ${knownKill.seeds} holds now: the sources are other ones than those of the hunt`);
-  const { seeds, cpuSeconds, wallSeconds } = knownKill;
-  return { ...result, sources: digestOfSources(), kill: { ...kill, seeds, cpuSeconds, wallSeconds } };
 }
 
 /**
@@ -124,34 +96,21 @@ export function runUnmodified(seeds: number, options: HuntOptions): Promise<Cont
 }
 
 /** Runs patched sources for `seeds` seeds, or until the first violation. */
-export async function runPatched(
+async function runPatched(
   patches: readonly Patch[],
   seeds: number,
   without: readonly FaultKind[],
-  { seed, seconds, cpuMinutes }: HuntOptions,
+  options: HuntOptions,
 ): Promise<Control> {
+  const { seed, seconds, cpuMinutes } = options;
   const task = { seed, seeds, seconds, without, cpuSecondsMax: cpuMinutes * 60, shrinkCpuSecondsMax: 0 };
-  const { runs, cpuSeconds, kill } = await runChild(patches, task);
+  const { runs, cpuSeconds, kill } = await runChild(patches, task, options);
   const violation = kill === null ? null : { invariant: kill.invariant, witness: kill.witness };
   return { without, seeds: runs, cpuSeconds, violation, complete: runs >= seeds };
 }
 
-function runChild(patches: readonly Patch[], task: ChildTask): Promise<ChildResult> {
-  return withPlanted(patches, async (folder) => {
-    const program = await bundle(folder, "sim/src/mutants/child.ts");
-    const child = spawn(process.execPath, [...V8_FLAGS, program, JSON.stringify(task)], {
-      cwd: folder,
-      stdio: ["ignore", "pipe", "pipe"],
-      timeout: ((task.cpuSecondsMax + task.shrinkCpuSecondsMax) * WALL_TO_CPU_TIME_MAX + 60) * 1000,
-    });
-    const [out, errorOutput, [, signal]] = (await Promise.all([
-      text(child.stdout),
-      text(child.stderr),
-      once(child, "close"),
-    ])) as [string, string, [number | null, string | null]];
-    const line = out.trimEnd().split("\n").at(-1)!;
-    if (line.startsWith("{")) return JSON.parse(line) as ChildResult;
-    const why = errorOutput.split("\n").find((each) => each.includes("Error")) ?? errorOutput;
-    throw new Error(signal === null ? `the campaign printed no result: ${why}` : "the campaign never ended");
-  });
+function runChild(patches: readonly Patch[], task: ChildTask, { workers }: HuntOptions): Promise<ChildResult> {
+  if (workers !== undefined) return workers.run(patches, task);
+  const own = new Workers([patches]);
+  return own.run(patches, task).finally(() => own.close());
 }

@@ -1,13 +1,5 @@
 export { bundle } from "./bundle.ts";
-export {
-  checksumOf,
-  type Control,
-  hunt,
-  runPatched,
-  runUnmodified,
-  type HuntOptions,
-  type HuntResult,
-} from "./hunt.ts";
+export { checksumOf, type Control, hunt, runUnmodified, type HuntOptions, type HuntResult } from "./hunt.ts";
 export { type Mutant, rowOf } from "./mutant.ts";
 export { MUTANTS } from "./patches/index.ts";
 export { nextStep } from "./plan.ts";

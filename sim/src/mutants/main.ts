@@ -15,24 +15,17 @@ import { writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { FAULT_KINDS } from "../facts/fault.ts";
-import {
-  hunt,
-  HUNT_SECONDS,
-  runUnmodified,
-  type HuntOptions,
-  type HuntResult,
-  shrinkKill,
-  runControl,
-} from "./hunt.ts";
+import { hunt, HUNT_SECONDS, runUnmodified, type HuntOptions, type HuntResult, runControl } from "./hunt.ts";
 import { type Mutant, rowOf } from "./mutant.ts";
 import { MUTANTS } from "./patches/index.ts";
 import { isAsExpected, nextStep, type Step, type PlanOptions } from "./plan.ts";
 import { readResults, type Results, withResult, writeResults } from "./results.ts";
 import { digestOfSources } from "./sources.ts";
 import { missingOf, pageOf, summaryOf, tableOf } from "./table.ts";
+import { Workers } from "./workers.ts";
 
 const USAGE = `npm run sim:mutants -- [options]
-  --only 7,12b        rows or single mutants to hunt, in this order (default: all); "clean": the unmodified sources
+  --only 7,12b,20-29  rows or single mutants to hunt, in this order (default: all); "clean": the unmodified sources
   --seed S            seed of the first run (default 1)
   --seconds T         simulated seconds of load and faults in each run (default ${HUNT_SECONDS}; 0: drawn from the seed, as by npm run sim)
   --cpu-minutes M     maximum CPU time for finding one bug, in minutes (default 30)
@@ -50,7 +43,8 @@ const STEPS: Readonly<
   Record<Step, (mutant: Mutant, result: HuntResult | undefined, options: HuntOptions) => Promise<HuntResult>>
 > = {
   hunt: (mutant, _, options) => hunt(mutant, options),
-  shrink: (mutant, result, options) => shrinkKill(mutant, result!, options),
+  // A steered run depends on those before it.
+  shrink: (mutant, _, options) => hunt(mutant, options),
   control: (mutant, result, options) => runControl(mutant, result!, options),
 };
 
@@ -141,17 +135,19 @@ class Campaign {
   /** Ids of the mutants for which a step threw an error. */
   readonly failed: string[] = [];
   readonly #settings: Settings;
+  readonly #options: HuntOptions;
   /**
    * Mutants that no job may work on next: a job works on them now, or one of their steps threw an
    * error.
    */
   readonly #unavailable = new Set<Mutant>();
 
-  constructor(settings: Settings) {
+  constructor(settings: Settings, workers: Workers) {
     const { file, ignoresEarlierResults, selected } = settings;
     const results = readResults(file);
     const others = results.mutants.filter(({ id }) => !selected.some((each) => each.id === id));
     this.#settings = settings;
+    this.#options = { ...settings.options, workers };
     this.results = ignoresEarlierResults ? { ...results, mutants: others } : results;
   }
 
@@ -169,10 +165,11 @@ class Campaign {
    * Does nothing if an earlier result already covers that many seeds.
    */
   async runUnmodified(): Promise<void> {
-    const { options, file, ignoresEarlierResults, isJson } = this.#settings;
-    const seeds = Math.max(50, ...this.results.mutants.map(({ kill }) => kill?.seeds ?? 0));
+    const { file, ignoresEarlierResults, isJson } = this.#settings;
+    const ofDefaultRun = MUTANTS.filter(({ scenario }) => scenario === undefined);
+    const seeds = Math.max(50, ...ofDefaultRun.map((mutant) => this.resultOf(mutant)?.kill?.seeds ?? 0));
     if (!ignoresEarlierResults && this.results.clean !== null && this.results.clean.seeds >= seeds) return;
-    const clean = await runUnmodified(seeds, options);
+    const clean = await runUnmodified(seeds, this.#options);
     this.results = { ...this.results, clean };
     writeResults(file, this.results);
     const violatedInvariant = clean.violation?.invariant ?? "nothing";
@@ -180,12 +177,12 @@ class Campaign {
   }
 
   async #work(): Promise<void> {
-    const { options, file, isJson } = this.#settings;
+    const { file, isJson } = this.#settings;
     for (let task = this.#nextTask(); task !== null; task = this.#nextTask()) {
       const [mutant, step] = task;
       this.#unavailable.add(mutant);
       try {
-        const result = await STEPS[step](mutant, this.resultOf(mutant), options);
+        const result = await STEPS[step](mutant, this.resultOf(mutant), this.#options);
         this.results = withResult(this.results, result);
         writeResults(file, this.results);
         console.log(isJson ? JSON.stringify(result) : describeResult(result));
@@ -221,9 +218,13 @@ async function main(): Promise<number> {
     return 0;
   }
   const { selected, only, table, page } = settings;
-  const campaign = new Campaign(settings);
+  const workers = new Workers(selected.map(({ patches }) => patches));
+  process.on("exit", () => workers.close());
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
+  const campaign = new Campaign(settings, workers);
   await campaign.hunt();
   if (only.length === 0 || only.includes("clean")) await campaign.runUnmodified();
+  workers.close();
   const { results, failed } = campaign;
   if (table !== "") writeFileSync(table, tableOf(MUTANTS, results, digestOfSources()));
   if (page !== "") writeFileSync(page, pageOf(MUTANTS, results));
@@ -233,6 +234,8 @@ async function main(): Promise<number> {
       : summaryOf(MUTANTS, results);
   const unhuntedMutants = missingOf(MUTANTS, results);
   if (unhuntedMutants.length > 0 && only.length === 0) console.error(`not hunted: ${unhuntedMutants.join(", ")}`);
+  const cpuSeconds = selected.reduce((sum, mutant) => sum + (campaign.resultOf(mutant)?.cpuSeconds ?? 0), 0);
+  console.error(`the hunts took ${cpuSeconds.toFixed(0)} s of CPU`);
   console.log(JSON.stringify(summary));
   const violationWithoutPatches = results.clean?.violation ?? null;
   const unexpectedlyKilled = selected
@@ -246,7 +249,10 @@ async function main(): Promise<number> {
 }
 
 function mutantsNamed(name: string): readonly Mutant[] {
-  const namedMutants = MUTANTS.filter(({ id }) => id === name || String(rowOf(id)) === name);
+  const [, first, last = first] = /^(\d+)(?:-(\d+))?$/u.exec(name) ?? [];
+  const namedMutants = MUTANTS.filter(
+    ({ id }) => id === name || (rowOf(id) >= Number(first) && rowOf(id) <= Number(last)),
+  );
   if (namedMutants.length === 0 && name !== "clean")
     throw new UsageError(`--only ${name}: there is no such row or mutant`);
   return namedMutants;

@@ -69,11 +69,16 @@ export function nodeArguments(file: string): string[] {
   return ["--conditions=quorate-source", "--import", "tsx", file];
 }
 
-function plant(folder: string, { file, anchor, replacement }: Patch): void {
-  const path = join(folder, file);
-  const parts = readFileSync(path, "utf8").split(anchor);
+function plant(folder: string, patch: Patch): void {
+  const path = join(folder, patch.file);
+  writeFileSync(path, patched(readFileSync(path, "utf8"), patch));
+}
+
+/** @throws Error if the anchor does not occur exactly once. */
+export function patched(source: string, { file, anchor, replacement }: Patch): string {
+  const parts = source.split(anchor);
   if (parts.length !== 2) throw new Error(`${file}: the anchor occurs ${parts.length - 1} times, not once:\n${anchor}`);
-  writeFileSync(path, parts.join(replacement));
+  return parts.join(replacement);
 }
 
 function linkModules(folder: string, sources: readonly string[]): void {

@@ -7,13 +7,15 @@ import type { SimulatedNode } from "../world/simulated-node.ts";
 export function findBusyGauge(node: SimulatedNode): string | undefined {
   const gauges: [name: string, excess: number][] = [];
   for (const replica of node.replicas) {
-    const { group, role, leader, waiting, waitingBytes, undecided, watchers } = replica.state();
+    const { group, role, leader, waiting, waitingBytes, undecided, watchers, counters } = replica.status();
     // A replica that its group has left behind may wait for ever.
     if (role === "removed" || leader === 0) return undefined;
     gauges.push(
       [`waiting commands in group ${group}`, waiting],
       [`bytes of waiting commands in group ${group}`, waitingBytes],
       [`undecided batches in group ${group}`, undecided],
+      [`waiting reads in group ${group}`, counters["reads-waiting"]!],
+      [`open requests in group ${group}`, counters["requests-open"]!],
       [`watchers of ended clients in group ${group}`, watchers - node.ownWatchCount(group)],
     );
   }

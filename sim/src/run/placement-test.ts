@@ -1,5 +1,4 @@
-import { SESSION_MACHINE } from "@quorate/machine";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
+import { MAIN_GROUP, supports } from "../world/machines-under-test.ts";
 import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../world/placement.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
@@ -134,11 +133,8 @@ function findStrayReplica({ core }: HealedWorld, group: SimulatedGroup): Simulat
   return core.find((node) => !members.includes(node.id) && node.replicaOf(group.id) !== null);
 }
 
-/**
- * Returns the nodes that could have one more replica of a group. All simulated releases support the
- * same versions of sessions, but only the next release supports version 2 of other machines.
- */
-function findFreeNodes({ placement, core }: HealedWorld, group: SimulatedGroup): readonly SimulatedNode[] {
+/** Returns the nodes that could have one more replica of a group. */
+function findFreeNodes({ world, placement, core }: HealedWorld, group: SimulatedGroup): readonly SimulatedNode[] {
   const { voters = [] } = group.members.currentMembers ?? {};
   const versions = group.operator.leader()?.replicaOf(group.id)?.state().versions ?? new Map<string, number>();
   return core.filter(
@@ -147,8 +143,7 @@ function findFreeNodes({ placement, core }: HealedWorld, group: SimulatedGroup):
       placement.stateOf(node.id) === "up" &&
       !node.hasLostPromises &&
       voters.every((voter) => voter.node !== node.id || voter.incarnation !== node.incarnation) &&
-      (node.hasNextRelease ||
-        [...versions].every(([machine, version]) => version === 1 || machine === SESSION_MACHINE)),
+      supports(world.systemUnderTest.machinesOf(group.id), node.release, versions),
   );
 }
 

@@ -2,7 +2,7 @@ import type { Code } from "@quorate/machine";
 
 /** The state of a machine when one of its processes starts. */
 interface StartingMachine {
-  readonly hasNextRelease: boolean;
+  readonly hasLastRelease: boolean;
   /** Whether a fault will make a sync fail. */
   readonly failsSync: boolean;
 }
@@ -43,12 +43,12 @@ export class DiskCondition {
   }
 
   /** Collects the errors that the state of the machine may cause in the next process. */
-  processStarts({ hasNextRelease, failsSync }: StartingMachine): void {
+  processStarts({ hasLastRelease, failsSync }: StartingMachine): void {
     const expectedErrors = this.#expectedErrors;
     expectedErrors.clear();
     // `LOG_NEWER` is expected, because a node that is not a voter may still run the old release
     // when a new version comes into force. `checkUpgrade` reports a violation if a voter does so.
-    if (!hasNextRelease) expectedErrors.add("LOG_NEWER");
+    if (!hasLastRelease) expectedErrors.add("LOG_NEWER");
     if (failsSync || this.hasBadBlock) expectedErrors.add("LOG_FAILED");
     if (this.isWiped || this.isOldCopy) expectedErrors.add("WIPED");
     if (this.#damageFoundBy > 0) for (const code of ["LOG_CORRUPT", "WIPED"] as const) expectedErrors.add(code);

@@ -11,6 +11,8 @@ export interface LogMachines {
    * is no next release.
    */
   readonly next: readonly MachineDefinition<Shape>[];
+  /** The machines of the release after that. By default, there is none. */
+  readonly afterNext?: readonly MachineDefinition<Shape>[];
   /**
    * Names of machines that a new log does not begin. The nodes only announce that they support
    * them. The default is none.
@@ -32,6 +34,19 @@ export interface MachinesUnderTest {
 /** The group that has the store, the locks, and the machines of `simulate`. */
 export const MAIN_GROUP = 1;
 
+/** Releases are numbered from 0, which the first nodes run at first. */
+export const LAST_RELEASE: number = 2;
+
+/** Returns the machines of each release. */
+export function releasesOf({ machines, next, afterNext = next }: LogMachines): readonly LogMachines["machines"][] {
+  return [machines, next, afterNext];
+}
+
+/** Whether a release can apply the log of a group in which these versions are in force. */
+export function supports(machines: LogMachines, release: number, versions: ReadonlyMap<string, number>): boolean {
+  return releasesOf(machines)[release]!.every(({ name, version }) => version >= (versions.get(name) ?? 0));
+}
+
 /** The state machines of one release, in the form in which a node gets them. */
 interface NodeMachines {
   /** The locks, which the placement controllers need. The store is one of `machines`, if it is under test. */
@@ -46,12 +61,12 @@ interface NodeMachines {
 export function machinesOfRelease(
   { machinesOf }: MachinesUnderTest,
   { groups }: Pick<RunConfig, "groups">,
-  isNext: boolean,
+  release: number,
 ): NodeMachines {
   const byName = new Map<string, MachineDefinition<Shape>>([[LOCK_MACHINE, lockMachine as MachineDefinition<Shape>]]);
   for (let group = MAIN_GROUP; group <= groups; group++) {
-    const { machines, next } = machinesOf(group);
-    for (const machine of isNext ? next : machines) byName.set(machine.name, groups === 1 ? unkeyed(machine) : machine);
+    for (const machine of releasesOf(machinesOf(group))[release]!)
+      byName.set(machine.name, groups === 1 ? unkeyed(machine) : machine);
   }
   byName.delete(RANGES_MACHINE);
   const [locks, ...machines] = byName.values();

@@ -6,6 +6,22 @@ import type { RunConfig } from "../facts/config.ts";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
 
+/** What an operator may change by restarting a node, while the others keep their settings. */
+export type NodeSettings = Partial<
+  Pick<
+    RunConfig,
+    | "leaseMs"
+    | "windowSlots"
+    | "messageEntriesMax"
+    | "batchCommandsMax"
+    | "turnRoundsMax"
+    | "sealMs"
+    | "segmentBytes"
+    | "chunkBytes"
+    | "limitsDiffer"
+  >
+>;
+
 /**
  * Limits of a client port. They are so low that the clients of a run reach them. Connections that
  * send nothing end soon, so that they do not keep clients away for long after the faults have ended.

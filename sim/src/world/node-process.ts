@@ -8,7 +8,7 @@ import type { Coverage, CoverageEvent } from "../facts/coverage.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { endpointOf } from "./client-sockets.ts";
 import { MAIN_GROUP, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
-import { hostLimitsOf, portLimitsOf, sessionLimitsOf } from "./node-limits.ts";
+import { hostLimitsOf, type NodeSettings, portLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { NodeReplicas, type NodeReplicasOptions, type NodeReplicasWorld } from "./node-replicas.ts";
 import { observedDial } from "./observed-dial.ts";
 import { observedTransport } from "./observed-transport.ts";
@@ -67,8 +67,9 @@ export interface NodeProcessOptions extends Omit<NodeReplicasOptions, "machines"
   readonly start: number;
   /** Whether the node joins an existing cluster instead of forming one. */
   readonly joins: boolean;
-  /** Whether the next release is installed. */
-  readonly hasNextRelease: boolean;
+  readonly release: number;
+  /** Settings that replace those of the run. */
+  readonly settings: NodeSettings;
   /** Called when the process, or one of its replicas, stops serving permanently. */
   readonly onFailed: (error: QuorateError) => void;
 }
@@ -86,9 +87,9 @@ export class NodeProcess {
   constructor(world: NodeProcessWorld, options: NodeProcessOptions) {
     this.#world = world;
     this.#options = options;
-    const { services, machines } = machinesOfRelease(world.systemUnderTest, world.config, options.hasNextRelease);
+    const { services, machines } = machinesOfRelease(world.systemUnderTest, world.config, options.release);
     this.replicas = new NodeReplicas(world, { ...options, machines: [...services, ...machines] });
-    const { config } = world;
+    const config = { ...world.config, ...options.settings };
     const { node: id, process, disk, addresses, joins, start } = options;
     const seed = keyedSeed(world.seed, Purpose.nodeSeed, id, start);
     const lowLimits = seed % 4 === 0 ? {} : config.lowLimits;

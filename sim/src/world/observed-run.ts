@@ -1,5 +1,5 @@
 import type { ObservedRun } from "../facts/observer.ts";
-import type { MachinesUnderTest } from "./machines-under-test.ts";
+import { type MachinesUnderTest, releasesOf } from "./machines-under-test.ts";
 import type { SimulatedNode } from "./simulated-node.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -19,7 +19,7 @@ export function createObservedRun(world: ObservedWorld, nodes: number, clients: 
     seed,
     nodes,
     clients,
-    machinesOf: (group) => systemUnderTest.machinesOf(group).next,
+    machinesOf: (group) => releasesOf(systemUnderTest.machinesOf(group)).at(-1)!,
     get nowMs() {
       return time.nowMs;
     },

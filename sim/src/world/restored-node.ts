@@ -5,7 +5,7 @@ import type { Report } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import { IgnoringObserver } from "../facts/observer.ts";
 import { endpointOf } from "./client-sockets.ts";
-import { machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
+import { LAST_RELEASE, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
 import { hostLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { ObservedReplica } from "./observed-replica.ts";
 
@@ -52,7 +52,7 @@ export async function startRestoredNode(
     initialNodes: [id],
     join: false,
     zone: "",
-    ...machinesOfRelease(systemUnderTest, config, true),
+    ...machinesOfRelease(systemUnderTest, config, LAST_RELEASE),
     skippedRequests: [],
     sessionLimits: sessionLimitsOf(config),
     groups: 1,

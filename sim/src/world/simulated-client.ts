@@ -107,6 +107,11 @@ export class SimulatedClient {
     return this.#world.nodes.filter(({ id }) => this.reaches(id)).map(({ id }) => endpointOf(id));
   }
 
+  /** Whether the only node that this client knew need not work after healing. It may never have learned of the others. */
+  get hasLostItsNode(): boolean {
+    return this.#isLimited && this.endpoints.length > 1;
+  }
+
   /** Returns what `connect` returns in production. The observers do not see its calls. */
   connect(): Quorate {
     const seed = keyedSeed(this.#world.seed, Purpose.clientSeed, this.#number, 2);

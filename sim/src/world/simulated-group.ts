@@ -9,7 +9,7 @@ import { type CheckedMachines, Checks } from "../invariants/checks.ts";
 import { ActiveMemberships } from "./active-memberships.ts";
 import { ControlledOperator } from "./controlled-operator.ts";
 import { Impurity } from "./impurity.ts";
-import { MAIN_GROUP, type MachinesUnderTest } from "./machines-under-test.ts";
+import { MAIN_GROUP, type MachinesUnderTest, releasesOf } from "./machines-under-test.ts";
 import { type OperatedCluster, Operator } from "./operator.ts";
 import { PlacedOperator } from "./placed-operator.ts";
 
@@ -66,7 +66,6 @@ export class SimulatedGroup {
 
 function checkedMachinesOf({ config, systemUnderTest }: GroupWorld, group: number): CheckedMachines {
   if (group === MAIN_GROUP) return { own: systemUnderTest.ownMachines, keyed: [], positions: null };
-  const { machines, next } = systemUnderTest.machinesOf(group);
   const positions = initialPositions(group, config.groups - MAIN_GROUP);
-  return { own: [], keyed: [...machines, ...next], positions };
+  return { own: [], keyed: releasesOf(systemUnderTest.machinesOf(group)).flat(), positions };
 }

@@ -6,8 +6,16 @@ import { DiskCondition } from "./disk-condition.ts";
 import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "./disk-copy.ts";
 import { type DiskWorld, FaultyDisk, type SpaceShortage } from "./faulty-disk.ts";
 import { clocksOf, type MachineClocks } from "./machine-clocks.ts";
-import { machinesOfRelease } from "./machines-under-test.ts";
+import {
+  LAST_RELEASE,
+  MAIN_GROUP,
+  machinesOfRelease,
+  type MachinesUnderTest,
+  releasesOf,
+  supports,
+} from "./machines-under-test.ts";
 import type { SimulatedNetwork } from "./network.ts";
+import type { NodeSettings } from "./node-limits.ts";
 import { NodeProcess, type NodeProcessOptions, type NodeProcessWorld } from "./node-process.ts";
 import { Process } from "./process.ts";
 import { quorumZoneOf } from "./quorum-rule.ts";
@@ -52,11 +60,10 @@ export class SimulatedNode {
   #nodeProcess: NodeProcess | null = null;
   /** Number of processes that this machine has started. */
   startCount = 0;
-  /**
-   * Whether the next release is installed. Spare machines have it from the start, because an
-   * operator would install the newest release.
-   */
-  hasNextRelease: boolean;
+  /** The installed release. Spare machines begin with release 1, because an operator would install a new one. */
+  release: number;
+  /** What the next process gets in place of the settings of the run. */
+  settings: NodeSettings = {};
   /** The incarnation of the disk; 0 before the node belongs to a cluster. */
   incarnation = 0;
   /** Whether this node joins an existing cluster instead of forming one. */
@@ -78,11 +85,11 @@ export class SimulatedNode {
     this.id = id;
     this.clocks = clocksOf(world, id);
     this.zone = quorumZoneOf(world.config, id);
-    const { machines } = machinesOfRelease(world.systemUnderTest, world.config, false);
+    const { machines } = machinesOfRelease(world.systemUnderTest, world.config, 0);
     const names = machines.map(({ name }) => name);
     this.tokensFile = usesTokens(world.config) ? new TokensFile(world, id, names) : null;
     this.#joins = id > world.config.nodes;
-    this.hasNextRelease = this.#joins;
+    this.release = this.#joins ? 1 : 0;
     this.#disk = new FaultyDisk(world, this, (operation) => world.diskOperates(this, operation));
   }
 
@@ -122,8 +129,10 @@ export class SimulatedNode {
     network.setPowerLost(this.id, false);
     this.startCount += 1;
     this.#hasFailed = false;
-    const { hasNextRelease, disk } = this;
-    this.#condition.processStarts({ hasNextRelease, failsSync: this.#disk.failsSync });
+    const { release, settings, disk } = this;
+    const releases = releasesOf(this.#world.systemUnderTest.machinesOf(MAIN_GROUP));
+    const hasLastRelease = releases[release] === releases[LAST_RELEASE];
+    this.#condition.processStarts({ hasLastRelease, failsSync: this.#disk.failsSync });
     this.#servesFromMs = Infinity;
     this.process = new Process(time, this.clocks);
     this.#nodeProcess = new NodeProcess(this.#world, {
@@ -134,7 +143,8 @@ export class SimulatedNode {
       tokensFile: this.tokensFile,
       joins: this.#joins,
       start: this.startCount,
-      hasNextRelease,
+      release,
+      settings,
       onFailed: (error) => this.#handleFailure(error),
       onServing: () => this.#startedServing(),
       onUpgraded: (replica) => checkUpgrade(this.#world, replica.state()),
@@ -169,8 +179,12 @@ export class SimulatedNode {
    * which versions of the state machines are in force, the release must stay the same.
    */
   upgrade(): void {
-    if (this.replicas.length > 0 && this.#world.haveAllLogsBegun) this.hasNextRelease = true;
+    if (this.replicas.length > 0 && this.#world.haveAllLogsBegun) this.#installNextRelease();
     this.kill();
+  }
+
+  #installNextRelease(): void {
+    this.release = Math.min(this.release + 1, LAST_RELEASE);
   }
 
   /** Lets the process hand over its groups and close its log before it ends. */
@@ -426,7 +440,7 @@ export class SimulatedNode {
       // The messages of these errors tell the operator to empty the folder and to start the node
       // with `join`.
       if (code === "WIPED" || code === "LOG_CORRUPT") return this.rejoin();
-      if (code === "LOG_NEWER") this.hasNextRelease = true;
+      if (code === "LOG_NEWER") this.#installNextRelease();
       this.kill();
       this.start();
     });
@@ -436,21 +450,24 @@ export class SimulatedNode {
 interface UpgradedCluster {
   readonly coverage: Coverage;
   readonly report: Report;
-  readonly nodes: readonly { readonly incarnation: number; readonly hasNextRelease: boolean }[];
+  readonly nodes: readonly { readonly incarnation: number; readonly release: number }[];
+  readonly systemUnderTest: MachinesUnderTest;
 }
 
 /**
  * Checks G7: when a new version of a state machine comes into force on a node, every voter runs a
  * release that supports it. `state` is the state of the node's replica.
  */
-function checkUpgrade({ coverage, report, nodes }: UpgradedCluster, state: ReplicaState): void {
+function checkUpgrade({ coverage, report, nodes, systemUnderTest }: UpgradedCluster, state: ReplicaState): void {
   // The node may already know a later membership. Its voters may differ from those at the slot
   // where the version came into force, so nothing can be checked.
   if (state.membership.slot > state.appliedTo) return;
   coverage.hit("machines upgraded");
+  const machines = systemUnderTest.machinesOf(state.group);
+  if (!supports(machines, 1, state.versions)) coverage.hit("machines upgraded again");
   for (const { node, incarnation } of state.membership.members.voters) {
     const voter = nodes[node - 1]!;
-    if (voter.incarnation !== incarnation || voter.hasNextRelease) continue;
+    if (voter.incarnation !== incarnation || supports(machines, voter.release, state.versions)) continue;
     report("G7", `a new version of a machine is in force, and node ${node} votes without supporting it`);
   }
 }

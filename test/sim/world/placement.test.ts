@@ -44,11 +44,12 @@ function createWorld(
   const nodes = zones.map((_zone, index) => {
     const id = index + 1;
     const replicaOf = (group: number) => (group === 1 || id <= 3 || strays.includes(id) ? replica : null);
-    return { id, incarnation: id, startCount: 1, process: {}, hasNextRelease: true, replicaOf };
+    return { id, incarnation: id, startCount: 1, process: {}, release: 2, replicaOf };
   });
   const members = { currentMembers: membersOf(1, 2, 3), all: () => [membersOf(1, 2, 3)] };
   const world: Record<string, unknown> = {
     seed: 1,
+    systemUnderTest: { machinesOf: () => ({ machines: [], next: [] }) },
     config: { nodes: 4, spares: 0 },
     time,
     coverage,

@@ -53,7 +53,7 @@ export function replicaState(
 
 /** Returns the counters of a replica since it started, by name. */
 export function replicaCounters({ retention }: ReplicaContext, parts: ReplicaParts): ReplicaStatus["counters"] {
-  const { counters, batcher, applier, dispatcher, entrySupplier, reads, digests } = parts;
+  const { counters, batcher, applier, dispatcher, entrySupplier, reads, requests, digests } = parts;
   return {
     ...counters.all(),
     batches: batcher.commandBatchCount,
@@ -65,6 +65,8 @@ export function replicaCounters({ retention }: ReplicaContext, parts: ReplicaPar
     "snapshots-offered": entrySupplier.snapshotsOffered,
     "holds-given-up": retention.earlyTrimCount,
     "leases-lost": reads.leasesLost,
+    "reads-waiting": reads.count,
+    "requests-open": requests.count,
     "digests-differing": digests.differingPeerCount,
   };
 }
