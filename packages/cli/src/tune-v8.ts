@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
+import { performance } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
 const PERIOD_MS = 500;
@@ -12,6 +13,8 @@ const INTERRUPT_BUDGET_DEFAULT = 66 << 10;
 /** Cores are spare if the main thread waits for one for less than this share of a period, until it exceeds the next. */
 const SPARE_WAIT_SHARE = 0.25;
 const SCARCE_WAIT_SHARE = 0.5;
+/** An event loop that is idle for this share of a period has time for the compiler, however long it waits. */
+const SPARE_IDLE_SHARE = 0.3;
 /** A small heap may grow by about this much between two full collections. */
 const GARBAGE_BYTES = 96 << 20;
 /** Below this growth, V8's own choice is as good. */
@@ -29,6 +32,8 @@ export interface Runtime {
   cpuMs(): number;
   /** How long the main thread has waited for a core; 0 if the system does not say. */
   waitedMs(): number;
+  /** How long the event loop has had nothing to do. */
+  idleMs(): number;
   oldGenerationBytes(): number;
   /** Calls `run` periodically, without keeping the process alive. */
   every(ms: number, run: () => void): void;
@@ -41,7 +46,7 @@ export interface Runtime {
  *
  * - V8 optimizes functions sooner. A write passes hundreds of small functions once each, so by
  *   default they need some 10,000 slots to get hot. Compiling them all takes seconds of CPU time, so
- *   this holds only while cores are spare. Otherwise, the compiler would starve the first calls.
+ *   this holds only while there is time to spare. Otherwise, the compiler would starve the first calls.
  * - A small heap may grow more. Log entries are buffers, which count towards the limit of the heap.
  *   By default, every 8 MB of them would cause a full collection.
  *
@@ -57,21 +62,29 @@ export function tuneV8UnderLoad(runtime: Runtime = describeThisProcess()): void 
     const isChosen = runtime.options.some((option) => option.replaceAll("_", "-").startsWith(`${name}=`));
     if (!isChosen) runtime.setFlag(`${name}=${value}`);
   };
-  let usedMs = runtime.cpuMs();
-  let waitedMs = runtime.waitedMs();
+  const usedShare = meterShare(() => runtime.cpuMs());
+  const waitedShare = meterShare(() => runtime.waitedMs());
+  const idleShare = meterShare(() => runtime.idleMs());
   let loadedPeriods = 0;
   runtime.every(PERIOD_MS, () => {
-    const beforeMs = usedMs;
-    usedMs = runtime.cpuMs();
-    loadedPeriods = usedMs - beforeMs >= LOADED_SHARE * PERIOD_MS ? loadedPeriods + 1 : 0;
+    loadedPeriods = usedShare() >= LOADED_SHARE ? loadedPeriods + 1 : 0;
     const isLoaded = loadedPeriods >= LOADED_PERIODS;
-    const waitedBeforeMs = waitedMs;
-    waitedMs = runtime.waitedMs();
-    const waitShare = (waitedMs - waitedBeforeMs) / PERIOD_MS;
+    const waited = waitedShare();
+    const waitShare = idleShare() >= SPARE_IDLE_SHARE ? 0 : waited;
     if (waitShare > SCARCE_WAIT_SHARE) set("--interrupt-budget", INTERRUPT_BUDGET_DEFAULT);
     else if (isLoaded && waitShare < SPARE_WAIT_SHARE) set("--interrupt-budget", INTERRUPT_BUDGET);
     set("--heap-growing-percent", isLoaded ? chooseGrowingPercent(runtime) : 0);
   });
+}
+
+/** Returns a function that tells by which share of a period `readMs` has grown since the last call. */
+function meterShare(readMs: () => number): () => number {
+  let lastMs = readMs();
+  return () => {
+    const beforeMs = lastMs;
+    lastMs = readMs();
+    return (lastMs - beforeMs) / PERIOD_MS;
+  };
 }
 
 /** 0 leaves the choice to V8. */
@@ -91,6 +104,7 @@ function describeThisProcess(): Runtime {
       return (user + system) / 1_000;
     },
     waitedMs: readWaitedMs,
+    idleMs: () => performance.nodeTiming.idleTime,
     oldGenerationBytes: () =>
       getHeapSpaceStatistics()
         .filter((space) => !space.space_name.startsWith("new_"))

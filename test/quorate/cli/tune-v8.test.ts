@@ -9,6 +9,7 @@ const MIB = 2 ** 20;
 function tune(changes = {}) {
   let cpuMs = 5_000;
   let waitedMs = 5_000;
+  let idleMs = 5_000;
   let heapBytes = 0;
   let check = () => {};
   const flags: string[] = [];
@@ -18,12 +19,14 @@ function tune(changes = {}) {
     machineBytes: 8_192 * MIB,
     cpuMs: () => cpuMs,
     waitedMs: () => waitedMs,
+    idleMs: () => idleMs,
     oldGenerationBytes: () => heapBytes,
     every: (_ms, run) => void (check = run),
     setFlag: (flag) => void flags.push(flag),
     ...changes,
   });
-  return (usedMs: number, heapMiB = 24, waitMs = 0) => {
+  return (usedMs: number, heapMiB = 24, waitMs = 0, restMs = 0) => {
+    idleMs += restMs;
     waitedMs += waitMs;
     cpuMs += usedMs;
     heapBytes = heapMiB * MIB;
@@ -61,6 +64,14 @@ describe("the V8 flags of a node", () => {
     assert.equal(restored.length, 1);
     if (process.versions.v8.startsWith("11.3."))
       assert.ok(execFileSync(process.execPath, ["--v8-options"]).includes(`default: ${restored[0]}\n`));
+  });
+
+  it("Make V8 compile early for a light load, also if the compiler makes the node wait.", () => {
+    const pass = tune();
+    assert.deepEqual(
+      [200, 200, 200].flatMap((restMs) => pass(100, 100, 300, restMs)),
+      ["--interrupt-budget=8000"],
+    );
   });
 
   it("Respect a small container, the operator's flags and other versions of V8.", () => {
