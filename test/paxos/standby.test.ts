@@ -270,3 +270,30 @@ test("standby rule 9: entries above a lost one take no effect", () => {
   lab.run(2_000);
   assert.deepEqual(oldBatchesAt(lab, findLeader()!.id), []);
 });
+
+test("standby rule 9: a vote that was never chosen does not hide that its slot is lost", () => {
+  const { lab, leader: first } = start(twoSites("performance"), { isJudged: false });
+  const others = [1, 2, 3].filter((id) => id !== first.id);
+  lab.isolate(...others);
+  for (const text of ["stale", "stale", "stale"]) lab.proposeOne(first, text);
+  lab.run(20);
+  lab.turn(first, () => first.engine.stepDown());
+  lab.run(2_000);
+  const second = others.map((id) => lab.node(id)).find(({ openBallot }) => openBallot > 0)!;
+  lab.proposeOne(second, "lost");
+  lab.run(100);
+  lab.cuts.clear();
+  lab.isolate(first.id);
+  const { arrive } = lab;
+  lab.arrive = (flying) => (flying.message.kind === "learn" ? undefined : arrive.call(lab, flying));
+  lab.turn(second, () => second.engine.campaignNow());
+  lab.run(100);
+  lab.proposeOne(second, "depends on it");
+  lab.run(100);
+  const dependent = lab.node(4).durable.accepted.at(-1)!;
+  assert.deepEqual([dependent.kind, dependent.origin], ["batch", second.openBallot]);
+  lab.arrive = arrive;
+  const findLeader = takeOver(lab, [4, 5, 6]);
+  lab.run(2_000);
+  assert.equal(findLeader()!.log.get(dependent.slot)!.kind, "noop");
+});

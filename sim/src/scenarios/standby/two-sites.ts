@@ -23,6 +23,7 @@ export class TwoSites {
   readonly cluster: VirtualCluster;
   readonly east: readonly VirtualNode[];
   readonly west: readonly VirtualNode[];
+  readonly arbiterCluster: VirtualCluster | null;
   /** One node, or none. */
   readonly arbiter: readonly VirtualNode[];
   /** The nodes that have stopped because a failover has left them behind. */
@@ -42,7 +43,8 @@ export class TwoSites {
     } = options;
     this.world = world;
     this.#options = options;
-    this.arbiter = hasArbiter ? new VirtualCluster(world, { nodes: 1, cluster: "arbiter" }).nodes : [];
+    this.arbiterCluster = hasArbiter ? new VirtualCluster(world, { nodes: 1, cluster: "arbiter" }) : null;
+    this.arbiter = this.arbiterCluster?.nodes ?? [];
     this.cluster = new VirtualCluster(world, {
       nodes: sizes[0] + sizes[1],
       // The controller plans every 500 ms.
