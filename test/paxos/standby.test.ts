@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeBatch } from "@quorate/machine";
-import { decodeMembers, encodeMembers, type Members, type StandbyMode } from "@quorate/paxos";
+import { decodeMembers, encodeMembers, findLogEnd, type Members, type StandbyMode } from "@quorate/paxos";
 import { type Lab, labOf, type LabOptions } from "./lab.ts";
 import { majorityOf, member } from "./nodes.ts";
 
@@ -36,7 +36,7 @@ function takeOver(lab: Lab, ids: readonly number[]) {
   const takeover = {
     timeline: 1,
     voters: ids.map((id) => member(id)),
-    isComplete: false,
+    end: findLogEnd(ids.map((id) => lab.node(id).engine.knownMembers.tail)),
     firstBatch: FIRST_BATCH,
   };
   for (const node of ids.map((id) => lab.node(id))) lab.turn(node, () => node.engine.takeOver(takeover));

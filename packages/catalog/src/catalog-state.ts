@@ -84,6 +84,8 @@ export interface StandbySettings {
   readonly mode: "protection" | "availability" | "performance";
   /** The addresses of another cluster, separated by commas; empty if there is no arbiter. */
   readonly arbiter: string;
+  /** The id of the cluster's record at the arbiter. An arbiter that has lost its data has another one. */
+  readonly arbiterId?: string;
   /** After how long a silence of the primary the standby takes over by itself; 0 for never. */
   readonly failoverAfterMs: number;
 }

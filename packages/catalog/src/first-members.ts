@@ -1,4 +1,5 @@
 import type { CatalogGroup, CatalogNode, CatalogState, NodeDisk } from "./catalog-state.ts";
+import { termsOf } from "./standby.ts";
 
 /** A new group has this many members, or one on each node if there are fewer nodes. */
 export const FIRST_MEMBER_COUNT = 3;
@@ -51,7 +52,6 @@ export function createGroupRecords(
     (group): CatalogGroup => (timeline === undefined ? group : { ...group, timeline: timeline.number }),
   );
   if (settings === undefined || inPrimary.length === 0) return groups;
-  const { mode, arbiter } = settings;
   const inStandby = state.nodes.filter(
     (node) => node.site === settings.standby && (node.state === "up" || node.state === "drained"),
   );
@@ -59,7 +59,7 @@ export function createGroupRecords(
   const standbys = chooseFirstMembers(candidates, count);
   return groups.map((group, index) => ({
     ...group,
-    standby: { mode, arbiter, replicas: standbys[index]!.firstMembers },
+    standby: { ...termsOf(settings), replicas: standbys[index]!.firstMembers },
   }));
 }
 

@@ -27,4 +27,12 @@ export type {
   RepairReport,
 } from "./range-state.ts";
 export { explainMissingSites, isSiteName, nodesBySite, REPLICA_COUNTS, SITE_NAME_RULE } from "./sites.ts";
-export { FAILOVER_AFTER_MS, type StandbyCommand } from "./standby.ts";
+export {
+  addressesOfArbiter,
+  explainLargeSite,
+  FAILOVER_AFTER_MS,
+  nameArbiter,
+  PARTICIPANTS_MAX,
+  type StandbyCommand,
+  termsOf,
+} from "./standby.ts";

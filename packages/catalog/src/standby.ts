@@ -7,12 +7,16 @@ import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from
 export const FAILOVER_AFTER_MS = 10_000;
 /** A shorter silence is an ordinary election, or a fall-back that has not been stored yet. */
 const FAILOVER_AFTER_MS_MIN = 3_000;
+/** All participants of a failover become voters of the main group, and a group has at most this many. */
+export const PARTICIPANTS_MAX = 31;
 
 export type StandbyCommand =
   /** Changes the settings in `change`, and keeps the others. */
   | { readonly kind: "set-standby"; readonly change: Partial<StandbySettings> }
   /** The cluster spreads its voters over all sites again. */
   | { readonly kind: "remove-standby" }
+  /** Changes `arbiterId`. */
+  | { readonly kind: "adopt-arbiter"; readonly id: string }
   | { readonly kind: "switch-over"; readonly to: string }
   /** Records a failover that has happened. All disks but those of the participants are removed. */
   | {
@@ -32,20 +36,26 @@ export interface StandbyResult {
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
 
-const SETTING_CHECKS: { readonly [K in keyof StandbySettings]: Check<StandbySettings[K]> } = {
+function checkAscii(lengthMax: number): Check<string> {
+  return (value) => {
+    const text = checkText(lengthMax)(value);
+    if (!/^[!"$-~]*$/u.test(text)) throw new TypeError("expected addresses in ASCII, without spaces and #");
+    return text;
+  };
+}
+
+const SETTING_CHECKS: { readonly [K in keyof StandbySettings]-?: Check<Required<StandbySettings>[K]> } = {
   primary: checkSiteName,
   standby: checkSiteName,
   mode: checkOneOf("protection", "availability", "performance"),
-  arbiter: (value) => {
-    const addresses = checkText(1_000)(value);
-    if (!/^[!-~]*$/u.test(addresses)) throw new TypeError("expected addresses in ASCII, without spaces");
-    return addresses;
-  },
+  // The members of a group have 1,000 characters for both.
+  arbiter: checkAscii(960),
+  arbiterId: checkAscii(32),
   failoverAfterMs: natural,
 };
 
 export const standbyCommands: CatalogExtension<StandbyCommand, StandbyResult> = {
-  kinds: ["set-standby", "remove-standby", "switch-over", "fail-over"],
+  kinds: ["set-standby", "remove-standby", "adopt-arbiter", "switch-over", "fail-over"],
   check: checkCommand,
   apply: (state, command) => {
     const next = applyCommand(state, command);
@@ -54,12 +64,35 @@ export const standbyCommands: CatalogExtension<StandbyCommand, StandbyResult> = 
   },
 };
 
+/** Returns the terms that the members of each group should have. They name the arbiter as `addresses#id`. */
+export function termsOf({ mode, arbiter, arbiterId = "" }: StandbySettings): Pick<StandbySettings, "mode" | "arbiter"> {
+  return { mode, arbiter: nameArbiter(arbiter, arbiterId) };
+}
+
+export function nameArbiter(addresses: string, id: string): string {
+  return addresses === "" ? "" : `${addresses}#${id}`;
+}
+
+export function addressesOfArbiter(name: string): string {
+  return name.split("#")[0]!;
+}
+
+/** Returns why a site has too many nodes for a failover; empty if none has. */
+export function explainLargeSite(nodes: readonly Pick<CatalogNode, "site">[]): string {
+  const [site, { length } = []] = [...nodesBySite(nodes)].find(([, all]) => all.length > PARTICIPANTS_MAX) ?? [];
+  return site === undefined
+    ? ""
+    : `site ${site} has ${length} nodes, but at most ${PARTICIPANTS_MAX} can take part in a failover. Remove nodes`;
+}
+
 function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   if (typeof value !== "object" || value === null) throw new TypeError("expected an object");
   return value as Readonly<Record<string, unknown>>;
 }
 
-function checkCommand({ kind, change, to, timeline, participants }: Readonly<Record<string, unknown>>): StandbyCommand {
+function checkCommand(command: Readonly<Record<string, unknown>>): StandbyCommand {
+  const { kind, change, to, timeline, participants } = command;
+  if (kind === "adopt-arbiter") return { kind, id: SETTING_CHECKS.arbiterId(command["id"]) };
   if (kind === "remove-standby") return { kind };
   if (kind === "switch-over") return { kind, to: checkSiteName(to) };
   if (kind === "set-standby") {
@@ -87,6 +120,8 @@ function applyCommand(state: CatalogState, command: StandbyCommand): CatalogStat
       return setStandby(state, command.change);
     case "remove-standby":
       return withoutStandby;
+    case "adopt-arbiter":
+      return settings === undefined ? state : { ...state, standby: { ...settings, arbiterId: command.id } };
     case "switch-over":
       if (settings === undefined) return "the cluster has no standby site";
       if (command.to !== settings.primary && command.to !== settings.standby)
@@ -114,7 +149,8 @@ function stayingNodes({ nodes }: CatalogState): readonly CatalogNode[] {
 
 function setStandby(state: CatalogState, change: Partial<StandbySettings>): CatalogState | string {
   const before = state.standby;
-  const { primary, standby, mode, arbiter = "", failoverAfterMs = FAILOVER_AFTER_MS } = { ...before, ...change };
+  const given = { ...before, ...change };
+  const { primary, standby, mode, arbiter = "", arbiterId = "", failoverAfterMs = FAILOVER_AFTER_MS } = given;
   if (primary === undefined || standby === undefined || mode === undefined)
     return "the first setting of a standby must name the primary site, the standby site and the mode";
   const nodes = stayingNodes(state);
@@ -134,6 +170,7 @@ function setStandby(state: CatalogState, change: Partial<StandbySettings>): Cata
     return `a failover after less than ${FAILOVER_AFTER_MS_MIN / 1_000} s would follow ordinary elections`;
   if ((change.failoverAfterMs ?? 0) > 0 && (arbiter === "" || mode === "performance"))
     return "an automatic failover needs an arbiter, and the mode protection or availability";
-  const next = { ...state, standby: { primary, standby, mode, arbiter, failoverAfterMs } };
-  return explainConflict(next) || next;
+  const settings = { primary, standby, mode, arbiter, failoverAfterMs, ...(arbiter === "" ? {} : { arbiterId }) };
+  const next = { ...state, standby: settings };
+  return explainLargeSite(nodes) || explainConflict(next) || next;
 }

@@ -78,7 +78,6 @@ export class Core implements DurabilityContext {
     this.votes = new SlotWindow(durable.base + 1);
     for (const entry of durable.accepted) if (entry.slot > durable.base) this.votes.set(entry);
     this.learner = new Learner(this.votes, durable.base, durable.memberships);
-    this.learner.lastOrigin = durable.baseOrigin ?? 0;
     const initialDurableMark = {
       seq: 0,
       promised: durable.promised,

@@ -20,6 +20,7 @@ import { measureVoterLag } from "./membership/settled-members.ts";
 import { isWellFormed } from "./well-formed.ts";
 import { decodeMembers } from "./membership/members-codec.ts";
 import type { StandbyProgress, SyncMark } from "./standby/standby-wait.ts";
+import { readTail } from "./standby/lost-entries.ts";
 import type { KnownMembers, Takeover } from "./standby/takeover.ts";
 
 /**
@@ -179,7 +180,7 @@ class PaxosEngine implements Engine, EngineActions {
     this.core.learner.forgetMembershipsBelow(slot);
   }
 
-  installed(slot: number, membership: MembershipEpoch, origin: Ballot = 0): void {
+  installed(slot: number, membership: MembershipEpoch): void {
     const { core } = this;
     // An open leader computes log time from the state that it had when it opened. The snapshot has
     // replaced that state, so the leader must resign (rule 8).
@@ -188,7 +189,6 @@ class PaxosEngine implements Engine, EngineActions {
     if (slot <= core.learner.chosenTo) return;
     const membershipBefore = core.learner.membership;
     core.learner.onSnapshotInstalled(slot, membership);
-    core.learner.lastOrigin = origin;
     core.acceptor.onSnapshotInstalled(slot);
     this.recordedChosenTo = Math.max(this.recordedChosenTo, slot);
     if (core.learner.membership !== membershipBefore) this.onMembershipChange(false);
@@ -268,7 +268,12 @@ class PaxosEngine implements Engine, EngineActions {
       const vote = votes.get(slot);
       if (vote?.kind === "members") undecided.push(decodeMembers(vote.bytes)!);
     }
-    return { chosen: learner.chosenMembership, undecided, isDurable: durability.isAllDurable };
+    return {
+      chosen: learner.chosenMembership,
+      undecided,
+      tail: readTail(this.core),
+      isDurable: durability.isAllDurable,
+    };
   }
 
   // ── output ──

@@ -114,9 +114,9 @@ export interface Engine {
   checkpointed(slot: number): void;
   /**
    * Reports that a snapshot which covers every slot up to `slot` is durably installed. `membership`
-   * comes from the snapshot, and so does `origin`, that of the entry in `slot`. Only a takeover needs it.
+   * comes from the snapshot.
    */
-  installed(slot: number, membership: Output["membership"], origin?: Ballot): void;
+  installed(slot: number, membership: Output["membership"]): void;
   /**
    * Reports that the process of `node` is gone, because a new connection to it was refused. If that
    * node led, the election starts earlier (rule 22).

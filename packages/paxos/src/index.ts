@@ -14,7 +14,7 @@ export { type EngineEvent, type IgnoreReason } from "./output/events.ts";
 export { type MembershipEpoch, type Member, type Members, type QuorumRule, MAJORITY } from "./membership/members.ts";
 export type { StandbyMode, StandbyTerms } from "./membership/members.ts";
 export type { StandbyProgress, SyncMark } from "./standby/standby-wait.ts";
-export type { KnownMembers, Takeover } from "./standby/takeover.ts";
+export type { KnownMembers, LogEnd, LogTail, Takeover } from "./standby/takeover.ts";
 export * from "./message.ts";
 export type { NodeReport } from "./node-report.ts";
 export type { Damage, Output, ReadAnswer, Send, Supply } from "./output/output.ts";

@@ -106,7 +106,7 @@ test("a failover in the middle of a switchover loses nothing", async (t) => {
   const { world, west } = sites;
   const ledger = await startLoad(sites);
   void sites.operate((operator) => operator.switchOver("west")).catch(() => undefined);
-  await world.until(() => west[0]!.replica()!.state().role !== "non-voter");
+  await world.until(() => west.some((node) => node.replica(2)?.state().role === "follower"));
   losePrimary(sites);
   await world.sleep(500);
   assert.deepEqual((await failOver(sites)).losses, []);

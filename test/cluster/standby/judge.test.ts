@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MAJORITY, type Members } from "@quorate/paxos";
+import { PARTICIPANTS_MAX } from "@quorate/catalog";
+import { MAJORITY, type Members, VOTERS_MAX } from "@quorate/paxos";
+import { standbyCommands } from "../../../packages/catalog/src/standby.ts";
 import { withMarks } from "../../../packages/cluster/src/standby/arbiter.ts";
-import { judge } from "../../../packages/cluster/src/standby/judge.ts";
+import { judge, limitParticipants } from "../../../packages/cluster/src/standby/judge.ts";
 import type {
   Decision,
   GroupHoldings,
@@ -45,6 +47,7 @@ function holdingsOf(node: number, members = USUAL, more: Partial<GroupHoldings> 
     group: 1,
     chosen: { members, slot: 10, floor: 0 },
     undecided: [],
+    tail: { chosenTo: 20, promised: 2_049, runs: [{ slotTo: 22, ballot: 2_049 }] },
     revision: node,
     isProvisional: false,
     silentMs: null,
@@ -88,6 +91,17 @@ const CASES: readonly (readonly [string, Partial<Decision>, readonly NodeHolding
     both(USUAL, { chosen: { members: membersOf([1], []), slot: 12, floor: 0 } }),
     /no standby/,
   ],
+  ["the marks of an arbiter that began anew", { arbiter: "a#new" }, both(), /lost its data/],
+  ["the voters of the main group, with its arbiter", {}, both(membersOf([4, 5], [1])), /^$/],
+  ["the same, without it", { arbiter: "" }, both(membersOf([4, 5], [1])), /could take over too/],
+  [
+    "an undecided switchover of the main group, without an arbiter",
+    { arbiter: "", isConfirmed: true },
+    both(membersOf([1], [4], { arbiter: "", mode: "protection" }), {
+      undecided: [membersOf([4], [1], { arbiter: "", mode: "protection" })],
+    }),
+    /could take over too/,
+  ],
   ["the marks of another arbiter", { arbiter: "b" }, both(), /not asked/],
   ["availability without an arbiter", { isConfirmed: true }, both(membersOf([1], [4], { arbiter: "" })), /no trace/],
   ["protection without an arbiter", {}, both(membersOf([1], [4], { arbiter: "", mode: "protection" })), /--force/],
@@ -122,7 +136,7 @@ test("standby rule 8: a group that only a catalog or the arbiter knows is incomp
 });
 
 test("standby rule 3: the arbiter takes no late mark, and none of an older timeline", () => {
-  const record = { timeline: { number: 1, id: 7 }, decision: null, marks: [MARK] };
+  const record = { id: "a", voidFrom: 0, timeline: { number: 1, id: 7 }, decision: null, marks: [MARK] };
   for (const late of [{ number: 1 }, { ballot: 1_025, number: 9 }, { membersSlot: 9, number: 9 }, {}])
     assert.equal(withMarks(record, record.timeline, [{ ...MARK, ...late }]), null);
   const next = { ...MARK, ballot: 3_073, number: 1 };
@@ -138,4 +152,30 @@ test("standby rule 7: a node takes part in one failover for each number, and onl
   assert.ok(canContinue({ timeline: opened, pausedFor: DECISION }, { ...DECISION, number: 2 }));
   assert.ok(!canContinue({ timeline: opened, pausedFor: null }, { ...DECISION, number: 2 }));
   assert.ok(!canContinue({ timeline: FIRST, pausedFor: null }, { ...DECISION, number: 2, base: opened }));
+});
+
+test("standby rule 9: an incomplete log keeps its undecided votes, unless an earlier failover may have dropped them", () => {
+  const endOf = (decision: Decision, more = {}) => judge(decision, [holdingsOf(4, USUAL, more)])[0]!.end;
+  assert.deepEqual(endOf(DECISION), { slot: 22, ballot: 2_049 });
+  assert.deepEqual(endOf(DECISION, { isProvisional: true }), { slot: 20, ballot: 2_049 });
+  assert.equal(judge(DECISION, both())[0]!.end, null);
+});
+
+test("a site with more nodes than a group has voters is refused, and fails over with those that its groups need", () => {
+  assert.equal(PARTICIPANTS_MAX, VOTERS_MAX);
+  const nodes = Array.from({ length: 34 }, (_, index) => holdingsOf(4 + index));
+  const refusalOf = (count: number) => {
+    const all = Array.from({ length: 1 + count }, (_, index) => ({
+      ...disk(1 + index),
+      site: index === 0 ? "east" : "west",
+      state: "up",
+    }));
+    const change = { primary: "east", standby: "west", mode: "protection" } as const;
+    return standbyCommands.apply({ nodes: all } as never, { kind: "set-standby", change }, null as never)[1].refusal;
+  };
+  assert.match(refusalOf(32), /site west has 32 nodes/);
+  assert.equal(refusalOf(31), "");
+  const chosen = limitParticipants(DECISION, nodes, 7);
+  assert.deepEqual([chosen.length, chosen.slice(0, 3).map(({ node }) => node)], [31, [5, 6, 7]]);
+  assert.equal(judge(DECISION, chosen)[0]!.why, "");
 });

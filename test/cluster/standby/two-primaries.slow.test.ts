@@ -16,7 +16,7 @@ async function untilHalfSwitched(sites: TwoSites): Promise<void> {
 
 test("without an arbiter, only the standby of the main group can finish a switchover without a loss", async (t) => {
   const sites = await startTwoSites(t, { ...SMALL, mode: "protection", hasArbiter: false });
-  const ledger = await startLoad(sites, sites.west);
+  const ledger = await startLoad(sites);
   await untilHalfSwitched(sites);
   sites.world.cut(sites.east, sites.west);
   const [east, west] = await Promise.all(
@@ -76,10 +76,13 @@ for (const fate of ["empty", "from a backup"]) {
 test("an arbiter that has lost its data vouches for nothing until both sites have adopted it", async (t) => {
   const sites = await startTwoSites(t, { ...SMALL, groups: 1, mode: "availability", hasArbiter: true });
   const ledger = await startLoad(sites);
+  const mend = sites.world.cut(sites.east, sites.arbiter);
   sites.arbiter[0]!.wipe();
   await sites.arbiter[0]!.start();
+  await sites.world.sleep(3_000);
   const dryRun = async () => (await failOver(sites, { isDryRun: true })).losses;
   assert.match((await dryRun())[0]!.why, /has lost its data/);
+  mend();
   await sites.world.until(async () => (await sites.world.sleep(1_000), (await dryRun()).length === 0), 20_000);
   losePrimary(sites);
   assert.deepEqual((await failOver(sites, { isForced: true })).losses, []);

@@ -1,3 +1,5 @@
+import { nameArbiter } from "@quorate/catalog";
+import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import { FIRST_TIMELINE, isSameTimeline } from "@quorate/log";
 import { QuorateError } from "@quorate/machine";
@@ -16,24 +18,49 @@ const TIME_LIMIT = { timeoutMs: 1_500 };
 /** How often a change is tried while other nodes change the key. */
 const ATTEMPTS_MAX = 20;
 
-const NO_RECORD: ArbiterRecord = { timeline: FIRST_TIMELINE, decision: null, marks: [] };
+/** A restore or a failover of the arbiter raises its revision by at least this much. */
+const REVISION_JUMP = 1_000_000_000;
 
-/** The key and the lock of one cluster at its arbiter. */
+/** The key at one revision of the arbiter. */
+interface Seen {
+  readonly value: Uint8Array | null;
+  readonly revision: number;
+}
+
+/** The key and the locks of one cluster at its arbiter. */
 export class Arbiter {
   readonly addresses: string;
   readonly #name: string;
-  readonly #quorate: Quorate;
+  readonly #connect: () => Quorate;
+  #quorate: Quorate;
+  #isClosed = false;
+  /** The id of the record that `#quorate` has met. */
+  #recordId: string | undefined;
+  readonly #newId: () => string;
+  /** Saves the read before a change, unless another node has changed the key. */
+  #lastSeen: Seen | null = null;
 
-  /** @param name - tells this cluster from all others that use the same arbiter. */
-  constructor(addresses: string, name: string, connect: ConnectArbiter) {
+  /**
+   * @param name - tells this cluster from all others that use the same arbiter.
+   * @param newId - returns an id that no record of this cluster has had.
+   */
+  constructor(addresses: string, name: string, connect: ConnectArbiter, newId: () => string) {
     this.addresses = addresses;
     this.#name = `standby/${name}`;
-    this.#quorate = connect({ endpoints: addresses.split(","), sessionTtlMs: SESSION_TTL_MS });
+    this.#connect = () => connect({ endpoints: addresses.split(","), sessionTtlMs: SESSION_TTL_MS });
+    this.#quorate = this.#connect();
+    this.#newId = newId;
   }
 
-  /** The addresses of all its nodes, once one has answered. */
-  get endpoints(): readonly string[] {
+  /** Returns the addresses of all its nodes. */
+  async findEndpoints(): Promise<readonly string[]> {
+    await this.#fetch();
     return this.#quorate.client.endpoints().map(({ endpoint }) => endpoint);
+  }
+
+  /** Returns the name by which members trust `record`. */
+  nameOf({ id }: ArbiterRecord): string {
+    return nameArbiter(this.addresses, id);
   }
 
   read(): Promise<ArbiterRecord> {
@@ -41,40 +68,82 @@ export class Arbiter {
   }
 
   /**
-   * Replaces the record atomically, and returns the record that the arbiter then had.
+   * Replaces the record atomically, and returns the record that the arbiter then had. If it has none, or one
+   * that may be outdated, it gets a new one.
    *
-   * @param change - returns null to keep the record. It is called again if another node was faster.
+   * @param change - returns null to keep the record. It is called again if the record was another one.
    */
   async update(change: (record: ArbiterRecord) => ArbiterRecord | null): Promise<ArbiterRecord> {
-    const { kv } = this.#quorate;
-    let entry = await kv.get(this.#name, TIME_LIMIT);
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const record = entry === null ? NO_RECORD : arbiterRecordCodec.decode(entry.value);
-      const next = change(record);
-      if (next === null) return record;
-      const expected = entry === null ? null : { modRevision: entry.modRevision };
-      const { swapped, found } = await kv.compareAndSet(
-        this.#name,
-        expected,
-        arbiterRecordCodec.encode(next),
-        TIME_LIMIT,
-      );
-      if (swapped) return next;
-      entry = found;
+    let isCurrent = this.#lastSeen === null;
+    let seen = this.#lastSeen ?? (await this.#fetch());
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++, isCurrent = true) {
+      const stored = this.#decode(seen);
+      const record = stored ?? this.#newRecord();
+      const changed = change(record) ?? record;
+      if (changed === stored) {
+        if (isCurrent) return stored;
+        seen = await this.#fetch();
+        continue;
+      }
+      const next = { ...changed, voidFrom: seen.revision + REVISION_JUMP };
+      const value = arbiterRecordCodec.encode(next);
+      seen = await this.#replace(seen, value);
+      if (seen.revision < next.voidFrom && isSameBytes(seen.value, value)) return next;
     }
     throw new QuorateError("OVERLOADED", "not-applied", `other nodes keep changing the key ${this.#name}`);
   }
 
-  /** Returns the lock if it is free. Safety does not depend on it, so it has no delay. */
-  async tryLock(): Promise<HeldLock | null> {
+  /** Returns the lock of a site if it is free. Safety does not depend on it, so it has no delay. */
+  async tryLock(site: string): Promise<HeldLock | null> {
     const { lock } = this.#quorate;
-    const { occupantCount } = await lock.describe(this.#name, TIME_LIMIT);
-    return occupantCount > 0 ? null : lock.tryAcquire(this.#name, { ...TIME_LIMIT, delayMs: 0 });
+    const name = `${this.#name}/${site}`;
+    const { occupantCount } = await lock.describe(name, TIME_LIMIT);
+    return occupantCount > 0 ? null : lock.tryAcquire(name, { ...TIME_LIMIT, delayMs: 0 });
   }
 
   close(): Promise<void> {
+    this.#isClosed = true;
     return this.#quorate.close();
   }
+
+  /** Returns null if there is no record that counts. */
+  #decode({ value, revision }: Seen): ArbiterRecord | null {
+    const found = value === null ? null : arbiterRecordCodec.decode(value);
+    const record = found !== null && revision < found.voidFrom ? found : null;
+    // An arbiter that has begun anew may have given the id of this client's session to another one.
+    if (this.#recordId !== undefined && this.#recordId !== record?.id && !this.#isClosed) {
+      void this.#quorate.close();
+      this.#quorate = this.#connect();
+    }
+    this.#recordId = record?.id;
+    return record;
+  }
+
+  /** Compares and returns values, because an arbiter that begins anew uses its revisions and sessions again. */
+  async #replace(seen: Seen, value: Uint8Array): Promise<Seen> {
+    this.#lastSeen = null;
+    const { results, revision } = await this.#quorate.kv
+      .transaction()
+      .do(operation.compareAndSet(this.#name, seen.value, value), operation.get(this.#name))
+      .commit(TIME_LIMIT);
+    const [, read] = results;
+    this.#lastSeen = { value: (read?.kind === "range" ? read.entries[0]?.value : null) ?? null, revision };
+    return this.#lastSeen;
+  }
+
+  async #fetch(): Promise<Seen> {
+    const { entries, revision } = await this.#quorate.kv.range({ key: this.#name }, TIME_LIMIT);
+    this.#lastSeen = { value: entries[0]?.value ?? null, revision };
+    return this.#lastSeen;
+  }
+
+  #newRecord(): ArbiterRecord {
+    return { id: this.#newId(), voidFrom: 0, timeline: FIRST_TIMELINE, decision: null, marks: [] };
+  }
+}
+
+function isSameBytes(one: Uint8Array | null, other: Uint8Array): boolean {
+  return one?.length === other.length && one.every((byte, index) => byte === other[index]);
 }
 
 /** Returns `record` with those of `marks` that it may take (standby rule 3); null if there are none. */
@@ -90,7 +159,7 @@ export function withMarks(
   const newer = marks.filter((mark) => compareMarks(mark, stored.get(mark.group)) > 0);
   if (newer.length === 0) return null;
   for (const mark of newer) stored.set(mark.group, mark);
-  return { timeline, decision: null, marks: [...stored.values()] };
+  return { ...record, timeline, decision: null, marks: [...stored.values()] };
 }
 
 /** Returns a positive number if `one` is newer, and 0 if both are the same request. */

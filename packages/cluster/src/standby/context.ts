@@ -1,4 +1,4 @@
-import type { CatalogState } from "@quorate/catalog";
+import type { CatalogState, StandbyCommand } from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
 import { type Clock, QuorateError } from "@quorate/machine";
 import type { AskNode } from "@quorate/placement";
@@ -16,7 +16,9 @@ export interface StandbyContext {
   replicas(): readonly Replica[];
   /** Reads this node's copy of the catalog, which needs no leader. */
   readCatalog(): Promise<CatalogState>;
-  arbiter(addresses: string): Arbiter;
+  changeCatalog(command: StandbyCommand): Promise<void>;
+  /** @param name - its addresses, or its name in the members of a group. */
+  arbiter(name: string): Arbiter;
   readonly ask: AskNode;
   /** Writes a sentence to the node's log. */
   warn(what: string): void;

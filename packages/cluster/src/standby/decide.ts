@@ -1,11 +1,10 @@
-import type { CatalogState } from "@quorate/catalog";
+import { addressesOfArbiter, type CatalogState, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { isSameTimeline } from "@quorate/log";
 import { nameNodes, QuorateError } from "@quorate/machine";
-import { VOTERS_MAX } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { delay } from "../timers.ts";
 import { messageOf, refusal, type StandbyContext } from "./context.ts";
-import { type GroupVerdict, judge } from "./judge.ts";
+import { type GroupVerdict, judge, limitParticipants } from "./judge.ts";
 import {
   type ArbiterRecord,
   type Decision,
@@ -56,15 +55,16 @@ export async function failOverHere(
   request: FailoverRequest,
 ): Promise<FailoverResult> {
   const site = await surveySite(context, participant);
-  const arbiter = context.main.state().membership.members.standby?.arbiter ?? "";
+  const arbiter = addressesOfArbiter(context.main.state().membership.members.standby?.arbiter ?? "");
   const mayContinue = ({ verdicts }: Proposal): boolean =>
     !request.isDryRun && (request.acceptsLoss || verdicts.every(({ why }) => why === ""));
   let proposal: Proposal | undefined;
   // The dry run comes first, because the change at the arbiter keeps the primary from falling back.
   const decide = (record: ArbiterRecord | null): ArbiterRecord | null => {
-    proposal = propose(context, site, request, record === null ? "" : arbiter, record);
+    proposal = propose(context, site, request, record === null ? "" : context.arbiter(arbiter).nameOf(record), record);
     const { decision, isNew } = proposal;
-    return isNew && mayContinue(proposal) ? { timeline: timelineOf(decision), decision, marks: [] } : null;
+    if (record === null || !isNew || !mayContinue(proposal)) return null;
+    return { ...record, timeline: timelineOf(decision), decision, marks: [] };
   };
   if (arbiter === "" || !(await isAnswering(context, arbiter, request))) decide(null);
   else await context.arbiter(arbiter).update(decide);
@@ -156,10 +156,11 @@ function propose(
     acceptsLoss: request.acceptsLoss,
     revision: wallMs > 0 && wallMs < WALL_MS_MAX ? Math.floor(wallMs) * 1_000 : 0,
   };
-  const nodes = surveys.filter((survey) => canContinue(survey, draft)).map(({ holdings }) => holdings);
-  if (2 * nodes.length <= size || nodes.length > VOTERS_MAX || nodes.every(({ node }) => node !== context.node)) {
+  const able = surveys.filter((survey) => canContinue(survey, draft)).map(({ holdings }) => holdings);
+  const nodes = limitParticipants(draft, able, context.node);
+  if (2 * nodes.length <= size || nodes.every(({ node }) => node !== context.node)) {
     throw refusal(
-      `a failover needs a majority of the ${size} nodes of site ${site}, at most ${VOTERS_MAX}, and among them the node that is asked. ` +
+      `a failover needs a majority of the ${size} nodes of site ${site}, at most ${PARTICIPANTS_MAX}, and among them the node that is asked. ` +
         `${nodes.length === 0 ? "No node" : `Only ${nameNodes(nodes.map(({ node }) => node))}`} can take part. ${failures.join(". ")}`,
     );
   }

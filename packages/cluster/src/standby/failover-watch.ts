@@ -1,5 +1,6 @@
-import type { CatalogState } from "@quorate/catalog";
+import type { StandbySettings } from "@quorate/catalog";
 import type { HeldLock } from "@quorate/lock";
+import type { Replica } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Arbiter } from "./arbiter.ts";
 import { messageOf, silenceOf, type StandbyContext } from "./context.ts";
@@ -10,102 +11,120 @@ import type { Participant } from "./participant.ts";
 const LEADERLESS_MS_MAX = 3_000;
 /** A leader whose node was heard this recently is alive. */
 const ALIVE_MS = 1_000;
-/** How often a standby node looks for a decision whose maker has crashed. */
-const DECISION_CHECK_MS = 5_000;
+/** How often a node reads the record at the arbiter. The standby tries to get its own lock as often. */
+const CHECK_MS = 5_000;
 const AUTOMATIC = { acceptsLoss: false, isForced: false, isDryRun: false, lockPauseMs: null };
 
 /**
- * Fails over by itself. A voter of the main group holds a lock at the arbiter while it knows a leader.
- * The standby begins only if it hears no leader and gets this lock. So one cut link causes no failover.
+ * Fails over by itself. Each site holds a lock at the arbiter, unless it has the voters of the main group and they
+ * know no leader. A site takes over only if a group with voters in the other site has no leader, and it gets the lock
+ * of that site. So one cut link causes no failover, not even during a switchover, when both sites have voters.
  */
 export class FailoverWatch {
   /** Why the arbiter cannot be used, or why the standby does not take over; empty if all is well. */
   problem = "";
   readonly #context: StandbyContext;
   readonly #participant: Participant;
+  /** The lock of this node's site. */
   #lock: { readonly held: HeldLock; readonly arbiter: Arbiter } | null = null;
-  #leaderHeardMs: number;
-  #decisionCheckMs = -Infinity;
+  /** For each group without a leader, when it last had one. */
+  #ledMs: ReadonlyMap<number, number> = new Map();
+  #tickMs: number;
+  #checkMs = -Infinity;
   #isBusy = false;
 
   constructor(context: StandbyContext, participant: Participant) {
     this.#context = context;
     this.#participant = participant;
-    this.#leaderHeardMs = context.clock.nowMs();
+    this.#tickMs = context.clock.nowMs();
   }
 
   /** Must be called regularly. Never rejects. */
   async tick(): Promise<void> {
-    const { main, host, clock, signal, warn } = this.#context;
+    const { main, host, clock, signal, warn, replicas } = this.#context;
     const { role, leader, membership } = main.state();
     const isVoter = role === "leader" || role === "follower";
+    const led = new Set(host.leaders().keys());
     // A leader that waits for the standby is not open, so only its voters know of it.
-    const knowsLeader = isVoter && (silenceOf(this.#context, [{ node: leader }]) ?? Infinity) < ALIVE_MS;
-    if (knowsLeader || host.leaders().has(MAIN_GROUP)) this.#leaderHeardMs = clock.nowMs();
+    if (isVoter && (silenceOf(this.#context, [{ node: leader }]) ?? Infinity) < ALIVE_MS) led.add(MAIN_GROUP);
+    const leaderless = replicas().filter(({ group }) => !led.has(group));
+    this.#ledMs = new Map(leaderless.map(({ group }) => [group, this.#ledMs.get(group) ?? this.#tickMs]));
+    this.#tickMs = clock.nowMs();
     if (this.#isBusy) return;
     this.#isBusy = true;
-    const addresses = this.#participant.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
-    const problem = await this.#act(addresses, isVoter).catch(messageOf);
+    const name = this.#participant.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
+    const problem = await this.#act(name, isVoter).catch(messageOf);
     if (problem !== "" && this.problem === "" && !signal.aborted) warn(problem);
     this.problem = problem;
     this.#isBusy = false;
   }
 
-  async #act(addresses: string, isVoter: boolean): Promise<string> {
-    const { clock, readCatalog } = this.#context;
-    const silentMs = clock.nowMs() - this.#leaderHeardMs;
-    const wantsLock = isVoter && silentMs < LEADERLESS_MS_MAX;
-    if (!wantsLock || this.#lock?.arbiter.addresses !== addresses || this.#lock.held.signal.aborted)
-      await this.#unlock();
-    if (addresses === "") return "";
-    const arbiter = this.#context.arbiter(addresses);
-    if (wantsLock) await this.#tryLock(arbiter);
-    if (isVoter) return "";
-    if (clock.nowMs() >= this.#decisionCheckMs) await this.#joinDecision(arbiter);
-    const catalog = await readCatalog();
-    const { failoverAfterMs = 0, mode = "performance" } = catalog.standby ?? {};
-    if (failoverAfterMs === 0 || mode === "performance" || silentMs < failoverAfterMs || !this.#isAtStandby(catalog))
-      return "";
-    if (!this.#participant.timeline.isOpen || !(await this.#tryLock(arbiter))) return "";
+  async #act(name: string, isVoter: boolean): Promise<string> {
+    const { node, main, clock, readCatalog, replicas } = this.#context;
+    if (name === "") return this.#unlock().then(() => "");
+    const arbiter = this.#context.arbiter(name);
+    const { nodes, standby: settings } = await readCatalog();
+    const siteOf = (id: number): string | undefined =>
+      nodes.find((each) => each.node === id && each.state !== "removed")?.site;
+    const site = siteOf(node);
+    const votesElsewhere = (replica: Replica): boolean =>
+      replica.state().membership.members.voters.every((voter) => siteOf(voter.node) !== site);
+    const wantsLock = isVoter ? this.#leaderlessMs(main) < LEADERLESS_MS_MAX : votesElsewhere(main);
+    if (!wantsLock || this.#lock?.arbiter !== arbiter || this.#lock.held.signal.aborted) await this.#unlock();
+    if (settings === undefined || site === undefined) return "";
+    const isCheckDue = clock.nowMs() >= this.#checkMs;
+    if (wantsLock && this.#lock === null && (isVoter || isCheckDue)) {
+      const held = await this.#use(arbiter, arbiter.tryLock(site));
+      this.#lock = held === null ? null : { held, arbiter };
+    }
+    if (isCheckDue) await this.#checkRecord(arbiter, settings);
+    const { failoverAfterMs, mode, primary, standby } = settings;
+    if (failoverAfterMs === 0 || mode === "performance" || !this.#participant.timeline.isOpen) return "";
+    if (!replicas().some((each) => this.#leaderlessMs(each) >= failoverAfterMs && votesElsewhere(each))) return "";
+    return this.#takeOver(arbiter, site === primary ? standby : primary);
+  }
+
+  async #takeOver(arbiter: Arbiter, otherSite: string): Promise<string> {
+    const held = await this.#use(arbiter, arbiter.tryLock(otherSite));
+    if (held === null) return "";
     try {
       const { isOpen, losses } = await failOverHere(this.#context, this.#participant, AUTOMATIC);
       return isOpen
         ? ""
         : `no automatic failover, because group ${losses[0]!.group} may lose writes: ${losses[0]!.why}`;
     } finally {
-      await this.#unlock();
+      await release(held);
     }
   }
 
-  async #joinDecision(arbiter: Arbiter): Promise<void> {
-    const { node, clock } = this.#context;
-    const { decision } = await arbiter.read().catch((error: unknown) => this.#throwUnreachable(arbiter, error));
-    this.#decisionCheckMs = clock.nowMs() + DECISION_CHECK_MS;
-    if (decision === null || decision.number <= this.#participant.timeline.number) return;
-    if (decision.participants.some((each) => each.node === node)) await this.#participant.detach(decision);
+  /** Joins a decision whose maker has crashed, and lets the cluster adopt a new record (standby rule 3). */
+  async #checkRecord(arbiter: Arbiter, settings: StandbySettings): Promise<void> {
+    const { node, main, clock, changeCatalog } = this.#context;
+    const { id, decision } = await this.#use(arbiter, arbiter.read());
+    this.#checkMs = clock.nowMs() + CHECK_MS;
+    if (decision !== null && decision.number > this.#participant.timeline.number) {
+      if (decision.participants.some((each) => each.node === node)) await this.#participant.detach(decision);
+    } else if (main.state().openBallot !== 0 && settings.arbiter === arbiter.addresses && settings.arbiterId !== id)
+      await changeCatalog({ kind: "adopt-arbiter", id });
   }
 
-  #isAtStandby({ nodes }: CatalogState): boolean {
-    const siteOf = (id: number): string | undefined =>
-      nodes.find(({ node, state }) => node === id && state !== "removed")?.site;
-    const { voters } = this.#context.main.state().membership.members;
-    return voters.every(({ node }) => siteOf(node) !== siteOf(this.#context.node));
-  }
-
-  async #tryLock(arbiter: Arbiter): Promise<boolean> {
-    if (this.#lock !== null) return true;
-    const held = await arbiter.tryLock().catch((error: unknown) => this.#throwUnreachable(arbiter, error));
-    if (held !== null) this.#lock = { held, arbiter };
-    return held !== null;
+  #leaderlessMs({ group }: Replica): number {
+    return this.#tickMs - (this.#ledMs.get(group) ?? this.#tickMs);
   }
 
   async #unlock(): Promise<void> {
     const lock = this.#lock;
     this.#lock = null;
-    if (lock?.held.signal.aborted === false) await lock.held.release();
+    if (lock !== null) await release(lock.held);
   }
 
-  #throwUnreachable({ addresses }: Arbiter, cause: unknown): never {
-    throw new Error(`the arbiter ${addresses} does not answer: ${messageOf(cause)}`, { cause });
+  #use<T>({ addresses }: Arbiter, request: Promise<T>): Promise<T> {
+    return request.catch((cause: unknown) => {
+      throw new Error(`the arbiter ${addresses} does not answer: ${messageOf(cause)}`, { cause });
+    });
   }
+}
+
+async function release(held: HeldLock): Promise<void> {
+  if (!held.signal.aborted) await held.release();
 }

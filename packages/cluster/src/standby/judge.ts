@@ -1,5 +1,5 @@
-import type { NodeDisk } from "@quorate/catalog";
-import { isSynchronous, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
+import { addressesOfArbiter, type NodeDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
+import { findLogEnd, isSynchronous, type LogEnd, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { type Decision, type GroupHoldings, type GroupLoss, isSameDisk, type NodeHoldings } from "./messages.ts";
 
@@ -8,6 +8,8 @@ export interface GroupVerdict extends GroupLoss {
   readonly voters: readonly NodeDisk[];
   /** The newest members that a participant knows to be chosen; null if none has a replica. */
   readonly members: Members | null;
+  /** Null if it is complete. */
+  readonly end: LogEnd | null;
 }
 
 /**
@@ -33,7 +35,7 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
   if (replicas.length === 0) {
     const voters = nodes.filter(({ left }) => !left.includes(group)).map(diskOf);
     const why = `no participant has a replica, so it ${voters.length > 0 ? "starts empty" : "cannot start"}`;
-    return { group, why, revision: 0, silentMs: null, voters, members: null };
+    return { group, why, revision: 0, silentMs: null, voters, members: null, end: findLogEnd([]) };
   }
   const voters = holders.map(diskOf);
   const newest = replicas.reduce((best, other) => (other.chosen.slot > best.chosen.slot ? other : best));
@@ -43,9 +45,13 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
   );
   const isUnfinished = decision.isRetry || newest.isProvisional;
   const silences = replicas.flatMap(({ silentMs }) => silentMs ?? []);
+  const why = isUnfinished ? "an earlier failover has not finished" : (reasons.find((reason) => reason !== "") ?? "");
+  // The undecided votes may lie above the end that the last failover has chosen.
+  const tails = replicas.map(({ tail }) => (newest.isProvisional ? { ...tail, runs: [] } : tail));
   return {
     group,
-    why: isUnfinished ? "an earlier failover has not finished" : (reasons.find((reason) => reason !== "") ?? ""),
+    why,
+    end: why === "" ? null : findLogEnd(tails),
     revision: Math.max(...replicas.map(({ revision }) => revision)),
     silentMs: silences.length === 0 ? null : Math.min(...silences),
     voters,
@@ -57,7 +63,7 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
 function explainGap(decision: Decision, members: Members, holders: readonly NodeDisk[], newest: GroupHoldings): string {
   const quorum = quorumOf(members);
   if (quorum.isPrepareQuorum(holders.reduce((bits, { node, incarnation }) => bits | quorum.bit(node, incarnation), 0)))
-    return "";
+    return newest.group === MAIN_GROUP ? explainRival(decision, members) : "";
   const replicas = standbyReplicasOf(members);
   if (replicas.length === 0) return "it has no standby replicas yet";
   if (!isSynchronous(members)) return "its writes do not wait for the standby";
@@ -67,8 +73,37 @@ function explainGap(decision: Decision, members: Members, holders: readonly Node
   if (arbiter === "" && mode === "availability") return "without an arbiter, a fall-back leaves no trace";
   if (arbiter === "")
     return decision.isConfirmed ? "" : "an operator may have run site fall-back. If nobody has, use --force";
-  if (arbiter !== decision.arbiter) return "its arbiter was not asked";
+  if (addressesOfArbiter(arbiter) !== addressesOfArbiter(decision.arbiter)) return "its arbiter was not asked";
+  if (arbiter !== decision.arbiter) return "its arbiter has lost its data";
   const mark = decision.marks.find(({ group }) => group === newest.group);
   if (mark?.isInSync !== true) return "it is out of sync";
   return mark.membersSlot > newest.chosen.slot ? "its standby replicas have been replaced" : "";
+}
+
+/**
+ * During a switchover, each site has all entries of every group. Unless an arbiter chooses between them, only the
+ * standby of the main group takes over without a loss. Returns why its voters may not; empty if they may.
+ */
+function explainRival(decision: Decision, members: Members): string {
+  if (!isSynchronous(members)) return "";
+  const { mode, arbiter } = members.standby!;
+  const isOnlyOne = arbiter === "" ? mode === "availability" : arbiter === decision.arbiter;
+  return isOnlyOne ? "" : "the other site could take over too, and no arbiter decides";
+}
+
+/** Returns as many of `nodes` as can take part, with node `self`. If possible, leaves out those that no group needs. */
+export function limitParticipants(
+  decision: Decision,
+  nodes: readonly NodeHoldings[],
+  self: number,
+): readonly NodeHoldings[] {
+  if (nodes.length <= PARTICIPANTS_MAX) return nodes;
+  const countLosses = (some: readonly NodeHoldings[]): number =>
+    judge(decision, some).filter(({ why }) => why !== "").length;
+  const lossCount = countLosses(nodes);
+  const choices = nodes
+    .filter(({ node }) => node !== self)
+    .sort((one, other) => one.groups.length - other.groups.length)
+    .map((left) => nodes.filter((node) => node !== left));
+  return limitParticipants(decision, choices.find((rest) => countLosses(rest) <= lossCount) ?? choices[0]!, self);
 }

@@ -1,9 +1,10 @@
+import { addressesOfArbiter } from "@quorate/catalog";
 import { isSameTimeline, type Replica } from "@quorate/log";
 import { standbyReplicasOf, type StandbyProgress, type StandbyTerms } from "@quorate/paxos";
 import { type StandbyGroupReport, standbyReportCodec, TOPICS } from "@quorate/placement";
 import { compareMarks, withMarks } from "./arbiter.ts";
 import { messageOf, silenceOf, type StandbyContext } from "./context.ts";
-import type { GroupMark } from "./messages.ts";
+import type { ArbiterRecord, GroupMark } from "./messages.ts";
 
 /** The marks are compared with the arbiter's this often, because it may have been replaced by an empty one. */
 const VERIFY_MS = 5_000;
@@ -84,11 +85,11 @@ export class MarkKeeper {
     this.#isStoring = true;
     const arbiters = [...new Set(marked.map(({ terms }) => terms.arbiter))];
     const problems = await Promise.all(
-      arbiters.map((addresses) =>
+      arbiters.map((name) =>
         this.#store(
-          addresses,
-          marked.filter(({ terms }) => terms.arbiter === addresses),
-        ).catch((error: unknown) => `the arbiter ${addresses} cannot store marks: ${messageOf(error)}`),
+          name,
+          marked.filter(({ terms }) => terms.arbiter === name),
+        ).catch((error: unknown) => `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${messageOf(error)}`),
       ),
     );
     this.#isStoring = false;
@@ -103,16 +104,19 @@ export class MarkKeeper {
   }
 
   /** Returns why the arbiter refuses the marks; empty if it does not. */
-  async #store(addresses: string, led: readonly LedGroup[]): Promise<string> {
+  async #store(name: string, led: readonly LedGroup[]): Promise<string> {
     const { number, id } = this.#context.host.timelines!.current;
     const marks = led.map(({ mark }) => mark!);
-    const record = await this.#context.arbiter(addresses).update((old) => withMarks(old, { number, id }, marks));
-    if (!isSameTimeline(record.timeline, { number, id })) {
-      this.#stored.delete(addresses);
+    const arbiter = this.#context.arbiter(name);
+    const isTrusted = (record: ArbiterRecord): boolean => arbiter.nameOf(record) === name;
+    const record = await arbiter.update((old) => (isTrusted(old) ? withMarks(old, { number, id }, marks) : null));
+    this.#stored.delete(name);
+    if (!isTrusted(record))
+      return "the arbiter has lost its data, so this site cannot continue alone until both sites have adopted it again";
+    if (!isSameTimeline(record.timeline, { number, id }))
       return `the arbiter has recorded a failover to timeline ${record.timeline.number}, so this site cannot continue alone`;
-    }
     const stored = new Map(record.marks.map((mark) => [mark.group, mark]));
-    this.#stored.set(addresses, stored);
+    this.#stored.set(name, stored);
     for (const { replica, mark } of led) {
       const newest = stored.get(mark!.group);
       if (compareMarks(mark!, newest) === 0) replica.fallBack(mark!);

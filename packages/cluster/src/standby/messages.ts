@@ -12,7 +12,14 @@ import {
   messageCodec,
   objectField,
 } from "@quorate/machine";
-import { ARBITER_LENGTH_MAX, type Members, type MembershipEpoch, NODE_MAX, type SyncMark } from "@quorate/paxos";
+import {
+  ARBITER_LENGTH_MAX,
+  type LogTail,
+  type Members,
+  type MembershipEpoch,
+  NODE_MAX,
+  type SyncMark,
+} from "@quorate/paxos";
 import { membersField, membershipField } from "@quorate/placement";
 
 /**
@@ -22,7 +29,8 @@ import { membersField, membershipField } from "@quorate/placement";
  * - `detach`: makes the node take part in a failover (`decisionCodec`, `detachedCodec`).
  * - `failover`: lets the node decide on a failover to its site (`failoverCodecs`).
  * - `fallBack`: allows the node to continue without the standby (`forceCodec`).
- * - `tryArbiter`: fails unless the node can use the arbiter with these addresses (`addressesCodec`).
+ * - `tryArbiter`: fails unless the node can use the arbiter with these addresses (`addressesCodec`). The
+ *   answer is the id of its record (`arbiterIdCodec`).
  */
 export const STANDBY_TOPICS = {
   survey: "failover-survey",
@@ -50,7 +58,7 @@ export interface Decision {
   readonly site: string;
   /** Ascending by node. */
   readonly participants: readonly NodeDisk[];
-  /** The arbiter that stored this decision, and its marks at that moment; empty if there is none. */
+  /** The arbiter that stored this decision (see `termsOf`), and its marks at that moment; empty if there is none. */
   readonly arbiter: string;
   readonly marks: readonly GroupMark[];
   /** Whether an operator has confirmed that the primary has not fallen back. */
@@ -69,6 +77,7 @@ export interface GroupHoldings {
   readonly group: number;
   readonly chosen: MembershipEpoch;
   readonly undecided: readonly Members[];
+  readonly tail: LogTail;
   readonly revision: number;
   /** Whether the replica has not seen the group open since the last failover. */
   readonly isProvisional: boolean;
@@ -101,6 +110,10 @@ export interface Detached {
 
 /** The value of the key at the arbiter. */
 export interface ArbiterRecord {
+  /** New whenever the arbiter has lost the record. Members trust only the record with the id that they name. */
+  readonly id: string;
+  /** An arbiter at this revision was restored, or has failed over, since the record was written. */
+  readonly voidFrom: number;
   readonly timeline: TimelineId;
   /** The decision that began `timeline`, until a leader of that timeline stores a mark. */
   readonly decision: Decision | null;
@@ -182,6 +195,11 @@ const holdingsField = objectField<NodeHoldings>({
       group: natural,
       chosen: membershipField,
       undecided: listField(membersField, GROUPS_MAX),
+      tail: objectField<LogTail>({
+        chosenTo: natural,
+        promised: natural,
+        runs: listField(objectField<LogTail["runs"][number]>({ slotTo: natural, ballot: natural }), GROUPS_MAX),
+      }),
       revision: natural,
       isProvisional: checkBoolean,
       silentMs: checkNullable(natural),
@@ -202,7 +220,13 @@ export const detachedCodec: Codec<Detached> = messageCodec(
 );
 
 export const arbiterRecordCodec: Codec<ArbiterRecord> = messageCodec(
-  objectField<ArbiterRecord>({ timeline: timelineField, decision: nullable(decisionField), marks: marksField }),
+  objectField<ArbiterRecord>({
+    id: text,
+    voidFrom: natural,
+    timeline: timelineField,
+    decision: nullable(decisionField),
+    marks: marksField,
+  }),
 );
 
 export const failoverCodecs: { readonly request: Codec<FailoverRequest>; readonly result: Codec<FailoverResult> } = {
@@ -230,6 +254,8 @@ export const failoverCodecs: { readonly request: Codec<FailoverRequest>; readonl
 export const forceCodec: Codec<{ readonly isForced: boolean }> = messageCodec(objectField({ isForced: checkBoolean }));
 
 export const addressesCodec: Codec<{ readonly addresses: string }> = messageCodec(objectField({ addresses: text }));
+
+export const arbiterIdCodec: Codec<{ readonly id: string }> = messageCodec(objectField({ id: text }));
 
 /** Two nodes that decide alike begin the same timeline, and so do not block each other. */
 export function timelineOf(decision: Decision): TimelineId {

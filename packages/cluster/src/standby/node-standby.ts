@@ -1,7 +1,7 @@
-import { catalogMachine, type CatalogState } from "@quorate/catalog";
+import { addressesOfArbiter, catalogMachine, type CatalogState } from "@quorate/catalog";
 import type { ServedTimeline } from "@quorate/client";
 import { type Host, isSameTimeline, type Replica } from "@quorate/log";
-import { type Clock, QuorateError } from "@quorate/machine";
+import { type CallOptions, type Clock, QuorateError } from "@quorate/machine";
 import { type AskNode, CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -14,6 +14,7 @@ import { FailoverWatch } from "./failover-watch.ts";
 import { MarkKeeper } from "./mark-keeper.ts";
 import {
   addressesCodec,
+  arbiterIdCodec,
   decisionCodec,
   detachedCodec,
   failoverCodecs,
@@ -79,7 +80,9 @@ export class NodeStandby {
       main,
       signal: this.#closing.signal,
       readCatalog: () => readOwnCatalog(main),
-      arbiter: (addresses) => this.#arbiter(host, addresses),
+      changeCatalog: (command) =>
+        this.#withClient((quorate, limit) => quorate.machine(catalogMachine).call(command, limit)),
+      arbiter: (name) => this.#arbiter(host, addressesOfArbiter(name)),
     };
     const participant = new Participant(context);
     this.#parts = {
@@ -151,10 +154,9 @@ export class NodeStandby {
     },
     [STANDBY_TOPICS.tryArbiter]: async (content) => {
       const arbiter = this.#started.context.arbiter(addressesCodec.decode(content).addresses);
-      await arbiter.read();
-      if (arbiter.endpoints.some((endpoint) => this.#options.endpoints().includes(endpoint)))
+      if ((await arbiter.findEndpoints()).some((endpoint) => this.#options.endpoints().includes(endpoint)))
         throw refusal("it is a node of this cluster. The arbiter must be another cluster, at a third place");
-      return NOTHING;
+      return arbiterIdCodec.encode({ id: (await arbiter.read()).id });
     },
   };
 
@@ -204,7 +206,7 @@ export class NodeStandby {
   }
 
   /** Starts the groups of which no replica has survived, and records the failover in the catalog. */
-  async #finish({ context: { host, main, node, signal }, participant: { timeline, detached } }: Parts): Promise<""> {
+  async #finish({ context: { host, main, node }, participant: { timeline, detached } }: Parts): Promise<""> {
     const { takeover, number, id } = timeline;
     if (takeover === null || detached === null) {
       this.#finishedTimeline = number;
@@ -228,24 +230,31 @@ export class NodeStandby {
         participants,
         timeline: { number, id, isLossy: takeover.start.isLossy },
       } as const;
-      const quorate = this.#options.connect();
-      try {
+      await this.#withClient(async (quorate, limit) => {
         // Its holder is gone, and the session would last for half a minute.
-        await quorate.lock.forceRelease(CONTROLLER_LOCK, { now: true, reason: "failover", timeoutMs: 5_000, signal });
-        await quorate.machine(catalogMachine).call(command, { timeoutMs: 5_000, signal });
-      } finally {
-        await quorate.close();
-      }
+        await quorate.lock.forceRelease(CONTROLLER_LOCK, { now: true, reason: "failover", ...limit });
+        await quorate.machine(catalogMachine).call(command, limit);
+      });
     }
     return "";
   }
 
+  async #withClient(work: (quorate: Quorate, limit: CallOptions) => Promise<unknown>): Promise<void> {
+    const quorate = this.#options.connect();
+    try {
+      await work(quorate, { timeoutMs: 5_000, signal: this.#closing.signal });
+    } finally {
+      await quorate.close();
+    }
+  }
+
   #arbiter(host: Host, addresses: string): Arbiter {
-    const { cluster, clock, connectArbiter } = this.#options;
+    const { node, cluster, clock, connectArbiter } = this.#options;
     if (connectArbiter === undefined) throw refusal("this program cannot connect to an arbiter");
     if (this.#closing.signal.aborted) throw new QuorateError("CLOSED", "not-applied", "the node stops");
     const name = `${cluster}/${host.timelines!.clusterId.toString(16)}`;
-    const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter);
+    const newId = (): string => `${node}-${Math.floor(clock.wallMs()).toString(36)}`;
+    const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter, newId);
     this.#arbiters.set(addresses, { arbiter, usedMs: clock.nowMs() });
     return arbiter;
   }

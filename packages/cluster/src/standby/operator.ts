@@ -8,6 +8,7 @@ import { delay } from "../timers.ts";
 import { messageOf, refusal } from "./context.ts";
 import {
   addressesCodec,
+  arbiterIdCodec,
   failoverCodecs,
   type FailoverRequest,
   type FailoverResult,
@@ -46,7 +47,7 @@ export class StandbyOperator {
     const { view } = await refuseOlderNodes(this.#quorate, command, this.#limit);
     const { arbiter: addresses = "" } = change;
     const running = addresses === "" ? [] : view.nodes.filter(({ report }) => report !== null);
-    await Promise.all(
+    const [answer] = await Promise.all(
       running.map(({ node }) =>
         this.#ask(node, STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses }), 5_000).catch(
           (error: unknown) => {
@@ -57,7 +58,8 @@ export class StandbyOperator {
         ),
       ),
     );
-    return (await this.#call(command))!;
+    const withId = answer === undefined ? change : { ...change, arbiterId: arbiterIdCodec.decode(answer).id };
+    return (await this.#call({ ...command, change: withId }))!;
   }
 
   /** Makes the cluster an ordinary one again. */

@@ -131,7 +131,7 @@ export class Participant {
     if (isLossy && !this.detached!.decision.acceptsLoss)
       return `writes may be lost. To continue, run: quorate site failover ${decision.site} --accept-loss`;
     const start = { revision: decision.revision, isLossy, lockPauseMs: decision.lockPauseMs };
-    const groups = verdicts.map(({ group, voters, why }) => ({ group, voters, isComplete: why === "" }));
+    const groups = verdicts.map(({ group, voters, end }) => ({ group, voters, end }));
     const takeover = { start, groups, participants: decision.participants };
     await this.#change((timeline) => (isCurrent(timeline) ? { ...timeline, isOpen: true, takeover } : null));
     return "";
@@ -146,12 +146,13 @@ export class Participant {
     if (typeof replicas === "string")
       throw new QuorateError("NO_REPLICA", "not-applied", `node ${node} cannot take part: ${replicas}`);
     const { number: base } = this.timeline.isOpen ? this.timeline : this.detached!.decision.base;
-    const groups = replicas.map(({ group, chosen, undecided, revision }) => {
+    const groups = replicas.map(({ group, chosen, undecided, tail, revision }) => {
       const isProvisional = (chosen.members.timeline ?? 0) < base;
       return {
         group,
         chosen,
         undecided,
+        tail,
         revision,
         isProvisional,
         silentMs: silenceOf(this.#context, chosen.members.voters),

@@ -270,7 +270,7 @@ export class Groups {
       const { incarnation } = identity;
       const protocol = { ...options.protocol, priority, isPresumedMember: leavesWhenRemoved };
       const config = withSharedShape({ ...protocol, self: options.id, incarnation, life, seed });
-      engine = createEngine(config, { ...durable, baseOrigin: start.orderState.origin });
+      engine = createEngine(config, durable);
       const timeline = this.#context.timeline();
       if (timeline.number > 0) obey(engine, group, timeline);
     } catch (thrown) {

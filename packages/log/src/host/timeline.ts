@@ -1,5 +1,5 @@
 import { encodeTimelineBatch, type TimelineStart } from "@quorate/machine";
-import type { Engine, KnownMembers } from "@quorate/paxos";
+import type { Engine, KnownMembers, LogEnd } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { FormedMember, TimelineName } from "../transport/transport.ts";
 
@@ -14,7 +14,7 @@ export interface Timeline extends TimelineName {
     readonly groups: readonly {
       readonly group: number;
       readonly voters: readonly FormedMember[];
-      readonly isComplete: boolean;
+      readonly end: LogEnd | null;
     }[];
   } | null;
   /** What the program needs to continue the failover after a restart. The host does not read it. */
@@ -60,7 +60,7 @@ export function obey(engine: Engine, group: number, { number, isOpen, takeover }
     // A node that joined later is no voter in any membership of an older timeline.
     timeline: takeover === null ? 0 : number,
     voters: (plan?.voters ?? takeover?.participants ?? []).map((disk) => ({ ...disk, zone: 0 })),
-    isComplete: plan?.isComplete ?? true,
+    end: plan?.end ?? null,
     firstBatch: takeover === null ? new Uint8Array(0) : encodeTimelineBatch(number, takeover.start),
   });
 }

@@ -304,7 +304,7 @@ export class Checkpoints {
     membershipHistory.add(head.membership);
     this.#membersSlot = Math.max(this.#membersSlot, head.membership.slot);
     context.retention.snapshotInstalled(head.slot, head.membership);
-    engine.installed(head.slot, head.membership, head.orderState.origin);
+    engine.installed(head.slot, head.membership);
     // The engine may know later slots to be chosen. It then ignores `installed`.
     engine.applied(head.slot);
     this.restoredTo = head.slot;

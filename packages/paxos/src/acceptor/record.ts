@@ -95,8 +95,6 @@ export interface DurableState {
   readonly promised: Ballot;
   /** A checkpoint covers every slot up to here. 0 means that there is no checkpoint. */
   readonly base: number;
-  /** The origin of the entry in slot `base`. Only a takeover needs it. */
-  readonly baseOrigin?: Ballot;
   /**
    * The membership in force right after slot `base`, and every later membership that was recorded
    * as chosen, ascending by slot. Not empty.

@@ -23,8 +23,6 @@ export class Learner {
   appliedTo: number;
   /** Chosen entries that the host has not received yet, in slot order. */
   readonly chosen: OutputQueue<Entry> = new OutputQueue();
-  /** The origin of the entry at `chosenTo`. */
-  lastOrigin: Ballot = 0;
   private readonly votes: SlotWindow;
   private takeover: Takeover | null = null;
   /** Replaces the newest membership while that is of an older timeline than `takeover`. */
@@ -100,7 +98,6 @@ export class Learner {
     must(entry !== null, "a node marks a slot as chosen only if it has the entry");
     must(this.appliedTo < slot, "only chosen slots are applied");
     this.chosenTo = slot;
-    this.lastOrigin = entry.origin;
     this.chosen.push(entry);
     if (entry.kind === "members" && slot > this.membership.slot) {
       const members = decodeMembers(entry.bytes);

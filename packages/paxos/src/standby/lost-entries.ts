@@ -1,16 +1,36 @@
+import type { Ballot } from "../ballot.ts";
 import type { Core } from "../core.ts";
 import { type Entry, NO_BYTES } from "../entry.ts";
+import type { LogEnd, LogTail } from "./takeover.ts";
+
+/** Describes the votes of a replica above its chosen slots. */
+export function readTail({ learner: { chosenTo }, acceptor: { promised }, votes }: Core): LogTail {
+  const runs: { slotTo: number; readonly ballot: Ballot }[] = [];
+  for (let slot = chosenTo + 1; slot <= votes.lastSlot; slot++) {
+    const ballot = votes.get(slot)?.ballot ?? 0;
+    if (runs.at(-1)?.ballot === ballot) runs.at(-1)!.slotTo = slot;
+    else runs.push({ slotTo: slot, ballot });
+  }
+  return { chosenTo, promised, runs };
+}
 
 /**
- * Returns the reported `entry`, or a no-op if it follows an entry that a failover has lost: the log ends
- * at the first lost entry.
+ * Returns where the log of these replicas ends, if they may lack chosen entries (standby rule 9).
  *
- * The no-op in a lost slot has a later origin than all entries of the old timeline. Each replacement
- * passes that origin on to the next slot. Where nothing is lost, origins fall only at entries that are
- * void anyway. The result depends only on the slot below, so all leaders of the new timeline agree on it.
+ * It ends at a slot without a vote, and also where the ballot rises. The higher ballot began above
+ * chosen slots, and the vote below it may be for another value than the one that was chosen there.
  */
-export function unlessAfterLoss({ learner, votes }: Core, entry: Entry): Entry {
-  if (learner.pendingTakeover?.isComplete !== false) return entry;
-  const origin = votes.get(entry.slot - 1)?.origin ?? learner.lastOrigin;
-  return entry.origin < origin ? { ...entry, origin, anchored: false, kind: "noop", bytes: NO_BYTES } : entry;
+export function findLogEnd(tails: readonly LogTail[]): LogEnd {
+  const ballotAt = (slot: number): Ballot =>
+    Math.max(0, ...tails.map(({ runs }) => runs.find(({ slotTo }) => slot <= slotTo)?.ballot ?? 0));
+  let slot = Math.max(0, ...tails.map(({ chosenTo }) => chosenTo));
+  for (let below = Infinity; ballotAt(slot + 1) !== 0 && ballotAt(slot + 1) <= below;) below = ballotAt(++slot);
+  return { slot, ballot: Math.max(0, ...tails.map(({ promised }) => promised)) };
+}
+
+/** Returns the reported `entry`, or a no-op if the old timeline has proposed it above the end of the log. */
+export function unlessAfterLoss({ learner }: Core, entry: Entry): Entry {
+  const end = learner.pendingTakeover?.end ?? null;
+  if (end === null || entry.slot <= end.slot || entry.origin > end.ballot) return entry;
+  return { ...entry, anchored: false, kind: "noop", bytes: NO_BYTES };
 }

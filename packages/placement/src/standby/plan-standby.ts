@@ -1,4 +1,4 @@
-import type { StandbySettings } from "@quorate/catalog";
+import { type StandbySettings, termsOf } from "@quorate/catalog";
 import { type Member, type Members, plainMember, sameMembers } from "@quorate/paxos";
 import { countWantedVoters, type GroupState, MAIN_GROUP, type MemberState, readGroups } from "../groups.ts";
 import { ARRIVALS_MAX } from "../limits.ts";
@@ -30,9 +30,14 @@ export class StandbyPlan {
       for (const { member } of [...voters, ...nonVoters]) this.#replicas.add(member.node, 1);
       for (const { member, hasCaughtUp } of nonVoters) if (!hasCaughtUp) this.#arrivals.add(member.node, 1);
     }
-    for (const group of this.groups.filter(({ leader }) => leader !== 0)) {
-      if (group.voters.some(({ member }) => this.isOutside(member))) this.#moveVoters(group);
-      else this.#keepStandby(group);
+    const led = this.groups.filter(({ leader }) => leader !== 0);
+    const moving = led.filter(({ voters }) => voters.some(({ member }) => this.isOutside(member)));
+    for (const group of led) {
+      if (!moving.includes(group)) this.#keepStandby(group);
+      // Without an arbiter, only the standby of the main group can take over without a loss (standby rule 8).
+      else if (group.group === MAIN_GROUP && group.membership.members.standby !== undefined && moving.length > 1)
+        this.notes.add(`its voters move to site ${settings.primary} after those of the other groups`, group.group);
+      else this.#moveVoters(group);
     }
   }
 
@@ -100,7 +105,6 @@ export class StandbyPlan {
     standby: readonly MemberState[] | null,
     why: string,
   ): boolean {
-    const { mode, arbiter } = this.#settings;
     const nonVoters = [...group.voters, ...group.nonVoters].flatMap((each): readonly Member[] => {
       const { member, isLeaving } = each;
       const isInStandbySite = this.#nodes.find(member.node)?.site === this.#settings.standby;
@@ -112,7 +116,7 @@ export class StandbyPlan {
       return stays ? [plainMember(member)] : [];
     });
     const newVoters = voters.map(({ member }) => plainMember(member));
-    return this.#plan(group, { voters: newVoters, nonVoters, standby: { mode, arbiter } }, why);
+    return this.#plan(group, { voters: newVoters, nonVoters, standby: termsOf(this.#settings) }, why);
   }
 
   /** Plans up to `count` new non-voters in `site`. Returns whether there is a step. */

@@ -1,4 +1,4 @@
-import type { StandbySettings } from "@quorate/catalog";
+import { explainLargeSite, type StandbySettings, termsOf } from "@quorate/catalog";
 import { groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
 import { nameGroups } from "../notes.ts";
@@ -37,12 +37,13 @@ export function standbyStatusOf(
   const known = new Map(groupsOf(view).map((group) => [group.group, group]));
   const inPrimary = new Set(view.nodes.filter(({ site }) => site === settings.primary).map(({ node }) => node));
   const groups: Partial<Record<StandbyGroupState, number[]>> = {};
+  const wanted = termsOf(settings);
   const lags: StandbyGroupReport[] = [];
   for (let number = MAIN_GROUP; number < MAIN_GROUP + groupCount; number++) {
     const group = known.get(number);
     const report = reports.get(group?.leader ?? 0)?.groups.find((each) => each.group === number);
     const { voters = [], standby: terms } = group?.membership.members ?? {};
-    const hasOtherTerms = report !== undefined && (terms?.mode !== settings.mode || terms.arbiter !== settings.arbiter);
+    const hasOtherTerms = report !== undefined && (terms?.mode !== wanted.mode || terms.arbiter !== wanted.arbiter);
     let state: StandbyGroupState = report?.state ?? "unprotected";
     if (group === undefined || group.leader === 0) state = "no-leader";
     else if (state !== "waiting" && (hasOtherTerms || voters.some(({ node }) => !inPrimary.has(node))))
@@ -55,6 +56,8 @@ export function standbyStatusOf(
   const problems = [...reports]
     .filter(([, { problem }]) => problem !== "")
     .map(([node, { problem }]) => `Node ${node}: ${problem}`);
+  const tooLarge = explainLargeSite(view.nodes.filter(({ state }) => state !== "removed"));
+  if (tooLarge !== "") problems.push(`The layout is unsafe: ${tooLarge}`);
   return {
     ...settings,
     timeline: Math.max(0, ...[...reports.values()].map(({ timeline }) => timeline)),

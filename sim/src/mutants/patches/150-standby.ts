@@ -88,8 +88,8 @@ export const standbyBugs: readonly Mutant[] = [
     patches: [
       {
         file: "packages/cluster/src/standby/failover-watch.ts",
-        anchor: "|| !(await this.#tryLock(arbiter))",
-        replacement: "",
+        anchor: "arbiter.tryLock(otherSite)",
+        replacement: "arbiter.tryLock(`${otherSite}-2`)",
       },
     ],
     expects: ["Y7"],
