@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed, QuorateError, refuse } from "@quorate/machine";
+import { fromReducer, keyed, QuorateError, refuse, type Room } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import type { Quorate } from "@quorate/sdk";
 import { type ApplicationOptions, simulate } from "@quorate/sim";
@@ -148,6 +148,46 @@ test("wrong options are refused, and so is a keyed client without `machines`", a
     nodes: 1,
   });
   assert.match(failure!.witness, /machines: \[/u);
+});
+
+test("machineSuite takes several machines, and checks their effects, also those of timers", () => {
+  const payer = (pay: (room: Room) => void) =>
+    keyed(
+      fromReducer({
+        name: "payer",
+        version: 1,
+        effects: true,
+        initial: Infinity,
+        apply: (_dueMs, afterMs: number, at) => [at.logTimeMs + afterMs, null],
+        timer: { dueMs: (dueMs) => dueMs, fire: (_dueMs, _at, room) => (pay(room), Infinity) },
+      }),
+    );
+  const strict = keyed(
+    fromReducer({
+      name: "strict",
+      version: 1,
+      initial: 0,
+      apply: (sum, add: number) => (add < 0 ? refuse("too little") : [sum + Number(add.toFixed()), null]),
+    }),
+  );
+  const options = { payer: { command: () => 50, runs: 2 }, strict: { command: () => 1, runs: 1 } };
+  const failures = (pay: (room: Room) => void) =>
+    machineSuite([payer(pay), strict], options).flatMap(({ name, run }) => {
+      try {
+        return (run(), []);
+      } catch (error) {
+        return [`${name.split(":")[0]}: ${String(error)}`];
+      }
+    });
+  assert.deepEqual(
+    failures((room) => [1, -1].forEach((add) => room.send(strict, "a", add))),
+    [],
+  );
+  assert.match(failures((room) => room.send("strict", "a", "1")).join(), /^payer, strict: .* to strict "a" .*toFixed/u);
+  assert.match(failures((room) => room.send("strikt", "a", 1)).join(), /^payer, strict: .*no keyed machine "strikt"/u);
+  let counted = 0;
+  assert.match(failures((room) => room.addJob("mails", ++counted)).join(), /^payer: Error: the same steps/u);
+  assert.throws(() => machineSuite([strict], options), /one entry for each machine/u);
 });
 
 test("machineSuite takes the commands and queries of one room", () => {

@@ -1,6 +1,7 @@
 import type { KeyedMachineDefinition } from "../keyed/definition.ts";
 import type { MachineDefinition, Shape } from "../state-machine.ts";
 import { checkQueries, checkWatches } from "./answer-checks.ts";
+import { checkEffects } from "./effect-checks.ts";
 import {
   checkEarlyRelease,
   checkImageChunks,
@@ -73,6 +74,15 @@ export interface RoomSuiteOptions<Command, Query> extends Pick<
   readonly keys?: readonly string[];
 }
 
+/**
+ * Returns the acceptance checks of several machines, and one more: that they accept each other's effects.
+ *
+ * @param options - those of each machine, by its name.
+ */
+export function machineSuite(
+  definitions: readonly MachineDefinition<Shape>[],
+  options: Readonly<Record<string, MachineSuiteOptions<Shape> | RoomSuiteOptions<unknown, unknown>>>,
+): readonly MachineCheck[];
 /** Returns the acceptance checks for a machine made by `keyed`. */
 export function machineSuite<State, Command, Result, Query, Answer>(
   definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
@@ -97,25 +107,60 @@ export function machineSuite<S extends Shape>(
   options: MachineSuiteOptions<S>,
 ): readonly MachineCheck[];
 export function machineSuite(
-  definition: MachineDefinition<Shape>,
-  given: MachineSuiteOptions<Shape>,
+  tested: MachineDefinition<Shape> | readonly MachineDefinition<Shape>[],
+  given: object,
 ): readonly MachineCheck[] {
-  const options = withKeys(definition, given);
-  const { seed = 1, runs = 12, steps = 60 } = options;
-  return propertiesOf(options).map(([name, check]) => ({
-    name: `${definition.name}: ${name}`,
+  if ("codecs" in tested) return checksOf([tested, withKeys(tested, given as MachineSuiteOptions<Shape>)]);
+  const byName = new Map(Object.entries(given as Record<string, MachineSuiteOptions<Shape>>));
+  const names = tested.map(({ name }) => name);
+  if (names.length === 0 || names.toSorted().join() !== [...byName.keys()].sort().join())
+    throw new TypeError(`machineSuite: the options need one entry for each machine, by name: ${names.join(", ")}.`);
+  const members = tested.map((each): Member => [each, withKeys(each, byName.get(each.name)!)]);
+  const name = "the machines accept each other's effects, and then have the same images on every replica";
+  const together = createCheck(names.join(", "), name, members, checkEffects);
+  return [...members.flatMap(checksOf), together];
+}
+
+type Member = readonly [MachineDefinition<Shape>, MachineSuiteOptions<Shape>];
+
+function checksOf(member: Member): MachineCheck[] {
+  const [definition, options] = member;
+  return propertiesOf(options).map(([name, check]) =>
+    createCheck(definition.name, name, [member], ([trial]) => check(trial!)),
+  );
+}
+
+/** The first member decides the seed, and the numbers of runs and steps. */
+function createCheck(
+  owner: string,
+  name: string,
+  members: readonly Member[],
+  check: (trials: readonly Trial<Shape>[]) => void,
+): MachineCheck {
+  const { seed = 1, runs = 12, steps = 60 } = members[0]![1];
+  return {
+    name: `${owner}: ${name}`,
     run() {
       for (let index = 0; index < runs; index++) {
         const random = createSeededRandom(seed, index);
-        const script = makeScript(random, steps, () => definition.codecs.command.encode(options.command(random)));
+        const scripts = members.map(([{ codecs }, options]) =>
+          makeScript(random, steps, () => codecs.command.encode(options.command(random))),
+        );
         try {
-          check({ definition, subject: new TestedMachine(definition), script, random });
+          check(
+            members.map(([definition], at) => ({
+              definition,
+              subject: new TestedMachine(definition),
+              script: scripts[at]!,
+              random,
+            })),
+          );
         } catch (cause) {
           throw new Error(`${name}: this does not hold (seed ${seed}, run ${index}): ${String(cause)}`, { cause });
         }
       }
     },
-  }));
+  };
 }
 
 /**

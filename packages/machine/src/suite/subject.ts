@@ -1,5 +1,6 @@
 import type { Codec } from "../codec.ts";
 import type { LogDate } from "../date/due-dates.ts";
+import type { Effect } from "../effects/messages.ts";
 import type { EffectOutbox } from "../reducer/room.ts";
 import type { At, Image, MachineDefinition, MachineContext, Shape, StateMachine } from "../state-machine.ts";
 import type { ScriptStep } from "./script.ts";
@@ -44,14 +45,15 @@ export class TestedMachine<S extends Shape> implements MachineContext {
   revision = 0;
   logTimeMs = 0;
   version: number;
-  /** The encoded effects of the last step, with their channels. They are part of its result, and are not delivered. */
-  #effects = "";
+  /** The effects since the last call of `step`, including those of timers. */
+  sent: readonly Effect[] = [];
   readonly date: LogDate = createDate(this);
   readonly outbox: Pick<EffectOutbox, "isFull" | "add"> = {
     isFull: () => false,
     add: (effects) => {
-      this.#effects = effects.map(({ channel, bytes }) => ` ${channel} ${hex(bytes)}`).join("");
-      return () => undefined;
+      const before = this.sent;
+      this.sent = [...before, ...effects];
+      return () => void (this.sent = before);
     },
   };
   readonly #definition: MachineDefinition<S>;
@@ -71,15 +73,30 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     return this.liveSessions.has(session);
   }
 
+  /** Returns the result of `runStep`, followed by the effects. */
   step(step: ScriptStep): string {
+    this.sent = [];
     this.passTime(step);
-    return this.runStep(step);
+    return this.runStep(step) + this.sent.map(({ channel, bytes }) => ` ${channel} ${hex(bytes)}`).join("");
+  }
+
+  /** Applies an effect, and throws what the machine throws. */
+  deliver(bytes: Uint8Array): void {
+    const { codecs } = this.#definition;
+    const command = codecs.command.decode(bytes.slice());
+    this.#advanceFor(command);
+    this.revision++;
+    codecs.result.encode(this.machine.apply(command, this.at(0)));
   }
 
   passTime({ delayMs, kind, command }: ScriptStep): void {
+    this.wait(delayMs);
+    if (kind === "command") this.#advanceFor(this.#definition.codecs.command.decode(command.slice()));
+  }
+
+  wait(delayMs: number): void {
     this.logTimeMs += delayMs;
     if ((this.machine.dueMs?.() ?? Infinity) <= this.logTimeMs) this.advance();
-    if (kind === "command") this.#advanceFor(this.#definition.codecs.command.decode(command.slice()));
   }
 
   advance(): void {
@@ -107,13 +124,12 @@ export class TestedMachine<S extends Shape> implements MachineContext {
     this.liveSessions.add(session);
     const { codecs } = this.#definition;
     const source = command.slice();
-    this.#effects = "";
     const result = resultOrThrew(() => {
       const decoded = codecs.command.decode(source);
       // Overwrite the encoded command, so that a machine that still uses these bytes fails the
       // test.
       source.fill(0xff);
-      return hex(codecs.result.encode(this.machine.apply(decoded, this.at(session)))) + this.#effects;
+      return hex(codecs.result.encode(this.machine.apply(decoded, this.at(session))));
     });
     this.#overwriteReusedAt();
     return result;
