@@ -73,4 +73,12 @@ export const effectBugs: readonly Mutant[] = [
     "return this.#pauses.size > 0 || (this.#ranges?.pauses.size ?? 0) > 0;",
     "return false;",
   ),
+  bug(
+    "208",
+    "Q1",
+    "A room that moves leaves its date behind.",
+    "machine/src/keyed/room-shards.ts",
+    "if (dateMs !== null) date!.raiseTo(dateMs);",
+    "",
+  ),
 ];

@@ -14,10 +14,11 @@ export interface Relay {
 }
 
 export type RelayCommand =
-  | { readonly kind: "send"; readonly to: readonly string[] }
+  /** Each target passes its effect on to `via`, unless that is empty. */
+  | { readonly kind: "send"; readonly to: readonly string[]; readonly via: string }
   | { readonly kind: "alarm"; readonly to: string; readonly afterMs: number }
   | { readonly kind: "shut"; readonly forMs: number }
-  | { readonly kind: "effect"; readonly from: string; readonly number: number };
+  | { readonly kind: "effect"; readonly from: string; readonly number: number; readonly via: string };
 
 /** Rooms that number their effects, and check those that they get. The result of a command is its date. */
 export const relays: KeyedMachineDefinition<Relay, RelayCommand, number> = keyed(
@@ -42,25 +43,26 @@ function applyTo(relay: Relay, command: RelayCommand, room: Room): Relay {
   if (room.dateMs >= (relay.alarm?.dateMs ?? Infinity)) return withFlaw(relay, "Q2", "has an overdue timer");
   switch (command.kind) {
     case "send":
-      return command.to.reduce((next, to) => send(next, to, room), relay);
+      return command.to.reduce((next, to) => send(next, to, room, command.via), relay);
     case "alarm":
       return { ...relay, alarm: relay.alarm ?? { dateMs: room.dateMs + command.afterMs, to: command.to } };
     case "shut":
       return { ...relay, shutUntilMs: room.dateMs + command.forMs };
     case "effect": {
-      const { from, number } = command;
+      const { from, number, via } = command;
       const last = relay.got[from] ?? 0;
       if (room.dateMs < relay.shutUntilMs) refuse("shut");
       if (number !== last + 1) return withFlaw(relay, "Q3", `got effect ${number} of ${from} after ${last}`);
-      return { ...relay, got: { ...relay.got, [from]: number } };
+      const next = { ...relay, got: { ...relay.got, [from]: number } };
+      return via === "" ? next : send(next, via, room);
     }
   }
 }
 
-function send(relay: Relay, to: string, room: Room): Relay {
+function send(relay: Relay, to: string, room: Room, via: string = ""): Relay {
   const number = (relay.sent[to] ?? 0) + 1;
   if (to === JOBS) room.addJob(JOBS, [room.key, number]);
-  else room.send("relays", to, { kind: "effect", from: room.key, number });
+  else room.send("relays", to, { kind: "effect", from: room.key, number, via });
   return { ...relay, sent: { ...relay.sent, [to]: number } };
 }
 

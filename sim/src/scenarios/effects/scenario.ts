@@ -15,6 +15,7 @@ const KEYS = ["a", "b", "c", "d"];
 const GROUPS = 3;
 const LOAD_MS = 4_000;
 const SETTLE_MS_MAX = 60_000;
+const COMPARISON_MS_MAX = 7_000;
 const YEAR_MS = 365 * 86_400_000;
 const LIMIT = { timeoutMs: 1_500 };
 const PATIENT = { timeoutMs: 40_000 };
@@ -26,7 +27,7 @@ interface Truth {
   readonly lagMsMax: number;
 }
 
-/** Rooms with timers at dates send effects and jobs while they move, nodes die, and the clock of one node jumps. */
+/** Rooms with timers at dates send effects and jobs while they move, nodes die, and clocks jump. */
 export const effects: Scenario = {
   name: "effects",
   invariants: {
@@ -34,7 +35,13 @@ export const effects: Scenario = {
     Q2: "A timer fires once its date has come, and before any later command.",
     Q3: "Each effect is applied once, in the order of its sender, also after a restore.",
   },
-  events: ["room moved", "transaction with effects", "late copy of a delivery", "backup restored"],
+  events: [
+    "room moved",
+    "transaction with effects",
+    "all clocks set back",
+    "late copy of a delivery",
+    "backup restored",
+  ],
   async run(run) {
     const sizes = run.random("sizes");
     const options = { groups: GROUPS, machines: [relays], limits: { checkpointEntries: sizes.pick([20, 1000]) } };
@@ -52,13 +59,14 @@ export const effects: Scenario = {
       wrong.clocks.jumpWallClock(ms);
       return { target: wrong.endpoint, end: () => wrong.clocks.jumpWallClock(-ms) };
     };
+    const endMs = run.world.nowMs + LOAD_MS;
+    const always = { "wrong-clock": jump, ...(isStrict ? {} : { "clocks-back": setBack(cluster, endMs) }) };
     const calls = run.world.record(
       (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === EFFECTS_MACHINE,
     );
-    const endMs = run.world.nowMs + LOAD_MS;
     const [backups] = await Promise.all([
       sizes.below(2) === 0 ? saveBackups(run, cluster, endMs) : [],
-      run.disturb({ ms: LOAD_MS, faults, always: { "wrong-clock": jump }, gapMs: 400 }),
+      run.disturb({ ms: LOAD_MS, faults, always, gapMs: 400 }),
       work(run, client, truth, endMs),
       work(run, cluster.connect(), truth, endMs),
       moveRooms(run, cluster, endMs),
@@ -67,15 +75,31 @@ export const effects: Scenario = {
     await checkDelivered(run, cluster);
     await repeatDeliveries(run, cluster, calls);
     await checkDelivered(run, cluster);
+    await checkDateRecovers(run, client, truth);
     if (backups.length === 0) return;
     await checkDelivered(run, await startCopy(run, sizes.pick(backups), { ...options, cluster: "copy" }));
     run.hit("backup restored");
   },
 };
 
+/** Each group's date then stands still at another value. Half of the time, that lasts long enough for many moves. */
+function setBack({ nodes }: VirtualCluster, endMs: number): Strike {
+  const jump = (ms: number): void => nodes.forEach(({ clocks }) => clocks.jumpWallClock(ms));
+  return (random, run) => {
+    jump(-5_000);
+    run.hit("all clocks set back");
+    if (random.below(2) === 0) return { target: "all nodes", end: () => jump(5_000) };
+    run.world.time.at(endMs, () => jump(5_000));
+    return { target: "all nodes (until the load ends)" };
+  };
+}
+
 function drawCommand(random: Random): RelayCommand {
   const kind = random.pick(["send", "send", "send", "send", "alarm", "alarm", "shut"] as const);
-  if (kind === "send") return { kind, to: [random.pick(KEYS), random.pick([...KEYS, JOBS])] };
+  if (kind === "send") {
+    const to = [random.pick(KEYS), random.pick([...KEYS, JOBS])];
+    return { kind, to, via: random.below(4) === 0 ? random.pick([...KEYS, JOBS]) : "" };
+  }
   if (kind === "shut") return { kind, forMs: random.below(300) };
   return { kind, to: random.pick([...KEYS, JOBS]), afterMs: 1 + random.below(1_000) };
 }
@@ -97,6 +121,18 @@ async function work(run: ScenarioRun, client: VirtualClient, truth: Truth, endMs
         run.fail("Q1", `${one!.key} saw a date ${Math.round(dateMs - sentMs)} ms after its command was sent`);
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code === "MACHINE_FAULT") throw error;
+    }
+  }
+}
+
+/** Once the clocks are right again, a leader's next comparison must end any lag. */
+async function checkDateRecovers(run: ScenarioRun, client: VirtualClient, { epochMs }: Truth): Promise<void> {
+  for (const key of KEYS) {
+    for (const endMs = run.world.nowMs + COMPARISON_MS_MAX; ; await run.world.sleep(1_000)) {
+      const sentMs = epochMs + run.world.nowMs;
+      const lagMs = sentMs - (await client.keyed(relays).at(key).call({ kind: "shut", forMs: 0 }, PATIENT));
+      if (lagMs < 1_000) break;
+      if (run.world.nowMs > endMs) return run.fail("Q1", `the date of ${key} still lags by ${Math.round(lagMs)} ms`);
     }
   }
 }
