@@ -73,7 +73,7 @@ export class AssembledNode {
       connect: () => this.connectInProcess(),
     });
     const parts = { node: options.id, clock, warn: (what: string) => hooks.onWarning?.(what) };
-    this.effects = new NodeEffects({ ...parts, connect: () => this.connectInProcess() });
+    this.effects = new NodeEffects({ ...parts, machines: options.machines, connect: () => this.connectInProcess() });
     this.dates = new NodeDates({
       ...parts,
       seed: random48Bits(options.seed, "dates"),

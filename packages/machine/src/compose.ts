@@ -21,7 +21,7 @@ import { RANGES_MACHINE, type RangesCommand } from "./ranges/commands.ts";
 import type { RangesState } from "./ranges/ranges-state.ts";
 import { RangesStep } from "./ranges/ranges-steps.ts";
 import type { StepHost } from "./ranges/staging.ts";
-import { findRefusal } from "./refuse.ts";
+import { findRefusal, findUnreadiness } from "./refuse.ts";
 import { listSessions } from "./session/query.ts";
 import { applySessionCommand } from "./session/apply-command.ts";
 import { ADVANCES_FOR_COMMANDS_SINCE, SESSION_MACHINE, sessionResults } from "./session/command.ts";
@@ -503,11 +503,7 @@ class ComposedMachine implements Composite {
     // unchanged.
     const active = this.#activeMachines.find(machine) ?? this.#activeMachines.find(machineNameOf(machine));
     if (active === undefined) return this.#refusedSettlement("UNKNOWN_MACHINE");
-    const neededVersion = machineVersionOf(machine);
-    if (neededVersion > active.version) {
-      const words = `the command needs version ${neededVersion} of machine "${active.definition.name}", and version ${active.version} is in force`;
-      return this.#refusedSettlement("NOT_ACTIVE", words);
-    }
+    if (machineVersionOf(machine) > active.version) return this.#refuseVersion(active, machine);
     if (this.#table.isOverloaded(session)) {
       const endedSessions = this.#table.endLargest();
       if (endedSessions.length > 0) this.revision++;
@@ -515,6 +511,11 @@ class ComposedMachine implements Composite {
       return this.#refusedSettlement("OVERLOADED", "the session has too many unreleased results");
     }
     return this.#checkAndApply(active, request, command);
+  }
+
+  #refuseVersion({ definition, version }: ActiveMachine, address: string): Settlement {
+    const words = `the command needs version ${machineVersionOf(address)} of machine "${definition.name}", and version ${version} is in force`;
+    return this.#refusedSettlement("NOT_ACTIVE", words);
   }
 
   #checkAndApply(
@@ -538,7 +539,8 @@ class ComposedMachine implements Composite {
     const { ranges, outbox } = this.#activeMachines;
     if (outbox !== null && name === EFFECTS_MACHINE) {
       const delivery = decoded.command as EffectsCommand;
-      if (outbox.isDue(delivery)) return outbox.deliver(delivery, (...effect) => this.#applyEffect(request, ...effect));
+      if (outbox.isDue(delivery, this.logTimeMs))
+        return outbox.deliver(delivery, (...effect) => this.#applyEffect(request, ...effect));
     }
     if (ranges !== null && name === RANGES_MACHINE)
       return this.#applyToRanges(ranges, request, decoded.command as RangesCommand);
@@ -548,23 +550,30 @@ class ComposedMachine implements Composite {
     this.revision++;
     if (!this.#begin(name, "apply", keyOf(active, decoded.command), request))
       return this.#settleSkipped(calls.current, request);
-    if (this.#settings.isSkipped(request)) return this.#settleFault(calls.current, request, null, SKIPPED);
+    if (this.#settings.isSkipped(request)) {
+      outbox?.noteSkipped(this.logTimeMs);
+      return this.#settleFault(calls.current, request, null, SKIPPED);
+    }
     let result: unknown;
     try {
       result = ignoreRejection(active.machine.apply(decoded.command, this.#currentAt(session, active)));
     } catch (error) {
-      const reason = this.#activeMachines.logVersion < REFUSES_SINCE ? null : findRefusal(error);
-      if (reason !== null) return this.#refusedSettlement("REFUSED", reason);
+      if (this.#activeMachines.logVersion >= REFUSES_SINCE) {
+        const [reason, lack] = [findRefusal(error), findUnreadiness(error)];
+        if (reason !== null) return this.#refusedSettlement("REFUSED", reason);
+        if (lack !== null) return this.#refusedSettlement("NOT_ACTIVE", lack);
+      }
       return this.#settleFault(calls.current, request, error, "the machine failed at the command");
     }
     return this.#settleResult(active, request, result);
   }
 
-  #applyEffect(request: RequestId, machine: string, command: Uint8Array, isKeyed: boolean): Settlement {
-    const active = this.#activeMachines.find(machine);
-    if (active !== undefined && (!isKeyed || active.definition.positions !== undefined))
-      return this.#checkAndApply(active, request, command, 0);
-    return this.#refusedSettlement("UNKNOWN_MACHINE", `there is no keyed machine "${machine}"`);
+  #applyEffect(request: RequestId, address: string, command: Uint8Array, isKeyed: boolean): Settlement {
+    const active = this.#activeMachines.find(machineNameOf(address));
+    if (active === undefined || (isKeyed && active.definition.positions === undefined))
+      return this.#refusedSettlement("UNKNOWN_MACHINE", `there is no keyed machine "${machineNameOf(address)}"`);
+    if (machineVersionOf(address) > active.version) return this.#refuseVersion(active, address);
+    return this.#checkAndApply(active, request, command, 0);
   }
 
   /** Refuses a command for keys that another group owns, or that are reserved. */
@@ -727,6 +736,7 @@ class ComposedMachine implements Composite {
 
   #settleSkipped(call: MachineCall, request: RequestId): Settlement {
     if (call.during === "checkCommand") this.revision++;
+    this.#activeMachines.outbox?.noteSkipped(this.logTimeMs);
     return this.#settleFault(call, request, skippedCall(), SKIPPED);
   }
 

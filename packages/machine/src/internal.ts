@@ -117,6 +117,7 @@ export {
   type EffectsQuery,
   type EffectsResult,
   effectsResults,
+  type Failure,
   type PendingEffect,
   QUEUE,
   routeOf,

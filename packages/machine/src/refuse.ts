@@ -1,5 +1,6 @@
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
 const REASON = Symbol.for("quorate.refusal");
+const LACK = Symbol.for("quorate.not-ready");
 const REASON_LENGTH_MAX = 1_000;
 /** In the message of a `REFUSED` error, the reason follows these words. Error frames carry no `detail`. */
 export const REFUSAL_MARK = "the machine refused it: ";
@@ -19,8 +20,22 @@ export function refuse(reason: string): never {
 
 /** Returns the reason if `refuse` has thrown `thrown`; otherwise null. */
 export function findRefusal(thrown: unknown): string | null {
+  return findMarked(thrown, REASON);
+}
+
+/** Ends a call of a reducer because its log lacks what it needs, but will get it. A timer then fires again later. */
+export function notReady(lack: string): never {
+  throw Object.assign(new Error(lack), { [LACK]: lack });
+}
+
+/** Returns what the log lacks if `notReady` has thrown `thrown`; otherwise null. */
+export function findUnreadiness(thrown: unknown): string | null {
+  return findMarked(thrown, LACK);
+}
+
+function findMarked(thrown: unknown, mark: symbol): string | null {
   try {
-    const reason = (thrown as { readonly [REASON]?: unknown } | null | undefined)?.[REASON];
+    const reason = (thrown as Readonly<Record<symbol, unknown>> | null | undefined)?.[mark];
     return typeof reason === "string" ? reason : null;
   } catch {
     // A machine can throw anything, also a proxy that throws.

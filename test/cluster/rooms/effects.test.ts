@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { callEffects, freezeGroups, listEffects } from "@quorate/cluster";
+import { callEffects, freezeGroups, listEffects, RangeOperator } from "@quorate/cluster";
 import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
+import { ALL_KEYS } from "@quorate/ranges";
 import { queryEffects } from "../../../packages/cluster/src/effects/effect-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";
 import { startCluster } from "../virtual-cluster.ts";
@@ -141,4 +142,41 @@ test("a group that is paused for a backup takes no effects, and the main group c
   await itemsAfter(1_500);
   assert.equal((await job())?.text, '"mail"');
   assert.equal((await freezeGroups(q, [2, 3, 1], "second")).length, 3);
+});
+
+test("effects arrive once and in order while an operator splits and merges the ranges of both ends", async (t) => {
+  const { cluster, world, q } = await startShop(t);
+  const operator = new RangeOperator(cluster.connect(), { clock: q.process.clock, timeoutMs: 30_000 });
+  const keys = [...keysIn(2, 4), ...keysIn(4, 4)];
+  const groups = new Set<string>();
+  const sent: string[] = [];
+  let isMoving = true;
+  const sending = (async () => {
+    for (; isMoving; await world.sleep(100)) {
+      sent.push(String(sent.length));
+      const sendOn = (key: string, index: number) =>
+        q
+          .keyed(sales)
+          .at(key)
+          .call({ endsMs: 4e12, send: sent.slice(-1), to: keys.at(index - 1)! });
+      await Promise.all(keys.map(sendOn));
+    }
+  })();
+  await world.sleep(200);
+  for (const change of ["split", "merge"] as const) {
+    for (const machine of [sales, inboxes]) {
+      await operator[change]({ machine: machine.name, ...ALL_KEYS });
+      await world.sleep(200);
+      const rooms = cluster.connect().keyed(machine as typeof sales);
+      for (const key of keys) {
+        await rooms.at(key).read();
+        groups.add(`${machine.name} ${(await rooms.at(key).location()).group}`);
+      }
+    }
+  }
+  isMoving = false;
+  await sending;
+  await world.sleep(2_000);
+  assert.ok(groups.has("sales 4") && groups.has("inboxes 5"), "rooms of both machines were in a new group");
+  for (const key of keys) assert.deepEqual((await q.keyed(inboxes).at(key).read()).items, sent);
 });

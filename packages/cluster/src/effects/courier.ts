@@ -3,6 +3,7 @@ import {
   clipReason,
   type Clock,
   type Code,
+  decodeCbor,
   type Delivery,
   type EffectId,
   EFFECTS_MACHINE,
@@ -12,10 +13,13 @@ import {
   effectsQueries,
   type EffectsResult,
   effectsResults,
+  type Failure,
+  type MachineDefinition,
   type PendingEffect,
   QuorateError,
   QUEUE,
   routeOf,
+  type Shape,
 } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import type { OwnClient } from "../ranges/own-client.ts";
@@ -23,8 +27,10 @@ import { delay } from "../timers.ts";
 import { callEffects, queryEffects } from "./effect-calls.ts";
 
 const CALL = { timeoutMs: 5_000 };
-/** The channels that are delivered at the same time. Those that have failed before get half. */
+/** The channels that are delivered at the same time. */
 const CHANNELS_MAX = 128;
+/** Those whose first effect has failed come on top. */
+const RETRIES_MAX = 64;
 const LATER_MS = 100;
 /** A barrier counts as failed after this many looks, so that it does not keep its place for ever. */
 const BARRIER_POLLS_MAX = 50;
@@ -40,11 +46,17 @@ const REFUSALS: ReadonlySet<Code> = new Set<Code>([
 const PAUSE_MS_MIN = 1_000;
 const REFUSED_PAUSE_MS_MAX = 300_000;
 const UNREACHED_PAUSE_MS_MAX = 4_000;
+/** An effect that the target's replicas had to skip may block them again, so it waits for an operator. */
+const SKIPPED: Omit<Failure, "id"> = {
+  reason: "its step was skipped. Correct the target and retry it, after a minute at the earliest, or drop it",
+  pauseMs: 100 * 365 * 86_400_000,
+};
 
 export interface CourierContext {
   readonly node: number;
   readonly clock: Clock;
   readonly client: OwnClient;
+  readonly machines: readonly MachineDefinition<Shape>[];
   readonly onFailure: (group: number, effect: PendingEffect, reason: string) => void;
 }
 
@@ -57,7 +69,7 @@ export class Courier {
   readonly #context: CourierContext;
   readonly #replica: Replica;
   /** The first effect of each channel that is being delivered. */
-  readonly #busy = new Map<string, number>();
+  readonly #busy = new Map<string, PendingEffect>();
   /** The groups whose receipts are about to be checked. */
   readonly #forgetting = new Set<number>();
   readonly #timers = new Set<() => void>();
@@ -91,8 +103,13 @@ export class Courier {
   #look(): void {
     this.#isWoken = false;
     const busy = [...this.#busy.values()];
-    const [limit, retryLimit] = [CHANNELS_MAX - busy.length, Math.max(0, CHANNELS_MAX / 2 - busy.length)];
-    const query = effectsQueries.encode({ kind: "next", busy, limit: Math.max(0, limit), retryLimit });
+    const retries = busy.filter(({ failures }) => failures > 0).length;
+    const query = effectsQueries.encode({
+      kind: "next",
+      busy: busy.map(({ id }) => id),
+      limit: Math.max(0, CHANNELS_MAX - (busy.length - retries)),
+      retryLimit: Math.max(0, RETRIES_MAX - retries),
+    });
     this.#replica.read("stale", 0, EFFECTS_MACHINE, query, (error, reply) => {
       if (!this.#leads || this.#isClosed) return;
       if (error === null) return this.#begin(effectsAnswers.decode(reply.bytes), reply.revision);
@@ -108,7 +125,7 @@ export class Courier {
     for (const effect of effects) runs.set(effect.channel, [...(runs.get(effect.channel) ?? []), effect]);
     for (const [channel, run] of runs) {
       if (this.#busy.has(channel)) continue;
-      this.#busy.set(channel, run[0]!.id);
+      this.#busy.set(channel, run[0]!);
       void this.#work((quorate) => this.#deliver(quorate, run, asOf)).then(() => {
         this.#busy.delete(channel);
         this.wake();
@@ -140,19 +157,26 @@ export class Courier {
     const outcomes = await Promise.all(
       run.map(({ id, channel, bytes, awaits }, index) => {
         const after = run[index - 1]?.id ?? 0;
-        const delivery: Delivery = { kind: "deliver", group, id, asOf, after, channel, bytes };
-        return (awaits === null ? send(quorate, delivery) : this.#await(quorate, awaits)).catch(toOutcome);
+        const delivery = { kind: "deliver", group, id, asOf, after, channel, bytes } as const;
+        return (awaits === null ? this.#send(quorate, delivery) : this.#await(quorate, awaits)).catch(toOutcome);
       }),
     );
     // The target applies an effect only after those before it.
     const doneCount = outcomes.lastIndexOf("done") + 1;
-    const outcome = outcomes[doneCount];
-    const failure = outcome instanceof QuorateError ? failureOf(run[doneCount]!, outcome) : null;
+    const failure = doneCount === run.length ? null : failureOf(run[doneCount]!, outcomes[doneCount]!);
     if (doneCount === 0 && failure === null) return false;
     const doneTo = run[doneCount - 1]?.id ?? 0;
     if ((await callEffects(quorate, group, { kind: "settle", doneTo, failure }, CALL)) !== "done") return false;
     if (failure !== null) this.#context.onFailure(group, run[doneCount]!, failure.reason);
     return true;
+  }
+
+  async #send({ client }: Quorate, delivery: Omit<Delivery, "version">): Promise<Outcome> {
+    const [, , machine, key] = routeOf(delivery.channel);
+    const target = this.#context.machines.find(({ name }) => name === machine);
+    const command = effectsCommands.encode({ ...delivery, version: versionFor(target, delivery.bytes) });
+    const caller = machine === QUEUE ? client : client.groups.callerOf(machine, key, { endsWithClient: false });
+    return effectsResults.decode((await caller.call(EFFECTS_MACHINE, command, CALL)).bytes);
   }
 
   /** Waits until the sender's previous group has finished its effects (rule 49). */
@@ -187,10 +211,16 @@ export class Courier {
   }
 }
 
-async function send({ client }: Quorate, delivery: Delivery): Promise<Outcome> {
-  const [, , machine, key] = routeOf(delivery.channel);
-  const caller = machine === QUEUE ? client : client.groups.callerOf(machine, key, { endsWithClient: false });
-  return effectsResults.decode((await caller.call(EFFECTS_MACHINE, effectsCommands.encode(delivery), CALL)).bytes);
+/** This node runs the code that has made the command, or newer code, so it can tell as a client would. */
+function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8Array): number {
+  if (target === undefined || target.version === 1) return 1;
+  try {
+    const needed = Math.ceil(target.versionFor!(decodeCbor(command)));
+    return needed >= 1 && needed <= target.version ? needed : target.version;
+  } catch {
+    // The target says what is wrong with the command, once all of its replicas run the same code.
+    return target.version;
+  }
 }
 
 function toOutcome(error: unknown): QuorateError {
@@ -198,10 +228,10 @@ function toOutcome(error: unknown): QuorateError {
   throw error;
 }
 
-function failureOf(
-  { id, failures }: PendingEffect,
-  { code, message }: QuorateError,
-): { id: number; reason: string; pauseMs: number } {
+/** Returns null if the effect can simply be sent again. */
+function failureOf({ id, failures }: PendingEffect, outcome: Outcome): Failure | null {
+  if (typeof outcome === "string") return outcome === "skipped" ? { id, ...SKIPPED } : null;
+  const { code, message } = outcome;
   const pauseMsMax = REFUSALS.has(code) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
   return { id, reason: clipReason(`${code}: ${message}`), pauseMs: Math.min(pauseMsMax, PAUSE_MS_MIN * 2 ** failures) };
 }

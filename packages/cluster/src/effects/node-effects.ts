@@ -1,6 +1,6 @@
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import type { Clock, PendingEffect } from "@quorate/machine";
+import type { Clock, MachineDefinition, PendingEffect, Shape } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { OwnClient } from "../ranges/own-client.ts";
 import { Courier, type CourierContext } from "./courier.ts";
@@ -11,6 +11,7 @@ const WARNING_PAUSE_MS = 10_000;
 export interface NodeEffectsContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly machines: readonly MachineDefinition<Shape>[];
   readonly connect: () => Quorate;
   readonly warn: (what: string) => void;
 }
@@ -26,11 +27,12 @@ export class NodeEffects {
   #isClosed = false;
 
   constructor(context: NodeEffectsContext) {
-    const { node, clock, connect } = context;
+    const { node, clock, machines, connect } = context;
     this.#context = context;
     this.#courierContext = {
       node,
       clock,
+      machines,
       client: new OwnClient(clock, connect),
       onFailure: (group, effect, reason) => this.#warn(group, effect, reason),
     };
@@ -90,7 +92,7 @@ export class NodeEffects {
     this.#warnedMs = nowMs;
     const [from, to] = nameEnds(channel);
     this.#context.warn(
-      `effect ${group}:${id} from ${from} to ${to} was not delivered (${reason}). It is kept and retried. See: quorate effect list`,
+      `effect ${group}:${id} from ${from} to ${to} was not delivered (${reason}). It is kept. See: quorate effect list`,
     );
   }
 }

@@ -39,7 +39,7 @@ export interface EffectsShape {
 }
 
 /** Applies a command within the present step, without a session. */
-export type ApplyCommand = (machine: string, command: Uint8Array, isKeyed: boolean) => Settlement;
+export type ApplyCommand = (address: string, command: Uint8Array, isKeyed: boolean) => Settlement;
 
 export interface EffectsOptions {
   /** Called within a step, or after a restore, if the leader of `group` may have work. It must only set a flag. */
@@ -52,13 +52,22 @@ export interface EffectsOptions {
 const RUN_EFFECTS_MAX = 32;
 const ANSWER_BYTES_MAX = 256 << 10;
 const ANSWER_IDS_MAX = 4_000;
+/**
+ * Timers and deliveries may fill the backlog to these multiples of its limit. A delivery that causes effects
+ * must find space when timers have taken all that they may, or the backlog would never drain.
+ */
+const TIMER_FACTOR = 2;
+const DELIVERY_FACTOR = 4;
+/** A delivery that was skipped is turned away for this long, so that its sender learns of it. */
+const SKIPPED_MS = 60_000;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 const DONE = effectsResults.encode("done");
 
 const checkLastIds = checkList(checkTuple(checkChannel, checkNatural), Infinity);
 const checkSources = checkList(checkTuple(checkGroup, checkNatural, checkLastIds), Infinity);
-/** The first record of an image: the last id, the pauses and the receipts. Each further one is an effect. */
-const headCodec = tupleCodec(checkTuple(checkNatural, checkList(checkTuple(checkId, checkMs), Infinity), checkSources));
+const checkExpiries = checkList(checkTuple(checkId, checkMs), Infinity);
+/** The first record of an image: last id, pauses, receipts and skipped deliveries. Each further one is an effect. */
+const headCodec = tupleCodec(checkTuple(checkNatural, checkExpiries, checkSources, checkExpiries));
 const pendingCodec = messageCodec(pendingField);
 /** What moves with rooms: the group that they leave, the last effect of each of their channels, and their receipts. */
 const luggageCodec = tupleCodec(checkTuple(checkGroup, checkLastIds, checkSources));
@@ -101,7 +110,10 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
   readonly #receipts = new Receipts();
   /** The log time at which each pause expires. */
   #pauses = new Map<string, number>();
-  #isDelivering = false;
+  /** The same for skipped deliveries, by `GROUP:ID`. */
+  #skipped = new Map<string, number>();
+  /** The delivery that runs, or whose call has failed and waits to be skipped. */
+  #delivery: Delivery | null = null;
 
   constructor(log: MachineContext, options: EffectsOptions) {
     this.#log = log;
@@ -109,20 +121,27 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     this.#options = options;
   }
 
-  /** Deliveries get the higher limit too. Otherwise, two full groups could wait for each other. */
+  get isDelivering(): boolean {
+    return this.#delivery !== null;
+  }
+
   isFull(effects: readonly Effect[], isTimer: boolean): boolean {
-    return this.#outbox.isFull(effects, isTimer || this.#isDelivering ? 2 : 1);
+    return this.#outbox.isFull(effects, isTimer ? TIMER_FACTOR : this.isDelivering ? DELIVERY_FACTOR : 1);
   }
 
   add(effects: readonly Effect[], revision: number): () => void {
     const outbox = this.#outbox;
     const { lastId } = outbox;
+    const ranges = this.#ranges;
+    const wasEntangled = ranges?.isEntangled === true;
     const ids = effects.map((effect) => outbox.add(effect, null, revision));
     this.#entangle();
     this.#wake();
     return () => {
       for (const id of ids) outbox.remove(id);
       outbox.lastId = lastId;
+      // A replica that skips the command must reach the same state.
+      if (ranges !== null) ranges.isEntangled = wasEntangled;
     };
   }
 
@@ -148,25 +167,31 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
   }
 
   /** Whether the log must pass `command` to `deliver`, instead of `apply`. */
-  isDue(command: EffectsCommand): command is Delivery {
-    return command.kind === "deliver" && !this.#isPaused && this.#receipts.judge(command) === "due";
+  isDue(command: EffectsCommand, logTimeMs: number): command is Delivery {
+    return command.kind === "deliver" && this.#judge(command, logTimeMs) === "due";
   }
 
-  /** If the target fails, this machine stays as it was, as it does if the replicas skip the target's call. */
-  deliver({ group, id, channel, bytes }: Delivery, apply: ApplyCommand): Settlement {
+  /** If the target refuses or throws, this machine stays as it was. */
+  deliver(delivery: Delivery, apply: ApplyCommand): Settlement {
+    const { group, id, channel, bytes, version } = delivery;
     const [, , machine, key] = routeOf(channel);
-    let settlement: Settlement;
-    this.#isDelivering = true;
-    try {
-      settlement = machine === QUEUE ? this.#options.addJob(key, bytes, apply) : apply(machine, bytes, true);
-    } finally {
-      this.#isDelivering = false;
-    }
+    this.#delivery = delivery;
+    const settlement =
+      machine === QUEUE ? this.#options.addJob(key, bytes, apply) : apply(`${machine}@${version}`, bytes, true);
+    this.#delivery = null;
     const { error, revision, logTimeMs } = settlement;
     if (error !== "" && (error !== "TOO_LARGE" || revision === 0)) return settlement;
     if (this.#receipts.add(group, channel, id)) this.#wake();
     this.#entangle();
     return { error: "", bytes: DONE, revision, logTimeMs };
+  }
+
+  /** Must be called when the replicas skip the call of a command. If that was a delivery, it is not simply repeated. */
+  noteSkipped(logTimeMs: number): void {
+    if (this.#delivery === null) return;
+    for (const [name, untilMs] of this.#skipped) if (untilMs <= logTimeMs) this.#skipped.delete(name);
+    this.#skipped.set(nameOf(this.#delivery), logTimeMs + SKIPPED_MS);
+    this.#delivery = null;
   }
 
   apply(command: EffectsCommand, { logTimeMs }: At): EffectsResult {
@@ -177,8 +202,8 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
       if ((outbox.get(command.id)?.failures ?? 0) === 0) return "absent";
       if (command.kind === "retry") outbox.release(command.id);
       else outbox.remove(command.id);
-    } else if (this.#isPaused) return "later";
-    else if (command.kind === "deliver") return this.#receipts.judge(command) === "applied" ? "done" : "later";
+    } else if (command.kind === "deliver") return this.#judge(command, logTimeMs) as EffectsResult;
+    else if (this.#isPaused) return "later";
     else if (command.kind === "forget") this.#receipts.forget(command.group, command.asOf, command.ids);
     else {
       outbox.removeUpTo(command.doneTo);
@@ -224,14 +249,16 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
   }
 
   image(): Image {
-    const head = headCodec.encode([this.#outbox.lastId, [...this.#pauses], this.#receipts.copy(() => true)]);
+    const receipts = this.#receipts.copy(() => true);
+    const head = headCodec.encode([this.#outbox.lastId, [...this.#pauses], receipts, [...this.#skipped]]);
     return recordImage(encodeRecords(head, [...this.#outbox.values()]));
   }
 
   restoreHead(bytes: Uint8Array): void {
-    const [lastId, pauses, sources] = headCodec.decode(bytes);
+    const [lastId, pauses, sources, skipped] = headCodec.decode(bytes);
     this.#outbox.lastId = lastId;
     this.#pauses = new Map(pauses);
+    this.#skipped = new Map(skipped);
     this.#receipts.merge(sources);
   }
 
@@ -247,6 +274,12 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     return this.#pauses.size > 0 || (this.#ranges?.pauses.size ?? 0) > 0;
   }
 
+  #judge(delivery: Delivery, logTimeMs: number): EffectsResult | "due" {
+    const verdict = this.#isPaused ? "later" : this.#receipts.judge(delivery);
+    if (verdict !== "due") return verdict === "applied" ? "done" : verdict;
+    return this.#skipped.size > 0 && (this.#skipped.get(nameOf(delivery)) ?? 0) > logTimeMs ? "skipped" : "due";
+  }
+
   /** From now on, a backup needs a pause (rule 43). */
   #entangle(): void {
     const ranges = this.#ranges;
@@ -257,14 +290,14 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     this.#options.onWork(this.#group);
   }
 
-  /** Channels that have failed come last, so that a target that is down does not hold up the others. */
+  /** Channels that have failed have a limit of their own, so that neither kind holds up the other. */
   *#nextEffects(busy: ReadonlySet<number>, limits: { limit: number; retryLimit: number }): Generator<PendingEffect> {
     const outbox = this.#outbox;
-    let count = 0;
     for (const [channels, limit, length] of [
       [outbox.fresh, limits.limit, RUN_EFFECTS_MAX],
       [outbox.retrying, limits.retryLimit, 1],
     ] as const) {
+      let count = 0;
       for (const channel of channels) {
         if (count >= limit) break;
         const ids = outbox.channels.get(channel)!;
@@ -274,6 +307,10 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
       }
     }
   }
+}
+
+function nameOf({ group, id }: Delivery): string {
+  return `${group}:${id}`;
 }
 
 function fillAnswer(effects: Iterable<PendingEffect>): PendingEffect[] {

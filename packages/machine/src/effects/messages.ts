@@ -41,6 +41,8 @@ export interface Delivery extends Effect, EffectId {
   readonly asOf: number;
   /** The effect before it in its channel at that revision; 0 if there was none. */
   readonly after: number;
+  /** The version of the target that the command needs. Replicas with older code could not tell. */
+  readonly version: number;
 }
 
 export interface Failure {
@@ -61,8 +63,11 @@ export type EffectsCommand =
   | { readonly kind: "pause"; readonly id: string; readonly ttlMs: number }
   | { readonly kind: "resume"; readonly id: string };
 
-/** `later`: send it again. `absent`: there is no such failed effect or pause. */
-export type EffectsResult = "done" | "later" | "absent";
+/**
+ * `later`: send it again. `absent`: there is no such failed effect or pause. `skipped`: the replicas have
+ * just skipped a copy of this delivery, so another one might stop them again.
+ */
+export type EffectsResult = "done" | "later" | "absent" | "skipped";
 
 export type EffectsQuery =
   /** The first effects of channels that need not wait, except those that begin with one of `busy`. */
@@ -125,6 +130,7 @@ export const effectsCommands: Codec<EffectsCommand> = messageCodec(
         id: checkNatural,
         asOf: checkNatural,
         after: checkNatural,
+        version: checkNatural,
         channel: checkChannel,
         bytes: checkAnyBytes,
       },
@@ -138,7 +144,9 @@ export const effectsCommands: Codec<EffectsCommand> = messageCodec(
   }),
 );
 
-export const effectsResults: Codec<EffectsResult> = messageCodec(nameField({ done: 1, later: 2, absent: 3 }));
+export const effectsResults: Codec<EffectsResult> = messageCodec(
+  nameField({ done: 1, later: 2, absent: 3, skipped: 4 }),
+);
 
 export const effectsQueries: Codec<EffectsQuery> = messageCodec(
   unionField<EffectsQuery>({

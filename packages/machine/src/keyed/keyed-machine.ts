@@ -108,6 +108,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       command,
       atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS),
       key,
+      before?.dueMs,
     );
     this.#lastKey = key;
     this.#lastContent = before;
@@ -199,7 +200,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       machine: this.#definition.name,
       log: this.#context,
       stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
-      apply: (state, command, at, key) => this.#reducer.apply(state, command as Command, at, key),
+      apply: (state, command, ...rest) => this.#reducer.apply(state, command as Command, ...rest),
       proofs: () => neededProofs(this.#proofs, this.#states),
       addProofs: (proofs) => this.#addProofs(proofs),
       wake: (key) => {

@@ -68,7 +68,7 @@ export interface Rooms<State> {
   readonly log: LogServices;
   /** Returns the state in the version in force; the initial one for undefined. */
   stateOf(stored: StoredKey<State> | undefined): State;
-  apply(state: State, command: unknown, at: At, key: string): readonly [TimedState<State>, unknown];
+  apply(state: State, command: unknown, at: At, key: string, dueMs?: number): readonly [TimedState<State>, unknown];
   proofs(): readonly UpgradeProof[];
   addProofs(proofs: readonly UpgradeProof[]): void;
   /** Wakes the watches of a key. */
@@ -129,7 +129,13 @@ export class RoomShards<State> implements Shardable<Shape> {
     const last = draft.next === null ? draft.first : draft.next.state;
     const state = last === undefined ? rooms.stateOf(undefined) : last;
     const extras = draft.wasDeleted ? NO_EXTRAS : (stored?.extras ?? NO_EXTRAS);
-    const [next, result] = rooms.apply(state, command, atInRoom(at, rooms.group, extras), key);
+    const [next, result] = rooms.apply(
+      state,
+      command,
+      atInRoom(at, rooms.group, extras),
+      key,
+      (draft.next ?? stored)?.dueMs,
+    );
     if (next.effects !== undefined) draft.effects.push(...next.effects);
     draft.next = next;
     draft.wasDeleted ||= next.state === undefined;

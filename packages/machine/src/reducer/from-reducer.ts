@@ -90,7 +90,7 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
   }
 
   apply(command: Command, at: At): Result {
-    const [next, result] = this.#reducer.apply(this.#current.state, command, at);
+    const [next, result] = this.#reducer.apply(this.#current.state, command, at, "", this.#current.dueMs);
     this.#previous = this.#current;
     this.#replaceState(next);
     this.#unsend = this.#reducer.send(next, at);

@@ -3,6 +3,7 @@ import { checkNullable, checkNumber, checkText, checkTuple } from "../check.ts";
 import type { Codec } from "../codec.ts";
 import type { LogDate } from "../date/due-dates.ts";
 import { channelOf, type Effect, QUEUE } from "../effects/messages.ts";
+import { notReady } from "../refuse.ts";
 import type { MachineDefinition, Shape } from "../state-machine.ts";
 import { tupleCodec } from "../tuple-codec.ts";
 import { encodeCbor } from "../value/cbor.ts";
@@ -11,6 +12,8 @@ import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
 
 /** Where a log keeps effects until they are delivered. */
 export interface EffectOutbox {
+  /** Whether the present command is an effect. */
+  readonly isDelivering: boolean;
   isFull(effects: readonly Effect[], isTimer: boolean): boolean;
   /** Returns the function that takes them back, within the same step. */
   add(effects: readonly Effect[], revision: number): () => void;
@@ -38,15 +41,13 @@ interface Needs {
 const EFFECT_BYTES_MAX = 32 << 10;
 const CALL_EFFECTS_MAX = 1_000;
 const KEY_LENGTH_MAX = 512;
+const MACHINE_NAME = /^[^@\uD800-\uDFFF]+$/u;
 const QUEUE_NAME = /^[^/\uD800-\uDFFF]+$/u;
 const QUEUE_NAME_LENGTH_MAX = 128;
 
 export const jobCodec: Codec<readonly [json: string, dueDateMs: number | null]> = tupleCodec(
   checkTuple(checkText(Infinity), checkNullable(checkNumber(0, Number.MAX_SAFE_INTEGER))),
 );
-
-/** Thrown if the log lacks what a reducer needs, but will get it. A timer then fires again later. */
-export class NotReady extends Error {}
 
 /** Returns what a machine needs from its log. Only reducers need anything. */
 export function needsOf(definition: MachineDefinition<Shape>): Record<"dates" | "datedQueries" | "effects", boolean> {
@@ -93,14 +94,12 @@ export class CallRoom implements Room {
     if (!usesDates(this.#needs)) throw this.#lacksField("dateMs", "dates");
     const dateMs = this.#log.date?.nowMs ?? null;
     if (dateMs !== null) return dateMs;
-    throw new NotReady(
-      `The date is not known yet: all nodes must run this release, and the clocks of a majority must agree.`,
-    );
+    notReady("the date is not known yet: all nodes must run this release, and the clocks of a majority must agree");
   }
 
   readonly send = <Command>(target: RoomTarget<Command> | string, key: string, command: Command): void => {
     const machine = typeof target === "string" ? target : target?.positions === undefined ? "" : target.name;
-    if (machine.length < 1 || machine.length > MACHINE_NAME_LENGTH_MAX)
+    if (machine.length > MACHINE_NAME_LENGTH_MAX || !MACHINE_NAME.test(machine))
       throw new TypeError("room.send: the target must be a machine made by keyed(), or its name.");
     if (typeof key !== "string" || key.length < 1 || key.length > KEY_LENGTH_MAX)
       throw new TypeError(`room.send: the key must be a string of 1 to ${KEY_LENGTH_MAX} characters.`);
@@ -125,7 +124,7 @@ export class CallRoom implements Room {
       throw new TypeError(`room.${method}: the effect has ${bytes.length} bytes, and ${EFFECT_BYTES_MAX} are allowed.`);
     if (this.#effects?.length === CALL_EFFECTS_MAX)
       throw new TypeError(`room.${method}: one call may have at most ${CALL_EFFECTS_MAX} effects.`);
-    if ((this.#log.outbox ?? null) === null) throw new NotReady("Effects work once all nodes run this release.");
+    if ((this.#log.outbox ?? null) === null) notReady("effects work once all nodes run this release");
     (this.#effects ??= []).push({ channel: channelOf([this.#needs.name, this.#key, machine, key]), bytes });
   }
 

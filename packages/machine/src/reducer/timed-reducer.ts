@@ -1,7 +1,7 @@
 import { checkNullable, checkNumber } from "../check.ts";
 import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../date/due-dates.ts";
 import type { Effect } from "../effects/messages.ts";
-import { refuse } from "../refuse.ts";
+import { findUnreadiness, refuse } from "../refuse.ts";
 import { isResourceFailure } from "../resource-failure.ts";
 import type { At, MachineContext } from "../state-machine.ts";
 import { VALUE_WEIGHT, weightOf } from "../state/sealed.ts";
@@ -18,7 +18,7 @@ import { ignoreRejectionsIn } from "../state/stray-promises.ts";
 import { ignoreRejection, requireSynchronous } from "../synchronous.ts";
 import { isSloppy } from "./check-definition.ts";
 import type { ReducerDefinition } from "./definition.ts";
-import { CallRoom, type LogServices, NotReady } from "./room.ts";
+import { CallRoom, type LogServices } from "./room.ts";
 
 /** A state, and the log time at which its timer fires. */
 export interface TimedState<State> {
@@ -61,6 +61,8 @@ const STALLED_FIRINGS_MIN = 1_000;
 /** A timer that needs the date, or space for its effects, fires again after this time. */
 const POSTPONED_MS = 1_000;
 const BACKLOG_FULL = "too many effects wait for delivery. Try again later, or see: quorate effect list";
+const TIMER_POSTPONED =
+  "its overdue timer waits for the date, or for space for its effects. Try again later, or see: quorate status";
 
 /**
  * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
@@ -121,7 +123,15 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     return effects === undefined ? null : this.#log.outbox!.add(effects, at.revision);
   }
 
-  apply(state: State, command: Command, at: At, key: string = ""): readonly [TimedState<State>, Result] {
+  /** @param dueMs - the due time that is stored with `state`. */
+  apply(
+    state: State,
+    command: Command,
+    at: At,
+    key: string = "",
+    dueMs: number = Infinity,
+  ): readonly [TimedState<State>, Result] {
+    if (dueMs <= at.logTimeMs + POSTPONED_MS && dueMs > at.logTimeMs) this.#refuseIfPostponed(state, at);
     const rules = this.#rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
     const loan = rules.lend(state, this.#stepGuard);
@@ -140,6 +150,13 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     }
   }
 
+  /** A client must not buy after the end of a sale. Deliveries go on, because the timer may be waiting for them. */
+  #refuseIfPostponed(state: State, at: At): void {
+    const { date, outbox } = this.#log;
+    if ((!date && !outbox) || outbox?.isDelivering === true) return;
+    if (this.isDue(this.#withDueTime(state, at.version).dueMs, at)) refuse(TIMER_POSTPONED);
+  }
+
   /**
    * Fires the timer until it is no longer due. The state that is returned may still be due, if the
    * timer is far behind, or if it failed after some progress.
@@ -151,7 +168,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       const fired = this.#fireWhileDue(state, at, key);
       if (fired.effects === undefined || !this.#log.outbox!.isFull(fired.effects, true)) return fired;
     } catch (error) {
-      if (!(error instanceof NotReady)) throw error;
+      if (findUnreadiness(error) === null) throw error;
     }
     return { state, dueMs: at.logTimeMs + POSTPONED_MS };
   }

@@ -1,0 +1,197 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { callEffects, listEffects } from "@quorate/cluster";
+import { EFFECTS_MACHINE, effectsCommands, fromReducer, keyed, refuse } from "@quorate/machine";
+import { keysIn } from "../transactions/accounts.ts";
+import { type ClusterOptions, startCluster } from "../virtual-cluster.ts";
+import { inboxes, sales } from "./shop.ts";
+
+interface Order {
+  /** Sends `next` to a room, `times` times. */
+  readonly to?: string;
+  readonly times?: number;
+  readonly next?: Order;
+  /** Does the same when the timer fires, in 100 ms. */
+  readonly later?: Order;
+  readonly set?: "shut" | "open" | "deleted";
+  readonly overflows?: boolean;
+}
+
+const overflow = (depth: number): number => overflow(depth + 1) + 1;
+let overflows = 0;
+let isCorrected = false;
+
+/** `got` counts effects, and `fired` timers. A room that is shut refuses effects. */
+const hubs = keyed(
+  fromReducer({
+    name: "hubs",
+    version: 1,
+    effects: true,
+    initial: { got: 0, fired: 0, isShut: false, dueMs: Infinity, later: {} as Order },
+    apply(hub, order: Order, { session, logTimeMs }, room) {
+      const { to, times = 1, next: sent = {}, later, set } = order;
+      if (hub.isShut && session === 0 && set !== "open") refuse("shut");
+      if (order.overflows && !isCorrected) overflow(++overflows);
+      for (let count = 0; to !== undefined && count < times; count++) room.send("hubs", to, sent);
+      const next = { ...hub, got: hub.got + Number(session === 0), isShut: set ? set === "shut" : hub.isShut };
+      return [
+        set === "deleted" ? (undefined as never) : later ? { ...next, later, dueMs: logTimeMs + 100 } : next,
+        null,
+      ];
+    },
+    timer: {
+      dueMs: (hub) => hub.dueMs,
+      fire(hub, _at, room) {
+        const { to, times = 1, next: sent = {} } = hub.later;
+        for (let count = 0; count < times; count++) room.send("hubs", to!, sent);
+        return { ...hub, fired: hub.fired + 1, dueMs: Infinity };
+      },
+    },
+  }),
+);
+
+async function start(t: TestContext, options: ClusterOptions) {
+  const cluster = await startCluster(t, { limitMs: 600_000, ...options });
+  const q = cluster.connect();
+  const list = async (group: number, onlyFailed: boolean) => {
+    const effects = [];
+    for await (const effect of listEffects(q, group, onlyFailed, {})) effects.push(effect);
+    return effects;
+  };
+  const [a, b] = [q.keyed(hubs).at(keysIn(2)[0]!), q.keyed(hubs).at(keysIn(4)[0]!)];
+  return { cluster, world: cluster.world, q, list, a, b };
+}
+
+test("a timer waits for space in the backlog, clients wait for the timer, and a full backlog drains", async (t) => {
+  const { world, q, a, b } = await start(t, { nodes: 1, machines: [hubs] });
+  // Timers fill the channel from `a` to `a`, whose effects each need space in that same channel.
+  await a.call({ set: "shut" });
+  for (const order of [{ times: 1_000, next: { to: a.key } }, { times: 1_000 }, {}]) {
+    await a.call({ later: { to: a.key, ...order } });
+    await world.sleep(200);
+  }
+  assert.equal((await a.read()).fired, 2);
+  await assert.rejects(a.call({}), { code: "REFUSED", message: /overdue timer/ });
+  const outcome = await q.atomic().call(a, {}).call(b, {}).commit();
+  assert.match(outcome.succeeded ? "" : outcome.reason, /overdue timer/);
+  await world.sleep(1_500);
+  await assert.rejects(a.call({}), { code: "REFUSED", message: /overdue timer/ });
+  await b.call({ to: a.key, next: { set: "open" } });
+  await world.sleep(20_000);
+  const { got, fired } = await a.read();
+  assert.deepEqual({ got, fired }, { got: 3_002, fired: 3 });
+  await a.call({});
+});
+
+test("effects of an ended session and of a deleted room arrive once, and a deleted target gets no copy", async (t) => {
+  const visits = keyed(
+    fromReducer({
+      name: "visits",
+      version: 1,
+      effects: true,
+      initial: 0,
+      apply: (count, _command: null) => [count + 1, null],
+      sessionEnded(_count, _session, _at, room) {
+        room.send(inboxes, "log", `left ${room.key}`);
+        return undefined as never;
+      },
+    }),
+  );
+  const { cluster, world, q, a, b } = await start(t, { machines: [visits, inboxes, hubs] });
+  const [polite, dead] = [cluster.connect(), cluster.connect({ sessionTtlMs: 2_000 })];
+  await polite.keyed(visits).at("hall").call(null);
+  await dead.keyed(visits).at("bar").call(null);
+  await polite.close();
+  dead.process.end();
+  const calls = world.record(
+    (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === EFFECTS_MACHINE,
+  );
+  await a.call({ to: b.key, set: "deleted" });
+  await world.sleep(100);
+  assert.equal((await b.read()).got, 1);
+  await b.call({ set: "deleted" });
+  for (const packet of calls.packets.slice()) {
+    const copy = effectsCommands.decode((packet as { frame: { command: Uint8Array } }).frame.command);
+    if (copy.kind === "deliver" && copy.channel.includes("hubs"))
+      assert.equal(await callEffects(q, 3, copy, {}), "done");
+  }
+  await (await cluster.leader((await q.keyed(visits).at("bar").location()).group)).restart();
+  await world.sleep(6_000);
+  assert.deepEqual((await q.keyed(inboxes).at("log").read()).items, ["left hall", "left bar"]);
+  assert.equal((await b.read()).got, 0);
+});
+
+test("an effect whose step was skipped waits for an operator, instead of stopping its target again", async (t) => {
+  const { cluster, world, q, list, a, b } = await start(t, { machines: [hubs] });
+  await a.call({ to: b.key, next: { overflows: true } });
+  await world.sleep(1_000);
+  const once = overflows;
+  assert.ok(once > 0);
+  await cluster.others(await cluster.leader(3))[0]!.restart();
+  await world.sleep(61_000);
+  const [effect] = await list(2, true);
+  assert.match(effect!.reason, /skipped. Correct the target/);
+  assert.ok(overflows <= once + 1, "only the restart may have run it again");
+  isCorrected = true;
+  await callEffects(q, 2, { kind: "retry", id: effect!.id }, {});
+  await world.sleep(200);
+  assert.equal((await b.read()).got, 1);
+  assert.ok(cluster.nodes.every((node) => !node.replica(3)!.status().counters["diverged"]));
+});
+
+test("an effect that needs a new version of its target waits for it, on old and new replicas alike", async (t) => {
+  const next = keyed(
+    fromReducer({
+      ...inboxes.reducer,
+      version: 2,
+      versionMin: 1,
+      sessionEndedSince: 1,
+      versionFor: (item: string) => (item === "new" ? 2 : 1),
+    }),
+    { endsSessionsOnMove: true },
+  );
+  const { cluster, world, q, list } = await start(t, { machines: [sales, inboxes] });
+  const [sale, inbox] = [q.keyed(sales).at(keysIn(2)[0]!), q.keyed(inboxes).at(keysIn(4)[0]!)];
+  await sale.call({});
+  const old = await cluster.leader(2);
+  for (const node of cluster.others(old)) await node.restart({ machines: [sales, next] });
+  old.kill();
+  await cluster.leader(2, cluster.others(old));
+  await old.start();
+  await sale.call({ send: ["old", "new"], to: inbox.key });
+  await world.sleep(500);
+  for (const at of [1, 2, 3]) assert.deepEqual((await inbox.read(null, { at })).items, ["old"], `node ${at}`);
+  assert.match((await list(2, true))[0]!.reason, /^NOT_ACTIVE/);
+  await old.restart({ machines: [sales, next] });
+  await world.sleep(8_000);
+  assert.deepEqual((await inbox.read()).items, ["old", "new"]);
+});
+
+test("a failed effect is retried while many others are under way", async (t) => {
+  const { world, q, a } = await start(t, { nodes: 1, machines: [hubs] });
+  const near = q.keyed(hubs).at(keysIn(2, 2)[1]!);
+  await near.call({ set: "shut" });
+  await a.call({ to: near.key });
+  await world.sleep(100);
+  world.hold((packet) => {
+    if (packet.kind !== "request" || packet.frame.kind !== "call" || packet.frame.machine !== EFFECTS_MACHINE)
+      return false;
+    const command = effectsCommands.decode(packet.frame.command);
+    return command.kind === "deliver" && command.channel.includes("slow");
+  });
+  await Promise.all(Array.from({ length: 70 }, (_, index) => a.call({ to: `slow ${index}` })));
+  await near.call({ set: "open" });
+  await world.sleep(1_500);
+  assert.equal((await near.read()).got, 1);
+});
+
+test("an effect for a machine that takes none is kept and reported, or refused at once", async (t) => {
+  const { world, q, list } = await start(t, { nodes: 1, machines: [sales, inboxes] });
+  const sale = q.keyed(sales).at(keysIn(2)[0]!);
+  const others = ["kv", "quorate.keyspace", "quorate.effects", "session"];
+  for (const machine of others) await sale.call({ send: ["a"], machine });
+  for (const machine of ["inboxes@1", ""])
+    await assert.rejects(sale.call({ send: ["a"], machine }), { code: "MACHINE_FAULT", message: /the target must be/ });
+  await world.sleep(6_000);
+  assert.equal((await list(2, true)).length, others.length);
+});
