@@ -62,7 +62,10 @@ function dependenciesOf(folder: string): string[] {
 
 test("the root package, which users install, depends on the libraries of all packages, and on no build tool", () => {
   const libraries = Object.values(rooms).flatMap((room) => Object.keys(room.libraries));
-  assert.deepEqual(dependenciesOf("."), [...new Set(libraries)].filter((name) => name !== "esbuild").sort());
+  assert.deepEqual(
+    dependenciesOf("."),
+    [...new Set(libraries)].filter((name) => !["esbuild", "oxc-parser"].includes(name)).sort(),
+  );
 });
 
 test("the import table names every package that exists, and no other", () => {

@@ -30,6 +30,7 @@ const TIMEOUT_MS_MIN = 1000;
 const HUNG_FACTOR = 5;
 const WARM_UP_SECONDS = 15;
 const FIRST_RUN_SECONDS_MAX = 200;
+const LEFT_OUT_MAX = 10;
 
 export class Checks {
   readonly #program: string;
@@ -52,10 +53,11 @@ export class Checks {
     return new Checks(await bundleProgram(contents, "checks", { folder, execArgv, hasSourceMap: false, replaced }));
   }
 
-  /** Runs these checks without any change. Returns those that pass, and reports the others. */
+  /** Runs these checks without any change. Returns those that pass, and reports the others. Gives up after many. */
   async measure(names: readonly string[], report: (failure: Failure) => void): Promise<Check[]> {
     const measured: Check[] = [];
     for (let left = names; left.length > 0;) {
+      if (names.length - left.length - measured.length >= LEFT_OUT_MAX) return [];
       const checks = left.map((name) => ({ name, hungSeconds: FIRST_RUN_SECONDS_MAX }));
       const { passed, failure } = await this.#run({ on: 0, checks });
       measured.push(...passed);
@@ -86,11 +88,13 @@ export class Checks {
     const flags = ["--no-turbo-inlining", "--single-threaded-gc", "--test-reporter=tap"];
     const child = spawn(process.execPath, [...flags, this.#program, JSON.stringify(order)], {
       cwd: ROOT,
-      stdio: ["ignore", "pipe", "ignore"],
+      stdio: ["ignore", "pipe", "pipe"],
     });
     const kill = (): void => void child.kill("SIGKILL");
     process.once("exit", kill);
     const ended = once(child, "exit");
+    let errorOutput = "";
+    child.stderr.on("data", (chunk) => (errorOutput += chunk));
     const passed: Check[] = [];
     let why: string | null = null;
     let lastTestMs = performance.now();
@@ -111,7 +115,8 @@ export class Checks {
     const isTest = name.endsWith(".ts");
     if (why !== null) return { passed, failure: { name, why, isDoubtful: isTest && isSlow } };
     if (code === IDLE_EXIT_CODE) return { passed, failure: { name, why: "waits for ever", isDoubtful: true } };
-    why = signal === "SIGKILL" ? "endless loop" : `the process ended with ${signal ?? code}`;
+    const [error = ""] = /^.*Error\b.*/mu.exec(errorOutput) ?? [];
+    why = signal === "SIGKILL" ? "endless loop" : `the process ended with ${signal ?? code} ${error}`;
     return { passed, failure: { name, why, isDoubtful: false } };
   }
 }

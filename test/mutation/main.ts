@@ -100,7 +100,7 @@ for (const [what, names] of [
   const measured = await checks.measure(names, ({ name, why }) =>
     console.log(`${name} is left out, because it fails without any change: ${why}`),
   );
-  if (measured.length === 0) fail(`all ${what} fail without any change`);
+  if (measured.length === 0) fail(`too many ${what} fail without any change`);
   for (const [number, change] of survivors) {
     const { file, line, kind, start, end, replacement } = change;
     const selected = selectChecks(measured, number, change);

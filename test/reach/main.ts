@@ -11,7 +11,7 @@ import { instrument, type SourceFunction } from "./instrument.ts";
 
 const PACKAGES = ["paxos", "log", "client", "net", "machine", "lock", "kv", "cluster"];
 /** Code for real disks and sockets, and test suites for users. */
-const OUTSIDE_SIMULATOR = /^(?:node|suite)[/\\]/u;
+const OUTSIDE_SIMULATOR = /^(?:(?:node|suite)[/\\]|browser-socket\.ts$)/u;
 
 const functions: (SourceFunction & { readonly file: string })[] = [];
 const instrumented = new Map<string, string>();
@@ -65,9 +65,13 @@ for (const word of process.argv.slice(2)) {
   else campaigns.at(-1)!.push(word);
 }
 for (const words of campaigns) {
-  const { status } = spawnSync(process.execPath, ["--single-threaded-gc", program, "--json", ...words], {
-    stdio: "inherit",
-  });
+  const { status } = spawnSync(
+    process.execPath,
+    ["--single-threaded-gc", "--no-turbo-inlining", program, "--json", ...words],
+    {
+      stdio: "inherit",
+    },
+  );
   if (status === 2) process.exit(2);
   if (status !== 0) process.exitCode = 1;
 }

@@ -46,13 +46,15 @@ function matchPaths(paths: readonly string[]): RegExp {
 }
 
 /** Bundles the workspace packages, and leaves out libraries and `quorate`, the build that users get. */
-const workspace = (replaced: ReadonlyMap<string, string> = new Map()): Plugin => ({
+const workspace = (replaced?: ReadonlyMap<string, string>): Plugin => ({
   name: "workspace",
   setup(bundler) {
-    bundler.onResolve({ filter: /^(?:[^./@]|@[^q])/ }, () => ({ external: true }));
-    bundler.onLoad({ filter: matchPaths([...LOCATED_FILES, ...replaced.keys()]) }, ({ path }) => {
+    bundler.onResolve({ filter: /^(?:[^./@]|@[^q])/ }, ({ path }) =>
+      replaced !== undefined && /^quorate\b/u.test(path) ? undefined : { external: true },
+    );
+    bundler.onLoad({ filter: matchPaths([...LOCATED_FILES, ...(replaced?.keys() ?? [])]) }, ({ path }) => {
       const url = JSON.stringify(pathToFileURL(path).href);
-      const contents = (replaced.get(path) ?? readFileSync(path, "utf8"))
+      const contents = (replaced?.get(path) ?? readFileSync(path, "utf8"))
         .replaceAll("import.meta.url", () => url)
         .replaceAll("import.meta.filename", () => JSON.stringify(path))
         .replaceAll("import.meta.dirname", () => JSON.stringify(dirname(path)))
@@ -68,7 +70,7 @@ export interface BundleOptions {
   /** What the tests see as `process.execArgv`, and pass to the TypeScript programs that they start. */
   readonly execArgv: readonly string[];
   readonly hasSourceMap: boolean;
-  /** Contents to use in place of these files, by absolute path. */
+  /** Contents to use in place of these files, by absolute path. If it is set, `quorate` is the source, too. */
   readonly replaced?: ReadonlyMap<string, string>;
 }
 

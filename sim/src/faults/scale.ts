@@ -1,5 +1,4 @@
 import type { ConfigOptions } from "../facts/config.ts";
-import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 
 /** The duration of a run and the size of its cluster. A run picks one value from each list. */
 export interface Scale {
@@ -26,7 +25,7 @@ const SMALL: Scale = {
   formsFirst: [true, true, true, true, false],
   nodes: [1, 3, 3, 3, 3, 3, 3, 3, 4, 5],
   spares: [0, 0, 1, 1, 2],
-  groups: [1, 1, 1, 1, 1, 2, 2, 3],
+  groups: [1, 1, 1, 1, 1, 1, 2, 3],
   seeksRareCases: true,
 };
 
@@ -50,9 +49,9 @@ const LARGE: Scale = {
   groups: [1, 2, 3, 3],
 };
 
-/** With these probabilities, each scale takes about a third of a campaign's CPU time. */
-const LARGE_PROBABILITY = 0.04;
-const MEDIUM_PROBABILITY = 0.14;
+/** A large run costs as much as twenty small ones, and a medium one as much as four. */
+const LARGE_EVERY = 64;
+const MEDIUM_EVERY = 8;
 
 /**
  * Returns the scale of a run. Most bugs show within seconds on three nodes, so most runs are small.
@@ -60,7 +59,6 @@ const MEDIUM_PROBABILITY = 0.14;
  */
 export function scaleOf(seed: number, { seconds }: Pick<ConfigOptions, "seconds">): Scale {
   if (seconds > 0) return { ...LARGE, seconds: [seconds], calmSeconds: [0] };
-  const drawn = keyedFraction(seed, Purpose.swarm, 91);
-  if (drawn < LARGE_PROBABILITY) return LARGE;
-  return drawn < LARGE_PROBABILITY + MEDIUM_PROBABILITY ? MEDIUM : SMALL;
+  if (seed % LARGE_EVERY === 0) return LARGE;
+  return seed % MEDIUM_EVERY === 0 ? MEDIUM : SMALL;
 }

@@ -4,6 +4,7 @@ import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
 import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
 import { WEIGHTED_AIMS, withAim } from "./aims.ts";
+import { type Draws, evenDraws, independentDraws } from "./draws.ts";
 import { type Scale, scaleOf } from "./scale.ts";
 
 /**
@@ -211,17 +212,13 @@ const THEMES: readonly Theme[] = [
   { probability: 0.05, kinds: [], otherKindsProbability: 0.5, gapsMs: [250, 600, 1500, 4000] },
 ];
 
-function themeOf(seed: number): Theme {
-  let remaining = keyedFraction(seed, Purpose.swarm, 90);
+function themeOf(draws: Draws): Theme {
+  let remaining = draws.theme;
   for (const theme of THEMES) {
     remaining -= theme.probability;
     if (remaining < 0) return theme;
   }
   return THEMES.at(-1)!;
-}
-
-function pick<T>(seed: number, what: number, choices: readonly T[]): T {
-  return choices[keyedBits(seed, Purpose.swarm, what) % choices.length]!;
 }
 
 /** Picks about half of the elements, but at least one. */
@@ -253,6 +250,9 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   return ignoresTheme && allowed.length > 0 ? someOf(seed, 202, allowed) : kinds;
 }
 
+/** One of this many short runs has an aim. */
+const AIMED_EVERY = 3;
+
 /** A new cluster usually serves after this many election timeouts. */
 const FORMING_TIMEOUTS = 3;
 
@@ -263,11 +263,12 @@ const FORMING_TIMEOUTS = 3;
  * and others, "Swarm testing", 2012).
  */
 export function configOf(seed: number, options: ConfigOptions): RunConfig {
-  let config = plainConfigOf(seed, options);
+  const draws = options.seconds === 0 ? evenDraws(seed) : independentDraws(seed);
+  let config = plainConfigOf(seed, draws, options);
   let { aim } = options;
   if (scaleOf(seed, options).seeksRareCases === true && config.calmSeconds === 0 && options.isPlain !== true) {
-    config = { ...config, lowLimits: lowLimitsOf(seed) };
-    if (pick(seed, 95, [true, false, false, false])) aim ??= pick(seed, 96, WEIGHTED_AIMS);
+    config = { ...config, lowLimits: lowLimitsOf(seed, draws) };
+    if (seed % AIMED_EVERY === 0) aim ??= evenDraws(seed / AIMED_EVERY).pick(96, WEIGHTED_AIMS);
   }
   if (aim === undefined) return config;
   const aimed = withAim(config, aim);
@@ -277,73 +278,74 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
 }
 
 /** Lowers none, a quarter or most of the limits. */
-function lowLimitsOf(seed: number): LowLimits {
-  const share = pick(seed, 97, [0, 0.25, 0.25, 0.75]);
+function lowLimitsOf(seed: number, { pick }: Draws): LowLimits {
+  const share = pick(97, [0, 0.25, 0.25, 0.75]);
   const lowered = [...LOW_VALUES].filter(([name]) => keyedFraction(seed, Purpose.swarm, hashText(name), 1) < share);
-  return Object.fromEntries(lowered.map(([name, values]) => [name, pick(seed, hashText(name), values)]));
+  return Object.fromEntries(lowered.map(([name, values]) => [name, pick(hashText(name), values)]));
 }
 
-function plainConfigOf(seed: number, options: ConfigOptions): RunConfig {
-  const theme = themeOf(seed);
+function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunConfig {
+  const { pick } = draws;
+  const theme = themeOf(draws);
   const scale = { ...scaleOf(seed, options), ...theme.scale };
   const kinds = kindsOf(seed, theme, options.without);
   const sizes = { ...SIZES, ...theme.sizes };
-  const valueBytes = pick(seed, 15, sizes.valueBytes);
-  const checkpointEntries = pick(seed, 5, sizes.checkpointEntries);
-  const thinkMs = pick(seed, 7, [20, 150, 150, 400]);
+  const valueBytes = pick(15, sizes.valueBytes);
+  const checkpointEntries = pick(5, sizes.checkpointEntries);
+  const thinkMs = pick(7, [20, 150, 150, 400]);
   // Each checkpoint copies the store's history. With large values and frequent checkpoints, a long
   // history would make one run as costly as dozens of others.
   const isHistoryCostly = valueBytes > 0 && checkpointEntries * thinkMs < 6000;
-  const historyRevisionsMax = isHistoryCostly ? 20 : pick(seed, 29, [20, 500]);
+  const historyRevisionsMax = isHistoryCostly ? 20 : pick(29, [20, 500]);
   // The bandwidth grows with the maximum size of the state. Otherwise a healed cluster would wait
   // too long for snapshots.
-  const quorum = pick(seed, 9, ["majority", "majority", "majority", "flexible", "zones"] as const);
-  const kib = pick(seed, 30, sizes.snapshotKibPerSecond);
-  const electionTimeoutMs = pick(seed, 11, [90, 150, 300]);
+  const quorum = pick(9, ["majority", "majority", "majority", "flexible", "zones"] as const);
+  const kib = pick(30, sizes.snapshotKibPerSecond);
+  const electionTimeoutMs = pick(11, [90, 150, 300]);
   return {
-    nodes: options.nodes === 0 ? pick(seed, 1, scale.nodes) : options.nodes,
-    spares: pick(seed, 8, scale.spares),
-    groups: pick(seed, 37, scale.groups),
+    nodes: options.nodes === 0 ? pick(1, scale.nodes) : options.nodes,
+    spares: pick(8, scale.spares),
+    groups: pick(37, scale.groups),
     // The controllers change only groups whose quorum is a majority.
-    hasControllers: quorum === "majority" && pick(seed, 40, [false, true, true]),
-    placementZones: pick(seed, 41, [0, 2, 3, 3]),
+    hasControllers: quorum === "majority" && pick(40, [false, true, true]),
+    placementZones: pick(41, [0, 2, 3, 3]),
     quorum,
-    leaseMs: pick(seed, 10, sizes.leaseMs),
-    kvClients: pick(seed, 2, [2, 3, 4]),
-    readClients: pick(seed, 32, sizes.readClients),
-    storeClients: pick(seed, 31, [0, 1, 1, 2]),
+    leaseMs: pick(10, sizes.leaseMs),
+    kvClients: pick(2, [2, 3, 4]),
+    readClients: pick(32, sizes.readClients),
+    storeClients: pick(31, [0, 1, 1, 2]),
     storeOperations: someOf(seed, 200, STORE_OPERATIONS),
-    lockClients: pick(seed, 3, [2, 2, 3]),
+    lockClients: pick(3, [2, 2, 3]),
     lockOperations: someOf(seed, 201, LOCK_OPERATIONS),
-    watchClients: pick(seed, 16, [1, 1, 2]),
-    keyedClients: pick(seed, 38, sizes.keyedClients),
-    keyedSessionTtlMs: pick(seed, 39, [1000, 3000, 300_000]),
-    backupClients: pick(seed, 42, [0, 0, 0, 1]),
-    oneNodeClients: pick(seed, 36, [false, true]),
-    seconds: pick(seed, 92, scale.seconds),
-    calmSeconds: options.calmSeconds ?? pick(seed, 93, scale.calmSeconds),
+    watchClients: pick(16, [1, 1, 2]),
+    keyedClients: pick(38, sizes.keyedClients),
+    keyedSessionTtlMs: pick(39, [1000, 3000, 300_000]),
+    backupClients: pick(42, [0, 0, 0, 1]),
+    oneNodeClients: pick(36, [false, true]),
+    seconds: pick(92, scale.seconds),
+    calmSeconds: options.calmSeconds ?? pick(93, scale.calmSeconds),
     kinds,
-    gapMs: Math.min(pick(seed, 4, theme.gapsMs), scale.gapMsMax),
-    ...(pick(seed, 94, scale.formsFirst) ? { faultsFromMs: FORMING_TIMEOUTS * electionTimeoutMs } : {}),
+    gapMs: Math.min(pick(4, theme.gapsMs), scale.gapMsMax),
+    ...(pick(94, scale.formsFirst) ? { faultsFromMs: FORMING_TIMEOUTS * electionTimeoutMs } : {}),
     checkpointEntries,
-    segmentBytes: pick(seed, 14, sizes.segmentKib) * 1024,
-    keys: pick(seed, 6, [1, 3, 8]),
+    segmentBytes: pick(14, sizes.segmentKib) * 1024,
+    keys: pick(6, [1, 3, 8]),
     valueBytes,
     thinkMs,
     electionTimeoutMs,
-    windowSlots: pick(seed, 12, [4, 16, 256]),
-    messageEntriesMax: pick(seed, 13, [1, 4, 64]),
-    chunkBytes: pick(seed, 22, [256, 1024, 4096]) * (valueBytes > 0 && historyRevisionsMax > 100 ? 4 : 1),
+    windowSlots: pick(12, [4, 16, 256]),
+    messageEntriesMax: pick(13, [1, 4, 64]),
+    chunkBytes: pick(22, [256, 1024, 4096]) * (valueBytes > 0 && historyRevisionsMax > 100 ? 4 : 1),
     snapshotBytesPerSecond: kib * 1024 * (valueBytes === 0 ? 1 : 16) * (historyRevisionsMax > 100 ? 4 : 1),
-    batchCommandsMax: pick(seed, 25, [1, 4, 256]),
-    turnRoundsMax: pick(seed, 26, [1, 8]),
-    sealMs: pick(seed, 27, [20, 200]),
-    sessionTtlMs: pick(seed, 28, [1000, 3000]),
+    batchCommandsMax: pick(25, [1, 4, 256]),
+    turnRoundsMax: pick(26, [1, 8]),
+    sealMs: pick(27, [20, 200]),
+    sessionTtlMs: pick(28, [1000, 3000]),
     historyRevisionsMax,
-    tightLimits: pick(seed, 34, [false, false, true]),
-    limitsDiffer: pick(seed, 35, [false, false, false, true]),
+    tightLimits: pick(34, [false, false, true]),
+    limitsDiffer: pick(35, [false, false, false, true]),
     // The fault `leader-outrun` needs messages that no socket would deliver.
-    wire: !theme.kinds.includes("leader-outrun") && pick(seed, 33, [false, false, true]),
+    wire: !theme.kinds.includes("leader-outrun") && pick(33, [false, false, true]),
     omittedCalls: [],
     plant: options.plant,
   };
