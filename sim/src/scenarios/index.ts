@@ -5,10 +5,11 @@ import { effects } from "./effects/scenario.ts";
 import { ranges } from "./ranges/scenario.ts";
 import { leaderless } from "./registers/scenario.ts";
 import type { Scenario } from "./scenario.ts";
+import { service } from "./service/scenario.ts";
 import { sites } from "./sites/scenario.ts";
 import { standby } from "./standby/scenario.ts";
 
-export const SCENARIOS: readonly Scenario[] = [counters, leaderless, actors, sites, standby, ranges, effects];
+export const SCENARIOS: readonly Scenario[] = [counters, leaderless, actors, sites, standby, ranges, effects, service];
 
 /** Returns the sentence of an invariant of the default run, or of a scenario. */
 export function sentenceOf(invariant: string, scenario?: string): string | undefined {

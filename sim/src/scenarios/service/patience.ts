@@ -1,0 +1,28 @@
+import { QuorateError } from "@quorate/machine";
+import { isTransient } from "@quorate/sdk";
+import type { ScenarioRun } from "../scenario.ts";
+
+/** No fault of this scenario lasts so long, so every call learns its outcome. */
+export const PATIENT = { timeoutMs: 60_000 } as const;
+
+/** Repeats a call while it is refused for a passing reason. */
+export async function insist<T>(run: ScenarioRun, call: () => Promise<T>): Promise<T> {
+  for (; ; await run.world.sleep(100)) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!isTransient(error) || (error as QuorateError).outcome !== "not-applied") throw error;
+    }
+  }
+}
+
+/** Returns the code with which `work` fails; empty if it succeeds. */
+export async function codeOf(work: Promise<unknown>): Promise<string> {
+  try {
+    await work;
+    return "";
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    return error.code;
+  }
+}

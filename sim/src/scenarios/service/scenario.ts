@@ -1,0 +1,49 @@
+import { nodeFaults } from "../faults.ts";
+import type { Scenario } from "../scenario.ts";
+import { boxes, useBoxes } from "./boxes.ts";
+import { type Desk, JOBS, split } from "./jobs.ts";
+import { useTwins } from "./twins.ts";
+
+const FAULTS_MS = 2_000;
+const JOB_COUNT = 3;
+const JOB_MS_MAX = 20_000;
+/** Sessions outlast every fault, so that no outcome is unknown. */
+const CLIENT = { sessionTtlMs: 300_000 };
+
+/** An operator services a cluster, and does each job twice, while applications use the cluster. */
+export const service: Scenario = {
+  name: "service",
+  invariants: {
+    V10: "A keyspace gives the same results as kv, also in an export and a followed map.",
+    V11: "A room returns the values that it got, and a failed command changes nothing.",
+    V12: "Each job of an operator has its documented effect, also the second time.",
+  },
+  events: Object.keys(JOBS),
+  async run(run) {
+    const random = run.random("operator");
+    const state = { fullNodes: new Set<number>(), version: 1 };
+    const cluster = await run.startCluster({
+      upgradesAutomatically: false,
+      repairAfterMs: 1_000,
+      ownSessionTtlMs: 3_000,
+      limits: { checkpointEntries: random.pick([20, 1000]) },
+      perNode: ({ id }) => ({ machines: [boxes(state.version)], isMemoryFull: () => state.fullNodes.has(id) }),
+    });
+    const desk: Desk = Object.assign(state, { run, cluster, random, admin: cluster.connect(CLIENT) });
+    let isOver = false;
+    const load = Promise.all([useTwins, useBoxes].map((use) => use(run, cluster.connect(CLIENT), () => isOver)));
+    run.spawn(load);
+    await split(desk);
+    await run.disturb({ ms: FAULTS_MS, faults: nodeFaults(cluster.nodes) });
+    await run.world.until(() => cluster.nodes.every((node) => node.replica() !== undefined));
+    const names = Array.from({ length: JOB_COUNT }, () => random.pick(Object.keys(JOBS)));
+    for (const name of [...names, ...names]) {
+      const overdue = run.world.sleep(JOB_MS_MAX).then(() => `it has not ended after ${JOB_MS_MAX} ms`);
+      const problem = await Promise.race([JOBS[name]!(desk), overdue]);
+      if (problem !== undefined) run.fail("V12", `${name}: ${problem}`);
+      run.hit(name);
+    }
+    isOver = true;
+    await load;
+  },
+};
