@@ -30,7 +30,15 @@ function helpOf(command: Command): string {
     .trim();
 }
 
-function sectionOf(command: Command, sets: readonly OptionSet[]): string {
+/** Replaces each paragraph after the first by a reference, if an earlier command has it. */
+function withoutRepeats(help: string, path: string, firstUses: Map<string, string>): string {
+  const [options, ...paragraphs] = help.split("\n\n");
+  for (const paragraph of paragraphs) if (!firstUses.has(paragraph)) firstUses.set(paragraph, path);
+  const shown = paragraphs.map((text) => (firstUses.get(text) === path ? text : `See also: ${firstUses.get(text)}`));
+  return [options, ...shown].join("\n\n");
+}
+
+function sectionOf(command: Command, sets: readonly OptionSet[], firstUses: Map<string, string>): string {
   const usage = [pathOf(command)];
   for (const { name, options } of sets) {
     const shared = command.options.filter(({ flags, description }) =>
@@ -40,9 +48,9 @@ function sectionOf(command: Command, sets: readonly OptionSet[]): string {
     for (const option of shared) option.hideHelp();
     usage.push(`[${name} options]`);
   }
-  const hasOwn = command.options.some((option) => !option.hidden);
-  usage.push(hasOwn ? command.usage() : command.usage().replace("[options]", "").trim());
-  return `## ${pathOf(command)}\n\n\`\`\`\n${usage.filter(Boolean).join(" ")}\n${helpOf(command)}\n\`\`\`\n`;
+  usage.push(command.usage().replace("[options]", "").trim());
+  const help = withoutRepeats(helpOf(command), pathOf(command), firstUses);
+  return `## ${pathOf(command)}\n\n\`\`\`\n${usage.filter(Boolean).join(" ")}\n${help}\n\`\`\`\n`;
 }
 
 /** The reference page of all commands, generated from their help texts. */
@@ -53,17 +61,24 @@ async function commandsPage(): Promise<string> {
   const sets: readonly OptionSet[] = [
     { name: "common", options: withCommon(new Command()).options },
     { name: "keyspace", options: optionsOf("quorate kv get", /^(keyspace|tenant)$/u) },
+    { name: "member", options: optionsOf("quorate member add", /^force$/u) },
+    { name: "range", options: optionsOf("quorate range list", /^(keyspace|tenant|machine)$/u) },
+    { name: "tokens", options: optionsOf("quorate token list", /./u) },
     { name: "store", options: optionsOf("quorate register repair", /^(?!accept-loss$)/u) },
   ];
   const setSections = sets.map(({ name, options }) => {
-    const holder = options.reduce((command, option) => command.addOption(option), new Command());
-    return `The ${name} options:\n\n\`\`\`\n  ${helpOf(holder).replace(/^Options:\s*/u, "")}\n\`\`\`\n`;
+    const isCommon = ({ flags }: Option) => name === "store" && sets[0]!.options.some((each) => each.flags === flags);
+    const own = options.filter((option) => !isCommon(option));
+    const holder = own.reduce((command, option) => command.addOption(option), new Command());
+    const rest = own.length < options.length ? " are the common ones without `--endpoints`, and" : "";
+    return `The ${name} options${rest}:\n\n\`\`\`\n  ${helpOf(holder).replace(/^Options:\s*/u, "")}\n\`\`\`\n`;
   });
+  const firstUses = new Map<string, string>();
   return [
     "# Commands\n",
     "This is the `--help` of all commands. To update this page, run `QUORATE_REWRITE=1 npm test -- test/docs/commands.test.ts`.\n",
     ...setSections,
-    ...commands.map((command) => sectionOf(command, sets)),
+    ...commands.map((command) => sectionOf(command, sets, firstUses)),
   ].join("\n");
 }
 
