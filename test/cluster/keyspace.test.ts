@@ -332,3 +332,20 @@ test("atomic joins keyspaces, and transact sees no phantom in a range over two g
   });
   assert.deepEqual(read, ["klm", "m", "z"]);
 });
+
+test("a second loop over a watch is refused, and the first one goes on", async (t) => {
+  const { cluster, orders } = await setUp(t);
+  const watch = orders.watch(ALL);
+  await watch.started();
+  const first = watch[Symbol.asyncIterator]();
+  const next = first.next();
+  await assert.rejects(collect(watch).done, { code: "BAD_OPTION", message: /another loop/ });
+  await orders.put("a", "1");
+  assert.equal((await next).value.kind, "changes");
+  await first.return!();
+  const later = collect(watch);
+  later.done.catch(() => undefined);
+  await orders.put("b", "2");
+  await cluster.world.until(() => later.seen.length > 0);
+  assert.deepEqual(later.seen, ["b=2"]);
+});

@@ -72,9 +72,14 @@ function npm(cwd: string, ...args: readonly string[]): void {
   assert.equal(status, 0, `npm ${args.join(" ")}\n${stdout}${stderr}`);
 }
 
+/** Returns the folder of the package `quorate` of a built release. */
+export function packageOf(commit: Commit): string {
+  return join(buildRelease(commit), BUILDS[commit].package);
+}
+
 /** Makes the empty folder `project` a project that depends on a release. */
 export function useRelease(commit: Commit, project: string): Release {
-  const folder = join(buildRelease(commit), BUILDS[commit].package);
+  const folder = packageOf(commit);
   mkdirSync(join(project, "node_modules"), { recursive: true });
   symlinkSync(folder, join(project, "node_modules/quorate"));
   const machines = join(project, "machines.mjs");

@@ -32,4 +32,5 @@ test("a stale read fails, except with --consistency serializable, which other mo
   const refused = await quorate("check --consistency serializable stale.edn");
   assert.equal(refused.code, 2);
   assert.match(refused.stderr, /--consistency needs --model list-append/);
+  assert.match((await quorate("check --model listappend stale.edn")).stderr, /choose one of .*list-append/);
 });

@@ -57,10 +57,7 @@ export type AnyActor = ActorDefinition<unknown, unknown, unknown, unknown>;
 const TIMEOUT_MS = 10_000;
 const { callback, fields, optional, text, wholeNumber } = argument;
 
-const nameRule: argument.ArgumentRule = (value) =>
-  text(1, NAME_LENGTH_MAX)(value) === "" && !(value as string).includes("/")
-    ? ""
-    : `a string of 1 to ${NAME_LENGTH_MAX} characters without a slash`;
+const nameRule = argument.pathPart(NAME_LENGTH_MAX);
 const functionsRule = fields({
   name: nameRule,
   handle: callback,

@@ -5,7 +5,7 @@ import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 
 /** A call counts as down if it fails, or takes longer than this. */
-export const DOWN_AFTER_MS = 1_000;
+const DOWN_AFTER_MS = 1_000;
 const INTERVAL_MS = 100;
 const CALL_LIMIT = { timeoutMs: 10_000 };
 

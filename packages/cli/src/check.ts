@@ -22,6 +22,7 @@ interface CheckCommandOptions {
 }
 
 const LIST_APPEND = "list-append";
+const MODELS = [...MODEL_NAMES, LIST_APPEND].join(", ");
 
 const EXIT_VIOLATED = 1;
 const EXIT_UNKNOWN = 3;
@@ -44,11 +45,7 @@ export function addCheckCommand(program: Command): void {
   program
     .command("check")
     .argument("<files...>", "histories of Jepsen (EDN, JSON array or log), or JSON lines; - reads standard input")
-    .option(
-      "--model <name>",
-      `one of ${[...MODEL_NAMES, LIST_APPEND].join(", ")}, if the file format does not determine it`,
-      "",
-    )
+    .option("--model <name>", `one of ${MODELS}, if the file format does not determine it`, "")
     .option(
       "--steps-max <count>",
       "stop checking a history after this many steps; its result is then unknown",
@@ -110,6 +107,8 @@ function checkTransactions(file: string, text: string, { consistency, json }: Ch
 }
 
 function checkOperations(file: string, text: string, { model, stepsMax, json }: CheckCommandOptions): number {
+  if (model !== "" && !MODEL_NAMES.includes(model.toLowerCase()))
+    throw new CheckError("BAD_MODEL", `there is no model ${JSON.stringify(model)}; choose one of ${MODELS}`);
   const read = readHistory(text, { model: model.toLowerCase() });
   if (read.history.operations.length === 0) printMessage(`${inputName(file)} has no operations: nothing was checked`);
   const { verdict, firstBadEventAt, witness, steps } = check(read.history, read.model, { stepsMax });

@@ -1,7 +1,4 @@
-import { once } from "node:events";
-
 import type { Client } from "@quorate/client";
-import { escapeControls, replaceFile } from "@quorate/io";
 import { type Kv, type KvEntry, type KvRange, scanWithLogTime } from "@quorate/kv";
 import { keyspaceRoutes } from "@quorate/sdk";
 
@@ -9,11 +6,10 @@ import { isKeyspace, type Store } from "./kv-store.ts";
 import { jsonValue } from "./kv-value.ts";
 import { printMessage } from "./output.ts";
 import { KeyProgress } from "./progress.ts";
+import { writeLines } from "./write-lines.ts";
 
 /** An entry, and the present log time of its group if it expires. */
 type TimedEntry = readonly [entry: KvEntry, logTimeMs: number];
-
-const BATCH_CHARACTERS = 64 * 1024;
 
 /**
  * Exports all keys of a range to a new file, or to standard output if `file` is `-`: those of the main
@@ -27,31 +23,21 @@ export async function exportKeys(
   timeoutMs: number,
 ): Promise<number> {
   let [keys, ephemeralKeys] = [0, 0];
-  const writeAll = async (write: (lines: readonly string[]) => Promise<unknown>): Promise<void> => {
+  async function* lines(): AsyncGenerator<string> {
     const { count } = await store.count(range, { timeoutMs });
     const progress = new KeyProgress("exported");
-    let [lines, characters] = [[] as string[], 0];
     try {
       for await (const [entry, logTimeMs] of scan(store, client, range, timeoutMs)) {
-        lines.push(lineOf(entry, logTimeMs));
-        characters += lines.at(-1)!.length;
         keys += 1;
         if (entry.session !== 0) ephemeralKeys += 1;
         progress.show(keys / count, keys);
-        if (characters < BATCH_CHARACTERS) continue;
-        await write(lines);
-        [lines, characters] = [[], 0];
+        yield lineOf(entry, logTimeMs);
       }
-      if (lines.length > 0) await write(lines);
     } finally {
       progress.end();
     }
-  };
-  if (file === "-") await writeAll(printLines);
-  else
-    await replaceFile(file, (handle) => writeAll((lines) => handle.writeFile(`${lines.join("\n")}\n`)), {
-      mustBeNew: true,
-    });
+  }
+  await writeLines(file, lines());
   if (ephemeralKeys > 0) printMessage(`${ephemeralKeys} keys are ephemeral. They are marked, and kv import skips them`);
   return keys;
 }
@@ -88,9 +74,4 @@ function lineOf(entry: KvEntry, logTimeMs: number): string {
     ...(entry.expiresAtMs === 0 ? {} : { ttlMs: Math.max(1, Math.ceil(entry.expiresAtMs - logTimeMs)) }),
     ...(entry.session === 0 ? {} : { ephemeral: true }),
   });
-}
-
-async function printLines(lines: readonly string[]): Promise<void> {
-  const { stdout } = process;
-  if (!stdout.write(`${(stdout.isTTY ? lines.map(escapeControls) : lines).join("\n")}\n`)) await once(stdout, "drain");
 }

@@ -1,12 +1,10 @@
-import { once } from "node:events";
-
-import { escapeControls, inputError, inputName, readLines, replaceFile } from "@quorate/io";
-import { checkRoomEdit, encodeCbor, QuorateError, reasonOf, type RoomEdit } from "@quorate/machine";
+import { escapeControls, inputError, inputName, readLines } from "@quorate/io";
+import { checkRoomEdit, decodeSealed, encodeCbor, QuorateError, reasonOf, type RoomEdit } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
 import { parseRoomJson, toRoomJson } from "./room-json.ts";
+import { writeLines } from "./write-lines.ts";
 
 const LINE_BYTES_MAX = 32 << 20;
-const BATCH_CHARACTERS = 64 << 10;
 const CALLS_AT_ONCE = 64;
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/u;
 
@@ -17,26 +15,14 @@ interface Limit {
 /** Writes a line of JSON for each room to a new file, or to standard output for `-`. Returns their number. */
 export async function exportRooms(rooms: UntypedRooms, prefix: string, file: string, limit: Limit): Promise<number> {
   let count = 0;
-  const writeAll = async (write: (text: string) => Promise<unknown>): Promise<void> => {
-    let text = "";
+  async function* lines(): AsyncGenerator<string> {
     for await (const [key, [state, version, clockMs, sessions]] of rooms.records(prefix, limit)) {
-      const line = {
-        key,
-        ...toRoomJson("state", state),
-        version,
-        clockMs,
-        ...(sessions.length === 0 ? {} : { sessions }),
-      };
-      text += `${escapeControls(JSON.stringify(line))}\n`;
+      const extras = { version, clockMs, ...(sessions.length === 0 ? {} : { sessions }) };
       count += 1;
-      if (text.length < BATCH_CHARACTERS) continue;
-      await write(text);
-      text = "";
+      yield escapeControls(JSON.stringify({ key, ...toRoomJson("state", state), ...extras }));
     }
-    await write(text);
-  };
-  if (file === "-") await writeAll(async (text) => process.stdout.write(text) || once(process.stdout, "drain"));
-  else await replaceFile(file, (handle) => writeAll((text) => handle.writeFile(text)), { mustBeNew: true });
+  }
+  await writeLines(file, lines());
   return count;
 }
 
@@ -75,6 +61,7 @@ function parseLine(text: string, overwrites: boolean): RoomEdit {
   if (cbor !== undefined && !(typeof cbor === "string" && BASE64.test(cbor)))
     throw new TypeError('"cbor" must be base64');
   const bytes = typeof cbor === "string" ? new Uint8Array(Buffer.from(cbor, "base64")) : encodeCbor(state);
+  if (cbor !== undefined && decodeSealed(bytes) === undefined) throw new TypeError("the state is undefined");
   // This refuses a key with half a surrogate pair.
   encodeCbor(key);
   return checkRoomEdit({ replaceRoom: key, record: [bytes, version, clockMs, sessions], overwrites } as RoomEdit);

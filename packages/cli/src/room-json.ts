@@ -1,9 +1,9 @@
 import { decodeCbor, encodeCbor } from "@quorate/machine";
 
-/** Parses JSON as a value for a room. Throws for an integer that JavaScript would round. */
+/** Parses JSON as a value for a room. Throws for a number that JavaScript would round to another integer, or to Infinity. */
 export function parseRoomJson(text: string): unknown {
   return JSON.parse(text, (_name, value: unknown) => {
-    if (Number.isInteger(value) && !Number.isSafeInteger(value))
+    if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER)
       throw new RangeError("an integer above 2^53 would be rounded");
     return value;
   });

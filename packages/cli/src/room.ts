@@ -55,6 +55,8 @@ function withRooms<T>(machine: string, options: CommonOptions, work: (rooms: Unt
 
 async function list(machine: string | undefined, prefix: string | undefined, options: ListOptions): Promise<void> {
   if (machine === undefined) {
+    if (options.states || options.after !== "" || options.limit !== undefined)
+      throw new QuorateError("BAD_OPTION", "not-applied", "--after, --limit and --states need a machine");
     const names = await withCluster(options, (quorate) => findKeyedMachines(quorate, timeoutOf(options)));
     for (const name of names) print(options.json ? JSON.stringify({ machine: name }) : name);
     return;

@@ -7,7 +7,7 @@ import { nameNodes, QuorateError } from "@quorate/machine";
 import { STANDBY_MODES } from "@quorate/paxos";
 import { describeStandby, type StandbyStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { type CommonOptions, parseDurationMs, parseEndpoints, withCluster } from "./options.ts";
+import { type CommonOptions, durationWithWarning, parseDurationMs, parseEndpoints, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 import { parseSite } from "./site-options.ts";
 import { showDuration } from "./units.ts";
@@ -109,7 +109,7 @@ export function addSiteFailover(command: Command): void {
     .option(
       "--lock-pause <duration>",
       "after a loss, grant no locks for this time (default: the longest lifetime of a session)",
-      (text) => (text === "0" ? 0 : Math.round(parseDurationMs(text))),
+      (text) => (text === "0" ? 0 : Math.round(durationWithWarning("--lock-pause", 1_000)(text))),
     )
     .action(async (site: string, options: FailoverOptions) => {
       const { acceptLoss, force, dryRun, lockPause = null } = options;

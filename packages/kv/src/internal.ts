@@ -9,4 +9,5 @@ export { keyspaceCodecs, type KeyspaceShape } from "./keyspace/machine/messages.
 export { KEYSPACE_MACHINE, parseRoutingKey, prefixSpan, tenantSpanOf } from "./keyspace/routing.ts";
 export type * from "./keyspace/client/keyspace.ts";
 export { scanWithLogTime } from "./keyspace/client/export.ts";
+export { type GroupStream, GroupStreams } from "./keyspace/client/group-streams.ts";
 export { refusalError } from "./keyspace/client/scope.ts";

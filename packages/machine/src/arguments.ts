@@ -26,6 +26,12 @@ export function text(lengthMin: number = 0, lengthMax: number = Infinity): Argum
   };
 }
 
+/** Accepts a name of 1 to `lengthMax` characters that can stand between slashes. */
+export function pathPart(lengthMax: number): ArgumentRule {
+  const rule = text(1, lengthMax);
+  return (value) => rule(value) || ((value as string).includes("/") ? 'a string without "/"' : "");
+}
+
 /** Accepts a whole number from `from` to `to`, both included. */
 export function wholeNumber(from: number, to: number = Number.MAX_SAFE_INTEGER): ArgumentRule {
   const rangeWords = to === Number.MAX_SAFE_INTEGER ? `of ${from} or more, below 2^53` : `from ${from} to ${to}`;
@@ -125,7 +131,23 @@ export function fields(rules: Signature): ArgumentRule {
 
 /** Accepts an object like {@link fields}, but the object and each of its fields may be left out. */
 export function options(rules: Signature): ArgumentRule {
-  return optional(fields(Object.fromEntries(Object.entries(rules).map(([name, rule]) => [name, optional(rule)]))));
+  return optional(fields(allOptional(rules)));
+}
+
+/** Like {@link fields}, but refuses other fields, so that a misspelt name cannot weaken a guarantee. */
+export function exactFields(rules: Signature): ArgumentRule {
+  const rule = fields(rules);
+  return (value) => {
+    const expected = rule(value);
+    if (expected !== "") return expected;
+    const other = Object.keys(value as object).find((name) => !Object.hasOwn(rules, name));
+    return other === undefined ? "" : `an object without ${show(other)} (known are ${Object.keys(rules).join(", ")})`;
+  };
+}
+
+/** Like {@link options}, but refuses other fields. */
+export function exactOptions(rules: Signature): ArgumentRule {
+  return optional(exactFields(allOptional(rules)));
 }
 
 /**
@@ -192,6 +214,10 @@ export function withCheckedArguments<T extends object>(
 
 const WELL_FORMED = "a well-formed text, without half an emoji (half a surrogate pair)";
 const UNPAIRED_SURROGATE = /[\uD800-\uDFFF]/u;
+
+function allOptional(rules: Signature): Signature {
+  return Object.fromEntries(Object.entries(rules).map(([name, rule]) => [name, optional(rule)]));
+}
 
 function isBetween(value: unknown, from: number, to: number): boolean {
   return (value as number) >= from && (value as number) <= to;

@@ -57,7 +57,7 @@ export type {
   RoomView,
 } from "./reducer/definition.ts";
 export type { Uninferred } from "./uninferred.ts";
-export type { Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
+export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
 export { fromReducer } from "./reducer/from-reducer.ts";
 export {
   type OpenResult,
@@ -86,7 +86,6 @@ export type { Encodable, RequiresEncodable } from "./value/encodable.ts";
 export { machineAddress } from "./versions.ts";
 export type { WatchCallOptions } from "./caller.ts";
 export type { FrozenMachine } from "./composite.ts";
-export type { KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition.ts";
 export type { KeyMemory } from "./keyed/key-memory.ts";
 export type { BatchPlace, CallTracer, MachineCall } from "./machine-calls.ts";
 export type { EnterKey, PostponeFailure, Sharding } from "./state-machine.ts";
@@ -100,24 +99,10 @@ export {
   type Transactional,
   type TransactionScope,
 } from "./ranges/participant.ts";
-export type { KeyedOptions, KeyedPageQuery, KeyedPeekQuery } from "./keyed/definition.ts";
-export type {
-  Abort,
-  AbortCause,
-  Attempt,
-  Claimant,
-  MachineSpan,
-  Part,
-  PartResult,
-  RangesCommand,
-  RangesResult,
-  Vote,
-} from "./ranges/commands.ts";
-export type { KeptOutcome, MachineSize, OpenIntent, Place, RangesQuery, RangesReport } from "./ranges/queries.ts";
+export type { KeyedOptions } from "./keyed/definition.ts";
 export { refuse } from "./refuse.ts";
 
 export type { TimelineStart } from "./timeline.ts";
-export type { Closing } from "./ranges/queries.ts";
 export type { DueKey } from "./sorted/due-keys.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
@@ -232,11 +217,13 @@ export {
   type OwnedPositions,
   /** @deprecated Internal. */
   RANGES_MACHINE,
+} from "./ranges-machine.ts";
+export {
   /** @deprecated Internal. */
   rangesMachine,
   /** @deprecated Internal. */
   type RangesShape,
-} from "./ranges-machine.ts";
+} from "./released-ranges-machine.ts";
 export {
   /** @deprecated Internal. */
   raiseRevision,

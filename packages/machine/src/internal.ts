@@ -55,7 +55,14 @@ export {
   type MachineCall,
   nameStep,
 } from "./machine-calls.ts";
-export type { KeyedConvertCommand, KeyedOutdatedAnswer, KeyedOutdatedQuery } from "./keyed/definition.ts";
+export {
+  type FullKeyedShape,
+  type KeyedConvertCommand,
+  type KeyedOutdatedAnswer,
+  type KeyedOutdatedQuery,
+  type KeyedPageQuery,
+  withAllQueries,
+} from "./keyed/definition.ts";
 export type { KeyMemory } from "./keyed/key-memory.ts";
 export type { WatchCallOptions } from "./caller.ts";
 export { reasonOf } from "./describe-thrown.ts";
@@ -123,3 +130,6 @@ export {
   routeOf,
 } from "./effects/messages.ts";
 export { jobCodec, needsOf } from "./reducer/room.ts";
+export { concatenate } from "./concatenate.ts";
+export { sameBytes } from "./same-bytes.ts";
+export { decodeSealed } from "./state/state-codec.ts";

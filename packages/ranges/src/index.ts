@@ -22,7 +22,6 @@ export {
   isOneKey,
   overlaps,
   positionBound,
-  positionPrefix,
   positionsOfSpan,
   roomOfRoutingKey,
   ROUTING_END,

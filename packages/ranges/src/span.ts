@@ -14,7 +14,7 @@ export const ALL_KEYS: Span = { from: "", end: ROUTING_END };
 const POSITION_DIGITS = 4;
 
 /** Returns `hhhh/`, with which all routing keys of a position begin. */
-export function positionPrefix(position: number): string {
+function positionPrefix(position: number): string {
   return `${position.toString(16).padStart(POSITION_DIGITS, "0")}/`;
 }
 

@@ -9,13 +9,20 @@ export {
   type KeyClient,
   type KeyedClient,
   keyedClient,
+  type KeyedClientOf,
   type KeysOptions,
   type RoomInTransaction,
 } from "./keyed-client.ts";
 export type { RoomEvent, RoomsWatch, WatchAllOptions } from "./rooms-watch.ts";
 export type { Atomic, AtomicResult } from "./transactions/atomic.ts";
 export type { Transaction } from "./transactions/transact.ts";
-export { type MachineClient, machineClient, type RequestArguments, type WatchRequest } from "./machine-client.ts";
+export {
+  type MachineClient,
+  machineClient,
+  type MachineClientOf,
+  type RequestArguments,
+  type WatchRequest,
+} from "./machine-client.ts";
 export {
   type AsyncClosable,
   type At,
@@ -24,9 +31,11 @@ export {
   type Check,
   type Code,
   type Codec,
+  type DeclaredReplies,
   type Detail,
   type Encodable,
   fromReducer,
+  type IfReplying,
   type Image,
   keyed,
   type KeyedAskQuery,

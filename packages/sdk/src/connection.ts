@@ -16,9 +16,9 @@ import { CONNECT_ARGUMENTS } from "./arguments.ts";
 import type { ConnectOptions } from "./connect-options.ts";
 import { attachParts } from "./connection-parts.ts";
 import { clientEndpointOf } from "./endpoint.ts";
-import { type KeyedClient, keyedClient } from "./keyed-client.ts";
+import { keyedClient, type KeyedClientOf } from "./keyed-client.ts";
 import { keyspaceRouter } from "./keyspace-router.ts";
-import { type MachineClient, machineClient } from "./machine-client.ts";
+import { machineClient, type MachineClientOf } from "./machine-client.ts";
 import { createProvingDial } from "./proving-dial.ts";
 import { type Atomic, createAtomic } from "./transactions/atomic.ts";
 import { transact, type Transaction } from "./transactions/transact.ts";
@@ -42,11 +42,11 @@ export interface Quorate extends AsyncClosable {
   /** Returns such a store with separate keys for each tenant. */
   tenants(name: string): Tenants;
   /** Returns the typed client of one of the application's own state machines. */
-  machine<S extends Shape>(definition: MachineDefinition<S>): MachineClient<S>;
+  machine<S extends Shape>(definition: MachineDefinition<S>): MachineClientOf<S>;
   /** Returns the typed client of many small state machines, one for each key. */
   keyed<State, Command, Result, Query, Answer>(
     definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
-  ): KeyedClient<State, Command, Result, Query, Answer>;
+  ): KeyedClientOf<State, Command, Result, Query, Answer>;
   /** Returns the client of a kind of actor. Its calls go to the workers that `serveActors` has started. */
   actor<State, Message, Result, Resource>(
     definition: ActorDefinition<State, Message, Result, Resource>,

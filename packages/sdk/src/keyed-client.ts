@@ -10,16 +10,20 @@ import {
   type PlannedCommand,
   type ReadCheck,
   type Transactional,
+  type DeclaredReplies,
+  type IfReplying,
   type KeyedMachineDefinition,
-  type KeyedShape,
+  type FullKeyedShape,
   type ReadOptions,
   type Replying,
   type ReplyTo,
+  withAllQueries,
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
-import { machineClient, prepare, type RequestArguments } from "./machine-client.ts";
+import { type MachineClient, machineClient, prepare, type RequestArguments } from "./machine-client.ts";
 import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
+import { misuse } from "./transactions/arguments.ts";
 
 /** Typed client of the state machine of one key. */
 export interface KeyClient<State, Command, Result, Query, Answer> extends Transactional<
@@ -28,20 +32,11 @@ export interface KeyClient<State, Command, Result, Query, Answer> extends Transa
   RoomInTransaction<Command, Query, Answer>
 > {
   readonly key: string;
-  /** Applies a command exactly once, and returns the result that it declares by `WithReply`. */
-  // `All` is inferred from `this`. A conditional type of `Command` would make the interface invariant in it.
-  call<All, Sent extends Replying<All>>(
-    this: { call(command: All): unknown },
-    command: Sent,
-    options?: CallOptions,
-  ): Promise<ReplyTo<All, Sent, Result>>;
   /**
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
    * whether the command was applied.
    */
   call(command: Command, options?: CallOptions): Promise<Result>;
-  /** Returns the answer that a query declares by `WithReply`. */
-  read<Sent extends Replying<Query>>(query: Sent, options?: ReadOptions): Promise<ReplyTo<Query, Sent, Answer>>;
   /**
    * Answers a query without writing to the log. The answer is linearizable unless `options.level`
    * says otherwise. If the machine has no `query` function, call `read()` without a query. It then
@@ -90,6 +85,15 @@ export interface KeyedClient<State, Command, Result, Query, Answer> {
   watchAll(options?: WatchAllOptions): RoomsWatch<State>;
 }
 
+/** A {@link KeyedClient}, whose rooms also have `DeclaredReplies` if the machine uses `WithReply`. */
+export type KeyedClientOf<State, Command, Result, Query, Answer> = IfReplying<
+  Command | Query,
+  {
+    at(key: string): DeclaredReplies<Command, Result, Query, Answer> & KeyClient<State, Command, Result, Query, Answer>;
+  }
+> &
+  KeyedClient<State, Command, Result, Query, Answer>;
+
 /** Options of `keys` and `entries`. */
 export interface KeysOptions extends ReadOptions {
   /** Only keys that begin with this. */
@@ -111,7 +115,7 @@ const KEYS_ARGUMENTS = {
 };
 
 const WATCH_ALL_ARGUMENTS = {
-  options: argument.options({
+  options: argument.exactOptions({
     prefix: argument.text(0, KEY_LENGTH_MAX),
     cursor: argument.text(),
     timeoutMs: argument.duration,
@@ -123,11 +127,11 @@ const WATCH_ALL_ARGUMENTS = {
 export function keyedClient<State, Command, Result, Query, Answer>(
   { groups }: Pick<Client, "groups">,
   definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
-): KeyedClient<State, Command, Result, Query, Answer> {
+): KeyedClientOf<State, Command, Result, Query, Answer> {
   const { name, reducer } = definition;
   const endsWithClient = reducer.sessionEnded !== undefined;
-  const typedClient = (caller: Caller): ReturnType<typeof machineClient<Shape>> => machineClient(caller, definition);
-  type Shape = KeyedShape<State, Command, Result, Query, Answer>;
+  const typedClient = (caller: Caller): MachineClient<Shape> => machineClient(caller, withAllQueries(definition));
+  type Shape = FullKeyedShape<State, Command, Result, Query, Answer>;
   async function* list(method: "keys" | "entries", given: KeysOptions = {}): ReturnType<typeof listRooms> {
     argument.checkArguments(method, KEYS_ARGUMENTS, [given]);
     const { prefix = "", after = "", query, ...options } = given as KeysOptions & { readonly query?: Query };
@@ -138,7 +142,7 @@ export function keyedClient<State, Command, Result, Query, Answer>(
       typedClient(router.callerOf(group)).read(page as Shape["query"], options);
     yield* listRooms({ router, machine: name, options, prefix, content, read }, [ALL_KEYS], after);
   }
-  return {
+  const client: KeyedClient<State, Command, Result, Query, Answer> = {
     at(key) {
       const caller = groups.callerOf(name, key, { endsWithClient });
       const machine = typedClient(caller);
@@ -148,12 +152,12 @@ export function keyedClient<State, Command, Result, Query, Answer>(
           plan: (command) => roomParticipant(definition, key, caller).plan(command),
           view: (scope) => roomParticipant(definition, key, caller).view(scope),
         },
-        call: (command: Command, options?: CallOptions) => machine.call([key, command], options) as Promise<never>,
+        call: (command, options) => machine.call([key, command], options),
         async read(...request: [query?: Query, options?: ReadOptions]) {
           const [query = null, options = {}] = request;
           const reply = await machine.read({ kind: "ask", key, query: query as Query }, options);
           if (reply.kind !== "ask") throw new TypeError(`asked for the state of a key, and got ${reply.kind}`);
-          return reply.answer as never;
+          return reply.answer;
         },
         watch: (options = {}) => machine.watch(key, options),
         location: (options) => groups.locate(name, key, options),
@@ -168,14 +172,15 @@ export function keyedClient<State, Command, Result, Query, Answer>(
       return new GroupsWatch(routerOf({ groups }), name, options);
     },
   };
+  return client as KeyedClientOf<State, Command, Result, Query, Answer>;
 }
 
 function roomParticipant<State, Command, Result, Query, Answer>(
   definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
   key: string,
   caller: Caller,
-): Participant<Command, Result, RoomInTransaction<Command, Query, Answer>> {
-  const { name, codecs } = definition;
+): Pick<Participant<Command, Result, RoomInTransaction<Command, Query, Answer>>, "plan" | "view"> {
+  const { name, codecs } = withAllQueries(definition);
   const span = spanOfKey(routingKeyOfRoom(key));
   const plan = (command: Command): PlannedCommand<Result> => {
     const bytes = prepare(name, "command", () => codecs.command.encode([key, command]));
@@ -196,7 +201,11 @@ function roomParticipant<State, Command, Result, Query, Answer>(
     view: (scope) => ({
       read: (query: Query | null = null) =>
         scope.read(name, span, (options) => peek(query as Query, options)) as Promise<never>,
-      call: (command) => scope.write(plan(command)),
+      call(command, options?: unknown) {
+        if (options !== undefined)
+          throw misuse("transact: call takes no options. Read first, or let the reducer refuse.");
+        scope.write(plan(command));
+      },
     }),
   };
 }

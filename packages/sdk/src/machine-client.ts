@@ -1,13 +1,13 @@
 import {
   type CallOptions,
   type Caller,
+  type DeclaredReplies,
   describeThrown,
+  type IfReplying,
   machineAddress,
   type MachineDefinition,
   QuorateError,
   type ReadOptions,
-  type Replying,
-  type ReplyTo,
   type Shape,
 } from "@quorate/machine";
 
@@ -24,21 +24,11 @@ export type WatchRequest<S extends Shape> = (afterRevision: number) => S["watch"
 
 /** Typed client of an application's own state machine. */
 export interface MachineClient<S extends Shape> {
-  /** Applies a command exactly once, and returns the result that it declares by `WithReply`. */
-  call<Sent extends Replying<S["command"]>>(
-    command: Sent,
-    options?: CallOptions,
-  ): Promise<ReplyTo<S["command"], Sent, S["result"]>>;
   /**
    * Applies a command exactly once and returns its result. On a QuorateError, `outcome` says
    * whether the command was applied.
    */
   call(command: S["command"], options?: CallOptions): Promise<S["result"]>;
-  /** Returns the answer that a query declares by `WithReply`. */
-  read<Sent extends Replying<S["query"]>>(
-    query: Sent,
-    options?: ReadOptions,
-  ): Promise<ReplyTo<S["query"], Sent, S["answer"]>>;
   /**
    * Answers a query without writing to the log. Linearizable unless `options.level` says otherwise.
    * A machine made by `fromReducer` returns its whole state: `await client.read()`.
@@ -59,10 +49,17 @@ export interface MachineClient<S extends Shape> {
   watch(...request: RequestArguments<S["watch"] | WatchRequest<S>, CallOptions>): AsyncIterable<S["event"]>;
 }
 
+/** A {@link MachineClient}, which also has `DeclaredReplies` if the machine uses `WithReply`. */
+export type MachineClientOf<S extends Shape> = IfReplying<
+  S["command"] | S["query"],
+  DeclaredReplies<S["command"], S["result"], S["query"], S["answer"]>
+> &
+  MachineClient<S>;
+
 /** Creates a typed client of the state machine that `definition` defines. */
-export function machineClient<S extends Shape>(caller: Caller, definition: MachineDefinition<S>): MachineClient<S> {
+export function machineClient<S extends Shape>(caller: Caller, definition: MachineDefinition<S>): MachineClientOf<S> {
   const { name, codecs } = definition;
-  return {
+  const client: MachineClient<S> = {
     async call(command: S["command"], options?: CallOptions) {
       const bytes = prepare(name, "command", () => codecs.command.encode(command));
       const reply = await caller.call(
@@ -70,7 +67,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
         bytes,
         options,
       );
-      return codecs.result.decode(reply.bytes) as never;
+      return codecs.result.decode(reply.bytes);
     },
     async read(query: S["query"] = null, options: ReadOptions = {}) {
       const reply = await caller.read(
@@ -78,7 +75,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
         prepare(name, "query", () => codecs.query.encode(query)),
         options,
       );
-      return codecs.answer.decode(reply.bytes) as never;
+      return codecs.answer.decode(reply.bytes);
     },
     async *watch(request = null, options = {}) {
       const requestAfter = typeof request === "function" ? (request as WatchRequest<S>) : (): unknown => request;
@@ -90,6 +87,7 @@ export function machineClient<S extends Shape>(caller: Caller, definition: Machi
       for await (const { bytes } of caller.watch(name, encodeRequest, watchOptions)) yield codecs.event.decode(bytes);
     },
   };
+  return client as MachineClientOf<S>;
 }
 
 /** Runs code of `machine` on a request that is about to be sent. Its errors become `BAD_COMMAND`. */

@@ -1,12 +1,18 @@
 import type { RangeRouter } from "@quorate/client";
-import { KEY_LIST_MAX, type KeyedPageQuery, type KeyedShape, QuorateError, type ReadOptions } from "@quorate/machine";
+import {
+  KEY_LIST_MAX,
+  type KeyedPageQuery,
+  type FullKeyedShape,
+  QuorateError,
+  type ReadOptions,
+} from "@quorate/machine";
 import { positionsOfSpan, type RangeHint, type Span, intersect } from "@quorate/ranges";
 
 /** About this many rooms are in memory. With more groups, the pages are smaller, down to `PAGE_MIN`. */
 const BUFFERED_KEYS = 4_000;
 const PAGE_MIN = 16;
 
-type AnyShape = KeyedShape<unknown, unknown, unknown, unknown, unknown>;
+type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 type Entry = readonly [key: string, value: unknown];
 type Page = Extract<AnyShape["answer"], { kind: "page" }>;
 

@@ -1,13 +1,12 @@
 import type { RangeRouter } from "@quorate/client";
+import { type GroupStream, GroupStreams } from "@quorate/kv";
 import {
   type CallOptions,
   decodeCbor,
   encodeCbor,
   type FeedEvent,
   type FeedRequest,
-  forwardAbort,
   QuorateError,
-  type Reply,
 } from "@quorate/machine";
 import {
   ALL_KEYS,
@@ -58,15 +57,14 @@ interface Mark {
 const NONE = -2;
 const SOME = -1;
 
-interface Stream {
-  readonly group: number;
+interface Feed {
   readonly ranges: readonly RangeHint[];
-  readonly replies: AsyncIterator<Reply>;
   /** That of the latest request. */
   tag: number;
   isComplete: boolean;
-  close(): void;
 }
+
+type Stream = GroupStream<Feed>;
 
 /** Watches rooms with one stream for each group. */
 export class GroupsWatch<State> implements RoomsWatch<State> {
@@ -76,14 +74,10 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
   readonly #marks = new IntervalMap<Mark>((left, right) =>
     left.group === right.group && left.revision === right.revision ? left : undefined,
   );
-  readonly #streams = new Map<number, Stream>();
-  /** Each stream has one reply on its way. These have arrived. */
-  readonly #arrived: (readonly [Stream, Promise<IteratorResult<Reply>>])[] = [];
-  #wake = (): void => undefined;
+  readonly #streams = new GroupStreams<Feed>();
   /** By group: how often it has refused the watch since its last event. */
   readonly #refusals = new Map<number, number>();
   #isSynced = false;
-  #isRunning = false;
 
   constructor(router: RangeRouter, machine: string, options: WatchAllOptions) {
     this.#router = router;
@@ -101,27 +95,22 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<RoomEvent<State>, void, undefined> {
-    if (this.#isRunning)
-      throw new QuorateError("BAD_OPTION", "not-applied", "watchAll: another loop reads this watch.");
     const { signal, timeoutMs = 0 } = this.#options;
     const remaining = this.#router.limitTime<CallOptions>({ timeoutMs, ...(signal === undefined ? {} : { signal }) });
-    this.#isRunning = true;
+    this.#streams.begin("watchAll");
     try {
       await this.#openStreams(remaining);
       for (;;) {
-        while (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
-        const [stream, arrival] = this.#arrived.shift()!;
-        if (this.#streams.get(stream.group) !== stream) continue;
+        const [stream, arrival] = await this.#streams.next();
         const reply = await arrival.catch((error: unknown) => this.#relocate(stream, error, remaining));
         if (reply === null) continue;
         if (reply.done === true) return;
         const event = this.#handle(stream, decodeCbor(reply.value.bytes) as FeedEvent);
-        this.#pull(stream);
+        this.#streams.pull(stream);
         if (event !== null) yield event;
       }
     } finally {
-      for (const stream of this.#streams.values()) stream.close();
-      this.#isRunning = false;
+      this.#streams.end();
     }
   }
 
@@ -132,7 +121,7 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
     if (event[1] === "complete") {
       for (const range of ranges) this.#marks.set(range, { group, revision: event[2] });
       stream.isComplete = true;
-      if (this.#isSynced || [...this.#streams.values()].some(({ isComplete }) => !isComplete)) return null;
+      if (this.#isSynced || this.#streams.all.some(({ isComplete }) => !isComplete)) return null;
       this.#isSynced = true;
       return { kind: "synced" };
     }
@@ -151,10 +140,10 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
   }
 
   /** Throws `error`, unless rooms of the stream have moved. */
-  async #relocate({ group, ranges, close }: Stream, error: unknown, remaining: () => CallOptions): Promise<null> {
+  async #relocate({ group, ranges }: Stream, error: unknown, remaining: () => CallOptions): Promise<null> {
     if (error instanceof QuorateError && error.code === "BAD_COMMAND") throw needsNewerNodes("watchAll", error);
     if (!(error instanceof QuorateError) || error.code !== "WRONG_GROUP") throw error;
-    close();
+    this.#streams.close(group);
     const refusals = (this.#refusals.get(group) ?? 0) + 1;
     this.#refusals.set(group, refusals);
     for (const range of ranges) this.#router.refused(this.#machine, range);
@@ -177,14 +166,12 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
         changedGroups.add(group).add(value.group);
       }
     }
-    for (const group of changedGroups) this.#streams.get(group)?.close();
+    for (const group of changedGroups) this.#streams.close(group);
     for (const [group, ranges] of owned) if (!this.#streams.has(group)) this.#open(group, ranges, remaining());
   }
 
   #open(group: number, ranges: readonly RangeHint[], { signal, timeoutMs = 0 }: CallOptions): void {
-    const stop = new AbortController();
-    const stopForwarding = forwardAbort(signal === undefined ? [] : [signal], stop);
-    const counted = { tag: 0 };
+    const stream = { group, ranges, tag: 0, isComplete: false };
     const request = (): Uint8Array => {
       const marks = this.#marks.all.filter(({ value }) => value.group === group);
       const toWire = (mark: Span & { readonly value: Mark }): FeedRequest["marks"][number] => {
@@ -192,35 +179,14 @@ export class GroupsWatch<State> implements RoomsWatch<State> {
         return [from, end, Math.max(SOME, mark.value.revision)];
       };
       return encodeCbor({
-        tag: ++counted.tag,
+        tag: ++stream.tag,
         prefix: this.#options.prefix ?? "",
         marks: marks.map(toWire),
       } satisfies FeedRequest);
     };
-    const replies = this.#router.callerOf(group).watch(this.#machine, request, { timeoutMs, signal: stop.signal });
-    const close = (): void => {
-      this.#streams.delete(group);
-      stopForwarding();
-      stop.abort();
-    };
-    const stream = Object.assign(counted, {
-      group,
-      ranges,
-      replies: replies[Symbol.asyncIterator](),
-      isComplete: false,
-      close,
-    });
-    this.#streams.set(group, stream);
-    this.#pull(stream);
-  }
-
-  #pull(stream: Stream): void {
-    const arrival = stream.replies.next();
-    const onArrival = (): void => {
-      this.#arrived.push([stream, arrival]);
-      this.#wake();
-    };
-    arrival.then(onArrival, onArrival);
+    this.#streams.open(stream, signal, (stopped) =>
+      this.#router.callerOf(group).watch(this.#machine, request, { timeoutMs, signal: stopped }),
+    );
   }
 
   #checksum(): string {

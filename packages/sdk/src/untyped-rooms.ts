@@ -6,7 +6,7 @@ import {
   encodeCbor,
   fromReducer,
   keyed,
-  type KeyedShape,
+  type FullKeyedShape,
   QuorateError,
   type Ranking,
   type RankingQuery,
@@ -18,7 +18,7 @@ import { ALL_KEYS, positionOf } from "@quorate/ranges";
 import { type KeyedClient, keyedClient } from "./keyed-client.ts";
 import { listRooms, needsNewerNodes } from "./room-pages.ts";
 
-type AnyShape = KeyedShape<unknown, unknown, unknown, unknown, unknown>;
+type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 
 /** The rooms of a machine whose code the caller does not have, for the command line and the live page. */
 export class UntypedRooms {

@@ -91,8 +91,8 @@ export class PlainKeys {
       const state = stateAt(key?.states ?? [], revision) ?? stateAt(this.#initialStates, revision);
       return { kind: "ask", answer: this.#reducer.query?.(state, query.query) ?? state };
     }
-    if (query.kind === "peek" || query.kind === "ranking" || query.kind === "page")
-      throw new TypeError(`the model has no query "${query.kind}"`);
+    const { kind }: { readonly kind: string } = query;
+    if (kind !== "list") throw new TypeError(`the model has no query "${kind}"`);
     const keys = [...this.#keys]
       .filter(([name, { states }]) => name > query.after && stateAt(states, revision) !== undefined)
       .map(([name]) => name)

@@ -146,6 +146,8 @@ test("bad arguments and requests are refused at once", async (t) => {
     assert.throws(() => actor({ ...COUNTER, ...change }), bad);
   assert.throws(() => q.actor(COUNTER), bad);
   assert.throws(() => q.actor(definition, { headers: { a: "b\r\nc: d" } }), bad);
+  assert.throws(() => q.actor(definition, { header: { a: "b" } }), bad);
+  await assert.rejects(serveActors(q, [definition], { url: "http://a/", onerror: console.log }), bad);
   for (const key of ["", "k".repeat(441), "\ud800"]) assert.throws(() => q.actor(definition).at(key), bad);
   for (const url of ["a:80", "ftp://a/", "http://user:word@a/"])
     await assert.rejects(serveActors(q, [definition], { url }), bad);

@@ -210,10 +210,11 @@ test("a store that is given twice, a changed N, foreign values and bad arguments
   await assert.rejects(fewer.repair(), bad);
   await stores[0].kv.put(`${KEYS}foreign`, "zzz");
   await assert.rejects(ann.get("foreign", { r: 3 }), /was not written as a register/);
-  for (const change of [{ name: "a/b" }, { stores: [] }, { stores: [{}] }, { w: 4 }, { r: 0 }])
+  for (const change of [{ name: "a/b" }, { stores: [] }, { stores: [{}] }, { w: 4 }, { r: 0 }, { W: 3 }])
     assert.throws(() => registers({ name: "carts", stores, ...change }), bad);
-  for (const options of [{ w: 4 }, { r: 1.5 }, { timeoutMs: 0 }, { timeoutMs: 10_001 }])
+  for (const options of [{ w: 4 }, { r: 1.5 }, { W: 3 }, { timeoutMs: 0 }, { timeoutMs: 10_001 }])
     await assert.rejects(ann.put("k", "v", options), bad);
+  await assert.rejects(ann.repair({ W: 1 }), { ...bad, message: /without "W" \(known are w, / });
   await assert.rejects(ann.get("é".repeat(500)), bad);
   await assert.rejects(ann.put("k", new Uint8Array(2 ** 20)), { code: "TOO_LARGE", outcome: "not-applied" });
   await assert.rejects(ann.put("k", "v", { signal: AbortSignal.abort() }), { code: "ABORTED", outcome: "not-applied" });

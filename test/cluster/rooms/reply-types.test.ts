@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fromReducer, keyed, type WithReply } from "@quorate/machine";
-import type { KeyClient } from "@quorate/sdk/client-exports";
 import { startCluster } from "../virtual-cluster.ts";
 
 type Command = WithReply<{ add: string }, number> | WithReply<{ remove: string }, boolean> | { clear: true };
@@ -37,10 +36,3 @@ test("the type of a reply follows its command or query", async (t) => {
   const undeclared: number | boolean | null = await room.call({ clear: true });
   assert.equal(undeclared, null);
 });
-
-type Plain = KeyClient<number, { add: number }, number, null, number>;
-export const widen = (room: Plain): KeyClient<unknown, { add: number }, unknown, null, unknown> => room;
-export const loosen = (room: Plain): KeyClient<unknown, unknown, unknown, null, unknown> => room;
-export const fake: Pick<Plain, "call" | "read"> = { call: async () => 1, read: async () => 1 };
-export const generic = <C, R>(room: KeyClient<unknown, C, R, null, unknown>, command: C): Promise<R> =>
-  room.call(command);

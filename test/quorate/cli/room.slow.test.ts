@@ -73,7 +73,12 @@ test("an export keeps every value, and an import neither overwrites rooms nor ac
   writeFileSync(join(folder, "bad.jsonl"), '{"key":"new","state":1}\n{"key":"big","state":9007199254740993}\n');
   const refused = await room("import", "values", "bad.jsonl");
   assert.deepEqual([refused.code, /line 2.*rounded/u.test(refused.stderr)], [2, true]);
+  for (const field of ['"cbor":"gg=="', '"state":1e999']) {
+    writeFileSync(join(folder, "bad.jsonl"), `{"key":"new","state":1}\n{"key":"bad",${field}}\n`);
+    assert.match((await room("import", "values", "bad.jsonl")).stderr, /line 2.*Nothing was imported/u);
+  }
   assert.equal((await room("get", "values", "new")).code, 1);
+  assert.match((await room("list", "--states")).stderr, /need a machine/u);
 });
 
 test("a watch prints rooms and their changes, and at the end its cursor", async () => {

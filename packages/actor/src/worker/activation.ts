@@ -1,5 +1,5 @@
 import { limitWait } from "@quorate/client";
-import { decodeCbor, QuorateError, reasonOf } from "@quorate/machine";
+import { decodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/machine";
 import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
 import { findResult } from "../machine/results.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -71,7 +71,7 @@ export class Activation {
           throw this.#failure("handle", "must return an array of the next state and the result");
         const [next, result] = returned as unknown[];
         const after = next === undefined ? null : encodeValue(next, `The next state of ${subject}`, "ACTOR_FAILED");
-        const state = after !== null && isSameBytes(after, before) ? ownership.state : after;
+        const state = after !== null && sameBytes(after, before) ? ownership.state : after;
         return [state, encodeValue(result, `The result of ${subject}`, "ACTOR_FAILED")];
       } catch (error) {
         throw this.#report(error instanceof QuorateError ? error : this.#failure("handle", reasonOf(error), error));
@@ -155,10 +155,4 @@ function decodeMessage(message: Uint8Array): unknown {
   } catch (cause) {
     throw new QuorateError("BAD_COMMAND", "not-applied", `The message is invalid: ${reasonOf(cause)}`, {}, null, cause);
   }
-}
-
-function isSameBytes(one: Uint8Array, other: Uint8Array): boolean {
-  if (one.length !== other.length) return false;
-  for (let index = 0; index < one.length; index++) if (one[index] !== other[index]) return false;
-  return true;
 }

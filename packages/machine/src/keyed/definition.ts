@@ -75,17 +75,29 @@ export const CONVERTS_SINCE = 3;
 export interface KeyedShape<State, Command, Result, Query, Answer> {
   command: readonly [key: string, command: Command];
   result: Result;
+  query: KeyedAskQuery<Query> | KeyedListQuery;
+  answer:
+    | { readonly kind: "ask"; readonly answer: Answer }
+    | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean };
+  /** The key to watch. */
+  watch: string;
+  event: State;
+}
+
+/** Adds the queries that only Quorate sends. They are not public, so that they can grow without breaking a program. */
+export interface FullKeyedShape<State, Command, Result, Query, Answer> extends Omit<
+  KeyedShape<State, Command, Result, Query, Answer>,
+  "query" | "answer"
+> {
   query:
-    | KeyedAskQuery<Query>
-    | KeyedListQuery
+    | KeyedShape<State, Command, Result, Query, Answer>["query"]
     | KeyedOutdatedQuery
     | KeyedPeekQuery<Query>
     | KeyedPageQuery<Query>
     /** For the live page: the changes since a revision, and the sizes of some keys after `after`. */
     | { readonly kind: "ranking"; readonly after: string; readonly afterRevision: number };
   answer:
-    | { readonly kind: "ask"; readonly answer: Answer }
-    | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean }
+    | KeyedShape<State, Command, Result, Query, Answer>["answer"]
     | KeyedOutdatedAnswer
     | {
         readonly kind: "ranking";
@@ -103,9 +115,6 @@ export interface KeyedShape<State, Command, Result, Query, Answer> {
         readonly values: readonly (State | Answer)[];
         readonly next: string | null;
       };
-  /** The key to watch. */
-  watch: string;
-  event: State;
 }
 
 /** Options of `keyed`. */
@@ -126,4 +135,15 @@ export interface KeyedMachineDefinition<State, Command, Result, Query = null, An
   readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
   /** For the nodes that run this machine. */
   readonly keyMemory?: KeyMemory;
+}
+
+export type FullKeyedDefinition<State, Command, Result, Query, Answer> = MachineDefinition<
+  FullKeyedShape<State, Command, Result, Query, Answer>
+> &
+  Pick<KeyedMachineDefinition<State, Command, Result, Query, Answer>, "reducer" | "keyMemory">;
+
+export function withAllQueries<State, Command, Result, Query, Answer>(
+  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+): FullKeyedDefinition<State, Command, Result, Query, Answer> {
+  return definition as never;
 }

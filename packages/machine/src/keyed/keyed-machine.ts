@@ -5,9 +5,10 @@ import type { LogServices } from "../reducer/room.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
 import { isResourceFailure } from "../resource-failure.ts";
+import { sameBytes } from "../same-bytes.ts";
 import type { At, EnterKey, Image, MachineContext, PostponeFailure, StateMachine, Watcher } from "../state-machine.ts";
 import { cbor } from "../value/cbor.ts";
-import type { KeyedConvertCommand, KeyedMachineDefinition, KeyedPageQuery, KeyedShape } from "./definition.ts";
+import type { KeyedConvertCommand, FullKeyedDefinition, KeyedPageQuery, FullKeyedShape } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
 import type { KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
@@ -38,7 +39,7 @@ const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), ch
 
 /** What a keyed machine consists of. */
 export interface KeyedMachineParts<State, Command, Result, Query, Answer> {
-  readonly definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+  readonly definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
   readonly context: MachineContext;
   readonly reducer: TimedReducer<State, Command, Result, Query, Answer>;
   readonly states: KeyStates<State>;
@@ -55,9 +56,9 @@ interface Conversion<State> {
 
 /** One small state machine for each key. */
 export class KeyedMachine<State, Command, Result, Query, Answer> implements StateMachine<
-  KeyedShape<State, Command, Result, Query, Answer>
+  FullKeyedShape<State, Command, Result, Query, Answer>
 > {
-  readonly #definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+  readonly #definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
   readonly #context: MachineContext & LogServices;
   readonly #group: number;
   readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
@@ -247,9 +248,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   query(
-    query: KeyedShape<State, Command, Result, Query, Answer>["query"],
+    query: FullKeyedShape<State, Command, Result, Query, Answer>["query"],
     at: At,
-  ): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
+  ): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
     switch (query.kind) {
       case "ask":
         return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query, query.key) };
@@ -353,8 +354,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     if ((record?.[1] ?? at.version) !== at.version) return "other-version";
     const next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
     if (stored !== undefined && !overwrites) {
-      const [old, bytes] = [encodeCopy(this.#reducer, this.#peek(stored)), record?.[0]];
-      return old.length === bytes?.length && old.every((byte, index) => byte === bytes[index]) ? "done" : "exists";
+      return record !== null && sameBytes(encodeCopy(this.#reducer, this.#peek(stored)), record[0]) ? "done" : "exists";
     }
     this.#set(key, stored, this.#read(stored), next);
     return "done";
@@ -461,7 +461,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
   }
 
-  #readPage(query: KeyedPageQuery<Query>, at: At): KeyedShape<State, Command, Result, Query, Answer>["answer"] {
+  #readPage(query: KeyedPageQuery<Query>, at: At): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
     const { content } = query;
     const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
     const values = (content === "keys" ? [] : rooms).map((stored) => {

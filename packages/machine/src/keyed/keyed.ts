@@ -11,10 +11,11 @@ import {
   CONVERTS_SINCE,
   KEY_LENGTH_MAX,
   KEY_LIST_MAX,
+  type FullKeyedDefinition,
   type KeyedConvertCommand,
   type KeyedMachineDefinition,
   type KeyedOptions,
-  type KeyedShape,
+  type FullKeyedShape,
 } from "./definition.ts";
 import { restoreKeyStates } from "./image.ts";
 import { BusyKeys } from "./key-memory.ts";
@@ -32,7 +33,7 @@ const LOSSLESS_SINCE = 3;
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
 const checkPositions = checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS);
-const OPTIONS = { options: argument.options({ endsSessionsOnMove: argument.flag }) };
+const OPTIONS = { options: argument.exactOptions({ endsSessionsOnMove: argument.flag }) };
 
 function spanOfRoom(key: string): Span {
   return spanOfKey(routingKeyOfRoom(key));
@@ -86,7 +87,7 @@ export function keyed<State, Command, Result, Query, Answer>(
     const states = new KeyStates(new StateCells(codec, busyKeys, context.resultBytesMax));
     return { definition: keyedDefinition, context, reducer, states, warn: (what) => busyKeys.warn(what) };
   };
-  const keyedDefinition: KeyedMachineDefinition<State, Command, Result, Query, Answer> = {
+  const keyedDefinition: FullKeyedDefinition<State, Command, Result, Query, Answer> = {
     name,
     version,
     ...(versionMin === undefined ? {} : { versionMin }),
@@ -103,7 +104,7 @@ export function keyed<State, Command, Result, Query, Answer>(
       }),
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
-      answer: cbor((value) => value as KeyedShape<State, Command, Result, Query, Answer>["answer"]),
+      answer: cbor((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
       watch: cbor(checkWatch),
       event: codecs.event,
     },
@@ -120,7 +121,7 @@ export function keyed<State, Command, Result, Query, Answer>(
       endsSessionsOnMove: options.endsSessionsOnMove ?? false,
       shardable: (rooms) =>
         (rooms as KeyedMachine<State, Command, Result, Query, Answer>).shardable() as Shardable<
-          KeyedShape<State, Command, Result, Query, Answer>
+          FullKeyedShape<State, Command, Result, Query, Answer>
         >,
     },
     create(context) {
@@ -133,7 +134,7 @@ export function keyed<State, Command, Result, Query, Answer>(
       return restoreKeyStates(parts.states, (head) => new KeyedMachine(parts, head, versionInForce));
     },
   };
-  return keyedDefinition;
+  return keyedDefinition as KeyedMachineDefinition<State, Command, Result, Query, Answer>;
 }
 
 /** The public types know only the watch of one room. */
@@ -149,7 +150,7 @@ function checkConvert(value: unknown): KeyedConvertCommand[1] {
 
 function createKeyedQueryCheck<Query>(
   check: Check<Query>,
-): Check<KeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
+): Check<FullKeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
   return (value) => {
     const { kind, key, query, after, limit, positions, prefix, content, afterRevision } = (value ?? {}) as Readonly<
       Record<string, unknown>

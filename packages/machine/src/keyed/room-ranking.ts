@@ -1,7 +1,7 @@
-import type { KeyedShape } from "./definition.ts";
+import type { FullKeyedShape } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
 
-type AnyShape = KeyedShape<unknown, unknown, unknown, unknown, unknown>;
+type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
 export type RankingQuery = Extract<AnyShape["query"], { kind: "ranking" }>;
 export type Ranking = Extract<AnyShape["answer"], { kind: "ranking" }>;
 

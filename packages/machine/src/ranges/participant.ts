@@ -55,5 +55,6 @@ export interface Participant<Command, Result, View, Condition = never> {
 
 /** A room or a keyspace. */
 export interface Transactional<Command, Result, View, Condition = never> {
-  readonly [PARTICIPANT]: Participant<Command, Result, View, Condition>;
+  /** Optional, so that a mock of a client need not have it. */
+  readonly [PARTICIPANT]?: Participant<Command, Result, View, Condition>;
 }

@@ -23,7 +23,7 @@ export interface ReducerMachineDefinition<
   Query = null,
   Answer = State,
 > extends MachineDefinition<ReducerShape<State, Command, Result, Query, Answer>> {
-  /** The argument of `fromReducer`. */
+  /** The argument of `fromReducer`. If its timer is a `ReducerDateTimer`, it has no `dueMs`, despite this type. */
   readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
 }
 
@@ -75,15 +75,27 @@ export interface RoomJobOptions {
  *
  * A function that changes the state in place fails, and the state stays as it was. To notice this,
  * each call copies the typed arrays of the state, and outside of strict mode the whole state.
+ *
+ * @typeParam Timer - `ReducerDateTimer<State>` for a timer without `dueMs`.
  */
-export type ReducerDefinition<State, Command, Result, Query = null, Answer = State> = ReducerFunctions<
+export type ReducerDefinition<
+  State,
+  Command,
+  Result,
+  Query = null,
+  Answer = State,
+  Timer = ReducerTimer<State>,
+> = ReducerFunctions<State, Command, Result, Query, Answer, Timer> & ReducerVersions<Command>;
+
+/** A definition with either kind of timer. */
+export type AnyReducerDefinition<State, Command, Result, Query, Answer> = ReducerDefinition<
   State,
   Command,
   Result,
   Query,
-  Answer
-> &
-  ReducerVersions<Command>;
+  Answer,
+  ReducerTimer<State> | ReducerDateTimer<State>
+>;
 
 /** The versions that a reducer supports. */
 export type ReducerVersions<Command> =
@@ -115,7 +127,7 @@ export type ReducerVersions<Command> =
  * The name, initial state and functions of a reducer. The functions get exactly one `room`. It is declared
  * as a rest parameter so that a test can call them without it.
  */
-export interface ReducerFunctions<State, Command, Result, Query = null, Answer = State> {
+export interface ReducerFunctions<State, Command, Result, Query = null, Answer = State, Timer = ReducerTimer<State>> {
   /** The name of the machine: 1 to 48 characters, without "@". */
   readonly name: string;
   /** The state of a new log, in the format of `version`. */
@@ -130,7 +142,7 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
   /** Whether the functions may call `room.send` and `room.addJob`. The default is false. */
   readonly effects?: boolean;
   /** Changes the state at a certain log time or date, without a command. By default, there is no timer. */
-  readonly timer?: ReducerTimer<State> | ReducerDateTimer<State>;
+  readonly timer?: Timer;
   /**
    * Answers a query from the state. Without this function, the only query is null, which returns
    * the whole state.

@@ -5,7 +5,13 @@ import { requireSynchronous } from "../synchronous.ts";
 import { cbor, decodeCbor, encodeCbor } from "../value/cbor.ts";
 import type { RequiresEncodable } from "../value/encodable.ts";
 import { checkDefinition } from "./check-definition.ts";
-import type { ReducerDefinition, ReducerMachineDefinition, ReducerShape } from "./definition.ts";
+import type {
+  ReducerDateTimer,
+  ReducerDefinition,
+  ReducerMachineDefinition,
+  ReducerShape,
+  ReducerTimer,
+} from "./definition.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";
@@ -30,9 +36,10 @@ import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed
  * invalid.
  */
 export function fromReducer<State, Command, Result, Query = null, Answer = State>(
-  definition: ReducerDefinition<State, Command, Result, Query, Answer> &
+  given: ReducerDefinition<State, Command, Result, Query, Answer, ReducerTimer<State> | ReducerDateTimer<State>> &
     RequiresEncodable<[State, Command, Result, Query, Answer]>,
 ): ReducerMachineDefinition<State, Command, Result, Query, Answer> {
+  const definition = given as ReducerDefinition<State, Command, Result, Query, Answer>;
   const { name, version, versionMin = version } = definition;
   checkDefinition(definition, hasSloppyCaller(fromReducer));
   const reducerOf = (context: MachineContext): TimedReducer<State, Command, Result, Query, Answer> =>

@@ -1,3 +1,5 @@
+import type { CallOptions, ReadOptions } from "../caller.ts";
+
 /**
  * Declares the reply to one kind of command or query, so that clients need no casts. It exists only for the compiler.
  *
@@ -26,3 +28,15 @@ export type ReplyTo<All, Sent, Otherwise> = [Replying<All>] extends [never]
         : never
       : never
     : never;
+
+/** `Then` if one of `Messages` declares its reply, and otherwise `unknown`, which an intersection drops. */
+export type IfReplying<Messages, Then> = [Replying<Messages>] extends [never] ? unknown : Then;
+
+/**
+ * The overloads for messages that declare their reply. They are not part of the clients' interfaces, because a
+ * mock of an overloaded method gets no types for its parameters.
+ */
+export interface DeclaredReplies<Command, Result, Query, Answer> {
+  call<Sent extends Replying<Command>>(command: Sent, options?: CallOptions): Promise<ReplyTo<Command, Sent, Result>>;
+  read<Sent extends Replying<Query>>(query: Sent, options?: ReadOptions): Promise<ReplyTo<Query, Sent, Answer>>;
+}

@@ -17,7 +17,7 @@ import {
 import { ignoreRejectionsIn } from "../state/stray-promises.ts";
 import { ignoreRejection, requireSynchronous } from "../synchronous.ts";
 import { isSloppy } from "./check-definition.ts";
-import type { ReducerDefinition } from "./definition.ts";
+import type { AnyReducerDefinition } from "./definition.ts";
 import { CallRoom, type LogServices } from "./room.ts";
 
 /** A state, and the log time at which its timer fires. */
@@ -69,14 +69,14 @@ const TIMER_POSTPONED =
  * otherwise the next checkpoint would fail on every replica.
  */
 export class TimedReducer<State, Command, Result, Query, Answer> {
-  readonly #definition: ReducerDefinition<State, Command, Result, Query, Answer>;
+  readonly #definition: AnyReducerDefinition<State, Command, Result, Query, Answer>;
   readonly #log: Pick<MachineContext, "logVersion"> & LogServices;
   readonly #room: CallRoom;
   /** The guard for the functions that return a state. Others cannot lose a change. */
   readonly #stepGuard: Guard;
 
   constructor(
-    definition: ReducerDefinition<State, Command, Result, Query, Answer>,
+    definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
     log: Pick<MachineContext, "logVersion"> & LogServices,
   ) {
     this.#definition = definition;

@@ -1,6 +1,6 @@
 /** Actors over HTTP: a POST with a request in CBOR gets the status 200 and a reply in CBOR. */
 import { REQUEST_BYTES_MAX, type Send } from "@quorate/actor";
-import { argument, QuorateError, reasonOf } from "@quorate/machine";
+import { argument, concatenate, QuorateError, reasonOf } from "@quorate/machine";
 
 const CONTENT_TYPE = "application/cbor";
 /** After these errors, no connection existed. */
@@ -66,13 +66,7 @@ async function readBody(request: HttpRequest): Promise<Uint8Array> {
     chunks.push(chunk);
     length += chunk.length;
   }
-  const body = new Uint8Array(length);
-  let offset = 0;
-  for (const chunk of chunks) {
-    body.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return body;
+  return concatenate(chunks);
 }
 
 export function sendByFetch(headers: Readonly<Record<string, string>>): Send {

@@ -58,7 +58,7 @@ const SERVE_ARGUMENTS: argument.Signature = {
     (new Set((value as AnyActor[]).map(({ name }) => name)).size < (value as AnyActor[]).length
       ? "a list of actors with different names"
       : ""),
-  options: argument.fields({
+  options: argument.exactFields({
     url: URL_RULE,
     idleMs: argument.optional(argument.wholeNumber(100)),
     onError: argument.optional(argument.callback),

@@ -3,7 +3,7 @@ import { argument, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
-import type { JobHandler, WorkOptions } from "./job.ts";
+import type { AnyJobHandler, WorkOptions } from "./job.ts";
 import { JobKeys, jobName } from "./job-keys.ts";
 import { JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
@@ -31,7 +31,7 @@ export interface JobQueue<T> {
    * Processes jobs, oldest first, until `options.signal` aborts. Continues through elections,
    * outages and lost sessions.
    */
-  work(handle: JobHandler<T>, options?: WorkOptions): Promise<void>;
+  work(handle: AnyJobHandler<T>, options?: WorkOptions): Promise<void>;
   /** Puts the jobs that failed too often back into the queue. Returns their number. */
   retryFailed(): Promise<number>;
 }
@@ -113,7 +113,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     }
   }
 
-  async work(handle: JobHandler<T>, options: WorkOptions = {}): Promise<void> {
+  async work(handle: AnyJobHandler<T>, options: WorkOptions = {}): Promise<void> {
     // Destructuring also applies the defaults to options that are set to undefined. A spread does not.
     const {
       concurrency = 1,

@@ -11,7 +11,7 @@ import { describeThrown, forwardAbort, LocalLease, onAbort, QuorateError } from 
 import type { Quorate } from "../connection.ts";
 import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
-import type { Job, JobHandler, WorkOptions } from "./job.ts";
+import type { AnyJobHandler, Job, WorkOptions } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
 import { warn } from "./warn.ts";
@@ -46,7 +46,7 @@ const CANDIDATES_MAX = 64;
 export class JobWorker<T> {
   readonly #quorate: Quorate;
   readonly #keys: JobKeys;
-  readonly #handle: JobHandler<T>;
+  readonly #handle: AnyJobHandler<T>;
   readonly #options: Required<WorkOptions>;
   readonly #lockLost: AbortSignal;
   readonly #held: HeldLock;
@@ -61,7 +61,7 @@ export class JobWorker<T> {
   constructor(
     quorate: Quorate,
     keys: JobKeys,
-    handle: JobHandler<T>,
+    handle: AnyJobHandler<T>,
     options: Required<WorkOptions>,
     lost: AbortSignal,
     held: HeldLock,

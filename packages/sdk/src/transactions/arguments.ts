@@ -22,7 +22,7 @@ export function participantOf<Command, Result, View, Condition>(
   method: string,
   target: Transactional<Command, Result, View, Condition>,
 ): Participant<Command, Result, View, Condition> {
-  const participant = (target as Partial<typeof target> | null | undefined)?.[PARTICIPANT];
+  const participant = (target as typeof target | null | undefined)?.[PARTICIPANT];
   if (participant !== undefined) return participant;
   throw misuse(
     `${method}: the target must be a room or a keyspace. q.kv, locks and machines without keys cannot take part.`,

@@ -2,12 +2,6 @@ import { argument, type ArgumentRule, type Signature } from "@quorate/machine";
 import { KV_ARGUMENTS } from "../../client/arguments.ts";
 import type { Keyspace } from "./keyspace.ts";
 
-/** Accepts the name of a keyspace or a tenant. */
-export function pathPart(lengthMax: number): ArgumentRule {
-  const text = argument.text(1, lengthMax);
-  return (value) => text(value) || ((value as string).includes("/") ? 'a string without "/"' : "");
-}
-
 /** Returns the rules of a method of `Kv`, which also refuse an option unless it has its default. */
 function without(signature: Signature | null, option: string, why: string, more: Signature = {}): Signature {
   const [kvRule, ownRule] = [signature!["options"]!, argument.options(more)];

@@ -25,7 +25,7 @@ import { KV_LIMITS } from "../../machine/limits.ts";
 import { keyspaceCodecs } from "../machine/messages.ts";
 import { spansOfCommand } from "../machine/spans.ts";
 import { KEYSPACE_MACHINE, KEYSPACE_NAME_LENGTH_MAX, TENANT_LENGTH_MAX } from "../routing.ts";
-import { KEYSPACE_ARGUMENTS, pathPart } from "./arguments.ts";
+import { KEYSPACE_ARGUMENTS } from "./arguments.ts";
 import { Cursor, type Mark } from "./cursor.ts";
 import type {
   Keyspace,
@@ -46,8 +46,8 @@ import type { KeyspaceRouter } from "./router.ts";
 import { Scope, unsupported } from "./scope.ts";
 import { RangesWatch } from "./watch.ts";
 
-const NAME_ARGUMENTS = { name: pathPart(KEYSPACE_NAME_LENGTH_MAX) };
-const TENANT_ARGUMENTS = { tenant: pathPart(TENANT_LENGTH_MAX) };
+const NAME_ARGUMENTS = { name: argument.pathPart(KEYSPACE_NAME_LENGTH_MAX) };
+const TENANT_ARGUMENTS = { tenant: argument.pathPart(TENANT_LENGTH_MAX) };
 
 /** The methods of `Kv` that the type omits, for programs without types. */
 const OMITTED_METHODS = {

@@ -55,7 +55,7 @@ export type KeyspaceWatchEvent =
 
 /**
  * Reports each change of a key once and in order, also when the key moves to another group. Changes
- * of different keys may be reported in any order. Iterate over it only once.
+ * of different keys may be reported in any order. Only one loop at a time may read it.
  */
 export interface KeyspaceWatch extends AsyncIterable<KeyspaceWatchEvent> {
   /** Resumes a later watch after the last event that was yielded. Empty until the watch has started. */

@@ -1,24 +1,24 @@
-import { forwardAbort, QuorateError, type Reply } from "@quorate/machine";
+import { QuorateError } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 import { encodeWatchFlags, Fragments, toKvChange } from "../../client/watch.ts";
 import { FLAG_COUNT_ONLY, type KeyRange } from "../../machine/command.ts";
 import { keyspaceCodecs, type KeyspaceShape, type MovedEvent } from "../machine/messages.ts";
 import { KEYSPACE_MACHINE, spanOfRange } from "../routing.ts";
 import { Cursor, type Mark } from "./cursor.ts";
+import { type GroupStream, GroupStreams } from "./group-streams.ts";
 import type { KeyspaceWatch, KeyspaceWatchEvent, KeyspaceWatchOptions } from "./keyspace.ts";
 import { readPage } from "./reads.ts";
 import type { KeyspaceRouter } from "./router.ts";
 import type { Scope } from "./scope.ts";
 
 /** The history of the whole watched range in one group. The cursor decides which of its events count. */
-interface Stream {
-  readonly group: number;
-  readonly replies: AsyncIterator<Reply>;
+interface History {
   readonly fragments: Fragments;
   /** All events up to this revision were handled, or are not needed. */
   revision: number;
-  close(): void;
 }
+
+type Stream = GroupStream<History>;
 
 /** Watches a range with one stream for each group that has a mark of the cursor (T12). */
 export class RangesWatch implements KeyspaceWatch {
@@ -26,10 +26,7 @@ export class RangesWatch implements KeyspaceWatch {
   readonly #scope: Scope;
   readonly #range: KeyRange;
   readonly #options: KeyspaceWatchOptions;
-  readonly #streams = new Map<number, Stream>();
-  /** Each stream has one reply on its way. These have arrived. */
-  readonly #arrived: (readonly [Stream, Promise<IteratorResult<Reply>>])[] = [];
-  #wake = (): void => undefined;
+  readonly #streams = new GroupStreams<History>();
   #cursor: Cursor | null;
   #started: Promise<string> | null = null;
   #endMs = Infinity;
@@ -61,23 +58,22 @@ export class RangesWatch implements KeyspaceWatch {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<KeyspaceWatchEvent, void, undefined> {
     await this.started();
+    this.#streams.begin("watch");
     const { timeoutMs = 0 } = this.#options;
     if (timeoutMs > 0) this.#endMs = this.#router.nowMs() + timeoutMs;
     try {
       this.#openStreams();
       for (;;) {
-        while (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
-        const [stream, arrival] = this.#arrived.shift()!;
-        if (this.#streams.get(stream.group) !== stream) continue;
+        const [stream, arrival] = await this.#streams.next();
         const reply = await arrival;
         if (reply.done === true) return;
         const event = this.#handle(stream, keyspaceCodecs.event.decode(reply.value.bytes));
-        this.#pull(stream);
+        this.#streams.pull(stream);
         if (event !== null) yield event;
         if (event?.kind === "compacted") return;
       }
     } finally {
-      for (const stream of this.#streams.values()) stream.close();
+      this.#streams.end();
     }
   }
 
@@ -134,45 +130,19 @@ export class RangesWatch implements KeyspaceWatch {
   /** Gives each group of the cursor a stream that is not past any of its marks, and closes the others. */
   #openStreams(): void {
     const lowest = this.#cursor!.lowestRevisions();
-    for (const stream of this.#streams.values()) if (stream.revision > (lowest.get(stream.group) ?? -1)) stream.close();
+    for (const stream of this.#streams.all)
+      if (stream.revision > (lowest.get(stream.group) ?? -1)) this.#streams.close(stream.group);
     for (const [group, revision] of lowest) if (!this.#streams.has(group)) this.#open(group, revision);
   }
 
   #open(group: number, revision: number): void {
-    const { signal } = this.#options;
-    const stop = new AbortController();
-    const stopForwarding = forwardAbort(signal === undefined ? [] : [signal], stop);
     const timeoutMs = this.#endMs === Infinity ? 0 : Math.max(1, Math.ceil(this.#endMs - this.#router.nowMs()));
     const flags = encodeWatchFlags(this.#options);
+    const stream = { group, fragments: new Fragments(), revision };
     const request = (): Uint8Array =>
-      keyspaceCodecs.watch.encode({
-        range: this.#range,
-        afterRevision: this.#streams.get(group)?.revision ?? revision,
-        flags,
-      });
-    const replies = this.#router.callerOf(group).watch(KEYSPACE_MACHINE, request, { timeoutMs, signal: stop.signal });
-    const stream: Stream = {
-      group,
-      replies: replies[Symbol.asyncIterator](),
-      fragments: new Fragments(),
-      revision,
-      close: () => {
-        this.#streams.delete(group);
-        stopForwarding();
-        stop.abort();
-      },
-    };
-    this.#streams.set(group, stream);
-    this.#pull(stream);
-  }
-
-  #pull(stream: Stream): void {
-    if (this.#streams.get(stream.group) !== stream) return;
-    const arrival = stream.replies.next();
-    const onArrival = (): void => {
-      this.#arrived.push([stream, arrival]);
-      this.#wake();
-    };
-    arrival.then(onArrival, onArrival);
+      keyspaceCodecs.watch.encode({ range: this.#range, afterRevision: stream.revision, flags });
+    this.#streams.open(stream, this.#options.signal, (signal) =>
+      this.#router.callerOf(group).watch(KEYSPACE_MACHINE, request, { timeoutMs, signal }),
+    );
   }
 }
