@@ -57,6 +57,7 @@ const COMMANDS: readonly CommandEntry[] = [
     summary: "show, retry and drop the effects of rooms that were not delivered",
     load: async () => (await import("./effect.ts")).addEffect,
   },
+  { name: "date", summary: "correct the date of rooms", load: async () => (await import("./date.ts")).addDate },
   {
     name: "placement",
     summary: "explain which nodes have and lead the data of keyed state machines",

@@ -24,4 +24,5 @@ export { type Moved, RangeOperator } from "./ranges/operations.ts";
 export { type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
 export type { FailoverResult } from "./standby/messages.ts";
 export { StandbyOperator } from "./standby/operator.ts";
+export { resetDates } from "./dates/reset-dates.ts";
 export { callEffects, hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";

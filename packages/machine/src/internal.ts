@@ -110,7 +110,7 @@ export { closeOffline } from "./ranges/close-offline.ts";
 export type { FeedEvent, FeedRequest } from "./keyed/room-feed.ts";
 export { checkRoomEdit, isRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } from "./keyed/room-edits.ts";
 export { highest, type Ranking, type RankingQuery } from "./keyed/room-ranking.ts";
-export { DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./date/date-machine.ts";
+export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./date/date-machine.ts";
 export { type ApplyCommand, effectsMachine } from "./effects/effects-machine.ts";
 export {
   type Delivery,

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { resetDates } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
 import { jobQueue, oncePer } from "@quorate/sdk/client-exports";
 import { parseCalendar } from "../../../packages/sdk/src/recipes/calendar.ts";
-import { startCluster } from "../virtual-cluster.ts";
+import { createCluster, startCluster } from "../virtual-cluster.ts";
 import { inboxes, move, sales, YEAR_MS } from "./shop.ts";
 
 const alarm = fromReducer({
@@ -101,6 +102,43 @@ test("the date does not go back when all clocks do, or when a room moves", async
   assert.ok(closedMs >= endsMs && closedMs < endsMs + 50);
 });
 
+test("after all clocks were a year ahead, an operator can set the date back", async (t) => {
+  const { cluster, world, q, sale, nowMs, assertNow } = await startShop(t);
+  const { group } = await sale.location();
+  for (const { clocks } of cluster.nodes) clocks.jumpWallClock(YEAR_MS);
+  await sale.call({});
+  assert.deepEqual(await resetDates(q, {}), [], "the clocks must be corrected first");
+  for (const { clocks } of cluster.nodes) clocks.jumpWallClock(-YEAR_MS);
+  assert.ok((await sale.call({})).dateMs > nowMs() + YEAR_MS / 2);
+  const leader = await cluster.leader(group);
+  assert.match(leader.assembled.status().clockProblems!, /quorate date reset/);
+  const resets = await resetDates(q, {});
+  assert.deepEqual(
+    resets.map((each) => each.group),
+    [1, 2, 3],
+  );
+  for (const { toMs } of resets) assertNow(toMs, 1_000);
+  const endsMs = nowMs() + 2_000;
+  assertNow((await sale.call({ endsMs })).dateMs);
+  await world.sleep(5_100);
+  const { closedMs } = await sale.read();
+  assert.ok(closedMs >= endsMs && closedMs < endsMs + 50);
+  assert.equal(leader.assembled.status().clockProblems, undefined);
+});
+
+test("while the clocks have never agreed, a call that needs the date is not applied, and is no fault", async (t) => {
+  const cluster = createCluster(t, { nodes: 2, machines: [sales, inboxes] });
+  cluster.node(2).clocks.jumpWallClock(YEAR_MS);
+  await cluster.start();
+  const q = cluster.connect();
+  const sale = q.keyed(sales).at("gala");
+  await assert.rejects(sale.call({}), { code: "NOT_ACTIVE", outcome: "not-applied", message: /date is not known/ });
+  await assert.rejects(q.atomic().call(sale, {}).commit(), { code: "NOT_ACTIVE", message: /date is not known/ });
+  cluster.node(2).clocks.jumpWallClock(-YEAR_MS);
+  await cluster.world.sleep(6_000);
+  assert.ok((await sale.call({})).dateMs > 1e12);
+});
+
 test("a cluster that uses neither dates nor effects has no machines for them, and says what to add", async (t) => {
   const plain = keyed(
     fromReducer({
@@ -128,11 +166,11 @@ test("a new version of a machine gets dates and effects in a rolling upgrade", a
       name: "later",
       version: 2,
       versionMin: 1,
-      versionFor: () => 1,
+      versionFor: (command) => (command === null ? 1 : 2),
       dates: true,
       effects: true,
       initial: 0,
-      apply(n, _command: null, at, room) {
+      apply(n, _command: "new" | null, at, room) {
         if (at.version === 1) return [n + 1, 0];
         room.send(inboxes, "a", "new");
         return [n + 1, room.dateMs];
@@ -143,6 +181,7 @@ test("a new version of a machine gets dates and effects in a rolling upgrade", a
   const q = cluster.connect();
   for (const node of cluster.nodes) {
     assert.equal(await q.keyed(old).at("a").call(null), 0);
+    await assert.rejects(q.keyed(next).at("a").call("new"), { code: "NOT_ACTIVE", outcome: "not-applied" });
     await node.restart({ machines: [next, inboxes] });
   }
   await cluster.world.sleep(3_000);

@@ -3,6 +3,7 @@ import {
   checkInt,
   type Clock,
   type Codec,
+  DATE_AHEAD_MS,
   DATE_MACHINE,
   DATE_SLACK_MS,
   dateMachine,
@@ -176,9 +177,9 @@ export class GroupDate {
     const reading = dateMachine.codecs.result.decode(bytes);
     if (reading === null) return { runningMs: null, wallMs };
     const [runningMs, dateMs] = reading;
-    const stands = `the date of group ${group} is ${seconds(dateMs - runningMs)} ahead of the clocks. It cannot go back, and stands still until they reach it`;
-    if (dateMs - runningMs > WRONG_MS && this.problem === "") this.#context.warn(stands);
-    this.problem = dateMs - runningMs > WRONG_MS ? stands : "";
+    const stands = `the date of group ${group} is ${seconds(dateMs - runningMs)} ahead of the clocks. It stands still until they reach it, or until: quorate date reset`;
+    if (dateMs - runningMs > DATE_AHEAD_MS && this.problem === "") this.#context.warn(stands);
+    this.problem = dateMs - runningMs > DATE_AHEAD_MS ? stands : "";
     return { runningMs: runningMs - clock.nowMs(), wallMs };
   }
 

@@ -1,6 +1,7 @@
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
+  DATE_MACHINE,
   EFFECTS_MACHINE,
   type MachineDefinition,
   machineNameOf,
@@ -45,7 +46,7 @@ export class NodeDates {
     const namesOf = (need: "dates" | "datedQueries"): string[] =>
       context.machines.filter((machine) => needsOf(machine)[need]).map(({ name }) => name);
     const dated = namesOf("dates");
-    this.#commanded = new Set(dated.length === 0 ? [] : [...dated, RANGES_MACHINE, EFFECTS_MACHINE]);
+    this.#commanded = new Set(dated.length === 0 ? [] : [...dated, RANGES_MACHINE, EFFECTS_MACHINE, DATE_MACHINE]);
     this.#queried = new Set(namesOf("datedQueries"));
   }
 

@@ -8,6 +8,8 @@ import type { LogDate } from "./due-dates.ts";
 export const DATE_MACHINE = "quorate.date";
 /** A command takes a while to reach the log, so a date is too late only this far above `latestMs`. */
 export const DATE_SLACK_MS = 250;
+/** A date that is further ahead of the clocks is reported, and can be reset. */
+export const DATE_AHEAD_MS = 2_000;
 
 /** A majority of the clocks has reached `earliestMs`, and a majority has not passed `latestMs`. */
 export type SetDate = readonly [earliestMs: number, latestMs: number, isAgreed: boolean];
@@ -15,7 +17,8 @@ export type SetDate = readonly [earliestMs: number, latestMs: number, isAgreed: 
 type DateReading = readonly [runningMs: number, dateMs: number];
 
 export interface DateShape {
-  command: SetDate;
+  /** Null lets a date that stands still go back to the running date. Its result is the reading from before. */
+  command: SetDate | null;
   result: DateReading | null;
   query: null;
   answer: null;
@@ -37,7 +40,7 @@ export const dateMachine: MachineDefinition<DateShape> = {
   version: 1,
   ignoresFullMemory: true,
   codecs: {
-    command: tupleCodec(checkTuple(checkDateMs, checkDateMs, checkBoolean)),
+    command: tupleCodec(checkNullable(checkTuple(checkDateMs, checkDateMs, checkBoolean))),
     result: tupleCodec(checkNullable(checkTuple(checkOffsetMs, checkDateMs))),
     query: nothing,
     answer: nothing,
@@ -84,11 +87,22 @@ class DateMachine implements StateMachine<DateShape>, LogDate {
     this.#floorMs = Math.max(this.#floorMs, dateMs);
   }
 
+  apply(command: SetDate | null, at: At): DateReading | null {
+    const logTimeMs = Math.floor(at.logTimeMs);
+    return command === null ? this.#reset(logTimeMs) : this.#set(command, logTimeMs);
+  }
+
+  #reset(logTimeMs: number): DateReading | null {
+    if (this.#offsetMs === null) return null;
+    const [runningMs, dateMs] = [logTimeMs + this.#offsetMs, this.nowMs!];
+    if (dateMs - runningMs > DATE_AHEAD_MS) this.#floorMs = runningMs;
+    return [runningMs, dateMs];
+  }
+
   /** Moves the running date into the bounds, and no further: one of them may come from a wrong clock. */
-  apply([earliestMs, latestMs, isAgreed]: SetDate, at: At): DateReading | null {
+  #set([earliestMs, latestMs, isAgreed]: SetDate, logTimeMs: number): DateReading | null {
     if (this.#offsetMs === null && !isAgreed) return null;
     this.raiseTo(this.nowMs ?? 0);
-    const logTimeMs = Math.floor(at.logTimeMs);
     let runningMs = this.#offsetMs === null ? earliestMs : Math.max(earliestMs, logTimeMs + this.#offsetMs);
     if (runningMs > latestMs + DATE_SLACK_MS) runningMs = latestMs;
     this.#offsetMs = runningMs - logTimeMs;

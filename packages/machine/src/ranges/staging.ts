@@ -4,7 +4,7 @@ import { decodeCommand, keyOf, keyOfEncoded } from "../command-decoding.ts";
 import { reasonOf } from "../describe-thrown.ts";
 import type { RequestId } from "../errors.ts";
 import { CallFailure, type MachineCall, type MachineCalls, skippedCall } from "../machine-calls.ts";
-import { findRefusal } from "../refuse.ts";
+import { findRefusal, findUnreadiness } from "../refuse.ts";
 import type { At, Shape } from "../state-machine.ts";
 import { machineNameOf, machineVersionOf } from "../versions.ts";
 import { earlierAbort, type LocalAbort } from "./aborts.ts";
@@ -175,7 +175,8 @@ export class Staging {
   #explain(thrown: unknown): LocalAbort {
     const { calls } = this.#host;
     calls.refuseResourceFailure(thrown);
-    const reason = findRefusal(thrown);
+    const [reason, lack] = [findRefusal(thrown), findUnreadiness(thrown)];
+    if (lack !== null) return { cause: "NOT_ACTIVE", part: this.part, reason: lack };
     return reason === null ? this.#fault(calls.current, thrown) : { cause: "refused", part: this.part, reason };
   }
 
