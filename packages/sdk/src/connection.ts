@@ -111,6 +111,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
   const store = kv(client);
   let transactionCount = 0;
   const transactions = {
+    connection: client.groups,
     router: routerOf(client),
     clock,
     draw: () => keyedInteger(platform.idSeed ?? seed, -1, ++transactionCount),

@@ -149,6 +149,7 @@ export function keyedClient<State, Command, Result, Query, Answer>(
       return {
         key,
         [PARTICIPANT]: {
+          connection: groups,
           plan: (command) => roomParticipant(definition, key, caller).plan(command),
           view: (scope) => roomParticipant(definition, key, caller).view(scope),
         },

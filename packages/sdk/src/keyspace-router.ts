@@ -16,6 +16,7 @@ export function keyspaceRoutes(client: Client): Pick<KeyspaceRouter, "ask" | "ca
 export function keyspaceRouter(client: Client, context: TransactionContext): KeyspaceRouter {
   return {
     ...keyspaceRoutes(client),
+    connection: context.connection,
     commit: (...values) => commitOverGroups(context, ...values),
     nowMs: () => context.clock.nowMs(),
   };

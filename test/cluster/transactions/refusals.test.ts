@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CallFrame, ServerFrame } from "@quorate/client";
-import { operation } from "@quorate/kv";
+import { compare, operation } from "@quorate/kv";
 import { COMMIT_ADDRESS, commitRequests, type Part, rangesCommands } from "@quorate/machine";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
-import { blobs, keysIn, startBank, stepOf } from "./accounts.ts";
+import { startCluster } from "../virtual-cluster.ts";
+import { accounts, blobs, keysIn, startBank, stepOf } from "./accounts.ts";
 
 type Bank = Awaited<ReturnType<typeof startBank>>;
 
@@ -121,4 +122,36 @@ test("with full memory, a transaction that grows in any group is refused, and on
   assert.deepEqual((await q.atomic().call(a, 1).call(b, -1).commit()).results, [91, 9]);
   await world.sleep(1_000);
   assert.equal(await bank.countLeft(), 0);
+});
+
+test("a target of another cluster, or an option that would be ignored, is refused", async (t) => {
+  const { world, q, a, balances } = await startBank(t);
+  const other = (await startCluster(t, { world, cluster: "other", nodes: 1, machines: [accounts] })).connect();
+  const foreign = { code: "BAD_OPTION", outcome: "not-applied", message: /another connection/u };
+  assert.throws(() => q.atomic().call(other.keyed(accounts).at(a.key), 1), foreign);
+  assert.throws(() => q.atomic().when(other.keyspace("orders"), compare.absent("k")), foreign);
+  await assert.rejects(
+    other.transact((tx) => tx.in(a).read()),
+    foreign,
+  );
+  assert.throws(() => q.atomic().call(a, 1, { expected: 5 }), { code: "BAD_OPTION", message: /"expected"/u });
+  await assert.rejects(
+    q.transact((tx) => tx.in(a).call(1, { expect: 5 })),
+    { code: "BAD_OPTION" },
+  );
+  assert.deepEqual(await balances(), [100, 0, 0]);
+});
+
+test("a function of transact that outlasts the time limit commits nothing", async (t) => {
+  const { world, q, a, balances } = await startBank(t);
+  const slow = q.transact(
+    async (tx) => {
+      tx.in(a).call(1);
+      await world.sleep(600);
+    },
+    { timeoutMs: 500 },
+  );
+  await assert.rejects(slow, { code: "DEADLINE", outcome: "not-applied" });
+  await world.sleep(100);
+  assert.deepEqual(await balances(), [100, 0, 0]);
 });

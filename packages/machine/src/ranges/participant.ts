@@ -46,6 +46,8 @@ export interface TransactionScope {
 export const PARTICIPANT: unique symbol = Symbol.for("quorate.participant");
 
 export interface Participant<Command, Result, View, Condition = never> {
+  /** Identifies the connection that the target stems from. Only its transactions may use the target. */
+  readonly connection: object;
   plan(command: Command): PlannedCommand<Result>;
   /** Returns a command that changes nothing, and has the result `expected` if the condition holds. */
   planCondition?(condition: Condition): PlannedCommand<unknown> & { readonly expected: Uint8Array };

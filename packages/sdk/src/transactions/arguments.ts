@@ -6,24 +6,28 @@ import {
   type Signature,
   type Transactional,
 } from "@quorate/machine";
+import type { TransactionContext } from "./contest.ts";
 
-const { abortSignal, callback, duration, options } = argument;
+const { abortSignal, callback, duration, exactOptions, options } = argument;
 const callOptions = options({ timeoutMs: duration, signal: abortSignal });
 
 function primitive(value: unknown): string {
   return value === null || !["object", "function", "symbol"].includes(typeof value) ? "" : "a primitive value";
 }
 
-export const CALL_ARGUMENTS: Signature = { options: options({ expect: primitive }) };
+export const CALL_ARGUMENTS: Signature = { options: exactOptions({ expect: primitive }) };
 export const COMMIT_ARGUMENTS: Signature = { options: callOptions };
 export const TRANSACT_ARGUMENTS: Signature = { run: callback, options: callOptions };
 
 export function participantOf<Command, Result, View, Condition>(
+  { connection }: Pick<TransactionContext, "connection">,
   method: string,
   target: Transactional<Command, Result, View, Condition>,
 ): Participant<Command, Result, View, Condition> {
   const participant = (target as typeof target | null | undefined)?.[PARTICIPANT];
-  if (participant !== undefined) return participant;
+  if (participant?.connection === connection) return participant;
+  if (participant !== undefined)
+    throw misuse(`${method}: the target stems from another connection. Get it from the one that runs the transaction.`);
   throw misuse(
     `${method}: the target must be a room or a keyspace. q.kv, locks and machines without keys cannot take part.`,
   );

@@ -95,7 +95,7 @@ export function createAtomic(context: TransactionContext): Atomic {
     target: Transactional<Command, unknown, unknown>,
     added: readonly Command[],
   ): PlannedCommand<unknown>[] => {
-    const participant = participantOf(`atomic.${method}`, target);
+    const participant = participantOf(context, `atomic.${method}`, target);
     return added.map((command) => participant.plan(command));
   };
   const atomic: Atomic = {
@@ -105,7 +105,7 @@ export function createAtomic(context: TransactionContext): Atomic {
       return add(commands, [{ ...plan("call", room, [command])[0]!, ...expected }]);
     },
     when(keyspace, ...added) {
-      const participant = participantOf("atomic.when", keyspace);
+      const participant = participantOf(context, "atomic.when", keyspace);
       if (participant.planCondition === undefined)
         throw misuse("atomic.when: a room has no conditions. Use refuse or expect.");
       return add(

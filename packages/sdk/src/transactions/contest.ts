@@ -32,6 +32,8 @@ const WORDS: Readonly<Record<string, string>> = {
 
 /** What transactions need from their connection. */
 export interface TransactionContext {
+  /** See `Participant.connection`. */
+  readonly connection: object;
   readonly router: RangeRouter;
   readonly clock: Clock;
   /** Returns a new random integer. */
@@ -86,6 +88,13 @@ export class Contest {
       this.#mayClaim = false;
       return null;
     }
+  }
+
+  /** A commit that is sent after the time limit would end with an unknown outcome. */
+  requireTimeLeft(): void {
+    if (this.remaining().timeoutMs !== 1) return;
+    const message = "The time of the transaction was over before its commit, so nothing was applied. Raise timeoutMs.";
+    throw new QuorateError("DEADLINE", "not-applied", message, { tries: this.#conflicts });
   }
 
   /** Waits before the next try. Throws if the time is up. */

@@ -41,7 +41,7 @@ export async function transact<T>(
     for (;;) {
       const scope = new Scope(contest);
       const [ended] = await Promise.allSettled([
-        (async () => run({ in: (target) => participantOf("tx.in", target).view(scope) }))(),
+        (async () => run({ in: (target) => participantOf(context, "tx.in", target).view(scope) }))(),
       ]);
       await scope.close();
       const abort = ended.status === "fulfilled" ? await scope.commit() : await scope.explain(ended.reason);

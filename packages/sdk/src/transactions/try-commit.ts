@@ -44,6 +44,7 @@ export async function tryCommit(contest: Contest, steps: readonly Step[]): Promi
   const divided = pieces.find(({ step }, index) => "check" in steps[step]! && pieces[index + 1]?.step === step);
   if (divided !== undefined) return { abort: { cause: "changed", part: divided.step, reason: "" }, span: divided.span };
   const request = createRequest(contest, steps, pieces);
+  contest.requireTimeLeft();
   const result = await contest.send(request.groups[0]!.group, request, encodeWithinLimit(request));
   if (result === null) return tryCommit(contest, steps);
   if (result.kind === "aborted") {

@@ -48,6 +48,7 @@ export function createParticipant(
     };
   };
   return {
+    connection: router.connection,
     plan,
     planCondition(given) {
       argument.checkArguments("when", BUILDER_ARGUMENTS.when, [[given]]);

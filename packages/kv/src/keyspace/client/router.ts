@@ -5,6 +5,8 @@ import type { Keyspace, KeyspaceTransactionResult } from "./keyspace.ts";
 
 /** What the client of a keyspace needs from the connection. All keys are routing keys. */
 export interface KeyspaceRouter {
+  /** See `Participant.connection`. */
+  readonly connection: object;
   /**
    * Calls `send` for the group that owns `key`, and again if that throws `WRONG_GROUP`. If the group is
    * known, the first call is synchronous, so that requests keep their order.
