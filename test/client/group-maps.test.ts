@@ -7,6 +7,7 @@ test("a machine that the main group lacks is unknown only if a node has answered
   const refuse = (code) => () => Promise.reject(new QuorateError(code, "not-applied", code));
   for (const [askForMap, code] of [
     [refuse("NO_REPLICA"), "NO_REPLICA"],
+    [refuse("NOT_FORMED"), "NOT_FORMED"],
     [refuse("BAD_COMMAND"), "UNKNOWN_MACHINE"],
     [() => Promise.resolve(new Uint8Array(0)), "UNKNOWN_MACHINE"],
   ] as const) {

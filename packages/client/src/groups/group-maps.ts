@@ -23,6 +23,8 @@ interface MapWaiter {
   readonly machine: string;
   /** The map must have a higher version than this. */
   readonly versionBefore: number;
+  /** The main group's answer that it lacks the machine, while a node says that there are no other groups. */
+  unknown: QuorateError | null;
   resolve(map: GroupMap): void;
   reject(error: QuorateError): void;
 }
@@ -88,6 +90,7 @@ export class GroupMaps {
       const waiter: MapWaiter = {
         machine,
         versionBefore,
+        unknown: null,
         resolve(map) {
           end();
           resolve(map);
@@ -100,7 +103,7 @@ export class GroupMaps {
       this.#waiters.add(waiter);
       stopLimit = limitCall(clock, timeoutMs, signal, (code, why) => {
         const message = `The keys of machine "${machine}" were not found: ${why}.`;
-        const error = this.#lastError;
+        const error = waiter.unknown ?? this.#lastError;
         if (code === "ABORTED" || error === null) waiter.reject(new QuorateError(code, "not-applied", message));
         else waiter.reject(new QuorateError(error.code, "not-applied", `${message} ${error.message}`, error.detail));
       });
@@ -117,6 +120,7 @@ export class GroupMaps {
     this.#isAsking = true;
     while (this.#waiters.size > 0) {
       const silence = await this.#askForMap();
+      if (silence !== null) for (const waiter of this.#waiters) waiter.unknown = null;
       if (this.#map === null) await this.#askMainGroup(silence);
       for (const waiter of [...this.#waiters]) {
         const map = this.find(waiter.machine);
@@ -148,10 +152,14 @@ export class GroupMaps {
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (error.code === "BAD_COMMAND") this.#inMainGroup.add(machine);
-        // The machine may be in keyed groups, unless a node has said that there are none.
-        else if (error.code === "UNKNOWN_MACHINE") this.#lastError = silence ?? error;
         else if (!FINAL_CODES.has(error.code)) this.#lastError = error;
-        else for (const waiter of [...this.#waiters]) if (waiter.machine === machine) waiter.reject(error);
+        else {
+          for (const waiter of [...this.#waiters].filter((each) => each.machine === machine)) {
+            if (error.code !== "UNKNOWN_MACHINE") waiter.reject(error);
+            // The machine may be in keyed groups, unless a node has said that there are none.
+            else if (silence === null) waiter.unknown = error;
+          }
+        }
       }
     }
   }

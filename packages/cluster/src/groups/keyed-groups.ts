@@ -164,8 +164,13 @@ export class KeyedGroups {
     return this.#replicas.counts;
   }
 
-  /** Returns the answer to the node request `GROUP_MAP_TOPIC`. */
+  /**
+   * Returns the answer to the node request `GROUP_MAP_TOPIC`. From "no map", a client concludes that a machine
+   * outside of the main group does not exist. So a node that starts, lags or waits for the groups refuses.
+   */
   encodeMap(): Uint8Array {
+    if (this.#knownGroups === null && this.#expectsGroups)
+      throw new QuorateError("NOT_FORMED", "not-applied", `it does not know the keyed groups yet. ${this.problem}`);
     return groupMapAnswer.encode(this.#knownGroups?.map ?? null);
   }
 
@@ -221,6 +226,12 @@ export class KeyedGroups {
 
   get #needsGroups(): boolean {
     return this.#areGroupsRequested || this.#context.machines.keyedNames.length > 0;
+  }
+
+  /** Whether this node has keyed machines, other than those that wait for an operator's activation. */
+  get #expectsGroups(): boolean {
+    const entry = this.#catalog === null ? null : this.#ownEntry(this.#catalog.state, false);
+    return (entry?.keyed ?? this.#context.machines.keyedNames).length > 0;
   }
 
   /** Whether version 2 of the catalog is in force. */
