@@ -27,7 +27,7 @@ async function commitOverGroups(
   context: TransactionContext,
   ...[keyspace, { when, operations, otherwise }, options]: Parameters<KeyspaceRouter["commit"]>
 ): ReturnType<KeyspaceRouter["commit"]> {
-  const result = await createAtomic(context)
+  const result = await createAtomic(context, true)
     .when(keyspace, ...when.map((compare) => ({ compare })))
     .do(keyspace, ...operations.map((command) => ({ command })))
     .otherwise(keyspace, ...(when.length === 0 ? [] : otherwise).map((command) => ({ command })))
@@ -37,6 +37,5 @@ async function commitOverGroups(
         ? refusalError(`${error.detail["reason"]}`)
         : error;
     });
-  if (!result.succeeded && result.reason !== "the condition is false") throw refusalError(result.reason);
   return { succeeded: result.succeeded, results: result.results as readonly OperationResult[] };
 }

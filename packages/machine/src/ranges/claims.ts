@@ -53,6 +53,11 @@ export class Claims {
     );
   }
 
+  /** Returns the `sinceMs` of the oldest claim on these spans; Infinity if there is none. */
+  oldestMs(accesses: readonly MachineAccess[]): number {
+    return this.#rivals(accesses).reduce((oldest, { sinceMs }) => Math.min(oldest, sinceMs), Infinity);
+  }
+
   /**
    * Returns whether a plain call may run. If not, it gets a claim behind those that it has met, for the
    * next call of its session to the same key. So clients of all releases get their turn.

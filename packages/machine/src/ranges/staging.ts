@@ -78,7 +78,7 @@ export class Staging {
     this.#decoded = parts.map((part) => this.#decode(part));
     this.part = parts[0]?.index ?? 0;
     const cause = findObstacle(this.#host, this.#state, this.accesses, claimant);
-    if (cause !== null) throw this.#aborted(cause);
+    if (cause !== null) throw this.#aborted(cause, cause === "blocked" ? nameBlocker(this.#state, this.accesses) : "");
   }
 
   /** Takes a revision, and runs the parts. Throws `Aborted` for the first that fails. */
@@ -222,6 +222,16 @@ export function findObstacle(
     state.intents.conflicts(machine, span, true).length > 0 &&
     machines.get(machine).shardable!.isOverdue(span, position.logTimeMs);
   return accesses.some(delaysTimer) ? "blocked" : null;
+}
+
+/** The text stays the same as long as one intent or claim is in the way. Clients then try less often. */
+function nameBlocker({ intents, claims }: RangesState, accesses: readonly MachineAccess[]): string {
+  const revision = accesses
+    .flatMap(({ machine, span, writes }) => intents.conflicts(machine, span, writes))
+    .reduce((oldest, { holder }) => Math.min(oldest, holder.revision), Infinity);
+  if (revision < Infinity) return `reserved at revision ${revision}`;
+  const sinceMs = claims.oldestMs(accesses);
+  return sinceMs < Infinity ? `claimed by a request of time ${sinceMs}` : "";
 }
 
 function isEqual(one: Uint8Array, other: Uint8Array): boolean {

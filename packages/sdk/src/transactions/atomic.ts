@@ -79,9 +79,11 @@ interface Plan {
   readonly conditions: readonly AddedPart[];
   readonly commands: readonly AddedPart[];
   readonly otherwise: readonly AddedPart[];
+  readonly throwsRefusals: boolean;
 }
 
-export function createAtomic(context: TransactionContext): Atomic {
+/** @param throwsRefusals - whether a refusal is the error `REFUSED`, rather than a result. */
+export function createAtomic(context: TransactionContext, throwsRefusals: boolean = false): Atomic {
   const conditions: AddedPart[] = [];
   const commands: AddedPart[] = [];
   const otherwise: AddedPart[] = [];
@@ -126,6 +128,7 @@ export function createAtomic(context: TransactionContext): Atomic {
           conditions: [...conditions],
           commands: [...commands],
           otherwise: [...otherwise],
+          throwsRefusals,
         })) as AtomicResult<[]>;
       } finally {
         contest.end();
@@ -137,7 +140,7 @@ export function createAtomic(context: TransactionContext): Atomic {
 
 async function commitPlan(
   contest: Contest,
-  { conditions, commands, otherwise }: Plan,
+  { conditions, commands, otherwise, throwsRefusals }: Plan,
 ): Promise<AtomicResult<readonly unknown[]>> {
   const parts = [...conditions, ...commands];
   for (;;) {
@@ -149,7 +152,8 @@ async function commitPlan(
       continue;
     }
     const { command, place } = parts[abort.part]!;
-    if (abort.cause !== "refused" && abort.cause !== "unmet") throw abortError({ ...abort, part: place });
+    const isResult = abort.cause === "unmet" || (abort.cause === "refused" && !throwsRefusals);
+    if (!isResult) throw abortError({ ...abort, part: place });
     const isFalse = abort.cause === "unmet" && abort.part < conditions.length;
     const reason = isFalse
       ? "the condition is false"

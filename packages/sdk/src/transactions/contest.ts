@@ -18,6 +18,8 @@ import {
 /** A transaction claims its keys after this many conflicts (rule 38). */
 const CLAIM_AFTER = 2;
 const PAUSE_MS_MAX = 32;
+/** The limit while one obstacle lasts. A claim must be renewed within a second. */
+const STUCK_PAUSE_MS_MAX = 500;
 const PATIENCE_MS_MAX = 16_000;
 const UNCLAIM_TIMEOUT_MS = 1_000;
 
@@ -53,6 +55,8 @@ export class Contest {
   readonly #claimedIn = new Set<number>();
   #conflicts = 0;
   #mayClaim = true;
+  /** Why the last try has aborted, and since when all tries have for this reason. */
+  #obstacle = { name: "", sinceMs: 0 };
 
   constructor({ router, clock, draw }: TransactionContext, options: CallOptions) {
     this.router = router;
@@ -102,14 +106,26 @@ export class Contest {
     this.#conflicts += 1;
     if (abort.cause === "late" || abort.cause === "silent")
       this.patienceMs = Math.min(PATIENCE_MS_MAX, 2 * this.patienceMs);
-    const pauseMs = Math.min(PAUSE_MS_MAX, 2 ** this.#conflicts) * keyedFraction(this.#seed, this.#conflicts);
     const { timeoutMs = 0 } = this.remaining();
+    const stuckMs = Math.min(STUCK_PAUSE_MS_MAX, this.#measureObstacle(abort) / 2, (timeoutMs || Infinity) / 2);
+    const boundMs = Math.max(Math.min(PAUSE_MS_MAX, 2 ** this.#conflicts), stuckMs);
+    const pauseMs = boundMs * keyedFraction(this.#seed, this.#conflicts);
     // A try without time to finish would end with an unknown outcome.
     if (timeoutMs > 0 && timeoutMs <= pauseMs + PAUSE_MS_MAX) {
       const message = `The transaction did not commit in time, after ${this.#conflicts} tries. In the last one, ${describe(abort)}. Nothing was applied.`;
       throw new QuorateError("DEADLINE", "not-applied", message, { tries: this.#conflicts });
     }
     await new Promise<void>((resolve) => this.#clock.after(pauseMs, resolve));
+  }
+
+  /**
+   * Returns for how long the same obstacle has blocked all tries. Each try is an entry in the logs. But among
+   * changing rivals, pauses must stay short, because the oldest request holds up the others.
+   */
+  #measureObstacle({ cause, part, reason }: Abort): number {
+    const [name, nowMs] = [`${part} ${reason}`, this.#clock.nowMs()];
+    if (cause !== "blocked" || name !== this.#obstacle.name) this.#obstacle = { name, sinceMs: nowMs };
+    return nowMs - this.#obstacle.sinceMs;
   }
 
   /** Gives up the remaining claims, without waiting. */
