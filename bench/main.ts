@@ -14,7 +14,7 @@
 // npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- killed-leader [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
-// npm run bench -- ranges [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
+// npm run bench -- ranges [--only PART,...] [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- spread [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
@@ -162,6 +162,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       groups,
       seconds: numberOr("seconds", 4),
       mebibytes: numberOr("mebibytes", 64),
+      only: values.only?.split(","),
       against: values.against,
     }),
   spread: () => measureSpread(folder, numberOr("mebibytes", 1_024)),

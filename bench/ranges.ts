@@ -21,6 +21,8 @@ export interface RangesOptions {
   readonly groups: number;
   /** A built checkout of the last release; without it, the first row is left out. */
   readonly against: string | undefined;
+  /** Some of `PARTS`; by default all. */
+  readonly only: readonly string[] | undefined;
 }
 
 interface Row {
@@ -34,6 +36,7 @@ interface Row {
 
 type Call = (caller: number, index: number) => Promise<unknown>;
 
+const PARTS = "release groups atomic latency trades backup transact move puts split scan kill growth".split(" ");
 const CALLERS = 256;
 const VALUE = "x".repeat(256);
 const KEYS = 10_000;
@@ -43,6 +46,10 @@ function row(what: string, measured: number, baseline: number, goal: `${">=" | "
   const round = (value: number): number => Number(value.toPrecision(3));
   const isMet = goal.startsWith(">") ? ratio >= bound : ratio <= bound;
   return { what, measured: round(measured), baseline: round(baseline), ratio: round(ratio), goal, isMet };
+}
+
+function wants({ only = PARTS }: RangesOptions, ...parts: readonly string[]): boolean {
+  return parts.some((part) => only.includes(part));
 }
 
 function rateOf({ count, seconds }: Measurement): number {
@@ -150,27 +157,32 @@ async function callRate(checkout: string, { folder, seconds }: RangesOptions, gr
 }
 
 async function* transactionRows(bench: Bench): AsyncGenerator<Row> {
+  const { options } = bench;
   const [low, high] = await bench.findRooms(2 * CALLERS);
   const inOne: Call = (caller) => bench.trade(caller, low[caller]!, low[CALLERS + caller]!);
   const overTwo: Call = (caller) => bench.trade(caller, low[caller]!, high[caller]!);
   const rate = async (callers: number, call: Call): Promise<number> => rateOf(await bench.measure(callers, call));
   const median = async (call: Call): Promise<number> => (await bench.measure(1, call)).percentileMs(50);
-  yield row("atomic over two groups, per second", await rate(CALLERS, overTwo), await rate(CALLERS, inOne), ">= 0.2");
-  yield row("atomic over two groups, median ms", await median(overTwo), await median(inOne), "<= 2.5");
+  if (wants(options, "atomic"))
+    yield row("atomic over two groups, per second", await rate(CALLERS, overTwo), await rate(CALLERS, inOne), ">= 0.2");
+  if (wants(options, "latency"))
+    yield row("atomic over two groups, median ms", await median(overTwo), await median(inOne), "<= 2.5");
   const contended: Call = (caller) => bench.trade(caller, low[0]!, high[0]!);
-  yield row(
-    "trades per second, 16 callers on two rooms",
-    await rate(16, contended),
-    await rate(1, contended),
-    ">= 0.5",
-  );
-  const file = join(bench.options.folder, `quorate-bench-${process.pid}.snap`);
+  if (wants(options, "trades"))
+    yield row(
+      "trades per second, 16 callers on two rooms",
+      await rate(16, contended),
+      await rate(1, contended),
+      ">= 0.5",
+    );
+  const file = join(options.folder, `quorate-bench-${process.pid}.snap`);
   const backUp = async (): Promise<void> => {
     await saveSnapshot(bench.client(0), { file, endpoints: bench.cluster.endpoints });
     await rm(file);
   };
   const p99 = async (call: Call): Promise<number> => (await bench.measure(32, call, backUp)).percentileMs(99);
-  yield row("p99 ms of transactions during a backup", await p99(overTwo), await p99(bench.callRoom), "<= 4");
+  if (wants(options, "backup"))
+    yield row("p99 ms of transactions during a backup", await p99(overTwo), await p99(bench.callRoom), "<= 4");
 }
 
 async function* hotKeyRows(bench: Bench): AsyncGenerator<Row> {
@@ -184,16 +196,14 @@ async function* hotKeyRows(bench: Bench): AsyncGenerator<Row> {
   const span = spanOf("hot");
   const move: Call = (_caller, index) =>
     index % 2 === 0 ? bench.operator.split(span, `${span.from}k`) : bench.operator.merge(span);
-  for (const [what, call] of [
-    ["transact", transact],
-    ["a move", move],
-  ] as const) {
+  for (const [part, call] of Object.entries({ transact, move })) {
+    if (!wants(bench.options, part)) continue;
     const alone = (await bench.measure(1, call)).percentileMs(99);
     await bench.operator.merge(span);
     const writers = new Load(64, (caller) => bench.client(caller).keyspace("hot").put("key", VALUE));
     const contended = (await bench.measure(1, call)).percentileMs(99);
     await writers.stop();
-    yield row(`p99 ms of ${what} on a key with 64 writers`, contended, alone, "<= 10");
+    yield row(`p99 ms of a ${part} on a key with 64 writers`, contended, alone, "<= 10");
   }
 }
 
@@ -206,8 +216,16 @@ async function* keyspaceRows(bench: Bench): AsyncGenerator<Row> {
     (name: string, value: string): Call =>
     (caller, index) =>
       bench.client(caller).keyspace(name).put(keyAt(caller, index), value);
-  const kvRate = rateOf(await bench.measure(CALLERS, inKv));
-  yield row("keyspace puts per second", rateOf(await bench.measure(CALLERS, putIn("small", VALUE))), kvRate, ">= 0.85");
+  if (wants(bench.options, "puts")) {
+    const kvRate = rateOf(await bench.measure(CALLERS, inKv));
+    yield row(
+      "keyspace puts per second",
+      rateOf(await bench.measure(CALLERS, putIn("small", VALUE))),
+      kvRate,
+      ">= 0.85",
+    );
+  }
+  if (!wants(bench.options, "split", "scan")) return;
   await fill(quorate, "large", count);
   const oneRange = Math.max(await scanAll(quorate, "large", count), await scanAll(quorate, "large", count));
   const put = putIn("large", VALUE.repeat(4));
@@ -215,6 +233,7 @@ async function* keyspaceRows(bench: Bench): AsyncGenerator<Row> {
   const before = await bench.measure(CALLERS, put, undefined, intervalMs);
   const during = await bench.measure(CALLERS, put, () => bench.operator.split(span), intervalMs);
   yield row("p99 ms of puts during a split", during.percentileMs(99), before.percentileMs(99), "<= 3");
+  if (!wants(bench.options, "scan")) return;
   for (let ranges = 2; ranges < 8; ranges++) await bench.operator.split(span);
   const eightRanges = Math.max(await scanAll(quorate, "large", count), await scanAll(quorate, "large", count));
   yield row("keys per second, scan over eight ranges", eightRanges, oneRange, ">= 0.8");
@@ -270,12 +289,14 @@ async function growthRow(options: RangesOptions): Promise<Row> {
 
 /** Fails if a call fails, or a key is lost. */
 export async function measureRanges(options: RangesOptions): Promise<{ readonly rows: readonly Row[] }> {
+  const unknown = options.only?.find((part) => !PARTS.includes(part));
+  if (unknown !== undefined) throw new Error(`there is no part "${unknown}". Choose from: ${PARTS.join(", ")}`);
   const rows: Row[] = [];
   const add = (next: Row): void => {
     rows.push(next);
     process.stderr.write(`${next.what}: ${next.ratio}\n`);
   };
-  if (options.against !== undefined)
+  if (options.against !== undefined && wants(options, "release"))
     add(
       row(
         "room calls per second against the last release",
@@ -288,18 +309,20 @@ export async function measureRanges(options: RangesOptions): Promise<{ readonly 
     await bench.measure(CALLERS, bench.callRoom);
     return rateOf(await bench.measure(CALLERS, bench.callRoom));
   };
-  let oneGroup: number;
-  {
+  let oneGroup = 0;
+  if (wants(options, "groups")) {
     await using bench = await Bench.start(options, 1);
     oneGroup = await warmRate(bench);
   }
   {
     await using bench = await Bench.start(options, 3);
-    add(row("room calls per second, three groups against one", await warmRate(bench), oneGroup, ">= 0.7"));
+    // This also warms the nodes up.
+    const threeGroups = await warmRate(bench);
+    if (oneGroup > 0) add(row("room calls per second, three groups against one", threeGroups, oneGroup, ">= 0.7"));
     for (const measure of [transactionRows, hotKeyRows, keyspaceRows])
       for await (const next of measure(bench)) add(next);
-    add(await killRow(bench));
+    if (wants(options, "kill")) add(await killRow(bench));
   }
-  add(await growthRow(options));
+  if (wants(options, "growth")) add(await growthRow(options));
   return { rows };
 }

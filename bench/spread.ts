@@ -25,10 +25,12 @@ export async function measureSpread(folder: string, mebibytes: number): Promise<
     rangesByMachine(await operator.read())
       .get(span.machine)!
       .filter((range) => overlaps(range, span));
-  const secondsFor = async (work: () => Promise<unknown>): Promise<number> => {
+  const secondsFor = async (phase: string, work: () => Promise<unknown>): Promise<number> => {
     const startedMs = performance.now();
     await work();
-    return Math.round((performance.now() - startedMs) / 100) / 10;
+    const seconds = Math.round((performance.now() - startedMs) / 100) / 10;
+    process.stderr.write(`${phase}: ${seconds} s\n`);
+    return seconds;
   };
   const until = async (holds: () => Promise<boolean>): Promise<void> => {
     for (const endMs = performance.now() + WAIT_MS_MAX; !(await holds()); await pause(500))
@@ -40,9 +42,9 @@ export async function measureSpread(folder: string, mebibytes: number): Promise<
     if (groups.length < catalog.groups.length || catalog.ranges!.moves.length > 0) return null;
     return new Map(groups.map(({ group, ranges }) => [group, ranges.reduce((sum, { bytes }) => sum + bytes, 0)]));
   };
-  const importSeconds = await secondsFor(() => fill(quorate, "large", count));
+  const importSeconds = await secondsFor("import", () => fill(quorate, "large", count));
   let byGroup: ReadonlyMap<number, number> | null = null;
-  const spreadSeconds = await secondsFor(() =>
+  const spreadSeconds = await secondsFor("spread", () =>
     until(async () => (byGroup = await sizes()) !== null && Math.max(...byGroup.values()) <= splitBytes),
   );
   const ranges = (await readRanges()).length;
@@ -53,11 +55,11 @@ export async function measureSpread(folder: string, mebibytes: number): Promise<
     return { node, dataMiB, residentMiB: residentMiB(cluster.pid(node)) };
   });
   const scannedKeysPerSecond = Math.round(await scanAll(quorate, "large", count));
-  const deleteSeconds = await secondsFor(async () => {
+  const deleteSeconds = await secondsFor("delete", async () => {
     for (let index = 0; index < count; index += 2_000)
       await quorate.keyspace("large").deleteRange({ from: keyOf(index), end: keyOf(index + 2_000) }, { timeoutMs: 0 });
   });
-  const mergeSeconds = await secondsFor(() =>
+  const mergeSeconds = await secondsFor("merge", () =>
     until(async () => (await sizes()) !== null && (await readRanges()).length === 1),
   );
   return { mebibytes, importSeconds, spreadSeconds, ranges, nodes, scannedKeysPerSecond, deleteSeconds, mergeSeconds };
