@@ -3,6 +3,7 @@ import { test } from "node:test";
 import {
   bytesOf,
   chooseCut,
+  chooseShare,
   countPositions,
   type ClosedGroup,
   planRanges,
@@ -130,6 +131,20 @@ test("a cut leaves weight on both sides, and is inside a tenant only if that has
       },
     ),
   );
+});
+
+test("a group of any size splits into parts that need no further split", () => {
+  assert.equal(chooseShare(257, 256), 1 / 2);
+  for (let bytes = 257; bytes < 5_000; bytes += 97) {
+    const segments = Array.from({ length: 64 }, (_, index) => `${TENANT}${100 + index}`).map((from) => ({
+      from,
+      end: `${from}\0`,
+      weight: bytes / 64,
+    }));
+    const cut = chooseCut(segments, true, chooseShare(bytes, 256))!;
+    const given = (segments.filter(({ from }) => from < cut).length * bytes) / 64;
+    assert.ok(given > 100 && given <= 256, `${given} of ${bytes}`);
+  }
 });
 
 test("after any cut of the logs of moves, a repair gives each key to its newest copy, and all forwards lead there", () => {

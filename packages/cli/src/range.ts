@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 
 import { type MachineRange, mayMove, rangesOf, type RepairReport } from "@quorate/catalog";
-import { type Moved, type OwnedRange, RangeOperator, rangesByMachine, type RangeView } from "@quorate/cluster";
+import { listRanges, type Moved, type OwnedRange, RangeOperator, type RangeView } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { QuorateError } from "@quorate/machine";
 import {
@@ -135,15 +135,13 @@ async function list(options: PlaceOptions): Promise<void> {
     const span = (keyspace ?? tenant ?? machine) === undefined ? null : findSpan(options, quorate);
     return [await operator.read(true), span] as const;
   });
-  const byMachine = rangesByMachine(view);
-  if (machine !== undefined && !byMachine.has(machine) && !view.catalog.inMainGroup.includes(machine))
+  const all = listRanges(view);
+  const isReported = all.some((range) => range.machine === machine);
+  if (machine !== undefined && !isReported && !view.catalog.inMainGroup.includes(machine))
     throw new QuorateError("UNKNOWN_MACHINE", "not-applied", `no group reports ranges of a machine "${machine}"`);
   const isShown = (range: OwnedRange): boolean =>
     within === null || (range.machine === within.machine && overlaps(range, within));
-  const ranges = [...byMachine.values()]
-    .flat()
-    .filter(isShown)
-    .map((range) => ({ ...range, note: noteOf(view, range) }));
+  const ranges = all.filter(isShown).map((range) => ({ ...range, note: noteOf(view, range) }));
   const progress = view.reports.flatMap((report) => report.moves);
   const moves = rangesOf(view.catalog).moves.map((move) => {
     const { bytes: moved = 0, problem = "" } = progress.find(({ id }) => id === move.id) ?? {};

@@ -21,7 +21,7 @@ export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/bac
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export { type Moved, RangeOperator } from "./ranges/operations.ts";
-export { type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
+export { listRanges, type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
 export type { FailoverResult } from "./standby/messages.ts";
 export { StandbyOperator } from "./standby/operator.ts";
 export { resetDates } from "./dates/reset-dates.ts";

@@ -33,7 +33,7 @@ export {
   type View,
   type ViewedNode,
 } from "./view.ts";
-export { chooseCut, chooseMiddlePosition, countPositions, weightOf } from "./ranges/choose-cut.ts";
+export { chooseCut, chooseMiddlePosition, chooseShare, countPositions, weightOf } from "./ranges/choose-cut.ts";
 export { RANGE_LIMITS, type RangeLimits } from "./ranges/limits.ts";
 export { LoadHistory } from "./ranges/load-history.ts";
 export { planRanges, type RangePlanView, type RangeStep } from "./ranges/plan-ranges.ts";

@@ -12,6 +12,7 @@ import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { delay } from "../timers.ts";
+import { MovePace } from "./move-pace.ts";
 import { changeRanges, type OwnClient, queryGroup } from "./own-client.ts";
 
 /** Moves the first slice of a span by two-phase commit. */
@@ -20,6 +21,7 @@ export type MoveSlice = (order: {
   readonly span: Span;
   readonly from: number;
   readonly to: number;
+  readonly bytesMax: number;
   readonly signal: AbortSignal;
 }) => Promise<
   | { readonly kind: "moved"; readonly span: Span; readonly bytes: number }
@@ -33,6 +35,8 @@ export interface MoverContext {
   readonly client: OwnClient;
   readonly catalog: () => CatalogState | null;
   readonly leads: (group: number) => boolean;
+  /** Returns the number of commands that the replicas of this node have applied. */
+  readonly countCommands: () => number;
   readonly moveSlice: MoveSlice;
   readonly signal: AbortSignal;
 }
@@ -42,6 +46,7 @@ interface Run {
   readonly move: RangeMove;
   /** What is left, in the order in which it moves. */
   readonly spans: MachineRange[];
+  readonly pace: MovePace;
   bytes: number;
   /** The number of spans that stay because of sessions. */
   pinned: number;
@@ -86,14 +91,14 @@ export class Mover {
     while (!signal.aborted && (catalog()?.ranges?.moves.length ?? 0) > 0) {
       const own = runnableMoves(rangesOf(catalog()!)).filter(({ id, to }) => id !== this.#lastEnded && leads(to));
       if (!own.some(({ id }) => id === this.#run?.move.id))
-        this.#run = own[0] === undefined ? null : begin(own[0], clock);
+        this.#run = own[0] === undefined ? null : begin(own[0], clock, limits);
       const run = this.#run;
       const beganMs = clock.nowMs();
       let restMs = POLL_MS;
       try {
         if (run !== null) {
           await client.use((quorate) => this.#step(quorate, run));
-          restMs = Math.min(POLL_MS, ((clock.nowMs() - beganMs) * limits.moveRestPercent) / 100);
+          restMs = run.pace.endSlice(clock.nowMs() - beganMs);
         }
       } catch (error) {
         run!.problem = error instanceof Error ? error.message : String(error);
@@ -122,8 +127,8 @@ export class Mover {
   }
 
   async #moveNext(quorate: Quorate, run: Run): Promise<void> {
-    const { moveSlice, catalog, signal } = this.#context;
-    const { move, spans } = run;
+    const { moveSlice, catalog, countCommands, signal } = this.#context;
+    const { move, spans, pace } = run;
     const rest = spans[0]!;
     const { machine } = rest;
     const continueAt = (from: string): void => void spans.splice(0, 1, ...(from < rest.end ? [{ ...rest, from }] : []));
@@ -133,7 +138,9 @@ export class Mover {
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
-    const result = await moveSlice({ machine, span, from: move.from, to: move.to, signal });
+    // The source may have no replica on this node.
+    pace.noteLoad([countCommands(), place.revision]);
+    const result = await moveSlice({ machine, span, from: move.from, to: move.to, bytesMax: pace.sliceBytes, signal });
     if (result.kind === "moved") {
       continueAt(result.span.end);
       run.bytes += result.bytes;
@@ -152,8 +159,9 @@ export class Mover {
   }
 }
 
-function begin(move: RangeMove, clock: Clock): Run {
-  return { move, spans: [...move.spans], bytes: 0, pinned: 0, problem: "", progressMs: clock.nowMs() };
+function begin(move: RangeMove, clock: Clock, limits: RangeLimits): Run {
+  const pace = new MovePace(limits.moveRestPercent);
+  return { move, spans: [...move.spans], pace, bytes: 0, pinned: 0, problem: "", progressMs: clock.nowMs() };
 }
 
 /** Writes a moved slice into the root table at once, because clients of older releases follow no forwards. */

@@ -59,7 +59,9 @@ export class NodeRanges {
     this.reporter = new RangeReporter(clock, () => groups.replicas, definitions);
     const leads = (group: number): boolean =>
       groups.replicas.some((replica) => replica.group === group && replica.state().openBallot !== 0);
-    this.#mover = new Mover({ ...shared, moveSlice, leads, catalog: () => groups.catalog });
+    const countCommands = (): number =>
+      [this.#main!, ...groups.replicas].reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
+    this.#mover = new Mover({ ...shared, moveSlice, leads, countCommands, catalog: () => groups.catalog });
     this.#controller = new RangeController({ ...shared, ask, catalogIfLeading: () => this.#catalogIfLeading() });
   }
 

@@ -9,7 +9,7 @@ import { delay } from "../timers.ts";
 import { changeRanges } from "./own-client.ts";
 import {
   addEmptyGroups,
-  findHalf,
+  findLowerPart,
   isComplete,
   type OwnedRange,
   rangesByMachine,
@@ -209,7 +209,7 @@ export class RangeOperator {
     const orders: MoveOrder[] = [];
     for (const { group, bytes } of sources) {
       if (waiting.length === 0 || (orders.length > 0 && bytes < orders[0]!.bytes)) break;
-      const half = await findHalf(view, this.#ask, group, "share");
+      const half = await findLowerPart(view, this.#ask, group, "share");
       if (half.spans.length > 0)
         orders.push({ from: group.group, to: waiting.shift()!, ...half, why: "an operator has added a group" });
     }

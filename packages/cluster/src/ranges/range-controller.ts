@@ -1,11 +1,26 @@
 import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
 import type { Clock } from "@quorate/machine";
-import { type AskNode, LoadHistory, planRanges, type RangeLimits, type RangeStep } from "@quorate/placement";
+import {
+  type AskNode,
+  bytesOf,
+  chooseShare,
+  LoadHistory,
+  planRanges,
+  type RangeLimits,
+  type RangeStep,
+} from "@quorate/placement";
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { writeMetaTable } from "./meta-table.ts";
 import { changeRanges, type OwnClient } from "./own-client.ts";
-import { addEmptyGroups, findHalf, isComplete, rangesByMachine, type RangeView, readRangeView } from "./range-view.ts";
+import {
+  addEmptyGroups,
+  findLowerPart,
+  isComplete,
+  rangesByMachine,
+  type RangeView,
+  readRangeView,
+} from "./range-view.ts";
 import { repairGroups } from "./repair.ts";
 
 /** What {@link RangeController} needs from its node. */
@@ -115,15 +130,12 @@ export class RangeController {
     if (step.kind === "move")
       return void (await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT));
     const { from, to, by } = step;
-    const half = await findHalf(
-      view,
-      this.#context.ask,
-      view.groups.find(({ group }) => group === from)!,
-      by,
-    );
-    if (half.spans.length === 0) return history.rest(from, this.#context.clock.nowMs());
+    const source = view.groups.find(({ group }) => group === from)!;
+    const share = by === "size" ? chooseShare(bytesOf(source), this.#context.limits.splitBytes) : undefined;
+    const part = await findLowerPart(view, this.#context.ask, source, by, share);
+    if (part.spans.length === 0) return history.rest(from, this.#context.clock.nowMs());
     if (to === null) return addEmptyGroups(quorate, view, { count: 1, isKept: false }, LIMIT);
-    const order = { from, to, ...half, why: `group ${from} is too ${by === "size" ? "large" : "busy"}` };
+    const order = { from, to, ...part, why: `group ${from} is too ${by === "size" ? "large" : "busy"}` };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
   }

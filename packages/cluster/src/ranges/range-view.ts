@@ -1,4 +1,11 @@
-import { type CatalogState, FIRST_MEMBER_COUNT, type MachineRange, mayMove, type MoveOrder } from "@quorate/catalog";
+import {
+  type CatalogState,
+  FIRST_MEMBER_COUNT,
+  type MachineRange,
+  mayMove,
+  type MoveOrder,
+  rangesOf,
+} from "@quorate/catalog";
 import {
   type AskNode,
   chooseCut,
@@ -12,7 +19,7 @@ import {
   type SurveyRequest,
   weightOf,
 } from "@quorate/placement";
-import { ALL_KEYS, intersect, KEYSPACE_MACHINE, overlaps, tenantOf } from "@quorate/ranges";
+import { ALL_KEYS, intersect, IntervalMap, KEYSPACE_MACHINE, overlaps, ROUTING_END, tenantOf } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { changeRanges } from "./own-client.ts";
 
@@ -62,20 +69,50 @@ export function rangesByMachine({ groups }: RangeView): ReadonlyMap<string, read
   return new Map(machines.map((machine) => [machine, all.filter((range) => range.machine === machine)]));
 }
 
+/**
+ * Returns the ranges for people. During a move, both groups may report a slice, or neither, because they answer
+ * at different times. The target then gets it.
+ */
+export function listRanges(view: RangeView): readonly OwnedRange[] {
+  const { moves } = rangesOf(view.catalog);
+  return [...rangesByMachine(view)].flatMap(([machine, ranges]) => {
+    const moving = moves.flatMap(({ from, to, spans }) =>
+      spans.filter((span) => span.machine === machine).map((span) => ({ span, source: from, target: to })),
+    );
+    const owners = new IntervalMap<OwnedRange>((left, right) => (left === right ? left : undefined));
+    for (const { span, source, target } of moving) {
+      const ofTarget = ranges.find((range) => range.group === target && overlaps(range, span));
+      const ofSource = ranges.find((range) => range.group === source && range.from >= (ofTarget?.end ?? ROUTING_END));
+      if (ofTarget && ofSource) owners.set(intersect(span, { from: ofTarget.end, end: ofSource.from }), ofTarget);
+    }
+    for (const range of ranges.toSorted((one, other) => one.revision - other.revision)) owners.set(range, range);
+    for (const { span, target } of moving)
+      for (const range of ranges) if (range.group === target) owners.set(intersect(range, span), range);
+    // A range that is cut in two shows its size once.
+    const shown = new Set<OwnedRange>();
+    return owners.all.map(({ from, end, value }) => {
+      const size = shown.has(value) ? { keys: 0, bytes: 0 } : {};
+      shown.add(value);
+      return { ...value, from, end, ...size };
+    });
+  });
+}
+
 export async function survey(ask: AskNode, leader: number, request: SurveyRequest): Promise<readonly Segment[]> {
   return rangeCodecs.segments.decode(await ask(leader, RANGE_TOPICS.survey, rangeCodecs.survey.encode(request)));
 }
 
 /**
- * Returns the lower half of each machine of a group. Ascending writes stay at the source, so the move ends.
+ * Returns the lower part of each machine of a group. Ascending writes stay at the source, so the move ends.
  *
  * @param by - `share` is by size, but also divides the positions of machines with few keys.
  */
-export async function findHalf(
+export async function findLowerPart(
   { catalog }: RangeView,
   ask: AskNode,
   { group, leader, ranges }: GroupRanges,
   by: "size" | "load" | "share",
+  share: number = 1 / 2,
 ): Promise<Pick<MoveOrder, "spans" | "bytes">> {
   const spans: MachineRange[] = [];
   let bytes = 0;
@@ -86,22 +123,25 @@ export async function findHalf(
     const request = { machine, ...ALL_KEYS, group, by: by === "load" ? by : "size" } as const;
     const isByPosition = by === "share" && keys < TYPICAL_KEYS_MIN;
     const segments = isByPosition ? [] : await survey(ask, leader, request);
-    const cut = isByPosition ? chooseMiddlePosition(own) : chooseCut(segments, machine === KEYSPACE_MACHINE);
+    const cut = isByPosition ? chooseMiddlePosition(own) : chooseCut(segments, machine === KEYSPACE_MACHINE, share);
     if (cut === null) continue;
-    const half = { from: machine === KEYSPACE_MACHINE && by !== "share" ? findStart(segments, cut) : "", end: cut };
+    const part = {
+      from: machine === KEYSPACE_MACHINE && by !== "share" ? findStart(segments, cut, share) : "",
+      end: cut,
+    };
     spans.push(
-      ...own.filter((range) => overlaps(range, half)).map((range) => ({ machine, ...intersect(range, half) })),
+      ...own.filter((range) => overlaps(range, part)).map((range) => ({ machine, ...intersect(range, part) })),
     );
-    bytes += Math.round(own.reduce((sum, range) => sum + range.bytes, 0) / 2);
+    bytes += Math.round(own.reduce((sum, range) => sum + range.bytes, 0) * share);
   }
   return { spans, bytes };
 }
 
 /** If a large tenant is cut, only its keys move. So the group keeps its share of future tenants. */
-function findStart(segments: readonly Segment[], cut: string): string {
+function findStart(segments: readonly Segment[], cut: string, share: number): string {
   const start = tenantOf(cut)?.from ?? "";
   const inTenant = segments.filter(({ from, end }) => from < cut && end > start);
-  return start < cut && 4 * weightOf(inTenant) >= weightOf(segments) ? start : "";
+  return start < cut && 2 * weightOf(inTenant) >= share * weightOf(segments) ? start : "";
 }
 
 /** Adds empty groups to the catalog, on nodes that answer if there are enough. */

@@ -15,8 +15,9 @@ import { delay } from "../timers.ts";
 import type { CleanUp } from "./clean-up.ts";
 import { abortOf, type GroupCalls } from "./group-calls.ts";
 
-const SLICE_BYTES = 256 << 10;
-const SLICE_KEYS_MAX = 2_000;
+export const SLICE_BYTES: number = 256 << 10;
+/** Limits the keys of a slice, as if none were smaller than this. */
+const KEY_BYTES_MIN = 128;
 /** A larger export is uploaded in pieces of this size, or smaller ones if the nodes limit commands. */
 const PIECE_BYTES_MAX = 2 << 20;
 const PIECE_BYTES_MIN = 1 << 10;
@@ -30,6 +31,8 @@ const PAUSE_MS_MAX = 100;
 export interface MoveRequest extends MachineSpan {
   readonly from: number;
   readonly to: number;
+  /** The size of the slice. The default is `SLICE_BYTES`. */
+  readonly bytesMax?: number;
   /** Ends the retries. A running attempt is completed. */
   readonly signal?: AbortSignal;
 }
@@ -84,9 +87,9 @@ export class SliceMove {
 
   async #try(claimant: Claimant | null): Promise<MoveResult> {
     const { calls, createId, endsSessions } = this.#context;
-    const { machine, span, from, to } = this.#request;
+    const { machine, span, from, to, bytesMax = SLICE_BYTES } = this.#request;
     const [{ report }, { revision: beganAt }] = await Promise.all([
-      calls.ask(from, { kind: "measure", machine, span, keysMax: SLICE_KEYS_MAX, bytesMax: SLICE_BYTES }),
+      calls.ask(from, { kind: "measure", machine, span, keysMax: Math.ceil(bytesMax / KEY_BYTES_MIN), bytesMax }),
       calls.ask(to, { kind: "status" }),
     ]);
     const pinned = endsSessions ? null : report.pinned;

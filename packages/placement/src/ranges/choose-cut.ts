@@ -1,24 +1,34 @@
 import { hasKey, positionBound, positionsOfSpan, type Span, tenantOf } from "@quorate/ranges";
 import type { Segment } from "./report.ts";
 
+const FILL_MAX = 0.85;
+
 /**
- * Returns the bound that divides the weight most evenly; null if all weight is in one segment.
+ * Returns the bound that has nearest to `share` of the weight below it; null if all weight is in one segment.
  *
  * @param segments - in ascending order.
- * @param keepsTenants - whether to cut inside a tenant only if it has half of the weight.
+ * @param keepsTenants - whether to cut inside a tenant only if it has `share` of the weight.
  */
-export function chooseCut(segments: readonly Segment[], keepsTenants: boolean): string | null {
+export function chooseCut(segments: readonly Segment[], keepsTenants: boolean, share: number = 1 / 2): string | null {
   const total = weightOf(segments);
   let below = 0;
   const bounds = segments.map(({ from, weight }) => ({ key: from, below: (below += weight) - weight }));
-  const middle = nearestToHalf(bounds, total);
+  const middle = nearestTo(share, bounds, total);
   const tenant = middle === null || !keepsTenants ? null : tenantOf(middle);
-  if (tenant === null || 2 * weightOf(segments.filter(({ from }) => hasKey(tenant, from))) >= total) return middle;
+  if (tenant === null || weightOf(segments.filter(({ from }) => hasKey(tenant, from))) >= share * total) return middle;
   const outside = [tenant.from, tenant.end].map((key) => ({
     key,
     below: weightOf(segments.filter(({ from }) => from < key)),
   }));
-  return nearestToHalf(outside, total);
+  return nearestTo(share, outside, total);
+}
+
+/**
+ * Returns the part that a group of this size gives away: half, or less if the receiver would have to split
+ * again. So no byte moves twice. The receiver keeps some room to grow.
+ */
+export function chooseShare(bytes: number, splitBytes: number): number {
+  return 1 / Math.max(2, Math.ceil(bytes / (FILL_MAX * splitBytes)));
 }
 
 /** Returns the bound that divides the positions of ascending spans; null if they have fewer than two. */
@@ -41,8 +51,8 @@ export function weightOf(segments: readonly Segment[]): number {
   return segments.reduce((sum, { weight }) => sum + weight, 0);
 }
 
-function nearestToHalf(bounds: readonly { key: string; below: number }[], total: number): string | null {
-  const distance = ({ below }: { below: number }): number => Math.abs(2 * below - total);
+function nearestTo(share: number, bounds: readonly { key: string; below: number }[], total: number): string | null {
+  const distance = ({ below }: { below: number }): number => Math.abs(below - share * total);
   const inner = bounds.filter(({ below }) => below > 0 && below < total);
   return inner.sort((one, other) => distance(one) - distance(other))[0]?.key ?? null;
 }

@@ -1,6 +1,6 @@
 /** When ranges split and merge. Only the values on the leader of the main group count, except `moveRestPercent`. */
 export interface RangeLimits {
-  /** A group with more bytes gives half of them away. The default is 256 MiB. */
+  /** A group with more bytes gives a part of them away. The default is 256 MiB. */
   readonly splitBytes: number;
   /** The busiest group of a node that is busier than this for `splitAfterMs` is split. The default is 70. */
   readonly splitBusyPercent: number;
@@ -16,7 +16,7 @@ export interface RangeLimits {
   readonly mergeAfterMs: number;
   /** A move ends after this time without progress, and its source is left alone as long. The default is 60,000. */
   readonly moveRetryMs: number;
-  /** After each slice, a move rests for this part of the time that the slice took. The default is 50. */
+  /** While clients write, a move rests for this part of the time that each slice took. The default is 50. */
   readonly moveRestPercent: number;
   /** Milliseconds between two plans. The default is 5,000. */
   readonly rangeRoundMs: number;
