@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { RangeOperator } from "@quorate/cluster";
 import { assertNothingLost, failOver, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 
 /** Returns the voters and the standby replicas of each group, such as "123+456". */
@@ -150,4 +151,20 @@ test("a lost standby replica is replaced on a spare node", async (t) => {
     layoutOf(sites).every((layout) => layout.length === 5 && !layout.includes(`${lost.id}`)),
   );
   await sites.untilReady();
+});
+
+test("an added group gets three voters although only the standby has three nodes that answer", async (t) => {
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [3, 1], machines: [] });
+  const { world, east } = sites;
+  const client = sites.connect();
+  await client.keyspace("orders").put("a", "1", { timeoutMs: 30_000 });
+  east[2]!.kill();
+  await world.sleep(1_000);
+  const operator = new RangeOperator(client, { clock: client.process.clock, timeoutMs: 20_000 });
+  void operator.addGroups(1).catch(() => undefined);
+  const { firstMembers } = await world.until(() => east[0]!.assembled.keyedGroups.catalog!.groups[2]);
+  assert.deepEqual(
+    firstMembers.map(({ node }) => node),
+    [1, 2, 3],
+  );
 });

@@ -151,7 +151,10 @@ export async function addEmptyGroups(
   { count, isKept }: { readonly count: number; readonly isKept: boolean },
   limit: { readonly timeoutMs: number },
 ): Promise<void> {
-  const present = catalog.nodes.filter(({ state }) => state === "up" || state === "drained").map(({ node }) => node);
+  const staying = catalog.nodes.filter(({ state }) => state === "up" || state === "drained");
+  // With a standby, only the nodes of the primary become voters.
+  const inPrimary = staying.filter(({ site }) => catalog.standby !== undefined && site === catalog.standby.primary);
+  const present = (inPrimary.length > 0 ? inPrimary : staying).map(({ node }) => node);
   const running = present.filter((node) => reports.some((report) => report.node === node));
   const nodes = running.length >= FIRST_MEMBER_COUNT ? running : present;
   await changeRanges(quorate, { kind: "add-groups", count, existing: catalog.groups.length, nodes, isKept }, limit);
