@@ -30,18 +30,27 @@ export async function measureSites({ rttsMs, seconds, only, ...options }: SitesO
     throw new Error(`no part is called "${unknown}": try ${[THREE_SITES, ...Object.keys(PARTS)].join(", ")}`);
   const isChosen = (name: string): boolean => only.length === 0 || only.includes(name);
   const figures: Figure[] = [];
+  const errors: string[] = [];
   const watched: WatchedSites[] = [];
   try {
     for (const rttMs of isChosen(THREE_SITES) ? rttsMs : []) watched.push(await watchThreeSites({ ...options, rttMs }));
     const watch = pause(watched.length === 0 ? 0 : seconds * 1_000);
     for (const [name, part] of Object.entries(PARTS)) {
       const rtts = name === "actors" ? [0, ...rttsMs] : rttsMs;
-      for (const rttMs of isChosen(name) ? rtts : []) figures.push(...(await part({ ...options, rttMs })));
+      for (const rttMs of isChosen(name) ? rtts : []) {
+        // One part that fails must not cost the minutes of the others.
+        await part({ ...options, rttMs }).then(
+          (more) => figures.push(...more),
+          (error: unknown) => errors.push(`${name} at ${rttMs} ms: ${String(error)}`),
+        );
+      }
     }
     await watch;
     for (const each of watched.toReversed()) figures.unshift(...(await each.finish()));
   } finally {
     for (const each of watched) await each[Symbol.asyncDispose]();
   }
-  return { groups: options.groups, figures, missed: figures.filter(({ isMet }) => !isMet).length };
+  const result = { groups: options.groups, figures, missed: figures.filter(({ isMet }) => !isMet).length };
+  if (errors.length === 0) return result;
+  throw new Error([...errors, `The other parts gave: ${JSON.stringify(result)}`].join("\n"));
 }

@@ -11,10 +11,13 @@ const WRITERS = 16;
 const WRITER_INTERVAL_MS = 20;
 const LAG_READINGS = 20;
 
+/** The figures without a standby do not depend on the RTT. */
+let measuredAlone: ReturnType<typeof measureAlone> | undefined;
+
 /** Compares a primary that has a standby with one that has none. Then cuts their link, swaps them, and kills one. */
 export async function measureStandby(options: FigureOptions): Promise<readonly Figure[]> {
   const { folder, groups, rttMs } = options;
-  const alone = await measureAlone(options);
+  const alone = await (measuredAlone ??= measureAlone(options));
   const sites = { sites: "east=3,west=3", standby: "west", mode: "performance", arbiter: true } as const;
   await using cluster = await LocalSites.start({ folder, groups, rtt: rttMs, ...sites });
   const { operator } = cluster;
@@ -107,7 +110,8 @@ async function measurePause(
 function failoverMs(cluster: LocalSites): Promise<number> {
   cluster.act("kill-site", "west");
   return medianMs(1, async () => {
-    const { isOpen, losses } = await cluster.operator.failOver("east");
+    // The other site may not have noticed the kill yet.
+    const { isOpen, losses } = await cluster.operator.failOver("east", { isForced: true });
     if (!isOpen) throw new Error(`the failover would lose writes: ${losses[0]?.why}`);
     await Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(cluster, writer)));
   });

@@ -23,6 +23,8 @@ const LEADER_TIMEOUT_MS = 1_000;
 const FAILOVER_MS_MAX = 20_000;
 /** An asynchronous standby that lags by more would keep a switchover half done. */
 const SWITCHOVER_LAG_MS_MAX = 5_000;
+/** A group is out of sync for a moment after each change of its leader, so a switchover waits this long. */
+const READY_MS_MAX = 5_000;
 
 /** The commands of an operator for a cluster with a standby site (docs/standby.md). */
 export class StandbyOperator {
@@ -104,12 +106,9 @@ export class StandbyOperator {
       const inSite = nodes.filter((node) => node.site === site && node.state === "up").map(({ node }) => node);
       const reports = await readStandbyReports(inSite, createAskNode(this.#quorate.client));
       const silent = inSite.filter((node) => !reports.has(node));
-      // A switchover that is half done can be turned back.
-      const isReady = (before.isReady && before.lagMs <= SWITCHOVER_LAG_MS_MAX) || before.groups.moving !== undefined;
       if (silent.length > 0)
         throw refusal(`no switchover, because there is no answer from ${nameNodes(silent)} in site ${site}`);
-      if (!isReady)
-        throw refusal([`no switchover, because site ${site} is not ready.`, ...describeStandby(before)].join("\n"));
+      await this.#requireReady(before);
     }
     await this.#call({ kind: "switch-over", to: site });
     return this.until(
@@ -171,6 +170,18 @@ export class StandbyOperator {
     const content = forceCodec.encode({ isForced });
     await Promise.all([...reports.keys()].map((node) => this.#ask(node, STANDBY_TOPICS.fallBack, content, 2_000)));
     return this.until("the fall-back", ({ groups }) => !groups.waiting && !groups["no-leader"]);
+  }
+
+  async #requireReady(first: StandbyStatus): Promise<void> {
+    const endMs = this.#clock.nowMs() + READY_MS_MAX;
+    for (let status = first; ; status = await delay(this.#clock, POLL_MS).then(() => this.status())) {
+      // A switchover that is half done can be turned back.
+      if ((status.isReady && status.lagMs <= SWITCHOVER_LAG_MS_MAX) || status.groups.moving !== undefined) return;
+      if (this.#clock.nowMs() < endMs) continue;
+      throw refusal(
+        [`no switchover, because site ${status.standby} is not ready.`, ...describeStandby(status)].join("\n"),
+      );
+    }
   }
 
   async #untilRecorded(timeline: number): Promise<void> {
