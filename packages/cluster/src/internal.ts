@@ -22,7 +22,14 @@ export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts"
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export { type Moved, RangeOperator } from "./ranges/operations.ts";
 export { listRanges, type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
-export type { FailoverResult } from "./standby/messages.ts";
+export { judge } from "./standby/judge.ts";
+export {
+  type ArbiterRecord,
+  arbiterRecordCodec,
+  type Decision,
+  type FailoverResult,
+  type NodeHoldings,
+} from "./standby/messages.ts";
 export { StandbyOperator } from "./standby/operator.ts";
 export { resetDates } from "./dates/reset-dates.ts";
 export { callEffects, hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";

@@ -59,11 +59,9 @@ export const actorBugs: readonly Mutant[] = [
     ["worker/mailbox.ts", " || ownership.sessionEndsInMs() <= intervalMs", ""],
     ["worker/activation.ts", "ownership.keepRenewing()", "ignore"],
   ),
-  bug(
-    "114",
-    "An actor is free as soon as the session of its owner has ended.",
-    ["machine/machine.ts", "{ ...stored.owner, session: 0 }", "{ ...stored.owner, session: 0, leaseEndMs: 0 }"],
-    // As after a move, the owner does not notice the end.
-    ["worker/mailbox.ts", " || ownership.sessionEndsInMs() <= intervalMs", ""],
-  ),
+  bug("114", "An actor is free as soon as a move has ended the session of its owner.", [
+    "machine/machine.ts",
+    "{ ...stored.owner, session: 0 }",
+    "{ ...stored.owner, session: 0, leaseEndMs: 0 }",
+  ]),
 ];

@@ -1,110 +1,176 @@
 import type { Mutant } from "../mutant.ts";
 
-const common = { scenario: "standby", revealedBy: "contention" } as const;
+type Change = readonly [file: string, anchor: string, replacement: string];
 
+function bug(id: string, what: string, expects: readonly string[], ...changes: readonly Change[]): Mutant {
+  const patches = changes.map(([file, anchor, replacement]) => ({ file: `packages/${file}`, anchor, replacement }));
+  return { id, what, scenario: "standby", patches, expects, revealedBy: "contention" };
+}
+
+const ARBITER = "cluster/src/standby/arbiter.ts";
+const JUDGE = "cluster/src/standby/judge.ts";
+const KEEPER = "cluster/src/standby/mark-keeper.ts";
+const PARTICIPANT = "cluster/src/standby/participant.ts";
+const WATCH = "cluster/src/standby/failover-watch.ts";
+const FENCE = "log/src/host/timeline-fence.ts";
+const LOST_ENTRIES = "paxos/src/standby/lost-entries.ts";
+const WAIT = "paxos/src/standby/standby-wait.ts";
+
+/** In the order of the standby rules 1 to 11. The bugs of the automatic failover follow. */
 export const standbyBugs: readonly Mutant[] = [
-  {
-    ...common,
-    id: "150",
-    what: "A synchronous leader chooses slots without its standby.",
-    patches: [
-      {
-        file: "packages/paxos/src/leader/leadership.ts",
-        anchor: "this.standby.acceptedTo(accepts) < slot",
-        replacement: "this.standby.acceptedTo(accepts) < -slot",
-      },
+  bug(
+    "144a",
+    "A synchronous leader chooses slots without its standby.",
+    ["Y1", "Y12"],
+    [
+      "paxos/src/leader/leadership.ts",
+      "this.standby.acceptedTo(accepts) < slot",
+      "this.standby.acceptedTo(accepts) < -slot",
     ],
-    expects: ["Y1"],
-  },
-  {
-    ...common,
-    id: "151",
-    what: "A synchronous leader confirms reads without its standby.",
-    patches: [
-      {
-        file: "packages/paxos/src/leader/heartbeat-rounds.ts",
-        anchor: "Math.min(best, this.standby.reached(reachedBy, ownValue))",
-        replacement: "best",
-      },
+  ),
+  bug(
+    "144b",
+    "A synchronous leader confirms reads without its standby.",
+    ["Y1"],
+    ["paxos/src/leader/heartbeat-rounds.ts", "Math.min(best, this.standby.reached(reachedBy, ownValue))", "best"],
+  ),
+  bug(
+    "145",
+    "A leader falls back without asking the arbiter.",
+    ["Y1", "Y12"],
+    [KEEPER, "this.permit?.isForced === true", "this.permit?.isForced !== false"],
+  ),
+  bug(
+    "146a",
+    "The arbiter takes a late mark.",
+    ["Y12"],
+    [ARBITER, "stored.get(mark.group)) > 0", "stored.get(mark.group)) !== 0"],
+  ),
+  bug(
+    "146b",
+    "The arbiter takes marks of an older timeline.",
+    ["Y1"],
+    [ARBITER, "if (!isBehind && !isSameTimeline(record.timeline, timeline)) return null;", ""],
+  ),
+  bug(
+    "146c",
+    "A leader trusts an arbiter that has lost its data.",
+    ["Y1"],
+    [KEEPER, "arbiter.nameOf(record) === name", 'record.id !== ""'],
+  ),
+  bug(
+    "147a",
+    "A leader reports in sync by the votes of its standby.",
+    ["Y12"],
+    [WAIT, "this.reached((peer) => peer.chosenTo,", "this.reached((peer) => peer.acceptedTo,"],
+  ),
+  bug(
+    "147b",
+    "A fall-back never ends.",
+    ["Y6"],
+    [WAIT, "isOpen && this.hasCaughtUp()", "!isOpen && this.hasCaughtUp()"],
+  ),
+  bug(
+    "148",
+    "A mark also counts for replaced standby replicas.",
+    ["Y12"],
+    [JUDGE, "mark.membersSlot > newest.chosen.slot", "mark.membersSlot < 0"],
+  ),
+  bug(
+    "149",
+    "A failover leaves no trace at the arbiter.",
+    ["Y1"],
+    [
+      "cluster/src/standby/decide.ts",
+      "return { ...record, timeline: timelineOf(decision), decision, marks: [] };",
+      "return null;",
     ],
-    expects: ["Y1"],
-  },
-  {
-    ...common,
-    id: "152",
-    what: "A leader falls back without asking the arbiter.",
-    patches: [
-      {
-        file: "packages/cluster/src/standby/mark-keeper.ts",
-        anchor: "this.permit?.isForced === true",
-        replacement: "this.permit?.isForced !== false",
-      },
+  ),
+  bug(
+    "150a",
+    "A participant opens before all have reported.",
+    ["Y2", "Y3"],
+    [PARTICIPANT, "if (failed !== undefined)", "if (failed === null)"],
+    [PARTICIPANT, "all[index]!.holdings === null", "all[index]?.holdings === null"],
+  ),
+  bug(
+    "150b",
+    "A participant forgets the failover in a crash.",
+    ["Y1", "Y3", "Y14"],
+    [
+      FENCE,
+      "writeIdentity(options.disk, identity,",
+      "writeIdentity(options.disk, timeline.notes === '' ? identity : { ...identity, timeline: FIRST_TIMELINE },",
     ],
-    expects: ["Y1"],
-  },
-  {
-    ...common,
-    id: "153",
-    what: "A failover ignores the marks.",
-    patches: [
-      {
-        file: "packages/cluster/src/standby/judge.ts",
-        anchor: "if (mark?.isInSync !== true) return",
-        replacement: "if (mark === undefined) return",
-      },
+  ),
+  bug(
+    "151a",
+    "A failover ignores the marks.",
+    ["Y1", "Y12"],
+    [JUDGE, "if (mark?.isInSync !== true) return", "if (mark === undefined) return"],
+  ),
+  bug(
+    "151b",
+    "A minority of the standby replicas counts as complete.",
+    ["Y12"],
+    [JUDGE, "2 * present.length <= replicas.length", "present.length === 0"],
+  ),
+  bug(
+    "151c",
+    "During a switchover, both sites can take over without a loss.",
+    ["Y1"],
+    [JUDGE, 'return isOnlyOne ? ""', 'return isOnlyOne || arbiter === "" ? ""'],
+  ),
+  bug(
+    "152a",
+    "A majority of the participants elects the first leader.",
+    ["Y2"],
+    ["paxos/src/standby/takeover.ts", "prepare: voters.length,", "prepare: (voters.length >> 1) + 1,"],
+  ),
+  bug(
+    "152b",
+    "Entries above a lost one take effect.",
+    ["Y2"],
+    [LOST_ENTRIES, "entry.slot <= end.slot", "entry.slot > 0"],
+  ),
+  bug(
+    "152c",
+    "A vote that was never chosen hides a lost entry.",
+    ["Y2"],
+    [LOST_ENTRIES, "ballotAt(slot + 1) <= below", "below > 0"],
+  ),
+  bug(
+    "153a",
+    "A failover does not raise the revision.",
+    ["Y4"],
+    [
+      "machine/src/timeline.ts",
+      "Math.max(revision, lastRevision + REVISION_JUMP)",
+      "lastRevision + 1 + 0 * (revision + REVISION_JUMP)",
     ],
-    expects: ["Y1"],
-  },
-  {
-    ...common,
-    id: "154",
-    what: "A failover does not raise the revision.",
-    patches: [
-      {
-        file: "packages/machine/src/timeline.ts",
-        anchor: "Math.max(revision, lastRevision + REVISION_JUMP)",
-        replacement: "lastRevision + 1 + 0 * (revision + REVISION_JUMP)",
-      },
-    ],
-    expects: ["Y4"],
-  },
-  {
-    ...common,
-    id: "155",
-    what: "Sessions survive a failover that has lost writes.",
-    patches: [
-      {
-        file: "packages/machine/src/compose.ts",
-        anchor: "if (!isLossy) return;",
-        replacement: "if (!isLossy || revision > 0) return;",
-      },
-    ],
-    expects: ["Y5"],
-  },
-  {
-    ...common,
-    id: "156",
-    what: "The standby takes over without the lock at the arbiter.",
-    patches: [
-      {
-        file: "packages/cluster/src/standby/failover-watch.ts",
-        anchor: "arbiter.tryLock(otherSite)",
-        replacement: "arbiter.tryLock(`${otherSite}-2`)",
-      },
-    ],
-    expects: ["Y7"],
-  },
-  {
-    ...common,
-    id: "157",
-    what: "A fall-back never ends.",
-    patches: [
-      {
-        file: "packages/paxos/src/standby/standby-wait.ts",
-        anchor: "isOpen && this.hasCaughtUp()",
-        replacement: "!isOpen && this.hasCaughtUp()",
-      },
-    ],
-    expects: ["Y6"],
-  },
+  ),
+  bug(
+    "153b",
+    "Sessions survive a failover that has lost writes.",
+    ["Y5"],
+    ["machine/src/compose.ts", "if (!isLossy) return;", "if (!isLossy || revision > 0) return;"],
+  ),
+  bug(
+    "154",
+    "The old primary continues after it has met the new one.",
+    ["Y14"],
+    [FENCE, "else this.#context.retire(", "else if (peer < 0) this.#context.retire("],
+  ),
+  bug(
+    "155a",
+    "A site takes over without the lock of the other one.",
+    ["Y7"],
+    [WATCH, "arbiter.tryLock(otherSite)", "arbiter.tryLock(`${otherSite}-2`)"],
+  ),
+  bug(
+    "155b",
+    "Only a main group without a leader causes a failover.",
+    ["Y13"],
+    [WATCH, "!replicas().some((each)", "![main].some((each)"],
+  ),
 ];

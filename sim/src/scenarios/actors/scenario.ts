@@ -1,11 +1,12 @@
 import { QuorateError } from "@quorate/machine";
+import { FIRST_KEYED_GROUP, positionBound, positionOf } from "@quorate/ranges";
 import { actor, type ActorDefinition, actorsMachine, type ActorWorker, serveActors } from "@quorate/sdk";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { clientFaults, nodeFaults } from "../faults.ts";
 import { CallHistory } from "../history.ts";
 import type { Random } from "../random.ts";
-import type { Scenario, ScenarioRun, Strike, Strikes } from "../scenario.ts";
+import type { Scenario, ScenarioRun, Strike, Strikes, Struck } from "../scenario.ts";
 import { type CounterMessage, counterModel, nextCount } from "./counter.ts";
 import { type Fate, PROMPT, WorkerNetwork } from "./worker-network.ts";
 
@@ -25,10 +26,10 @@ export const actors: Scenario = {
     Y9: "The calls of each actor are linearizable, and their outcomes are true.",
     Y11: "A worker never runs two messages under one token at a time, and no two workers have the same token.",
   },
-  events: ["call answered", "call with an unknown outcome", "actor taken over", "message handled again"],
+  events: ["call answered", "call with an unknown outcome", "actor taken over", "message handled again", "actor moved"],
   async run(run) {
     const sizes = run.random("sizes");
-    const cluster = await run.startCluster({ nodes: sizes.pick([1, 3]), groups: 1, machines: [actorsMachine()] });
+    const cluster = await run.startCluster({ nodes: sizes.pick([1, 3]), groups: 2, machines: [actorsMachine()] });
     const workers = new Workers(run, cluster, sizes.pick([150, 60_000]));
     await Promise.all([0, 1].map((place) => workers.start(place)));
     const history = new CallHistory();
@@ -152,7 +153,7 @@ class Workers {
     return {
       "worker-kill": onWorker(({ process }) => (process.end(), "replace")),
       "worker-close": onWorker((_, worker) => (this.#run.spawn(worker.close()), "replace")),
-      // Ends the sessions at once, as a move of the keys does, while the worker still answers.
+      // Ends the sessions at once, while the worker still answers.
       "worker-disconnect": onWorker((client) => (this.#run.spawn(client.close()), "replace")),
       "worker-pause": onWorker(({ process }) => (process.stop(), () => process.resume())),
       "worker-cut": onWorker((client) => world.cut(client, nodes)),
@@ -162,7 +163,29 @@ class Workers {
         this.#hidden.add(url);
         return () => (reconnect(), void this.#hidden.delete(url));
       }),
+      "actor-move": (random) => this.#move(random.pick(KEYS), random),
     };
+  }
+
+  /** Moves an actor to the other group, which ends its session. Only the hermit goes on asking its owner. */
+  #move(key: string, random: Random): Struck | null {
+    const node = random.pick(this.#cluster.nodes);
+    const place = this.#running.findIndex((running) => running?.client === this.#lastHolders.get(key));
+    if (node.replica(FIRST_KEYED_GROUP + 1) === undefined || place < 0) return null;
+    const position = positionOf(`counters/${key}`);
+    const slice = {
+      machine: actorsMachine().name,
+      span: { from: positionBound(position), end: positionBound(position + 1) },
+    };
+    // The group that lacks the actor refuses.
+    const move = async (from: number, to: number): Promise<void> => {
+      if ((await node.assembled.transactions.moveSlice({ ...slice, from, to })).kind === "moved")
+        this.#run.hit("actor moved");
+    };
+    const [one, other] = [FIRST_KEYED_GROUP, FIRST_KEYED_GROUP + 1];
+    node.process!.clock.after(0, () => this.#run.spawn(Promise.all([move(one, other), move(other, one)])));
+    this.#hidden.add(urlOf(place));
+    return { target: key, end: () => void this.#hidden.delete(urlOf(place)) };
   }
 
   #define(client: VirtualClient): Counters {

@@ -3,6 +3,7 @@ import { QuorateError } from "@quorate/machine";
 import { type Quorums, registers, type Registers } from "@quorate/sdk";
 import type { Backup } from "../../clients/backup-file.ts";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualNode } from "../../virtual/virtual-node.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { clientFaults, nodeFaults } from "../faults.ts";
 import { CallHistory } from "../history.ts";
@@ -12,6 +13,8 @@ import { backUp, restore } from "./restore.ts";
 const NAME = "r";
 const LOAD_MS = 8_000;
 const KEYS = ["a", "b"];
+/** A key that is written once, so that no later write hides its loss. */
+const QUIET_KEY = "quiet";
 const MAJORITIES = { w: 2, r: 2 };
 /**
  * For each user, how long its requests take to the store that may be lost, and to the two others. The first user
@@ -72,6 +75,7 @@ export const leaderless: Scenario = {
     await Promise.all([
       run.disturb({ ms: LOAD_MS, faults }),
       loses && loseStore(run, victim, plan.pick(backups), operator, users[0]!),
+      loses && useTwoMajorities(run, history, byDistance, quorums),
       ...users.flatMap((user, number) =>
         KEYS.map((key) => work(run, history, user, key, number === 0 ? 0.9 : plan.pick([0, 0.03, 0.3]), endMs)),
       ),
@@ -118,6 +122,31 @@ async function work(
     if (error?.outcome !== "not-applied") run.hit(error === null ? "call answered" : "call with an unknown outcome");
     await run.world.sleep(random.below(300));
   }
+}
+
+/** Writes to the first two stores. Once the first has been restored, reads from the first and the third. */
+async function useTwoMajorities(
+  run: ScenarioRun,
+  history: CallHistory,
+  stores: readonly VirtualCluster[],
+  quorums: Quorums,
+): Promise<void> {
+  const { world } = run;
+  const [lost, second, third] = stores.map((store) => store.node(1));
+  const incarnation = lost!.assembled.incarnation();
+  const useWithout = async (node: VirtualNode, use: (user: User) => Promise<unknown>): Promise<void> => {
+    const user = connect(stores, quorums);
+    world.cut(user.connections, node);
+    await use(user);
+    for (const { process } of user.connections) process.end();
+  };
+  await useWithout(third!, (user) =>
+    history.record("write", QUIET_KEY, "", () =>
+      user.registers.put(QUIET_KEY, "", { timeoutMs: 900 }).then(() => null),
+    ),
+  );
+  while (lost!.replica() === undefined || lost!.assembled.incarnation() === incarnation) await world.sleep(50);
+  await useWithout(second!, (user) => history.record("read", QUIET_KEY, null, () => read(user, QUIET_KEY)));
 }
 
 async function loseStore(

@@ -28,19 +28,14 @@ export class Ledger {
 
   /** Lets `client` call until `stop`. */
   run(client: VirtualClient, pauseMs: number = 100): this {
-    for (const call of [() => this.#putAndRead(client), () => this.#increment(client)]) {
-      const loop = async (): Promise<void> => {
-        while (!this.#isStopped) {
-          await call().catch((error: unknown) => {
-            if (!(error instanceof QuorateError)) throw error;
-            this.failedCalls += 1;
-          });
-          await this.#world.sleep(pauseMs);
-        }
-      };
-      this.#loops.push(loop());
-    }
+    this.#repeat(() => this.#putAndRead(client), pauseMs);
+    this.#repeat(() => this.#increment(client), pauseMs);
     return this;
+  }
+
+  /** Lets `client` read until `stop`. Unlike a writer, it does not get stuck at a leader that can choose nothing. */
+  read(client: VirtualClient): void {
+    this.#repeat(() => this.#readLast(client), 150);
   }
 
   /** Resolves once `count` more keys were acknowledged. */
@@ -71,12 +66,29 @@ export class Ledger {
     return faults;
   }
 
-  async #putAndRead({ kv }: VirtualClient): Promise<void> {
+  #repeat(call: () => Promise<void>, pauseMs: number): void {
+    const loop = async (): Promise<void> => {
+      while (!this.#isStopped) {
+        await call().catch((error: unknown) => {
+          if (!(error instanceof QuorateError)) throw error;
+          this.failedCalls += 1;
+        });
+        await this.#world.sleep(pauseMs);
+      }
+    };
+    this.#loops.push(loop());
+  }
+
+  async #readLast({ kv }: VirtualClient): Promise<void> {
     const last = this.#lastKey;
     if (last !== "" && (await kv.get(last, { ...LIMIT, level: "lease" })) === null)
       this.anomalies.push(`a read missed ${last}`);
+  }
+
+  async #putAndRead(client: VirtualClient): Promise<void> {
+    await this.#readLast(client);
     const key = `ledger/${++this.#count}`;
-    this.acknowledged.set(key, (await kv.put(key, "", LIMIT)).revision);
+    this.acknowledged.set(key, (await client.kv.put(key, "", LIMIT)).revision);
     this.#lastKey = key;
   }
 

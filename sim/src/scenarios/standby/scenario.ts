@@ -1,195 +1,288 @@
 import type { FailoverResult } from "@quorate/cluster";
-import type { ReplicaObserver } from "@quorate/log";
-import { crc32c, QuorateError } from "@quorate/machine";
-import { STANDBY_MODES } from "@quorate/paxos";
+import type { Timeline } from "@quorate/log";
+import { MAIN_GROUP } from "@quorate/ranges";
 import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import type { Scenario, ScenarioRun, Strikes } from "../scenario.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { Random } from "../random.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
+import { StandbyGhost, unlessBug } from "./ghost.ts";
 import { counter, Ledger } from "./ledger.ts";
+import { drawPlan, type Plan, STEPS } from "./plan.ts";
+import { PRELUDES } from "./preludes.ts";
+import { type Site, Takeover } from "./takeover.ts";
 import { TwoSites } from "./two-sites.ts";
 
-/** A primary site with a standby is disturbed, and then dies, is cut off, or loses one link. */
+const FAILOVER_AFTER_MS = 3_000;
+/** Longer than a lock at the arbiter lasts, and than a site waits before it takes over. */
+const CUT_MS = 8_000;
+const LIMIT = { timeoutMs: 40_000 };
+
+/** A primary with a standby is disturbed. Then it loses one link, or a site dies or is cut off, and returns. */
 export const standby: Scenario = {
   name: "standby",
   invariants: {
-    Y1: "Unless a failover has reported a loss, the history is linearizable.",
-    Y2: "After a failover, the main group has every acknowledged write up to the reported revision.",
+    Y1: "Unless a loss was accepted, the history is linearizable, locks stay held, and there is one primary.",
+    Y2: "After a loss, each group has a beginning of its old log, at least up to the reported revision.",
     Y3: "Within a timeline, all replicas apply the same entry in each slot.",
     Y4: "Fencing tokens of a new timeline exceed all older ones.",
     Y5: "No lock and no followed map outlives a loss unnoticed.",
     Y6: "Once all faults have ended, all groups return to being in sync.",
-    Y7: "One cut link causes no failover.",
+    Y7: "One cut link, or the loss of the arbiter, causes no failover.",
+    Y12: "Nodes that would call a group complete have all its chosen entries, and no late mark replaces a newer one.",
+    Y13: "With an arbiter, a site takes over from a lost one by itself, if that loses nothing.",
+    Y14: "A node that a failover has left behind stops when it meets the new primary.",
   },
-  events: ["one link cut", "automatic failover", "failover by hand", "failover with a loss", "switchover begun"],
-  async run(run) {
-    const random = run.random("layout");
-    const mode = random.pick(STANDBY_MODES);
-    const hasArbiter = random.fraction() < 0.75;
-    const sites: TwoSites = new TwoSites(run.world, {
-      mode,
-      hasArbiter,
-      sizes: random.pick([
-        [3, 3],
-        [1, 3],
-        [3, 1],
-        [1, 4],
-      ] as const),
-      rttMs: random.pick([2, 40, 150]),
-      leaseMs: random.pick([0, 0, 1_000]),
-      failoverAfterMs: hasArbiter && mode !== "performance" ? 3_000 : 0,
-      machines: [counter],
-      limits: { checkpointEntries: random.pick([20, 1_000]) },
-      perNode: observeEntries(run),
-    });
-    await sites.start();
-    const ledger = new Ledger(run.world).run(sites.connect(sites.east), 150).run(sites.connect(sites.west), 150);
-    await ledger.untilWritten();
-    if (random.fraction() < 0.2) await cutOneLink(run, sites, ledger);
-    else await losePrimary(run, sites, ledger);
-    await sites.untilReady().catch((error: unknown) => run.fail("Y6", String(error)));
-  },
+  events: [
+    "link between the sites cut",
+    "arbiter cut off or lost",
+    "switchover",
+    "automatic failover",
+    "failover by hand",
+    "failover with a loss",
+    "failover during a switchover",
+    "failover tried in both sites",
+    ...STEPS.map((step) => `crash at "${step}"`),
+    "crash while joining",
+    "failback",
+  ],
+  run: (run) => new StandbyRun(run).run(),
 };
 
-async function cutOneLink(run: ScenarioRun, sites: TwoSites, ledger: Ledger): Promise<void> {
-  const { east, west, arbiter } = sites;
-  const [one, other] = run.random("link").pick([
-    [east, west],
-    [east, west],
-    [east, arbiter],
-    [west, arbiter],
-  ] as const);
-  const mend = run.world.cut(one, other);
-  await run.world.sleep(9_000);
-  mend();
-  run.hit("one link cut");
-  if (west.some((node) => sites.timelineOf(node) !== 0)) run.fail("Y7", "the standby has begun a failover");
-  await ledger.stop();
-  for (const fault of await ledger.findFaults(sites.connect())) run.fail("Y1", fault);
-}
+class StandbyRun {
+  readonly #run: ScenarioRun;
+  readonly #random: Random;
+  readonly #plan: Plan;
+  readonly #ghost: StandbyGhost;
+  readonly #sites: TwoSites;
+  readonly #ledger: Ledger;
+  /** The standby when the climax begins. */
+  readonly #target: Site;
+  /** The site that survives the climax. */
+  #winner: Site;
+  #mendArbiter = (): void => undefined;
 
-async function losePrimary(run: ScenarioRun, sites: TwoSites, ledger: Ledger): Promise<void> {
-  const { world } = run;
-  const { east, west, arbiter } = sites;
-  const random = run.random("loss");
-  const witness = sites.connect();
-  const held = await witness.lock.acquire("held");
-  const followed = await witness.kv.follow("ledger/");
-  const disturbed = run.disturb({ ms: 8_000, faults: siteFaults(run, sites), gapMs: 1_200 });
-  await world.sleep(random.below(5_000));
-  if (random.fraction() < 0.2) {
-    run.hit("switchover begun");
-    run.spawn(unlessRefused(sites.operate((operator) => operator.switchOver("west"))));
-    await world.sleep(random.below(1_200));
+  constructor(run: ScenarioRun) {
+    const random = run.random("run");
+    const plan = drawPlan(run.seed, run.random("plan"));
+    this.#run = run;
+    this.#random = random;
+    this.#plan = plan;
+    this.#ghost = new StandbyGhost(run);
+    this.#sites = new TwoSites(run.world, {
+      ...plan.layout,
+      leaseMs: random.pick([0, 0, 1_000]),
+      electionTimeoutMs: random.pick([300, 600, 600]),
+      failoverAfterMs: plan.isAutomatic ? FAILOVER_AFTER_MS : 0,
+      ownSessionTtlMs: 4_000,
+      machines: [counter],
+      limits: { checkpointEntries: random.pick([20, 1_000]) },
+      perNode: ({ node }) => this.#ghost.observe(node),
+    });
+    this.#ledger = new Ledger(run.world);
+    this.#target = plan.prelude === "switchover" ? "east" : "west";
+    this.#winner = plan.losesTarget ? otherThan(this.#target) : this.#target;
   }
-  // A primary that is only cut off goes on serving its own clients.
-  const mend = world.cut(east, [...west, ...arbiter, witness]);
-  await disturbed;
-  const result = await failOver(run, sites);
-  await world.sleep(2_000);
-  await ledger.stop();
-  const reader = sites.connect(west);
-  const { token } = await reader.lock.acquire("new", { timeoutMs: 60_000 });
-  if (
-    sites.timelineOf(west[0]!) !== 0 &&
-    token <= Math.max(...[...ledger.acknowledged.values()].filter((revision) => revision < 1e9))
-  )
-    run.fail("Y4", `the token ${token} is not above the revisions of the old primary`);
-  if (result === null || result.losses.length === 0) {
-    for (const fault of await ledger.findFaults(reader)) run.fail("Y1", fault);
-  } else {
-    const { revision: promised = Infinity } = result.losses.find(({ group }) => group === 1) ?? {};
-    for (const [key, revision] of await ledger.findLostKeys(reader))
-      if (revision <= promised)
-        run.fail("Y2", `${key} of revision ${revision} is lost, although ${promised} was reported`);
-    const keys = await reader.kv.count({ prefix: "ledger/" });
-    await world
-      .until(() => held.signal.aborted && followed.size === keys.count, 40_000)
-      .catch(() =>
-        run.fail(
-          "Y5",
-          `the lock is ${held.signal.aborted ? "lost" : "held"}; the map has ${followed.size} of ${keys.count} keys`,
-        ),
-      );
-  }
-  mend();
-  await world.sleep(3_000);
-  for (const node of sites.cluster.nodes)
-    if (sites.superseded.has(node) || sites.timelineOf(node) !== sites.timelineOf(await sites.cluster.leader(1, west)))
-      await sites.rejoin(node);
-}
 
-/** Tries as an operator would: first without a loss. Returns null if none was needed. */
-async function failOver(run: ScenarioRun, sites: TwoSites): Promise<FailoverResult | null> {
-  const { west } = sites;
-  let acceptsLoss = false;
-  for (let attempt = 0; attempt < 10; attempt++) {
-    await run.world.sleep(1_000);
-    const result = await sites
-      .operate(
-        (operator) =>
-          operator.failOver("west", { acceptsLoss, isForced: sites.arbiter.length === 0, lockPauseMs: 1_000 }),
-        west,
-      )
-      .catch((error: unknown) => (error instanceof QuorateError ? error.message : Promise.reject(error as Error)));
-    if (typeof result === "string" && result.includes("is the primary already")) {
-      if (west.some((node) => sites.timelineOf(node) === 1)) run.hit("automatic failover");
-      return null;
+  get #losers(): readonly VirtualNode[] {
+    return this.#sites[otherThan(this.#winner)];
+  }
+
+  async run(): Promise<void> {
+    const [run, sites, plan] = [this.#run, this.#sites, this.#plan];
+    await sites.start();
+    run.spawn(this.#ghost.tryFailovers(sites));
+    const [client, witness] = [sites.connect(), sites.connect(sites.cluster.nodes, 300_000)];
+    const held = await witness.lock.acquire("held");
+    const followed = await witness.kv.follow("ledger/");
+    // A site that is only cut off goes on serving its own clients.
+    await this.#ledger.run(client, 200).run(sites.connect(this.#losers), 200).untilWritten(2);
+    const lasting = await PRELUDES[plan.prelude](run, sites);
+    if (plan.prelude === "switchover" || plan.prelude === "new replica") await this.#requireReady();
+    if (plan.isSwitching) await this.#untilSwitching();
+    if (plan.climax === "one link") return this.#cutOneLink();
+    this.#ledger.read(sites.connect(this.#losers));
+    const heal = this.#loseSite();
+    const { timeline, result } = await this.#failOver([client, witness]);
+    if (timeline === undefined) {
+      // The lost site had no voters. Until it is back, writes may wait.
+      heal();
+      for (const fault of lasting) fault.end();
+      await this.#requireReady();
+      return this.#requireNothingLost(sites.connect());
     }
-    if (typeof result === "string") continue;
-    acceptsLoss = true;
-    if (!result.isOpen) continue;
-    run.hit(result.losses.length === 0 ? "failover by hand" : "failover with a loss");
-    return result;
+    const reader = sites.connect(sites[this.#winner]);
+    const { token } = await reader.lock.acquire("new", LIMIT);
+    if (plan.climax !== "death") await this.#temptOldPrimary();
+    if (token <= this.#ghost.oldRevision) run.fail("Y4", `the old primary has passed the new token ${token}`);
+    await this.#ledger.stop();
+    if (this.#ghost.mayLose) await this.#requireReportedWrites(reader, result);
+    else await this.#requireNothingLost(reader);
+    await witness.kv.put("witness", "", LIMIT).catch(unlessBug);
+    const { count } = await reader.kv.count({ prefix: "ledger/" }, LIMIT);
+    const isLossy = timeline.takeover!.start.isLossy;
+    if (!this.#ghost.mayLose && (held.signal.aborted || (await reader.lock.tryAcquire("held", LIMIT)) !== null))
+      run.fail("Y1", "a lock is lost");
+    await run.world
+      .until(() => (!isLossy || held.signal.aborted) && followed.size === count, LIMIT.timeoutMs)
+      .catch(() => run.fail("Y5", `lock lost: ${held.signal.aborted}; the map has ${followed.size} of ${count} keys`));
+    for (const fault of lasting) fault.end();
+    heal();
+    await this.#failBack(timeline, count);
   }
-  throw new Error("no failover was possible");
-}
 
-function siteFaults(run: ScenarioRun, sites: TwoSites): Strikes {
-  const { east, west, arbiter, cluster, world } = sites;
-  const crash = (nodes: readonly VirtualNode[]): ReturnType<Strikes[string]> => {
-    const running = nodes.filter(({ isUp }) => isUp);
-    for (const node of running) node.losePower();
-    return {
-      target: running.map(({ endpoint }) => endpoint).join(" "),
-      end: () => running.forEach((node) => run.spawn(sites.restart(node))),
+  /** Begins a switchover, and resolves at some moment in it. */
+  async #untilSwitching(): Promise<void> {
+    const { world } = this.#run;
+    const target = this.#sites[this.#target];
+    let hasEnded = false;
+    const switching = this.#sites.operate((operator) => operator.switchOver(this.#target));
+    this.#run.spawn(switching.catch(unlessBug).then(() => (hasEnded = true)));
+    const group = this.#random.pick([MAIN_GROUP, MAIN_GROUP + 1, MAIN_GROUP + 1, MAIN_GROUP + 2]);
+    const hasMoved = (node: VirtualNode): boolean =>
+      target.some(({ id }) => id === node.replica(group)?.state().membership.members.voters[0]?.node);
+    const hasVoted = (node: VirtualNode): boolean => {
+      const replicas = node.isUp ? node.assembled.host?.timelines?.describeReplicas() : undefined;
+      return typeof replicas === "object" && replicas.some((each) => each.group === group && each.undecided.length > 0);
     };
-  };
-  return {
-    "power-loss": (random) => crash([random.pick([...cluster.nodes, ...arbiter])]),
-    "standby-blackout": () => crash(west),
-    "site-link": () => ({ target: "east and west", end: world.cut(east, west) }),
-    "standby-lags": (random) => ({ target: "some standby nodes", end: world.cut(east, random.some(west)) }),
-    "arbiter-link": (random) => ({ target: "the arbiter", end: world.cut(random.pick([east, west]), arbiter) }),
-    "slow-arbiter": () => ({ target: "the arbiter", end: world.delay(east, arbiter, 900) }),
-    "standby-split": (random) => ({ target: "west", end: world.cut(random.pick(west), random.some(west)) }),
-  };
+    const isThere = this.#random.pick([hasMoved, hasMoved, hasVoted]);
+    await world.until(() => hasEnded || this.#sites.cluster.nodes.some(isThere));
+    await world.sleep(this.#random.pick([0, 0, this.#random.below(300)]));
+  }
+
+  async #cutOneLink(): Promise<void> {
+    const [run, sites] = [this.#run, this.#sites];
+    const { east, west, arbiter } = sites;
+    const { world } = run;
+    const isBetweenSites = this.#random.fraction() < 0.6;
+    const loseArbiter = (lose: "losePower" | "wipe") => (): (() => void) => {
+      arbiter[0]![lose]();
+      return () => run.spawn(arbiter[0]!.start());
+    };
+    const onArbiter = [
+      () => world.cut(east, arbiter),
+      () => world.cut(west, arbiter),
+      loseArbiter("losePower"),
+      loseArbiter("wipe"),
+    ];
+    const mend = isBetweenSites ? world.cut(east, west) : this.#random.pick(onArbiter)();
+    run.hit(isBetweenSites ? "link between the sites cut" : "arbiter cut off or lost");
+    await world.sleep(CUT_MS);
+    mend();
+    const requireNoFailover = (): void => {
+      if (sites.cluster.nodes.some((node) => sites.timelineOf(node) !== 0)) run.fail("Y7", "a failover has begun");
+    };
+    requireNoFailover();
+    await this.#requireReady();
+    await this.#requireNothingLost(sites.connect());
+    requireNoFailover();
+  }
+
+  /** Returns the function that brings the site back. */
+  #loseSite(): () => void {
+    const [sites, losers] = [this.#sites, this.#losers];
+    const { world } = sites;
+    if (this.#plan.climax === "death") {
+      const lose = this.#random.pick(["losePower", "kill"] as const);
+      for (const node of losers) node[lose]();
+      return () => losers.forEach((node) => this.#run.spawn(sites.restart(node)));
+    }
+    const mend = world.cut(losers, sites[this.#winner]);
+    if (this.#plan.climax === "cut-off") this.#mendArbiter = world.cut(losers, sites.arbiter);
+    return () => (mend(), this.#mendArbiter());
+  }
+
+  /** Returns the timeline that has opened, if one was needed, and the answer of the command, if it had one. */
+  async #failOver(
+    clients: readonly VirtualClient[],
+  ): Promise<{ readonly timeline: Timeline | undefined; readonly result: FailoverResult | null }> {
+    const [run, sites, plan] = [this.#run, this.#sites, this.#plan];
+    const takeoverOf = (site: Site): Takeover => new Takeover(run, sites, this.#ghost, site);
+    if (plan.climax === "rivals") {
+      const rivals = [takeoverOf(this.#winner), takeoverOf(otherThan(this.#winner))];
+      await Promise.all(rivals.map((each) => each.command({ isForced: true })));
+      run.hit("failover tried in both sites");
+      if (rivals.every(({ opened }) => opened !== undefined)) run.fail("Y1", "both sites have taken over");
+      if (rivals[1]!.opened !== undefined) this.#winner = otherThan(this.#winner);
+    }
+    const mend = run.world.cut(this.#losers, clients);
+    const takeover = takeoverOf(this.#winner);
+    const victims = plan.prelude === "uneven" ? takeover.nodes.slice(-1) : this.#random.some(takeover.nodes);
+    const isOpen = takeover.opened !== undefined;
+    const crash = plan.crashStep === null || isOpen ? null : takeover.crashAt(plan.crashStep, victims);
+    if (plan.isAutomatic && plan.climax !== "rivals") await takeover.expectAutomatic();
+    const result = await takeover.byHand(!plan.layout.hasArbiter || plan.climax !== "death");
+    if (takeover.opened !== undefined || result !== null)
+      await run.world.until(() =>
+        takeover.nodes.some((node) => node.isUp && node.assembled.keyedGroups.catalog?.timeline),
+      );
+    takeover.end();
+    await crash;
+    if (takeover.opened === undefined) mend();
+    else if (plan.isSwitching) run.hit("failover during a switchover");
+    return { timeline: takeover.opened, result };
+  }
+
+  /** Lets the old primary reach the arbiter again, which may have lost its data. */
+  async #temptOldPrimary(): Promise<void> {
+    const [arbiter] = this.#sites.arbiter;
+    await this.#run.world.sleep(1_000);
+    if (arbiter === undefined || this.#plan.layout.mode !== "availability") return;
+    if (this.#random.fraction() < 0.5) {
+      arbiter.wipe();
+      await arbiter.start();
+    }
+    this.#mendArbiter();
+    await this.#run.world.sleep(5_000);
+  }
+
+  /** Requires that the old nodes stop. In half of the runs, they join again. */
+  async #failBack({ number }: Timeline, keyCount: number): Promise<void> {
+    const [run, sites] = [this.#run, this.#sites];
+    const isStray = (node: VirtualNode): boolean => sites.timelineOf(node) !== number && !sites.superseded.has(node);
+    await run.world
+      .until(() => !sites.cluster.nodes.some(isStray), 20_000)
+      .catch(() => run.fail("Y14", `node ${sites.cluster.nodes.find(isStray)?.id} still runs`));
+    if (this.#random.fraction() < 0.5) return;
+    await run.world.sleep(1);
+    for (const node of [...sites.superseded]) {
+      if (this.#random.fraction() < 0.3) await this.#crashWhileJoining(node);
+      else await sites.rejoin(node);
+    }
+    await this.#requireReady();
+    await sites.operate((operator) => operator.switchOver(otherThan(this.#winner)));
+    const { count } = await sites.connect().kv.count({ prefix: "ledger/" }, LIMIT);
+    if (count < keyCount) run.fail("Y1", `after the failback, ${count} of ${keyCount} keys are left`);
+    run.hit("failback");
+  }
+
+  async #crashWhileJoining(node: VirtualNode): Promise<void> {
+    node.wipe();
+    this.#run.spawn(node.start({ join: true }));
+    await this.#run.world.until(() => (this.#sites.timelineOf(node) ?? 0) > 0);
+    node.losePower();
+    this.#run.hit("crash while joining");
+    await this.#sites.add(node);
+  }
+
+  async #requireReady(): Promise<void> {
+    await this.#sites.untilReady().catch((error: unknown) => this.#run.fail("Y6", String(error)));
+  }
+
+  async #requireNothingLost(reader: VirtualClient): Promise<void> {
+    await this.#ledger.stop();
+    for (const fault of await this.#ledger.findFaults(reader)) this.#run.fail("Y1", fault);
+  }
+
+  async #requireReportedWrites(reader: VirtualClient, result: FailoverResult | null): Promise<void> {
+    const { revision: promised = 0 } = result?.losses.find(({ group }) => group === MAIN_GROUP) ?? {};
+    for (const [key, revision] of await this.#ledger.findLostKeys(reader))
+      if (revision <= promised)
+        this.#run.fail("Y2", `${key} of revision ${revision} is lost, but ${promised} was reported`);
+    // The keyed groups must serve again, whatever they have lost.
+    await this.#ledger.findFaults(reader);
+  }
 }
 
-async function unlessRefused(command: Promise<unknown>): Promise<void> {
-  await command.catch((error: unknown) => {
-    if (!(error instanceof QuorateError)) throw error;
-  });
-}
-
-/** Returns the options that make each node report its entries, for Y3. */
-function observeEntries(run: ScenarioRun): NonNullable<ConstructorParameters<typeof TwoSites>[1]["perNode"]> {
-  const values = new Map<string, string>();
-  const ignore = (): void => undefined;
-  const observerOf = (node: VirtualNode, group: number): ReplicaObserver => ({
-    began: ignore,
-    output: ignore,
-    readsAsked: ignore,
-    readsAnswered: ignore,
-    checkpointing: ignore,
-    checkpointed: ignore,
-    installed: ignore,
-    applied: ({ slot, origin, bytes }) => {
-      const place = `slot ${slot} of group ${group} in timeline ${node.assembled.host!.timelines!.current.number}`;
-      const value = `${origin} ${crc32c(bytes)}`;
-      if ((values.get(place) ?? value) !== value) run.fail("Y3", `node ${node.id} has another entry in ${place}`);
-      values.set(place, value);
-    },
-  });
-  return ({ node }) => ({
-    hooks: { beforeOpen: (options) => ({ ...options, observer: observerOf(node, options.group) }) },
-  });
+function otherThan(site: Site): Site {
+  return site === "east" ? "west" : "east";
 }

@@ -118,6 +118,11 @@ export class TwoSites {
   /** Lets a node join with an empty folder, as `quorate node add` does. */
   async rejoin(node: VirtualNode): Promise<void> {
     node.wipe();
+    await this.add(node);
+  }
+
+  /** Starts a node that is no member, and makes it one. */
+  async add(node: VirtualNode): Promise<void> {
     this.superseded.delete(node);
     await node.start({ join: true });
     const added = { node: node.id, incarnation: node.assembled.incarnation(), zone: 0 };

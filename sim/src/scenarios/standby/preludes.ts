@@ -1,0 +1,157 @@
+import { MAIN_GROUP } from "@quorate/ranges";
+import type { Interception } from "../../virtual/traffic.ts";
+import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import { nodeFaults } from "../faults.ts";
+import type { ScenarioRun, Strikes } from "../scenario.ts";
+import { unlessBug } from "./ghost.ts";
+import type { Plan } from "./plan.ts";
+import type { TwoSites } from "./two-sites.ts";
+
+/** Returns the faults that last until the sites are healed. East is the primary when it begins. */
+type Prelude = (run: ScenarioRun, sites: TwoSites) => Promise<readonly Interception[]>;
+
+/** Long enough for a fall-back, and for writes after it. */
+const FALL_BACK_MS = 3_200;
+
+export const PRELUDES: Readonly<Record<Plan["prelude"], Prelude>> = {
+  none: () => Promise.resolve([]),
+
+  async faults(run, sites) {
+    await run.disturb({
+      ms: 6_000,
+      faults: nodeFaults([...sites.cluster.nodes, ...sites.arbiter]),
+      always: siteFaults(sites),
+    });
+    await run.world.sleep(run.random("rest").pick([0, 300, 2_500]));
+    return [];
+  },
+
+  async switchover(run, sites) {
+    await sites.operate((operator) => operator.switchOver("west"));
+    run.hit("switchover");
+    return [];
+  },
+
+  /** The standby votes for the entries of a new leader, but lacks those of a fall-back before. */
+  async gap({ world }, sites) {
+    const lag = dropTo(sites, sites.west);
+    await world.sleep(FALL_BACK_MS);
+    await changeLeader(sites, sites.east);
+    lag.end();
+    const noCatchUp = dropFetches(sites);
+    await world.sleep(1_500);
+    return [noCatchUp];
+  },
+
+  /** The standby has votes that were never chosen, and right above them those of a later leader. */
+  async "stale votes"({ world }, sites) {
+    const first = await sites.cluster.leader();
+    const others = sites.east.filter((node) => node !== first);
+    const { kv } = sites.connect([first]);
+    await kv.put("stale", "");
+    const mend = world.cut(first, others);
+    const lag = world.drop(
+      (packet) =>
+        packet.kind === "peer" &&
+        packet.group === MAIN_GROUP &&
+        packet.from !== first &&
+        sites.west.some((node) => node === packet.to),
+    );
+    for (let count = 0; count < 5; count++, await world.sleep(15))
+      void kv.put("stale", "", { timeoutMs: 200 }).catch(unlessBug);
+    await world.until(() => others.some((node) => node.replica()!.state().openBallot !== 0));
+    await changeLeader(sites, others);
+    lag.end();
+    mend();
+    const noCatchUp = dropFetches(sites);
+    await world.sleep(1_500);
+    return [noCatchUp];
+  },
+
+  /** The last node of the standby is ahead of the others. */
+  async uneven({ world }, sites) {
+    const lag = dropTo(sites, sites.west.slice(0, -1));
+    await world.sleep(1_000);
+    return [lag];
+  },
+
+  /** The request of a leader reaches the arbiter after that of its successor. */
+  async "late mark"({ world }, sites) {
+    const leader = await changeLeader(sites, sites.east);
+    const late = world.hold(({ kind, from, to }) => kind === "request" && from === leader && to === sites.arbiter[0]);
+    await world.sleep(300);
+    while ((await changeLeader(sites, sites.east)) === leader);
+    await world.sleep(400);
+    late.end();
+    await world.sleep(500);
+    return [];
+  },
+
+  /** The only standby replica is replaced, and does not learn of it. */
+  async "new replica"({ world }, sites) {
+    const flagged = (): number | undefined =>
+      sites.east[0]!.replica()!
+        .state()
+        .membership.members.nonVoters.find(({ isStandby }) => isStandby)?.node;
+    const old = sites.cluster.node(flagged()!);
+    const mend = world.cut(old, sites.cluster.others(old));
+    await world.until(() => flagged() !== old.id);
+    await world.sleep(2_500);
+    mend();
+    return [];
+  },
+};
+
+/** Drops what the primary sends to the replicas of these nodes. */
+function dropTo({ world, east }: TwoSites, nodes: readonly VirtualNode[]): Interception {
+  return world.drop(
+    ({ from, to, ...packet }) =>
+      packet.kind === "peer" &&
+      packet.group !== 0 &&
+      east.some((node) => node === from) &&
+      nodes.some((node) => node === to),
+  );
+}
+
+function dropFetches({ world, east, west }: TwoSites): Interception {
+  return world.drop(
+    ({ from, to, ...packet }) =>
+      packet.kind === "peer" &&
+      packet.message.kind === "fetch" &&
+      west.some((node) => node === from) &&
+      east.some((node) => node === to),
+  );
+}
+
+/** Lets the leader of the main group resign. Returns the next one, which is not open yet. */
+async function changeLeader({ world, cluster }: TwoSites, among: readonly VirtualNode[]): Promise<VirtualNode> {
+  const replica = (await cluster.leader(MAIN_GROUP, among)).replica()!;
+  const { ballot } = replica.state();
+  replica.stepDown();
+  return world.until(() =>
+    among.find((node) => node.replica()!.state().role === "leader" && node.replica()!.state().ballot > ballot),
+  );
+}
+
+function siteFaults(sites: TwoSites): Strikes {
+  const { east, west, arbiter, world } = sites;
+  const onArbiter: Strikes = {
+    "arbiter-link": (random) => ({ target: "the arbiter", end: world.cut(random.pick([east, west]), arbiter) }),
+    "slow-arbiter": (random) => ({ target: "the arbiter", end: world.delay(random.some(east), arbiter, 600) }),
+    "arbiter-wipe": (_, run) => {
+      if (arbiter[0]!.replica() === undefined) return null;
+      arbiter[0]!.wipe();
+      run.spawn(arbiter[0]!.start());
+      return { target: "the arbiter" };
+    },
+    "operator-fall-back": (_, run) => {
+      run.spawn(sites.operate((operator) => operator.fallBack(false), east).catch(unlessBug));
+      return { target: "east" };
+    },
+  };
+  return {
+    "site-link": () => ({ target: "east and west", end: world.cut(east, west) }),
+    "standby-lags": (random) => ({ target: "some standby nodes", end: world.cut(east, random.some(west)) }),
+    ...(arbiter.length > 0 ? onArbiter : {}),
+  };
+}
