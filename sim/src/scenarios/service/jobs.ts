@@ -127,8 +127,9 @@ const upgrade: Job = async (desk) => {
     cluster.nodes.flatMap(({ assembled }) =>
       assembled.keyedGroups.replicas.map((replica) => replica.state().versions.get(BOXES) ?? 0),
     );
-  const statuses = await Promise.all(cluster.endpoints.map((endpoint) => client.status(endpoint, PATIENT)));
-  if (versions().includes(version)) return `version ${version} came into force by itself: ${JSON.stringify(statuses)}`;
+  for (const endpoint of cluster.endpoints)
+    await waitFor(desk, async () => (await codeOf(client.status(endpoint, PATIENT))) === "");
+  if (versions().includes(version)) return `version ${version} came into force by itself`;
   await waitFor(desk, async () => {
     for (const endpoint of cluster.endpoints) {
       await codeOf(client.activateVersions(endpoint, false, PATIENT));
