@@ -16,6 +16,7 @@ import fc from "fast-check";
 
 const limits = { ...RANGE_LIMITS, splitBytes: 256, mergeBytes: 64 };
 const TENANT = tenantPrefix("orders", "");
+const NO_RECEIPTS = { receipts: [], marks: [], keptSlices: [], mayLackReceipts: false };
 const BOUNDS = ["", "0001/", ...["a", "b", "c", "d"].map((key) => TENANT + key), "ffff/", "~"];
 const pieces = fc.array(fc.record({ owner: fc.nat(5), bytes: fc.constantFrom(0, 5, 20, 100, 300) }), {
   minLength: 7,
@@ -181,9 +182,10 @@ test("after any cut of the logs of moves, a repair gives each key to its newest 
             places: new Map([["m", places]]),
             intents: [],
             outcomes: [],
+            ...NO_RECEIPTS,
           };
         });
-        const { plan, report } = planRepair(groups, 1);
+        const { plan, report } = planRepair(groups, 1, null);
         for (const key of BOUNDS.slice(0, -1)) {
           const before = maps.map((map) => map.find(key)?.value);
           const after = before.map(
@@ -209,10 +211,11 @@ test("a repair commits the intents that some group has decided, and no others", 
     slice: null,
   });
   const group = { closedAt: 9, lastRevision: 8, mayLackEntries: false, places: new Map(), intents: [], outcomes: [] };
-  const participant = { ...group, group: 2, intents: [intent("a"), intent("b")] };
+  const participant = { ...group, ...NO_RECEIPTS, group: 2, intents: [intent("a"), intent("b")] };
   const { plan } = planRepair(
-    [participant, { ...group, group: 3, outcomes: [{ id: "b", revision: 7, participants: [2] }] }],
+    [participant, { ...group, ...NO_RECEIPTS, group: 3, outcomes: [{ id: "b", revision: 7, participants: [2] }] }],
     2,
+    null,
   );
   assert.deepEqual(plan.groups[0]!.commits, [{ id: "b", committedAt: 7 }]);
 });

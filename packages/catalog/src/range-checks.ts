@@ -72,6 +72,7 @@ export const RANGE_COMMAND_CHECKS: Readonly<Record<string, Check<object>>> = {
     report: checkObject({
       groups: checkList(checkObject({ group, lastRevision: natural }), GROUPS_MAX),
       spans: checkList(checkSpanWith({ machine, group, owners: checkList(group, GROUPS_MAX) }), Infinity),
+      uncertain: checkList(group, GROUPS_MAX),
     }),
   }),
   "end-repair": checkObject({ plannedAt: natural }),

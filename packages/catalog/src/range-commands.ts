@@ -121,8 +121,12 @@ function findChange(state: CatalogState, command: RangeCommand, { revision }: At
       return setRanges(state, command, revision);
     case "begin-repair": {
       const { plan, report } = command;
-      const { groups = [], spans = [] } = ranges.report ?? {};
-      const all = { groups: [...groups, ...report.groups], spans: [...spans, ...report.spans] };
+      const { groups = [], spans = [], uncertain = [] } = ranges.report ?? {};
+      const all = {
+        groups: [...groups, ...report.groups],
+        spans: [...spans, ...report.spans],
+        uncertain: [...new Set([...uncertain, ...report.uncertain])],
+      };
       const isEmpty = all.groups.length + all.spans.length === 0;
       return { repair: plan, report: isEmpty ? null : all, root: [], moves: [], changedAt: revision };
     }

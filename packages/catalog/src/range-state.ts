@@ -96,4 +96,6 @@ export interface RepairReport {
   /** The groups that may lack their last entries, each with the last revision that survived. */
   readonly groups: readonly { readonly group: number; readonly lastRevision: number }[];
   readonly spans: readonly RepairedSpan[];
+  /** The groups that may be part of half transactions which the repair could not find. */
+  readonly uncertain: readonly number[];
 }

@@ -1,7 +1,14 @@
 import { type Command, Option } from "commander";
 
-import { type MachineRange, mayMove, rangesOf, type RepairReport } from "@quorate/catalog";
-import { listRanges, type Moved, type OwnedRange, RangeOperator, type RangeView } from "@quorate/cluster";
+import { type MachineRange, mayMove, rangesOf } from "@quorate/catalog";
+import {
+  listRanges,
+  type Moved,
+  type OwnedRange,
+  RangeOperator,
+  type RangeView,
+  readLossReport,
+} from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { QuorateError } from "@quorate/machine";
 import {
@@ -15,6 +22,7 @@ import {
   tenantPrefix,
 } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import { describeReport, showMachine } from "./loss-report.ts";
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
 import { Progress } from "./progress.ts";
@@ -63,8 +71,8 @@ export function addRange(program: Command, withCommon: (command: Command) => Com
   withCommon(range.command("report").description("show what a repair found after a loss of log entries"))
     .option("--clear", "delete the report, which ends the warning of status", false)
     .action((options: CommonOptions & { readonly clear: boolean }) =>
-      withOperator(options, async (operator) => {
-        const { report } = rangesOf((await operator.read()).catalog);
+      withOperator(options, async (operator, quorate) => {
+        const report = await readLossReport(quorate, timeoutOf(options));
         if (options.json) printJson(report);
         else for (const line of describeReport(report)) print(line);
         if (options.clear && report !== null) await operator.clearReport();
@@ -168,10 +176,6 @@ async function list(options: PlaceOptions): Promise<void> {
     );
 }
 
-function showMachine({ machine }: MachineRange): string {
-  return machine === KEYSPACE_MACHINE ? "(keyspaces)" : machine;
-}
-
 /** Says what keeps a range where it is. */
 function noteOf({ catalog }: RangeView, { machine, from, group }: OwnedRange): string {
   const { cuts, ended } = rangesOf(catalog);
@@ -192,22 +196,5 @@ function describeGaps({ catalog, groups }: RangeView): readonly string[] {
       : []),
     ...(groups.some(({ isClosed }) => isClosed) ? ["the groups wait for a repair, which needs a leader in each"] : []),
     ...catalog.inMainGroup.map((machine) => `the rooms of ${machine} stay in the main group`),
-  ];
-}
-
-function describeReport(report: RepairReport | null): readonly string[] {
-  if (report === null) return ["there is nothing to report"];
-  return [
-    ...report.groups.map(({ group, lastRevision }) =>
-      lastRevision === 0
-        ? `group ${group} has lost all its data`
-        : `group ${group} may lack the changes after revision ${lastRevision}`,
-    ),
-    ...report.spans.map((span) => {
-      const what = `${showMachine(span)} from ${showBound(span.from)} to ${showBound(span.end)}`;
-      if (span.owners.length === 0) return `${what} had no owner, and is empty in group ${span.group}`;
-      return `${what} was in groups ${span.owners.join(" and ")}; the newest copy, that of group ${span.group}, was kept`;
-    }),
-    "transactions that involved these groups may be applied in part",
   ];
 }

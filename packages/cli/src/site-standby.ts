@@ -1,14 +1,15 @@
 import { type Command, Option } from "commander";
 
 import { FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
-import { type FailoverResult, StandbyOperator } from "@quorate/cluster";
+import { type FailoverResult, type LossReport, readLossReport, StandbyOperator, untilRepaired } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { nameNodes, QuorateError } from "@quorate/machine";
 import { STANDBY_MODES } from "@quorate/paxos";
 import { describeStandby, type StandbyStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
+import { describeReport } from "./loss-report.ts";
 import { type CommonOptions, durationWithWarning, parseDurationMs, parseEndpoints, withCluster } from "./options.ts";
-import { print, printJson, printTable } from "./output.ts";
+import { print, printJson, printMessage, printTable } from "./output.ts";
 import { parseSite } from "./site-options.ts";
 import { showDuration } from "./units.ts";
 
@@ -117,13 +118,30 @@ export function addSiteFailover(command: Command): void {
       const result = await withCluster(options, (quorate) => operatorOf(quorate, options).failOver(site, request));
       const isRefused = !result.isOpen && !dryRun;
       if (!options.json) printFailover(site, result);
-      else if (!isRefused) printJson(result);
+      const report = result.isOpen && result.losses.length > 0 ? await waitForReport(options) : null;
+      if (options.json && !isRefused) printJson({ ...result, report });
+      else if (report !== null) for (const line of describeReport(report)) print(line);
       if (!isRefused) return;
       const message = `no failover to site ${site}, because writes may be lost in ${result.losses.length} of its groups. To accept that, use --accept-loss`;
       throw new QuorateError("BAD_OPTION", "not-applied", message, {
         groups: result.losses.map(({ group }) => group).join(", "),
       });
     });
+}
+
+/** The failover has succeeded even if this fails. */
+async function waitForReport(options: CommonOptions): Promise<LossReport | null> {
+  const limit = { timeoutMs: options.timeout ?? TIMEOUT_MS };
+  try {
+    return await withCluster(options, async (quorate) => {
+      await untilRepaired(quorate, createNodeClock(), limit);
+      return readLossReport(quorate, limit);
+    });
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    printMessage(`keyed groups serve once they are repaired (${error.message}). Then run: quorate range report`);
+    return null;
+  }
 }
 
 function printFailover(site: string, { timeline, participants, isOpen, losses }: FailoverResult): void {
@@ -141,8 +159,6 @@ function printFailover(site: string, { timeline, participants, isOpen, losses }:
   if (!isOpen) return losses.length === 0 ? print(`A failover to site ${site} would lose nothing.`) : undefined;
   const outcome = losses.length === 0 ? "Nothing was lost." : "All sessions have ended, and their locks are lost.";
   print(`Site ${site} is the primary, in timeline ${timeline}, with ${nameNodes(participants)}. ${outcome}`);
-  if (losses.length > 0)
-    print("Keyed groups serve once their ranges are repaired. To see the result, run: quorate range report");
   print("It has no standby now. Start the other nodes with empty folders and --join, and run: quorate node add <id>");
 }
 

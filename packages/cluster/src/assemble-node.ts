@@ -20,6 +20,7 @@ import { answerTopics } from "./node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
 import { NodeStandby } from "./standby/node-standby.ts";
+import { StandbyCheck } from "./standby/standby-check.ts";
 import { statusFields } from "./status-fields.ts";
 import { NodeTransactions } from "./transactions/node-transactions.ts";
 import { describeWaitReason, watchWaitReason } from "./wait-reason.ts";
@@ -51,6 +52,7 @@ export class AssembledNode {
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
+  readonly #standbyCheck: StandbyCheck;
   #host: Host | null = null;
   #replica: Replica | null = null;
   /** The replica of the main group as clients reach it. */
@@ -64,8 +66,15 @@ export class AssembledNode {
     const { clock, hooks } = options;
     this.#options = options;
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
+    const standbyCheck = (this.#standbyCheck = new StandbyCheck({
+      clock,
+      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      findLeader: (group) => this.#host?.leaders().get(group),
+      findReplica: (group) => this.#replicas.find((replica) => replica.group === group),
+    }));
     this.transactions = new NodeTransactions({
       clock,
+      standbyCheck,
       seed: random48Bits(options.seed, "attempts"),
       definitions: () => this.machines.definitions,
       countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
@@ -73,7 +82,12 @@ export class AssembledNode {
       connect: () => this.connectInProcess(),
     });
     const parts = { node: options.id, clock, warn: (what: string) => hooks.onWarning?.(what) };
-    this.effects = new NodeEffects({ ...parts, machines: options.machines, connect: () => this.connectInProcess() });
+    this.effects = new NodeEffects({
+      ...parts,
+      machines: options.machines,
+      standbyCheck,
+      connect: () => this.connectInProcess(),
+    });
     this.dates = new NodeDates({
       ...parts,
       seed: random48Bits(options.seed, "dates"),
@@ -243,6 +257,7 @@ export class AssembledNode {
         ...groupTopics(this.keyedGroups),
         ...this.placement.topics,
         ...this.standby.topics,
+        ...this.#standbyCheck.topics,
         ...this.ranges.topics,
         ...this.transactions.topics,
         ...this.dates.topics,
@@ -273,8 +288,7 @@ export class AssembledNode {
   }
 
   #serve(replica: Replica): ServedReplica {
-    this.effects.add(replica);
-    return this.dates.serve(replica, this.#options.hooks.serve(replica));
+    return this.effects.serve(replica, this.dates.serve(replica, this.#options.hooks.serve(replica)));
   }
 
   #completeOptions(options: ReplicaOptions): ReplicaOptions {

@@ -19,6 +19,8 @@ export { delay } from "./timers.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
+export { callGroup, queryGroup } from "./ranges/own-client.ts";
+export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export { type Moved, RangeOperator } from "./ranges/operations.ts";
 export { listRanges, type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";

@@ -147,7 +147,7 @@ class ComposedMachine implements Composite {
     this.#calls.beginBatch(place);
     try {
       for (const activation of remaining) this.#activate(activation);
-      if (this.#activeMachines.hasLostAll) this.#notifyOfLoss(0);
+      if (this.#activeMachines.hasLostAll) this.#notifyOfLoss(0, true);
       this.#clockStep();
       const failure = this.#calls.takePostponed();
       if (failure !== null) throw this.#resumable(failure, () => this.#applyCommands(commands, reply));
@@ -354,7 +354,7 @@ class ComposedMachine implements Composite {
     const machines = this.#activeMachines;
     if (activation.version <= machines.timeline) return;
     const survivingRevision = this.revision;
-    const { revision, isLossy, lockPauseMs } = readTimelineStart(activation, survivingRevision);
+    const { revision, isLossy, lockPauseMs, lacksStandby } = readTimelineStart(activation, survivingRevision);
     machines.timeline = activation.version;
     this.revision = revision;
     this.digest = digestStep(this.digest, revision);
@@ -365,11 +365,11 @@ class ComposedMachine implements Composite {
     if (pauseMs > 0) machines.locksFromMs = Math.max(machines.locksFromMs, this.logTimeMs + pauseMs);
     for (const { id } of sessions) this.#table.end(id);
     this.#notifyOfEndedSessions(sessions.map(({ id }) => id));
-    this.#notifyOfLoss(survivingRevision);
+    this.#notifyOfLoss(survivingRevision, lacksStandby === true);
   }
 
   /** A log without machines tells those that it starts with. They would take their first state for the newest. */
-  #notifyOfLoss(survivingRevision: number): void {
+  #notifyOfLoss(survivingRevision: number, lacksStandby: boolean): void {
     const machines = this.#activeMachines;
     machines.hasLostAll = machines.all.length === 0;
     for (const active of machines.all) {
@@ -378,6 +378,7 @@ class ComposedMachine implements Composite {
         active.machine.entriesLost!(this.#currentAt(0, active), survivingRevision),
       );
     }
+    if (lacksStandby) machines.ranges?.noteMissingReceipts();
   }
 
   #upgrade(name: string, version: number, input: Uint8Array | undefined): void {
@@ -602,8 +603,8 @@ class ComposedMachine implements Composite {
     return settlement;
   }
 
-  #noteUnfinished({ intents, outcomes }: RangesState): void {
-    if (intents.size + outcomes.size > 0) this.#settings.onUnfinished();
+  #noteUnfinished({ hasUnfinished }: RangesState): void {
+    if (hasUnfinished) this.#settings.onUnfinished();
   }
 
   #createStepHost(): StepHost {

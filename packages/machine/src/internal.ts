@@ -78,6 +78,8 @@ export {
   type CommitRequest,
   commitRequests,
   type GroupParts,
+  type GroupWrites,
+  type HalfTransaction,
   type MachineSpan,
   type Part,
   type PartResult,
@@ -91,18 +93,24 @@ export {
   rangesResults,
   READ_KEYS_MAX,
   TRANSACTION_BYTES_MAX,
+  type Verdict,
   type Vote,
 } from "./ranges/commands.ts";
 export { boundField, nullableField, spanField } from "./ranges/fields.ts";
 export {
   decodeReport,
   type KeptOutcome,
+  type KeptSlice,
   type OpenIntent,
   type Place,
   rangesQueries,
   type RangesQuery,
   type RangesReport,
+  type Receipt,
+  type ReceiptMark,
+  type Releasable,
 } from "./ranges/queries.ts";
+export { fitWrites, pageOfHalves } from "./ranges/receipts.ts";
 export { clipReason, reasonInMessage } from "./refuse.ts";
 export { encodeTimelineBatch } from "./timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./ranges/aborts.ts";

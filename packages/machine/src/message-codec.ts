@@ -14,6 +14,8 @@ export interface Conversion<T> {
   readonly encode: (value: T) => unknown;
   /** Throws `TypeError` for an item that `encode` cannot have made. */
   readonly decode: (item: unknown) => T;
+  /** See {@link optionalField}. */
+  readonly isOptional?: boolean;
 }
 
 /**
@@ -48,7 +50,7 @@ export function objectField<T extends object>(fields: Fields<T>): Conversion<T> 
     encode: (value) => itemsOf(value, properties, []),
     decode: (value) => {
       const object = {};
-      readInto(object, properties, expectTuple(value, properties.length), 0);
+      readInto(object, properties, value, 0);
       return object as T;
     },
   };
@@ -78,7 +80,7 @@ export function unionField<U extends { readonly kind: string }>(kinds: Kinds<U>)
       }
       const [kind, properties] = kindEntry;
       const object = { kind };
-      readInto(object, properties, expectTuple(items, properties.length + 1), 1);
+      readInto(object, properties, items, 1);
       return object as unknown as U;
     },
   };
@@ -102,29 +104,42 @@ export function listField<T>({ encode, decode }: Conversion<T>, lengthMax: numbe
   return { encode: (values) => values.map(encode), decode: checkList(decode, lengthMax) };
 }
 
+/** Converts the last property of an object, if that is optional. Without it, the tuple is one item shorter. */
+export function optionalField<T>(field: Field<T>): Conversion<T | undefined> {
+  const { encode, decode } = typeof field === "function" ? { encode: (value: T) => value, decode: field } : field;
+  return { encode: (value) => encode(value!), decode, isOptional: true };
+}
+
 /** One property of an object. `encode` is null if the tuple contains the value unchanged. */
 interface Property {
   readonly name: string;
   readonly encode: ((value: unknown) => unknown) | null;
   readonly decode: (item: unknown) => unknown;
+  readonly isOptional: boolean;
 }
 
 function propertiesOf(fields: object): readonly Property[] {
   return Object.entries(fields).map(([name, field]: [string, Field<unknown>]) =>
-    typeof field === "function" ? { name, encode: null, decode: field } : { name, ...field },
+    typeof field === "function"
+      ? { name, encode: null, decode: field, isOptional: false }
+      : { name, encode: field.encode, decode: field.decode, isOptional: field.isOptional === true },
   );
 }
 
 function itemsOf(value: object, properties: readonly Property[], items: unknown[]): unknown[] {
-  for (const { name, encode } of properties) {
+  for (const { name, encode, isOptional } of properties) {
     const item = (value as Record<string, unknown>)[name];
+    if (item === undefined && isOptional) break;
     items.push(encode === null ? item : encode(item));
   }
   return items;
 }
 
-function readInto(object: object, properties: readonly Property[], items: readonly unknown[], from: number): void {
-  for (let index = 0; index < properties.length; index++) {
+function readInto(object: object, properties: readonly Property[], tuple: unknown, from: number): void {
+  const isShort = Array.isArray(tuple) && tuple.length === from + properties.length - 1;
+  const count = properties.length - Number(isShort && properties.at(-1)?.isOptional === true);
+  const items = expectTuple(tuple, from + count);
+  for (let index = 0; index < count; index++) {
     const { name, decode } = properties[index]!;
     (object as Record<string, unknown>)[name] = decode(items[from + index]);
   }

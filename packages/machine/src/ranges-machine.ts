@@ -119,7 +119,8 @@ class RangesMachine implements StateMachine<RangesShape> {
   }
 
   entriesLost({ revision }: At, lastRevision: number): void {
-    if (this.#version >= ATTEMPTS_SINCE) this.#state.close({ at: revision, lastRevision, mayLackEntries: true });
+    if (this.#version < ATTEMPTS_SINCE) return;
+    this.#state.close({ at: revision, lastRevision, mayLackEntries: true, mayLackReceipts: false });
   }
 
   upgrade({ version, revision }: At): void {

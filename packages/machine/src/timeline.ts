@@ -17,14 +17,16 @@ export interface TimelineStart {
   readonly isLossy: boolean;
   /** For how long no lock is granted after a loss; null for the longest lifetime of a session in the log. */
   readonly lockPauseMs: number | null;
+  /** Whether the group may even lack entries that its leader has seen on the standby. By default, it does not. */
+  readonly lacksStandby?: boolean;
 }
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
-const startCodec = tupleCodec(checkTuple(natural, checkBoolean, checkNullable(natural)));
+const startCodec = tupleCodec(checkTuple(natural, checkBoolean, checkNullable(natural), checkBoolean));
 
 /** Returns the batch that begins `timeline`. It leaves log time as it is, and has no effect a second time. */
-export function encodeTimelineBatch(timeline: number, { revision, isLossy, lockPauseMs }: TimelineStart): Uint8Array {
-  const image = startCodec.encode([revision, isLossy, lockPauseMs]);
+export function encodeTimelineBatch(timeline: number, start: TimelineStart): Uint8Array {
+  const image = startCodec.encode([start.revision, start.isLossy, start.lockPauseMs, start.lacksStandby === true]);
   return encodeBatch(0, [], [{ machine: TIMELINE_ACTIVATION, version: timeline, image }]);
 }
 
@@ -33,6 +35,6 @@ export function encodeTimelineBatch(timeline: number, { revision, isLossy, lockP
  * primary may have used the next revisions as session ids and fencing tokens, and may still use more.
  */
 export function readTimelineStart({ image }: Activation, lastRevision: number): TimelineStart {
-  const [revision, isLossy, lockPauseMs] = decodeRecord(startCodec, image);
-  return { revision: Math.max(revision, lastRevision + REVISION_JUMP), isLossy, lockPauseMs };
+  const [revision, isLossy, lockPauseMs, lacksStandby] = decodeRecord(startCodec, image);
+  return { revision: Math.max(revision, lastRevision + REVISION_JUMP), isLossy, lockPauseMs, lacksStandby };
 }

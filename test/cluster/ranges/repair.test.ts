@@ -28,6 +28,7 @@ test("a repair leaves a span with two owners to the newer copy, and reports it u
   assert.deepEqual(await readReport(), {
     groups: [{ group: source, lastRevision: 1 }],
     spans: [{ ...spans[0], group: 4, owners: [source, 4] }],
+    uncertain: [source],
   });
   await eventually(async () => (await rangesIn(ORDERS)).length === 2);
   assert.equal((await cluster.leader()).assembled!.status()["repairReport"], 1);

@@ -23,6 +23,8 @@ import {
 } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import type { OwnClient } from "../ranges/own-client.ts";
+import type { StandbyCheck } from "../standby/standby-check.ts";
+import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { delay } from "../timers.ts";
 import { callEffects, queryEffects } from "./effect-calls.ts";
 
@@ -56,6 +58,7 @@ export interface CourierContext {
   readonly node: number;
   readonly clock: Clock;
   readonly client: OwnClient;
+  readonly standbyCheck: StandbyCheck;
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly onFailure: (group: number, effect: PendingEffect, reason: string) => void;
 }
@@ -152,6 +155,8 @@ export class Courier {
   /** Sends the first effects of a channel, and records how far it got. Returns false if it must pause. */
   async #deliver(quorate: Quorate, effects: readonly PendingEffect[], asOf: number): Promise<boolean> {
     const { group } = this.#replica;
+    // A failover could otherwise keep an effect, and lose its cause (standby rule 12).
+    await new Promise((resolve) => waitForStandby(this.#context.clock, this.#replica, resolve));
     const barrierAt = effects.findIndex(({ awaits }) => awaits !== null);
     const run = barrierAt < 0 ? effects : effects.slice(0, Math.max(1, barrierAt));
     const outcomes = await Promise.all(
@@ -196,6 +201,8 @@ export class Courier {
       const receipts = await queryEffects(quorate, group, { kind: "receipts", group: source }, CALL);
       const { ids, revision } = await queryEffects(quorate, source, { kind: "finished", ids: receipts.ids }, CALL);
       if (ids.length === 0) return true;
+      // After a failover, the source could otherwise send them again.
+      if (hasStandby(this.#replica) && !(await this.#context.standbyCheck.isStored([source]))) return true;
       const result = await callEffects(quorate, group, { kind: "forget", group: source, asOf: revision, ids }, CALL);
       // Each `forget` turns away the deliveries that are under way, so go on only while receipts pile up.
       if (result !== "done" || ids.length < 1_000) return true;

@@ -1,8 +1,18 @@
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import type { Clock, MachineDefinition, PendingEffect, Shape } from "@quorate/machine";
+import {
+  type Clock,
+  EFFECTS_MACHINE,
+  type MachineDefinition,
+  needsOf,
+  type PendingEffect,
+  type Shape,
+} from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
 import type { Quorate } from "@quorate/sdk";
 import { OwnClient } from "../ranges/own-client.ts";
+import type { StandbyCheck } from "../standby/standby-check.ts";
+import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";
 import { nameEnds } from "./effect-calls.ts";
 
@@ -12,6 +22,7 @@ export interface NodeEffectsContext {
   readonly node: number;
   readonly clock: Clock;
   readonly machines: readonly MachineDefinition<Shape>[];
+  readonly standbyCheck: StandbyCheck;
   readonly connect: () => Quorate;
   readonly warn: (what: string) => void;
 }
@@ -27,12 +38,13 @@ export class NodeEffects {
   #isClosed = false;
 
   constructor(context: NodeEffectsContext) {
-    const { node, clock, machines, connect } = context;
+    const { node, clock, machines, standbyCheck, connect } = context;
     this.#context = context;
     this.#courierContext = {
       node,
       clock,
       machines,
+      standbyCheck,
       client: new OwnClient(clock, connect),
       onFailure: (group, effect, reason) => this.#warn(group, effect, reason),
     };
@@ -50,8 +62,21 @@ export class NodeEffects {
     return this.#couriers.size === 0 ? {} : { effectsPending: pending, effectsFailed: failed };
   }
 
-  /** Must be called when a replica is open. */
-  add(replica: Replica): void {
+  /** Must be called when a replica is open. Returns `served`, which confirms a delivery only when the standby has it. */
+  serve(replica: Replica, served: ServedReplica): ServedReplica {
+    const { clock, machines } = this.#context;
+    this.#add(replica);
+    if (!machines.some((machine) => needsOf(machine).effects)) return served;
+    const submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
+      if (machine !== EFFECTS_MACHINE) return served.submit(request, releasedTo, machine, command, done);
+      served.submit(request, releasedTo, machine, command, (error, reply) =>
+        waitForStandby(clock, replica, () => done(error, reply)),
+      );
+    };
+    return { ...served, submit };
+  }
+
+  #add(replica: Replica): void {
     const { group } = replica;
     this.#replicas.set(group, replica);
     replica.followLeader(() => {

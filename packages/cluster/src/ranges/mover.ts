@@ -56,6 +56,9 @@ interface Run {
 
 /** While moves are ordered, a node checks this often whether it leads a target. */
 const POLL_MS = 100;
+/** A move that waits for the standby tries again after this time. It never gives up. */
+const PAUSED_MS = 1_000;
+const PAUSED = "it waits for the standby site. See: quorate site status";
 const LIMIT = { timeoutMs: 5_000 };
 
 /**
@@ -103,7 +106,7 @@ export class Mover {
       } catch (error) {
         run!.problem = error instanceof Error ? error.message : String(error);
       }
-      if (!signal.aborted) await delay(clock, restMs);
+      if (!signal.aborted) await delay(clock, run?.problem === PAUSED ? PAUSED_MS : restMs);
     }
     this.#run = null;
     this.#isActive = false;
@@ -113,8 +116,7 @@ export class Mover {
     const { clock, limits } = this.#context;
     const isStuck = run.problem !== "" && clock.nowMs() - run.progressMs > limits.moveRetryMs;
     if (run.spans.length > 0 && !isStuck) {
-      await this.#moveNext(quorate, run);
-      run.problem = "";
+      run.problem = (await this.#moveNext(quorate, run)) ?? "";
       run.progressMs = clock.nowMs();
       return;
     }
@@ -126,7 +128,7 @@ export class Mover {
     this.#lastEnded = run.move.id;
   }
 
-  async #moveNext(quorate: Quorate, run: Run): Promise<void> {
+  async #moveNext(quorate: Quorate, run: Run): Promise<typeof PAUSED | void> {
     const { moveSlice, catalog, countCommands, signal } = this.#context;
     const { move, spans, pace } = run;
     const rest = spans[0]!;
@@ -149,6 +151,7 @@ export class Mover {
       return publish(quorate, move.to, { machine, ...result.span });
     }
     const { abort, pinned } = result;
+    if (abort.cause === "standby") return PAUSED;
     if (pinned === null)
       throw new QuorateError("REFUSED", "not-applied", `a slice did not move (${abort.cause}): ${abort.reason}`);
     if (pinned.from > span.from)

@@ -17,6 +17,7 @@ import {
   readRangeView,
   survey,
 } from "./range-view.ts";
+import { clearLossReport } from "./repair-report.ts";
 
 /** Options of {@link RangeOperator}. */
 export interface RangeOperatorOptions {
@@ -159,7 +160,7 @@ export class RangeOperator {
   }
 
   async clearReport(): Promise<void> {
-    await changeRanges(this.#quorate, { kind: "clear-report" }, this.#limit);
+    await clearLossReport(this.#quorate, this.#limit);
   }
 
   get #limit(): { readonly timeoutMs: number } {

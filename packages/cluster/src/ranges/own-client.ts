@@ -4,10 +4,14 @@ import {
   type Clock,
   decodeReport,
   QuorateError,
+  RANGES_ADDRESS,
   RANGES_MACHINE,
+  type RangesCommand,
+  rangesCommands,
   rangesQueries,
   type RangesQuery,
   type RangesReport,
+  rangesResults,
   type ReadOptions,
 } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
@@ -64,6 +68,31 @@ export async function queryGroup<Q extends NonNullable<RangesQuery>>(
 ): Promise<Extract<RangesReport, { kind: Q["kind"] }>> {
   const reply = await routerOf(client).callerOf(group).read(RANGES_MACHINE, rangesQueries.encode(query), options);
   return decodeReport<Q["kind"]>(query.kind, reply.bytes);
+}
+
+/** Returns the items of all pages. */
+export async function readPages<T>(read: (offset: number) => Promise<{ readonly page: readonly T[] }>): Promise<T[]> {
+  for (const items: T[] = []; ;) {
+    const { page } = await read(items.length);
+    if (page.length === 0) return items;
+    for (const item of page) items.push(item);
+  }
+}
+
+/**
+ * Sends a command of a repair to `quorate.ranges` in a group.
+ *
+ * @throws QuorateError `TOO_STALE` if the group declines it.
+ */
+export async function callGroup(
+  { client }: Pick<Quorate, "client">,
+  group: number,
+  command: RangesCommand,
+  options: { readonly timeoutMs: number },
+): Promise<void> {
+  const reply = await routerOf(client).callerOf(group).call(RANGES_ADDRESS, rangesCommands.encode(command), options);
+  if (rangesResults.decode(reply.bytes).kind !== "declined") return;
+  throw new QuorateError("TOO_STALE", "not-applied", `another repair of group ${group} is under way. Try again`);
 }
 
 /**

@@ -1,10 +1,10 @@
 import { catalogMachine, rangesOf } from "@quorate/catalog";
-import { routerOf } from "@quorate/client";
-import { QuorateError, RANGES_ADDRESS, type RangesCommand, rangesCommands } from "@quorate/machine";
+import { QuorateError } from "@quorate/machine";
 import { type ClosedGroup, planRepair } from "@quorate/placement";
 import { ALL_KEYS, FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { changeRanges, queryGroup } from "./own-client.ts";
+import { callGroup, changeRanges, queryGroup, readPages } from "./own-client.ts";
+import { storeHalves } from "./repair-report.ts";
 
 const LIMIT = { timeoutMs: 10_000 };
 
@@ -24,25 +24,29 @@ export async function repairGroups(quorate: Quorate): Promise<void> {
   );
   const closed = groups.filter(({ closing }) => closing !== null);
   if (closed.every(({ closing, planned }) => closing!.at === planned?.closedAt)) {
-    await Promise.all(closed.map(({ group, planned }) => send(quorate, group, { kind: "repair", ...planned! })));
+    await Promise.all(
+      closed.map(({ group, planned }) => callGroup(quorate, group, { kind: "repair", ...planned! }, LIMIT)),
+    );
     if (repair !== null) await changeRanges(quorate, { kind: "end-repair", plannedAt }, LIMIT);
     return;
   }
   // All groups must stand still before the first one is read.
   const close = { kind: "close", lastRevision: null, mayLackEntries: false } as const;
-  await Promise.all(groups.filter(({ closing }) => closing === null).map(({ group }) => send(quorate, group, close)));
+  await Promise.all(
+    groups.filter(({ closing }) => closing === null).map(({ group }) => callGroup(quorate, group, close, LIMIT)),
+  );
   const states = await Promise.all(groups.map(({ group }) => readClosedGroup(quorate, group)));
-  await changeRanges(quorate, { kind: "begin-repair", plannedAt, ...planRepair(states, initialCount) }, LIMIT);
-}
-
-function send({ client }: Quorate, group: number, command: RangesCommand): Promise<unknown> {
-  return routerOf(client).callerOf(group).call(RANGES_ADDRESS, rangesCommands.encode(command), LIMIT);
+  const { plan, report, halves } = planRepair(states, initialCount, repair);
+  // A group that another node has repaired meanwhile has no receipts, so its commits would seem lost.
+  if (rangesOf(await quorate.machine(catalogMachine).read("without-groups", LIMIT)).changedAt !== plannedAt) return;
+  await storeHalves(quorate, halves, LIMIT);
+  await changeRanges(quorate, { kind: "begin-repair", plannedAt, plan, report }, LIMIT);
 }
 
 async function readClosedGroup(quorate: Quorate, group: number): Promise<ClosedGroup> {
   const { closing, sizes } = await queryGroup(quorate, group, { kind: "status" }, LIMIT);
   if (closing === null) throw new QuorateError("TOO_STALE", "not-applied", `another node has repaired group ${group}`);
-  const { intents, outcomes } = await queryGroup(
+  const { intents, outcomes, keptSlices } = await queryGroup(
     quorate,
     group,
     { kind: "unfinished", limit: Number.MAX_SAFE_INTEGER },
@@ -54,6 +58,9 @@ async function readClosedGroup(quorate: Quorate, group: number): Promise<ClosedG
       return [machine, answer.places] as const;
     }),
   );
-  const { at: closedAt, lastRevision, mayLackEntries } = closing;
-  return { group, closedAt, lastRevision, mayLackEntries, places: new Map(places), intents, outcomes };
+  const readReceipts = (offset: number) => queryGroup(quorate, group, { kind: "receipts", offset }, LIMIT);
+  const receipts = await readPages(readReceipts);
+  const { marks } = await readReceipts(receipts.length);
+  const { at: closedAt, ...loss } = closing;
+  return { group, closedAt, ...loss, places: new Map(places), intents, outcomes, keptSlices, receipts, marks };
 }

@@ -10,6 +10,8 @@ export interface GroupVerdict extends GroupLoss {
   readonly members: Members | null;
   /** Null if it is complete. */
   readonly end: LogEnd | null;
+  /** Whether the participants may even lack entries that a majority of the standby replicas had. */
+  readonly lacksStandby: boolean;
 }
 
 /**
@@ -35,14 +37,13 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
   if (replicas.length === 0) {
     const voters = nodes.filter(({ left }) => !left.includes(group)).map(diskOf);
     const why = `no participant has a replica, so it ${voters.length > 0 ? "starts empty" : "cannot start"}`;
-    return { group, why, revision: 0, silentMs: null, voters, members: null, end: findLogEnd([]) };
+    return { group, why, revision: 0, silentMs: null, voters, members: null, end: findLogEnd([]), lacksStandby: true };
   }
   const voters = holders.map(diskOf);
   const newest = replicas.reduce((best, other) => (other.chosen.slot > best.chosen.slot ? other : best));
   // An undecided membership may have been chosen, and may have chosen more entries since.
-  const reasons = [newest.chosen.members, ...replicas.flatMap(({ undecided }) => undecided)].map((members) =>
-    explainGap(decision, members, voters, newest),
-  );
+  const possible = [newest.chosen.members, ...replicas.flatMap(({ undecided }) => undecided)];
+  const reasons = possible.map((members) => explainGap(decision, members, voters, newest));
   const isUnfinished = decision.isRetry || newest.isProvisional;
   const silences = replicas.flatMap(({ silentMs }) => silentMs ?? []);
   const why = isUnfinished ? "an earlier failover has not finished" : (reasons.find((reason) => reason !== "") ?? "");
@@ -56,7 +57,15 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
     silentMs: silences.length === 0 ? null : Math.min(...silences),
     voters,
     members: newest.chosen.members,
+    lacksStandby:
+      isUnfinished || possible.some((members, index) => reasons[index] !== "" && lacksStandbyMajority(members, voters)),
   };
+}
+
+function lacksStandbyMajority(members: Members, holders: readonly NodeDisk[]): boolean {
+  const replicas = standbyReplicasOf(members);
+  const present = replicas.filter((replica) => holders.some((holder) => isSameDisk(holder, replica)));
+  return 2 * present.length <= replicas.length;
 }
 
 /** Returns why `holders` may lack entries that `members` have chosen; empty if they cannot. */
@@ -64,11 +73,9 @@ function explainGap(decision: Decision, members: Members, holders: readonly Node
   const quorum = quorumOf(members);
   if (quorum.isPrepareQuorum(holders.reduce((bits, { node, incarnation }) => bits | quorum.bit(node, incarnation), 0)))
     return newest.group === MAIN_GROUP ? explainRival(decision, members) : "";
-  const replicas = standbyReplicasOf(members);
-  if (replicas.length === 0) return "it has no standby replicas yet";
+  if (standbyReplicasOf(members).length === 0) return "it has no standby replicas yet";
   if (!isSynchronous(members)) return "its writes do not wait for the standby";
-  const present = replicas.filter((replica) => holders.some((holder) => isSameDisk(holder, replica)));
-  if (2 * present.length <= replicas.length) return "a majority of its standby replicas is missing";
+  if (lacksStandbyMajority(members, holders)) return "a majority of its standby replicas is missing";
   const { mode, arbiter } = members.standby!;
   if (arbiter === "" && mode === "availability") return "without an arbiter, a fall-back leaves no trace";
   if (arbiter === "")

@@ -131,7 +131,7 @@ export class Participant {
     if (isLossy && !this.detached!.decision.acceptsLoss)
       return `writes may be lost. To continue, run: quorate site failover ${decision.site} --accept-loss`;
     const start = { revision: decision.revision, isLossy, lockPauseMs: decision.lockPauseMs };
-    const groups = verdicts.map(({ group, voters, end }) => ({ group, voters, end }));
+    const groups = verdicts.map(({ group, voters, end, lacksStandby }) => ({ group, voters, end, lacksStandby }));
     const takeover = { start, groups, participants: decision.participants };
     await this.#change((timeline) => (isCurrent(timeline) ? { ...timeline, isOpen: true, takeover } : null));
     return "";

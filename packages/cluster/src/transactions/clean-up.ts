@@ -11,6 +11,7 @@ import {
 } from "@quorate/machine";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import type { GroupCalls } from "./group-calls.ts";
+import type { Releases } from "./releases.ts";
 
 const CHECK_MS = 200;
 /** The driver of a commit gets this long to resolve it. */
@@ -20,6 +21,7 @@ const UNFINISHED_QUERY = rangesQueries.encode({ kind: "unfinished", limit: PARTS
 export interface CleanUpContext {
   readonly clock: Clock;
   readonly calls: GroupCalls;
+  readonly releases: Releases;
   readonly findReplica: (group: number) => Replica | undefined;
   /** Called for each attempt that is finished here instead of by its driver. */
   readonly onRecovered: () => void;
@@ -27,7 +29,7 @@ export interface CleanUpContext {
 
 /**
  * Lets the leader of each group finish the attempts whose drivers have stopped. It has a timer only
- * while a replica has intents or outcomes.
+ * while a replica has intents, outcomes, or something to release.
  */
 export class CleanUp {
   readonly #context: CleanUpContext;
@@ -50,10 +52,10 @@ export class CleanUp {
   }
 
   /** Resolves a commit. Only then may its coordinator forget it (rule 36). Returns whether all have resolved. */
-  async finishCommit(coordinator: number, { id, revision, participants }: KeptOutcome): Promise<boolean> {
+  async finishCommit(coordinator: number, { id, revision, participants, writes }: KeptOutcome): Promise<boolean> {
     const replica = this.#context.findReplica(coordinator);
-    if (replica?.state().standby) await new Promise<void>((done) => waitForStandby(this.#context.clock, replica, done));
-    if (!(await this.#context.calls.resolve(participants, id, revision))) return false;
+    if (replica?.state().standby) await new Promise((done) => waitForStandby(this.#context.clock, replica, done));
+    if (!(await this.#context.calls.resolve(participants, id, revision, writes))) return false;
     if (!this.#resolved.has(coordinator)) this.#resolved.set(coordinator, []);
     this.#resolved.get(coordinator)!.push(id);
     this.flag(coordinator);
@@ -65,7 +67,7 @@ export class CleanUp {
     const { calls } = this.#context;
     const verdict = await calls.tryCall(attempt.coordinator, { kind: "inquire", attempt });
     if (verdict?.kind !== "verdict") return null;
-    await calls.resolve(participants, attempt.id, verdict.committedAt);
+    await calls.resolve(participants, attempt.id, verdict.committedAt, verdict.writes);
     return verdict.committedAt;
   }
 
@@ -90,15 +92,18 @@ export class CleanUp {
     }
   }
 
-  #finishOld(replica: Replica, { intents, outcomes }: Extract<RangesReport, { kind: "unfinished" }>): void {
+  #finishOld(replica: Replica, unfinished: Extract<RangesReport, { kind: "unfinished" }>): void {
+    const { intents, outcomes, releasable, keptSlices } = unfinished;
     const { group } = replica;
     const nowMs = this.#context.clock.nowMs();
     const ids = [...intents.map(({ attempt }) => attempt.id), ...outcomes.map(({ id }) => id)];
     const seenMs = new Map(ids.map((id) => [id, this.#firstSeenMs.get(group)?.get(id) ?? nowMs]));
     this.#firstSeenMs.set(group, seenMs);
-    if (ids.length === 0) return;
+    const mayRelease = releasable !== null || keptSlices.length > 0;
+    if (ids.length === 0 && !mayRelease) return;
     this.flag(group);
     if (replica.state().openBallot === 0) return;
+    if (mayRelease) void this.#context.releases.tryRound(group, releasable, keptSlices);
     const finish = (id: string, patienceMs: number, run: () => Promise<boolean>): void => {
       const name = `${group} ${id}`;
       if (nowMs - seenMs.get(id)! < patienceMs || this.#running.has(name)) return;

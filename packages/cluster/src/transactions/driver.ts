@@ -5,11 +5,14 @@ import {
   type Code,
   type CommitRequest,
   earlierAbort,
+  fitWrites,
   type GroupParts,
+  type GroupWrites,
   mayPass,
   type PartResult,
   type QuorateError,
   type RangesCommand,
+  type RangesResult,
   rangesResults,
   readAbort,
   type Reply,
@@ -36,6 +39,7 @@ export interface DriverContext {
 interface Ballots {
   readonly votes: Vote[];
   readonly results: PartResult[];
+  readonly writes: GroupWrites[];
   /** The groups that have an intent, or may get one. */
   readonly holders: number[];
   abort: Abort | null;
@@ -46,7 +50,7 @@ export class Driver {
   readonly #context: DriverContext;
   readonly #attempt: Attempt;
   readonly #commit: Commit;
-  readonly #ballots: Ballots = { votes: [], results: [], holders: [], abort: null };
+  readonly #ballots: Ballots = { votes: [], results: [], writes: [], holders: [], abort: null };
 
   constructor(context: DriverContext, attempt: Attempt, commit: Commit) {
     this.#context = context;
@@ -74,7 +78,9 @@ export class Driver {
       );
       ballots.holders.push(group);
       ballots.votes.push({ group, revision: result.revision });
-      if (result.kind === "reserved") ballots.results.push(...result.results);
+      if (result.kind !== "reserved") return;
+      ballots.results.push(...result.results);
+      ballots.writes.push(...(result.writes ?? []));
     } catch (error) {
       const abort = abortOf(error, group, parts[0]!.index);
       if (abort.cause === "silent") ballots.holders.push(group);
@@ -94,6 +100,7 @@ export class Driver {
       votes,
       results: abort === null ? results : [],
       abort,
+      ...(this.#ballots.writes.length > 0 ? { writes: fitWrites(this.#ballots.writes) } : {}),
     } as const;
     this.#context.submit(decide, (error, reply) => {
       if (error !== null) return this.#handleError(error, done);
@@ -106,10 +113,12 @@ export class Driver {
     const { calls, cleanUp, count } = this.#context;
     const { id, coordinator } = this.#attempt;
     const participants = this.#ballots.holders;
+    const commit = readCommit(bytes);
     // The stored result may be that of another driver for the same call (rule 32).
-    if (readCommittedId(bytes) !== id) return void calls.resolve(participants, id, 0).then(() => this.#unclaim());
+    if (commit?.id !== id) return void calls.resolve(participants, id, 0).then(() => this.#unclaim());
     count("committed");
-    if (participants.length > 0) void cleanUp.finishCommit(coordinator, { id, revision, participants });
+    if (participants.length > 0)
+      void cleanUp.finishCommit(coordinator, { id, revision, participants, writes: commit.writes });
   }
 
   #handleError(error: QuorateError, done: Done<Reply>): void {
@@ -132,11 +141,11 @@ export class Driver {
   }
 }
 
-/** Returns the attempt that a stored result commits; null if there is none. */
-function readCommittedId(bytes: Uint8Array): string | null {
+/** Returns a stored result if it is a commit; otherwise null. */
+function readCommit(bytes: Uint8Array): Extract<RangesResult, { kind: "committed" }> | null {
   try {
     const result = rangesResults.decode(bytes);
-    return result.kind === "committed" ? result.id : null;
+    return result.kind === "committed" ? result : null;
   } catch {
     // The client has used the request id for a call to another machine.
     return null;

@@ -8,6 +8,7 @@ import {
   type Clock,
   type Code,
   decodeReport,
+  fitWrites,
   QuorateError,
   RANGES_ADDRESS,
   RANGES_MACHINE,
@@ -19,6 +20,7 @@ import {
   type RangesResult,
   rangesResults,
   readAbort,
+  type Verdict,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -78,16 +80,25 @@ export class GroupCalls {
     try {
       return await this.call(group, command);
     } catch (error) {
-      if (error instanceof QuorateError) return null;
-      throw error;
+      if (!(error instanceof QuorateError)) throw error;
+      // If the nodes limit the size of commands, a vague receipt is better than keys that stay reserved.
+      if (error.code !== "TOO_LARGE" || command.kind !== "resolve" || command.writes === undefined) return null;
+      const writes = fitWrites(command.writes, 0);
+      const isShorter = JSON.stringify(writes).length < JSON.stringify(command.writes).length;
+      return isShorter ? this.tryCall(group, { ...command, writes }) : null;
     }
   }
 
   /** Returns whether all `groups` have resolved the attempt. */
-  async resolve(groups: readonly number[], id: string, committedAt: number): Promise<boolean> {
+  async resolve(
+    groups: readonly number[],
+    id: string,
+    committedAt: number,
+    writes?: Verdict["writes"],
+  ): Promise<boolean> {
     const resolveAt = async (group: number): Promise<boolean> => {
       for (let polls = 0; ; polls++) {
-        const result = await this.tryCall(group, { kind: "resolve", id, committedAt });
+        const result = await this.tryCall(group, { kind: "resolve", id, committedAt, writes });
         if (result === null) return this.#isLost(group);
         if (result.kind !== "declined" || polls === PAUSE_POLLS_MAX) return result.kind === "done";
         await delay(this.#clock, PAUSE_POLL_MS);

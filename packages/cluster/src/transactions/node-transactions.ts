@@ -21,11 +21,13 @@ import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { AnswerTopic } from "../node-requests.ts";
-import { waitForStandby } from "../standby/wait-for-standby.ts";
+import type { StandbyCheck } from "../standby/standby-check.ts";
+import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp } from "./clean-up.ts";
 import { Driver } from "./driver.ts";
 import { GroupCalls } from "./group-calls.ts";
+import { Releases } from "./releases.ts";
 import { type MoveRequest, type MoveResult, SliceMove } from "./slice-move.ts";
 
 export interface NodeTransactionsContext {
@@ -35,6 +37,7 @@ export interface NodeTransactionsContext {
   readonly definitions: () => readonly MachineDefinition<Shape>[];
   readonly mainReplica: () => Replica | null;
   readonly connect: () => Quorate;
+  readonly standbyCheck: StandbyCheck;
   /** Returns the number of keyed groups that this node knows. */
   readonly countGroups: () => number;
 }
@@ -49,14 +52,17 @@ export class NodeTransactions {
   readonly #replicas = new Map<number, Replica>();
   readonly #calls: GroupCalls;
   readonly #cleanUp: CleanUp;
+  readonly #releases: Releases;
   #attemptCount = 0;
 
   constructor(context: NodeTransactionsContext) {
     const { clock, connect } = context;
     this.#context = context;
     this.#calls = new GroupCalls(clock, connect);
+    this.#releases = new Releases(clock, this.#calls, context.standbyCheck);
     this.#cleanUp = new CleanUp({
       clock,
+      releases: this.#releases,
       calls: this.#calls,
       findReplica: (group) => this.#replicas.get(group),
       onRecovered: () => this.recovered++,
@@ -73,7 +79,7 @@ export class NodeTransactions {
     };
   }
 
-  /** Must be called when a replica of `group` has intents or outcomes. */
+  /** Must be called when a replica of `group` has something to clean up. */
   noteUnfinished(group: number): void {
     if (this.#replicas.has(group)) this.#cleanUp.flag(group);
   }
@@ -116,11 +122,13 @@ export class NodeTransactions {
 
   /** Moves about the first 256 KiB of a span to another group. Retries conflicts for some seconds. */
   moveSlice(request: MoveRequest): Promise<MoveResult> {
-    const { clock, definitions } = this.#context;
+    const { clock, definitions, mainReplica, standbyCheck: check } = this.#context;
     const endsSessions =
       definitions().find(({ name }) => name === request.machine)?.sharding?.endsSessionsOnMove === true;
+    const replicas = [mainReplica(), this.#replicas.get(request.to)];
+    const standby = replicas.some(hasStandby) ? { check, releases: this.#releases } : null;
     return new SliceMove(
-      { clock, calls: this.#calls, cleanUp: this.#cleanUp, createId: () => this.#createId(), endsSessions },
+      { clock, calls: this.#calls, cleanUp: this.#cleanUp, createId: () => this.#createId(), endsSessions, standby },
       request,
     ).run();
   }
@@ -144,13 +152,14 @@ export class NodeTransactions {
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
     }
     if (request.kind !== "commit") return submit(request, done);
-    const { revision, openBallot, versions } = replica.state();
+    const { revision, openBallot, versions, membership } = replica.state();
     const attempt = {
       id: this.#createId(),
       coordinator: replica.group,
       beganAt: revision,
       // An early inquiry would also abort the attempts of other clients (rule 35).
       patienceMs: Math.max(PATIENCE_MS_MIN, request.patienceMs),
+      ...(membership.members.standby === undefined ? {} : { hasStandby: true }),
     };
     const count = (outcome: string): void => void this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
     // The others would hold their keys while the driver waits for a group that does not exist.

@@ -11,9 +11,12 @@ import {
   type Span,
   type Vote,
 } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
+import type { StandbyCheck } from "../standby/standby-check.ts";
 import { delay } from "../timers.ts";
 import type { CleanUp } from "./clean-up.ts";
 import { abortOf, type GroupCalls } from "./group-calls.ts";
+import type { Releases } from "./releases.ts";
 
 export const SLICE_BYTES: number = 256 << 10;
 /** Limits the keys of a slice, as if none were smaller than this. */
@@ -55,6 +58,8 @@ export interface MoveContext {
   readonly cleanUp: CleanUp;
   readonly createId: () => string;
   readonly endsSessions: boolean;
+  /** Null in a cluster without a standby. */
+  readonly standby: { readonly check: StandbyCheck; readonly releases: Releases } | null;
 }
 
 /** Moves the first slice of a span to another group, which is the coordinator. */
@@ -86,7 +91,7 @@ export class SliceMove {
   }
 
   async #try(claimant: Claimant | null): Promise<MoveResult> {
-    const { calls, createId, endsSessions } = this.#context;
+    const { calls, createId, endsSessions, standby } = this.#context;
     const { machine, span, from, to, bytesMax = SLICE_BYTES } = this.#request;
     const [{ report }, { revision: beganAt }] = await Promise.all([
       calls.ask(from, { kind: "measure", machine, span, keysMax: Math.ceil(bytesMax / KEY_BYTES_MIN), bytesMax }),
@@ -100,17 +105,24 @@ export class SliceMove {
       PATIENCE_MS_MAX,
       (PATIENCE_MS_MIN + Math.ceil(report.bytes / BYTES_PER_MS)) * 2 ** this.#misses,
     );
-    const attempt = { id: createId(), coordinator: to, beganAt, patienceMs };
+    const attempt = {
+      id: createId(),
+      coordinator: to,
+      beganAt,
+      patienceMs,
+      ...(standby === null ? {} : { hasStandby: true }),
+    };
     const revision = await this.#transfer(attempt, claimant, slice);
     if (typeof revision !== "number") return aborted(revision);
     // The next slice, and whoever updates the tables, may then rely on the source's forward.
-    await this.#context.cleanUp.finishCommit(to, { id: attempt.id, revision, participants: [from] });
+    const isResolved = await this.#context.cleanUp.finishCommit(to, { id: attempt.id, revision, participants: [from] });
+    if (isResolved) await standby?.releases.releaseSlice(attempt.id, from, to);
     return { kind: "moved", span: slice.span, keys: report.keys, bytes: report.bytes, revision };
   }
 
   /** Returns the revision of the import, or why there is none. */
   async #transfer(attempt: Attempt, claimant: Claimant | null, slice: MachineSpan): Promise<number | Abort> {
-    const { calls, cleanUp, endsSessions } = this.#context;
+    const { calls, cleanUp, endsSessions, standby } = this.#context;
     const { from, to } = this.#request;
     let isDeciding = false;
     try {
@@ -120,6 +132,11 @@ export class SliceMove {
         attempt.patienceMs,
       );
       if (reserved.kind !== "slice-reserved") throw new TypeError(`reserved a slice, and got ${reserved.kind}`);
+      // Otherwise the slice could outlive the receipts of its commits, or go to a group that the catalog loses.
+      if (standby !== null && !(await standby.check.isStored([from, to, MAIN_GROUP]))) {
+        await calls.resolve([from], attempt.id, 0);
+        return { cause: "standby", part: 0, reason: "" };
+      }
       const exported = await this.#readExport(attempt.id);
       isDeciding = true;
       return await this.#import(

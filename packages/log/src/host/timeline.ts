@@ -15,6 +15,8 @@ export interface Timeline extends TimelineName {
       readonly group: number;
       readonly voters: readonly FormedMember[];
       readonly end: LogEnd | null;
+      /** See `TimelineStart.lacksStandby`. */
+      readonly lacksStandby?: boolean;
     }[];
   } | null;
   /** What the program needs to continue the failover after a restart. The host does not read it. */
@@ -56,11 +58,13 @@ export function isSameTimeline(one: Pick<TimelineName, "number" | "id">, other: 
 export function obey(engine: Engine, group: number, { number, isOpen, takeover }: Timeline): void {
   if (!isOpen) return engine.pause();
   const plan = takeover?.groups.find((each) => each.group === group);
+  const lacksStandby = plan === undefined || plan.lacksStandby === true;
   engine.takeOver({
     // A node that joined later is no voter in any membership of an older timeline.
     timeline: takeover === null ? 0 : number,
     voters: (plan?.voters ?? takeover?.participants ?? []).map((disk) => ({ ...disk, zone: 0 })),
     end: plan?.end ?? null,
-    firstBatch: takeover === null ? new Uint8Array(0) : encodeTimelineBatch(number, takeover.start),
+    firstBatch:
+      takeover === null ? new Uint8Array(0) : encodeTimelineBatch(number, { ...takeover.start, lacksStandby }),
   });
 }

@@ -3,7 +3,7 @@ import type { Span } from "@quorate/ranges";
 import { checkBoolean, checkInt, checkList, checkNullable, checkText } from "../check.ts";
 import type { Codec } from "../codec.ts";
 import type { Code } from "../errors.ts";
-import { type Conversion, listField, messageCodec, objectField, unionField } from "../message-codec.ts";
+import { type Conversion, listField, messageCodec, objectField, optionalField, unionField } from "../message-codec.ts";
 import {
   boundField,
   checkAddress,
@@ -40,6 +40,8 @@ export interface Attempt {
   /** A revision that the coordinator had reached when the attempt began. */
   readonly beganAt: number;
   readonly patienceMs: number;
+  /** Set in a cluster with a standby: a commit leaves receipts, and a move a kept slice. */
+  readonly hasStandby?: boolean;
 }
 
 /** A request that has had conflicts. The lowest `sinceMs` wins, then the lowest id. */
@@ -88,6 +90,8 @@ export type AbortCause =
   | "refused"
   /** A slice has keys with living sessions. */
   | "pinned"
+  /** A move must wait until the standby has caught up. */
+  | "standby"
   | Code;
 
 export interface Abort {
@@ -101,6 +105,19 @@ export interface MachineSpan {
   readonly span: Span;
 }
 
+/** The keys that a transaction changes in one group. */
+export interface GroupWrites {
+  readonly group: number;
+  readonly spans: readonly MachineSpan[];
+}
+
+/** A commit of which a loss has left some changes, but not all (standby rule 13). */
+export interface HalfTransaction {
+  readonly id: string;
+  readonly applied: readonly GroupWrites[];
+  readonly lost: readonly GroupWrites[];
+}
+
 /** What `reserve` or `reserve-slice` has returned in one group. */
 export interface Vote {
   readonly group: number;
@@ -110,6 +127,14 @@ export interface Vote {
 export interface PartResult {
   readonly index: number;
   readonly bytes: Uint8Array;
+}
+
+/** The outcome of an attempt. */
+export interface Verdict {
+  /** The revision of the decision; 0 aborts. */
+  readonly committedAt: number;
+  /** Those of all groups, if the commit leaves receipts. */
+  readonly writes?: readonly GroupWrites[] | undefined;
 }
 
 /** The first four abort with the error `REFUSED` (see `readAbort`). */
@@ -129,6 +154,8 @@ export type RangesCommand =
       readonly results: readonly PartResult[];
       /** The first part at which a participant has aborted. */
       readonly abort: Abort | null;
+      /** Those of the participants, if the attempt has a standby. */
+      readonly writes?: readonly GroupWrites[];
     }
   | {
       readonly kind: "reserve-slice";
@@ -148,14 +175,20 @@ export type RangesCommand =
       readonly rest: Uint8Array;
     }
   | { readonly kind: "upload"; readonly id: string; readonly offset: number; readonly bytes: Uint8Array }
-  /** `committedAt` is the revision of the decision; 0 aborts. */
-  | { readonly kind: "resolve"; readonly id: string; readonly committedAt: number }
+  | ({ readonly kind: "resolve"; readonly id: string } & Verdict)
   | { readonly kind: "inquire"; readonly attempt: Attempt }
   | { readonly kind: "forget"; readonly ids: readonly string[] }
   | { readonly kind: "claim"; readonly claimant: Claimant; readonly spans: readonly MachineSpan[] }
   | { readonly kind: "unclaim"; readonly id: string }
   | { readonly kind: "pause"; readonly id: string; readonly ttlMs: number }
   | { readonly kind: "resume"; readonly id: string }
+  /** The standby has all entries of the commits of `coordinator` up to this revision. */
+  | { readonly kind: "release"; readonly coordinator: number; readonly upTo: number }
+  /** The standby has the import of this kept slice. */
+  | { readonly kind: "release-slice"; readonly id: string }
+  /** The first keyed group stores these for the report of a repair, because they may not fit into the catalog. */
+  | { readonly kind: "add-halves"; readonly halves: readonly HalfTransaction[] }
+  | { readonly kind: "clear-halves" }
   /** See `Closing`. By default, `lastRevision` is the present one. */
   | { readonly kind: "close"; readonly lastRevision: number | null; readonly mayLackEntries: boolean }
   /** Opens the group if it was closed at `closedAt`. The intents that `commits` does not name abort. */
@@ -170,7 +203,7 @@ export type RangesResult =
   | { readonly kind: "done" }
   /** Nothing has changed: the group is paused or closed, or the pause to resume has expired. */
   | { readonly kind: "declined" }
-  | { readonly kind: "reserved"; readonly results: readonly PartResult[] }
+  | { readonly kind: "reserved"; readonly results: readonly PartResult[]; readonly writes?: readonly GroupWrites[] }
   /** `version` is that of the machine in force. */
   | { readonly kind: "slice-reserved"; readonly version: number }
   | {
@@ -178,10 +211,12 @@ export type RangesResult =
       readonly id: string;
       readonly votes: readonly Vote[];
       readonly results: readonly PartResult[];
+      /** See `Verdict.writes`. */
+      readonly writes?: Verdict["writes"];
     }
   /** Only in replies of the driver. */
   | { readonly kind: "aborted"; readonly abort: Abort }
-  | { readonly kind: "verdict"; readonly committedAt: number };
+  | ({ readonly kind: "verdict" } & Verdict);
 
 export interface GroupParts {
   readonly group: number;
@@ -206,12 +241,23 @@ export const attemptField: Conversion<Attempt> = objectField<Attempt>({
   coordinator: checkGroup,
   beganAt: checkNatural,
   patienceMs: checkPatience,
+  hasStandby: optionalField(checkBoolean),
 });
 const claimantField = objectField<Claimant>({ id: checkId, sinceMs: checkMs });
 const claimant = nullableField(claimantField);
 export const machineSpanField: Conversion<MachineSpan> = objectField<MachineSpan>({
   machine: checkAddress,
   span: spanField,
+});
+export const writesField: Conversion<readonly GroupWrites[]> = listField(
+  objectField<GroupWrites>({ group: checkGroup, spans: listField(machineSpanField, Infinity) }),
+  PARTS_MAX,
+);
+const writes = optionalField(writesField);
+export const halfField: Conversion<HalfTransaction> = objectField<HalfTransaction>({
+  id: checkId,
+  applied: writesField,
+  lost: writesField,
 });
 const voteField = objectField<Vote>({ group: checkGroup, revision: checkNatural });
 const votes = listField(voteField, PARTS_MAX);
@@ -252,7 +298,7 @@ const unclaim = [10, { id: checkId }] as const;
 export const rangesCommands: Codec<RangesCommand> = messageCodec(
   unionField<RangesCommand>({
     reserve: [1, { attempt: attemptField, claimant, parts }],
-    decide: [2, { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField) }],
+    decide: [2, { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes }],
     "reserve-slice": [3, { attempt: attemptField, claimant, slice: machineSpanField, endsSessions: checkBoolean }],
     import: [
       4,
@@ -266,13 +312,17 @@ export const rangesCommands: Codec<RangesCommand> = messageCodec(
       },
     ],
     upload: [5, { id: checkId, offset: checkNatural, bytes: checkAnyBytes }],
-    resolve: [6, { id: checkId, committedAt: checkNatural }],
+    resolve: [6, { id: checkId, committedAt: checkNatural, writes }],
     inquire: [7, { attempt: attemptField }],
     forget: [8, { ids: checkList(checkId, PARTS_MAX) }],
     claim,
     unclaim,
     pause: [11, { id: checkId, ttlMs: checkPatience }],
     resume: [12, { id: checkId }],
+    release: [13, { coordinator: checkGroup, upTo: checkNatural }],
+    "release-slice": [14, { id: checkId }],
+    "add-halves": [22, { halves: listField(halfField, Infinity) }],
+    "clear-halves": [23, {}],
     close: [20, { lastRevision: checkNullable(checkNatural), mayLackEntries: checkBoolean }],
     repair: [
       21,
@@ -292,11 +342,11 @@ export const rangesResults: Codec<RangesResult> = messageCodec(
   unionField<RangesResult>({
     done: [1, {}],
     declined: [2, {}],
-    reserved: [3, { results }],
+    reserved: [3, { results, writes }],
     "slice-reserved": [4, { version: checkNatural }],
-    committed: [5, { id: checkId, votes, results }],
+    committed: [5, { id: checkId, votes, results, writes }],
     aborted: [6, { abort: abortField }],
-    verdict: [7, { committedAt: checkNatural }],
+    verdict: [7, { committedAt: checkNatural, writes }],
   }),
 );
 

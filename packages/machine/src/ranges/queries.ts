@@ -2,8 +2,27 @@
 import { POSITIONS, type Span } from "@quorate/ranges";
 import { checkBoolean, checkInt, checkList, checkTuple } from "../check.ts";
 import type { Codec } from "../codec.ts";
-import { type Conversion, listField, messageCodec, nameField, objectField, unionField } from "../message-codec.ts";
-import { type Attempt, attemptField, type MachineSpan, machineSpanField } from "./commands.ts";
+import {
+  type Conversion,
+  type Fields,
+  listField,
+  messageCodec,
+  nameField,
+  objectField,
+  optionalField,
+  unionField,
+} from "../message-codec.ts";
+import {
+  type Attempt,
+  attemptField,
+  type GroupWrites,
+  halfField,
+  type HalfTransaction,
+  type MachineSpan,
+  machineSpanField,
+  type Verdict,
+  writesField,
+} from "./commands.ts";
 import {
   boundField,
   checkAddress,
@@ -42,6 +61,40 @@ export interface KeptOutcome {
   readonly id: string;
   readonly revision: number;
   readonly participants: readonly number[];
+  /** See `Verdict.writes`. */
+  readonly writes?: Verdict["writes"];
+}
+
+/** Proves that a group has applied its part of a commit (standby rule 13). */
+export interface Receipt {
+  readonly id: string;
+  readonly coordinator: number;
+  readonly committedAt: number;
+  readonly writes: readonly GroupWrites[];
+}
+
+/** Up to which revisions of a coordinator a group has deleted receipts. */
+export interface ReceiptMark {
+  readonly coordinator: number;
+  /** The standby has all of these commits. */
+  readonly safeTo: number;
+  /** The group had no room for them. */
+  readonly droppedTo: number;
+}
+
+/** All participants have resolved the commits up to `upTo`. `groups` may have their receipts. */
+export interface Releasable {
+  readonly upTo: number;
+  readonly groups: readonly number[];
+}
+
+/** A slice that has moved, and of which the source still has a copy (standby rule 14). */
+export interface KeptSlice {
+  readonly id: string;
+  readonly slice: MachineSpan;
+  readonly target: number;
+  /** That of `reserve-slice`. */
+  readonly revision: number;
 }
 
 /** Why a group serves nothing until it is repaired (rule 44). */
@@ -51,10 +104,17 @@ export interface Closing {
   /** The last revision that survived; 0 if nothing has. */
   readonly lastRevision: number;
   readonly mayLackEntries: boolean;
+  /** Whether it may even lack commits whose receipts were released, or that had none. */
+  readonly mayLackReceipts: boolean;
 }
 
 export const closingField: Conversion<Closing | null> = nullableField(
-  objectField<Closing>({ at: checkNatural, lastRevision: checkNatural, mayLackEntries: checkBoolean }),
+  objectField<Closing>({
+    at: checkNatural,
+    lastRevision: checkNatural,
+    mayLackEntries: checkBoolean,
+    mayLackReceipts: checkBoolean,
+  }),
 );
 
 export interface MachineSize {
@@ -79,6 +139,9 @@ export type RangesQuery =
   | { readonly kind: "status" }
   /** The oldest `limit` intents, and as many outcomes. */
   | { readonly kind: "unfinished"; readonly limit: number }
+  /** These two return a page, after the first `offset` items. Only the end of the list gives an empty page. */
+  | { readonly kind: "receipts"; readonly offset: number }
+  | { readonly kind: "halves"; readonly offset: number }
   | { readonly kind: "export"; readonly id: string; readonly offset: number; readonly bytesMax: number };
 
 export type RangesReport =
@@ -93,13 +156,23 @@ export type RangesReport =
       readonly claims: number;
       readonly uploads: number;
       readonly pauses: number;
+      readonly receipts: number;
+      readonly keptSlices: number;
       /** Whether the group waits for a repair. */
       readonly isClosed: boolean;
       readonly closing: Closing | null;
       /** Whether the group was ever part of an attempt over groups. */
       readonly isEntangled: boolean;
     }
-  | { readonly kind: "unfinished"; readonly intents: readonly OpenIntent[]; readonly outcomes: readonly KeptOutcome[] }
+  | {
+      readonly kind: "unfinished";
+      readonly intents: readonly OpenIntent[];
+      readonly outcomes: readonly KeptOutcome[];
+      readonly keptSlices: readonly KeptSlice[];
+      readonly releasable: Releasable | null;
+    }
+  | { readonly kind: "receipts"; readonly page: readonly Receipt[]; readonly marks: readonly ReceiptMark[] }
+  | { readonly kind: "halves"; readonly page: readonly HalfTransaction[] }
   /** `total` and `checksum` concern the whole export. */
   | { readonly kind: "export"; readonly bytes: Uint8Array; readonly total: number; readonly checksum: number };
 
@@ -111,7 +184,25 @@ export const outcomeField: Conversion<KeptOutcome> = objectField<KeptOutcome>({
   id: checkId,
   revision: checkNatural,
   participants: checkList(checkGroup, Infinity),
+  writes: optionalField(writesField),
 });
+export const receiptField: Conversion<Receipt> = objectField<Receipt>({
+  id: checkId,
+  coordinator: checkGroup,
+  committedAt: checkNatural,
+  writes: writesField,
+});
+export const markField: Conversion<ReceiptMark> = objectField<ReceiptMark>({
+  coordinator: checkGroup,
+  safeTo: checkNatural,
+  droppedTo: checkNatural,
+});
+export const keptSliceFields: Fields<KeptSlice> = {
+  id: checkId,
+  slice: machineSpanField,
+  target: checkGroup,
+  revision: checkNatural,
+};
 const placeField = objectField<Place>({
   span: spanField,
   state: nameField({ owned: 1, leaving: 2, forwarded: 3 }),
@@ -134,6 +225,8 @@ export const rangesQueries: Codec<RangesQuery> = messageCodec(
       status: [3, {}],
       unfinished: [4, { limit: checkPositive }],
       export: [5, { id: checkId, offset: checkNatural, bytesMax: checkPositive }],
+      receipts: [6, { offset: checkNatural }],
+      halves: [7, { offset: checkNatural }],
     }),
   ),
 );
@@ -159,13 +252,27 @@ const reportField = unionField<RangesReport>({
       claims: checkNatural,
       uploads: checkNatural,
       pauses: checkNatural,
+      receipts: checkNatural,
+      keptSlices: checkNatural,
       isClosed: checkBoolean,
       closing: closingField,
       isEntangled: checkBoolean,
     },
   ],
-  unfinished: [4, { intents: listField(intentField, Infinity), outcomes: listField(outcomeField, Infinity) }],
+  unfinished: [
+    4,
+    {
+      intents: listField(intentField, Infinity),
+      outcomes: listField(outcomeField, Infinity),
+      keptSlices: listField(objectField(keptSliceFields), Infinity),
+      releasable: nullableField(
+        objectField<Releasable>({ upTo: checkNatural, groups: checkList(checkGroup, Infinity) }),
+      ),
+    },
+  ],
   export: [5, { bytes: checkAnyBytes, total: checkNatural, checksum: checkNatural }],
+  receipts: [6, { page: listField(receiptField, Infinity), marks: listField(markField, Infinity) }],
+  halves: [7, { page: listField(halfField, Infinity) }],
 });
 
 export const rangesAnswers: Codec<OwnedPositions | RangesReport> = messageCodec<OwnedPositions | RangesReport>({

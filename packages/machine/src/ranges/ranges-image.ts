@@ -9,7 +9,7 @@ import { corruptImage, recordImage, recordRestore } from "../record-image.ts";
 import type { Image, Restore } from "../state-machine.ts";
 import { tupleCodec } from "../tuple-codec.ts";
 import type { Claim } from "./claims.ts";
-import { ATTEMPTS_SINCE, attemptField, machineSpanField } from "./commands.ts";
+import { ATTEMPTS_SINCE, attemptField, halfField, type HalfTransaction, machineSpanField } from "./commands.ts";
 import {
   boundField,
   checkAddress,
@@ -22,8 +22,18 @@ import {
   spanField,
 } from "./fields.ts";
 import type { Holding } from "./ownership.ts";
-import { checkOwnedPositions, closingField, type KeptOutcome, outcomeField } from "./queries.ts";
-import { type Intent, type MachineChanges, RangesState, type Upload } from "./ranges-state.ts";
+import {
+  checkOwnedPositions,
+  closingField,
+  type KeptOutcome,
+  keptSliceFields,
+  markField,
+  outcomeField,
+  type Receipt,
+  receiptField,
+  type ReceiptMark,
+} from "./queries.ts";
+import { type Intent, type MachineChanges, RangesState, type SliceCopy, type Upload } from "./ranges-state.ts";
 import type { Forward } from "./shardable.ts";
 import type { MachineAccess } from "./span-index.ts";
 
@@ -34,6 +44,11 @@ type Item =
   | (Claim & { readonly kind: "claim" })
   | (Upload & { readonly kind: "upload"; readonly id: string })
   | { readonly kind: "pause"; readonly id: string; readonly untilMs: number }
+  | { readonly kind: "receipt"; readonly receipt: Receipt }
+  | { readonly kind: "mark"; readonly mark: ReceiptMark }
+  | { readonly kind: "partner"; readonly group: number; readonly lastAt: number }
+  | (SliceCopy & { readonly kind: "kept-slice" })
+  | { readonly kind: "half"; readonly half: HalfTransaction }
   | (Pick<RangesState, "attemptsFrom" | "readsFrom" | "closing" | "isEntangled" | "imageRevision"> & {
       readonly kind: "end";
     });
@@ -64,6 +79,11 @@ const itemCodec = messageCodec(
     claim: [4, { id: boundField, sinceMs: checkMs, untilMs: checkMs, accesses }],
     upload: [5, { id: checkId, untilMs: checkMs, pieces: checkList(checkAnyBytes, Infinity) }],
     pause: [6, { id: checkId, untilMs: checkMs }],
+    receipt: [8, { receipt: receiptField }],
+    mark: [9, { mark: markField }],
+    partner: [10, { group: checkGroup, lastAt: checkNatural }],
+    "kept-slice": [11, { ...keptSliceFields, exported: checkAnyBytes }],
+    half: [12, { half: halfField }],
     end: [
       7,
       {
@@ -95,6 +115,11 @@ function* listItems(state: RangesState, imageRevision: number): Generator<Item> 
   for (const claim of state.claims.values()) yield { ...claim, kind: "claim" };
   for (const [id, upload] of state.uploads) yield { ...upload, kind: "upload", id };
   for (const [id, untilMs] of state.pauses) yield { kind: "pause", id, untilMs };
+  for (const receipt of state.receipts.values()) yield { kind: "receipt", receipt };
+  for (const mark of state.receipts.marks.values()) yield { kind: "mark", mark };
+  for (const [group, lastAt] of state.receipts.partners) yield { kind: "partner", group, lastAt };
+  for (const copy of state.keptSlices.values()) yield { ...copy, kind: "kept-slice" };
+  for (const half of state.halves.values()) yield { kind: "half", half };
   const { attemptsFrom, readsFrom, closing, isEntangled } = state;
   yield { kind: "end", attemptsFrom, readsFrom, closing, isEntangled, imageRevision };
 }
@@ -130,6 +155,16 @@ function addItem(state: RangesState, item: Item): unknown {
       return state.uploads.set(item.id, item);
     case "pause":
       return state.pauses.set(item.id, item.untilMs);
+    case "receipt":
+      return state.receipts.add(item.receipt);
+    case "mark":
+      return state.receipts.marks.set(item.mark.coordinator, item.mark);
+    case "partner":
+      return state.receipts.partners.set(item.group, item.lastAt);
+    case "kept-slice":
+      return state.keptSlices.set(item.id, item);
+    case "half":
+      return state.halves.set(item.half.id, item.half);
     case "end": {
       const { kind: _kind, ...facts } = item;
       return Object.assign(state, facts);

@@ -2,8 +2,10 @@ import { intersect, isOneKey, type Span, spanOfKey } from "@quorate/ranges";
 import { refusedRequest, wrongGroup } from "../refusals.ts";
 import { KEY_RESERVED } from "./aborts.ts";
 import { Claims } from "./claims.ts";
+import type { HalfTransaction } from "./commands.ts";
 import { Ownership } from "./ownership.ts";
-import type { Closing, KeptOutcome, OpenIntent, OwnedPositions } from "./queries.ts";
+import type { Closing, KeptOutcome, KeptSlice, OpenIntent, OwnedPositions } from "./queries.ts";
+import { CommitReceipts } from "./receipts.ts";
 import type { Access, OwnedRanges } from "./shardable.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
 
@@ -20,6 +22,10 @@ export interface Intent extends OpenIntent {
   readonly changes: readonly MachineChanges[];
 }
 
+export interface SliceCopy extends KeptSlice {
+  readonly exported: Uint8Array;
+}
+
 export interface Upload {
   readonly untilMs: number;
   readonly pieces: readonly Uint8Array[];
@@ -32,6 +38,10 @@ export class RangesState implements OwnedRanges {
   readonly outcomes: Map<string, KeptOutcome> = new Map();
   readonly claims: Claims = new Claims();
   readonly uploads: Map<string, Upload> = new Map();
+  readonly receipts: CommitReceipts = new CommitReceipts();
+  /** They overlap neither each other nor what the group owns. */
+  readonly keptSlices: Map<string, SliceCopy> = new Map();
+  readonly halves: Map<string, HalfTransaction> = new Map();
   /** The log time at which each pause expires. */
   readonly pauses: Map<string, number> = new Map();
   /** An attempt that began at a lower revision can no longer commit here (rule 35). */
@@ -60,8 +70,23 @@ export class RangesState implements OwnedRanges {
 
   /** A second loss before the repair does not make the data newer. */
   close(closing: Closing): void {
-    const { lastRevision, mayLackEntries } = this.closing ?? closing;
-    this.closing = { at: closing.at, lastRevision, mayLackEntries: mayLackEntries || closing.mayLackEntries };
+    const first = this.closing ?? closing;
+    this.closing = {
+      at: closing.at,
+      lastRevision: first.lastRevision,
+      mayLackEntries: first.mayLackEntries || closing.mayLackEntries,
+      mayLackReceipts: first.mayLackReceipts || closing.mayLackReceipts,
+    };
+  }
+
+  /** Must be called after a failover in which the standby did not have all that it had confirmed. */
+  noteMissingReceipts(): void {
+    if (this.closing !== null) this.close({ ...this.closing, mayLackReceipts: true });
+  }
+
+  /** Whether the leader has something to clean up. */
+  get hasUnfinished(): boolean {
+    return this.intents.size + this.outcomes.size + this.keptSlices.size + this.receipts.partners.size > 0;
   }
 
   get hasReserved(): boolean {

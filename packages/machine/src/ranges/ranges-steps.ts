@@ -1,4 +1,4 @@
-import { intersect } from "@quorate/ranges";
+import { intersect, overlaps } from "@quorate/ranges";
 import type { Settlement } from "../composite.ts";
 import { concatenate } from "../concatenate.ts";
 import { reasonOf } from "../describe-thrown.ts";
@@ -9,6 +9,8 @@ import {
   type AbortCause,
   type Attempt,
   type Claimant,
+  type GroupWrites,
+  type MachineSpan,
   RANGES_MACHINE,
   type RangesCommand,
   type RangesResult,
@@ -16,6 +18,7 @@ import {
   type Vote,
 } from "./commands.ts";
 import type { Intent, MachineChanges, RangesState } from "./ranges-state.ts";
+import { fitWrites } from "./receipts.ts";
 import type { MachineAccess } from "./span-index.ts";
 import { Aborted, findObstacle, findShardable, SkippedPart, Staging, type StepHost } from "./staging.ts";
 
@@ -98,10 +101,22 @@ export class RangesStep {
         return DONE;
       case "resume":
         return pauses.delete(command.id) ? DONE : DECLINED;
+      case "release":
+      case "release-slice":
+        // The images of a backup must agree on the receipts, and a repair relies on those that it has found.
+        return pauses.size > 0 || this.#state.isClosed ? DECLINED : this.#release(command);
+      case "add-halves":
+        for (const half of command.halves) this.#state.halves.set(half.id, half);
+        return DONE;
+      case "clear-halves":
+        // A running repair may have added some that nobody has seen.
+        if (this.#state.isClosed) return DECLINED;
+        this.#state.halves.clear();
+        return DONE;
       case "close": {
-        const { revision } = position;
+        const { revision: at } = position;
         const { lastRevision, mayLackEntries } = command;
-        this.#state.close({ at: revision, lastRevision: lastRevision ?? revision, mayLackEntries });
+        this.#state.close({ at, lastRevision: lastRevision ?? at, mayLackEntries, mayLackReceipts: mayLackEntries });
         return DONE;
       }
       case "repair":
@@ -120,7 +135,7 @@ export class RangesStep {
     this.#updateClaim(claimant, accesses, abort === null || mayPass(abort));
     if (abort !== null) throw new Aborted(abort);
     this.#addIntent(attempt, claimant, { accesses, changes, slice: null });
-    return { kind: "reserved", results };
+    return { kind: "reserved", results, ...(attempt.hasStandby === true ? { writes: this.#listWrites([]) } : {}) };
   }
 
   #decide(command: Command<"decide">): RangesResult {
@@ -133,7 +148,10 @@ export class RangesStep {
     });
     this.#beginChange();
     const results = [...command.results, ...staging.results];
-    const result: RangesResult = { kind: "committed", id: attempt.id, votes, results };
+    const all = command.writes === undefined ? [] : this.#listWrites(command.writes);
+    // The changes of one group cannot be halved.
+    const writes = all.length > 1 ? all : undefined;
+    const result: RangesResult = { kind: "committed", id: attempt.id, votes, results, writes };
     const abort =
       earlierAbort<LocalAbort>(ownAbort, command.abort) ??
       this.#findCommitObstacle(attempt, votes) ??
@@ -141,8 +159,14 @@ export class RangesStep {
     this.#updateClaim(claimant, staging.accesses, abort !== null && mayPass(abort));
     if (abort !== null) throw new Aborted(abort);
     this.#commit(staging.changes);
-    this.#keepOutcome(attempt, votes);
+    this.#keepOutcome(attempt, votes, writes);
     return result;
+  }
+
+  /** Returns the writes of the staged parts, and `others`. */
+  #listWrites(others: readonly GroupWrites[]): readonly GroupWrites[] {
+    const spans = this.#staging.accesses.flatMap(({ machine, span, writes }) => (writes ? { machine, span } : []));
+    return fitWrites(spans.length === 0 ? others : [{ group: this.#host.machines.group, spans }, ...others]);
   }
 
   #findCommitObstacle({ beganAt }: Attempt, votes: readonly Vote[]): LocalAbort | null {
@@ -161,6 +185,7 @@ export class RangesStep {
 
   #reserveSlice({ attempt, claimant, slice, endsSessions }: Command<"reserve-slice">): RangesResult {
     const { shardable, version } = findShardable(this.#host.machines, slice.machine, 0);
+    if (this.#state.keptSlices.size > 0) throw new Aborted(abortFor("standby"));
     const accesses = [{ ...slice, writes: true }];
     const obstacle = findObstacle(this.#host, this.#state, accesses, claimant);
     // Sessions belong to this group (rule 42).
@@ -180,34 +205,42 @@ export class RangesStep {
   }
 
   #import({ attempt, slice, source, version, uploaded, rest }: Command<"import">): RangesResult {
-    const { position, machines, calls } = this.#host;
+    const { position, machines } = this.#host;
     const state = this.#state;
     const exported = concatenate([...(state.uploads.get(attempt.id)?.pieces ?? []), rest]);
     state.uploads.delete(attempt.id);
     // An older version could not read the keys (rule 39).
-    const active = findShardable(machines, `${slice.machine}@${version}`, 0);
+    findShardable(machines, `${slice.machine}@${version}`, 0);
     const obstacle = this.#findCommitObstacle(attempt, [source]);
     if (obstacle !== null) throw new Aborted(obstacle);
     if (exported.length !== uploaded + rest.length) throw new Aborted(abortFor("late"));
     // The slice may be on its way back, while this group has not resolved the move that took it.
     const places = state.ownership.of(slice.machine).overlapping(slice.span);
     if (state.isClosed || places.some(({ value }) => value === null)) throw new Aborted(abortFor("blocked"));
+    if ([...state.keptSlices.values()].some((kept) => overlap(kept.slice, slice)))
+      throw new Aborted(abortFor("standby"));
     // The revisions of a key must keep growing (rule 39).
     position.revision = Math.max(position.revision, source.revision + 1);
-    this.#host.noteChange(slice.machine);
+    this.#takeSlice(slice, exported);
+    this.#keepOutcome(attempt, [source], undefined);
+    return { kind: "committed", id: attempt.id, votes: [source], results: [] };
+  }
+
+  #takeSlice({ machine, span }: MachineSpan, exported: Uint8Array): void {
+    const { machines, calls } = this.#host;
+    const active = machines.get(machine);
+    this.#host.noteChange(machine);
     try {
-      active.shardable!.importSpan(slice.span, exported, this.#host.at(active));
+      active.shardable!.importSpan(span, exported, this.#host.at(active));
     } catch (error) {
       calls.refuseResourceFailure(error);
       this.#host.reportFault(calls.current, this.#request, error);
       throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: reasonOf(error) });
     }
-    state.ownership.set(slice.machine, slice.span, null);
-    this.#keepOutcome(attempt, [source]);
-    return { kind: "committed", id: attempt.id, votes: [source], results: [] };
+    this.#state.ownership.set(machine, span, null);
   }
 
-  #resolve({ id, committedAt }: Command<"resolve">): RangesResult {
+  #resolve({ id, committedAt, writes }: Command<"resolve">): RangesResult {
     const state = this.#state;
     const intent = state.intents.get(id);
     if (intent === undefined) return DONE;
@@ -217,13 +250,28 @@ export class RangesStep {
     if (committedAt === 0) return DONE;
     state.claims.delete(intent.claim);
     this.#commit(intent.changes);
-    if (intent.slice === null) return DONE;
-    const { machine, span } = intent.slice;
+    const { attempt, slice, revision, logTimeMs } = intent;
+    const { coordinator } = attempt;
+    if (writes?.some(({ group }) => group === this.#host.machines.group) === true)
+      state.receipts.add({ id, coordinator, committedAt, writes });
+    if (slice === null) return DONE;
+    const { machine, span } = slice;
     const active = this.#host.machines.get(machine);
-    const forward = { group: intent.attempt.coordinator, revision: committedAt };
+    if (attempt.hasStandby === true) {
+      const exported = active.shardable!.exportSpan(span, { ...this.#host.at(active), revision, logTimeMs });
+      state.keptSlices.set(id, { id, slice, target: coordinator, revision, exported });
+    }
+    const forward = { group: coordinator, revision: committedAt };
     state.ownership.set(machine, span, forward);
     this.#host.noteChange(machine);
     active.shardable!.dropSpan(span, forward, this.#host.at(active));
+    return DONE;
+  }
+
+  #release(command: Command<"release" | "release-slice">): RangesResult {
+    const { receipts, keptSlices } = this.#state;
+    if (command.kind === "release-slice") keptSlices.delete(command.id);
+    else receipts.release(command.coordinator, command.upTo, command.coordinator === this.#host.machines.group);
     return DONE;
   }
 
@@ -231,7 +279,7 @@ export class RangesStep {
     const state = this.#state;
     if (state.isClosed) return DECLINED;
     const outcome = state.outcomes.get(id);
-    if (outcome !== undefined) return { kind: "verdict", committedAt: outcome.revision };
+    if (outcome !== undefined) return { kind: "verdict", committedAt: outcome.revision, writes: outcome.writes };
     // The answer must stay true if `decide` is still on its way (rule 35).
     state.attemptsFrom = Math.max(state.attemptsFrom, beganAt + 1);
     // If this log has lost entries, new attempts would otherwise begin below that bound.
@@ -252,6 +300,7 @@ export class RangesStep {
       this.#resolve({ kind: "resolve", ...commit });
     }
     for (const { attempt } of [...state.intents.values()]) state.intents.delete(attempt.id);
+    this.#restoreSlices(assignments.filter(({ group }) => group === machines.group));
     for (const { machine, group, ...span } of assignments) {
       const forward = group === machines.group ? null : { group, revision: 0 };
       const owned = state.ownership
@@ -267,7 +316,21 @@ export class RangesStep {
     // A driver from before the closing may still run, and its intents are gone.
     state.attemptsFrom = state.readsFrom = position.revision;
     state.closing = null;
+    state.receipts.clear();
     return DONE;
+  }
+
+  /** Takes back each kept slice of which the group gets a part. The other assignments then drop the rest. */
+  #restoreSlices(own: Command<"repair">["assignments"]): void {
+    const { position } = this.#host;
+    for (const { slice, exported } of this.#state.keptSlices.values()) {
+      if (!own.some((span) => overlap(slice, { machine: span.machine, span }))) continue;
+      position.revision++;
+      // The fault is reported, and the span starts empty. Otherwise no group would ever open.
+      catchAbort(() => this.#takeSlice(slice, exported));
+      position.revision++;
+    }
+    this.#state.keptSlices.clear();
   }
 
   #addIntent(
@@ -281,11 +344,15 @@ export class RangesStep {
   }
 
   /** Participants ask for the outcome until they have resolved their intents (rule 36). */
-  #keepOutcome({ id }: Attempt, votes: readonly Vote[]): void {
+  #keepOutcome({ id, coordinator }: Attempt, votes: readonly Vote[], writes: readonly GroupWrites[] | undefined): void {
     if (votes.length === 0) return;
-    const participants = votes.map(({ group }) => group);
-    this.#state.outcomes.set(id, { id, revision: this.#host.position.revision, participants });
+    const { outcomes, receipts } = this.#state;
+    const { revision } = this.#host.position;
+    outcomes.set(id, { id, revision, participants: votes.map(({ group }) => group), writes });
     this.#state.isEntangled = true;
+    if (writes === undefined) return;
+    receipts.add({ id, coordinator, committedAt: revision, writes });
+    for (const { group } of writes) if (group !== coordinator) receipts.partners.set(group, revision);
   }
 
   #commit(changes: readonly MachineChanges[]): void {
@@ -309,6 +376,10 @@ export class RangesStep {
     this.#host.reportFault(this.#host.calls.current, this.#request, error);
     throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: error.message });
   }
+}
+
+function overlap(one: MachineSpan, other: MachineSpan): boolean {
+  return one.machine === other.machine && overlaps(one.span, other.span);
 }
 
 function abortFor(cause: AbortCause, reason: string = ""): LocalAbort {

@@ -6,6 +6,7 @@ import type { At, Shape } from "../state-machine.ts";
 import { RANGES_MACHINE } from "./commands.ts";
 import type { Place, RangesQuery, RangesReport } from "./queries.ts";
 import type { Intent, RangesState } from "./ranges-state.ts";
+import { pageOf, pageOfHalves } from "./receipts.ts";
 import type { Shardable } from "./shardable.ts";
 
 /** An export that is read in several pieces is encoded once. */
@@ -41,6 +42,8 @@ export function report(
         claims: state.claims.size,
         uploads: state.uploads.size,
         pauses: state.pauses.size,
+        receipts: state.receipts.size,
+        keptSlices: state.keptSlices.size,
         isClosed: state.isClosed,
         closing: state.closing,
         isEntangled: state.isEntangled,
@@ -50,10 +53,24 @@ export function report(
         kind: "unfinished",
         intents: [...state.intents.values()].slice(0, query.limit),
         outcomes: [...state.outcomes.values()].slice(0, query.limit),
+        keptSlices: [...state.keptSlices.values()],
+        releasable: state.receipts.findReleasable(machines.group, findResolvedTo(state)),
       };
+    case "receipts": {
+      const page = pageOf([...state.receipts.values()], query.offset, ({ writes }) => writes);
+      return { kind: "receipts", page, marks: [...state.receipts.marks.values()] };
+    }
+    case "halves":
+      return { kind: "halves", page: pageOfHalves([...state.halves.values()], query.offset) };
     case "export":
       return readExport(state.intents.get(query.id), machines, query);
   }
+}
+
+/** The outcomes are in the order of their revisions. */
+function findResolvedTo({ outcomes }: RangesState): number {
+  for (const { revision, writes } of outcomes.values()) if (writes !== undefined) return revision - 1;
+  return Infinity;
 }
 
 function listPlaces(

@@ -1,33 +1,39 @@
 import type { Assignment, GroupRepair, RepairedSpan, RepairPlan, RepairReport } from "@quorate/catalog";
-import type { KeptOutcome, OpenIntent, Place } from "@quorate/machine";
+import type { HalfTransaction, KeptOutcome, KeptSlice, Place } from "@quorate/machine";
 import { initialHints, IntervalMap, ROUTING_END } from "@quorate/ranges";
+import { type CommitRecords, findHalves } from "./half-transactions.ts";
 
 /** All that a closed group knows about ownership and attempts. */
-export interface ClosedGroup {
-  readonly group: number;
+export interface ClosedGroup extends CommitRecords {
   readonly closedAt: number;
   /** The last revision before the closing. */
   readonly lastRevision: number;
   readonly mayLackEntries: boolean;
   /** By machine. */
   readonly places: ReadonlyMap<string, readonly Place[]>;
-  readonly intents: readonly OpenIntent[];
   readonly outcomes: readonly KeptOutcome[];
+  readonly keptSlices: readonly KeptSlice[];
 }
 
 /** What one group says about a span. */
 interface Claim {
   readonly holder: number;
-  readonly state: Place["state"];
+  readonly state: Place["state"] | "kept";
   readonly group: number;
   readonly revision: number;
 }
 
-/** Returns how each span gets exactly one owner, and each intent an outcome (rule 44). `groups` are all keyed groups. */
+/**
+ * Returns how each span gets exactly one owner, and each intent an outcome (rule 44).
+ *
+ * @param groups - all keyed groups.
+ * @param earlier - a plan that only some of them may have followed.
+ */
 export function planRepair(
   groups: readonly ClosedGroup[],
   initialCount: number,
-): { plan: RepairPlan; report: RepairReport } {
+  earlier: RepairPlan | null,
+): { plan: RepairPlan; report: RepairReport; halves: readonly HalfTransaction[] } {
   const assignments = new Map(groups.map(({ group }) => [group, [] as Assignment[]]));
   const spans: RepairedSpan[] = [];
   for (const machine of new Set(groups.flatMap(({ places }) => [...places.keys()]))) {
@@ -51,12 +57,14 @@ export function planRepair(
         if (!isRight) append(assignments.get(holder)!, { ...span, group });
       }
       // The source of a move that has committed is no second owner.
-      const owners = copies.filter((copy) => copy.state === "owned" || copy.holder === group || copy.group !== group);
+      const owners = copies.filter(
+        (copy) => copy.state === "owned" || copy.holder === group || (copy.state === "leaving" && copy.group !== group),
+      );
       if (owners.length !== 1)
         append(spans, { ...span, group, owners: owners.map(({ holder }) => holder).sort((a, b) => a - b) });
     }
   }
-  const committed = new Map(groups.flatMap(({ outcomes }) => outcomes.map(({ id, revision }) => [id, revision])));
+  const committed = mapCommits(groups, earlier);
   const repairOf = ({ group, closedAt, intents }: ClosedGroup): GroupRepair => ({
     group,
     closedAt,
@@ -66,18 +74,36 @@ export function planRepair(
     assignments: assignments.get(group)!,
   });
   const incomplete = groups.filter(({ mayLackEntries }) => mayLackEntries);
+  const { halves, uncertain } = findHalves(groups, earlier);
   return {
     plan: { groups: groups.map(repairOf) },
-    report: { groups: incomplete.map(({ group, lastRevision }) => ({ group, lastRevision })), spans },
+    report: { groups: incomplete.map(({ group, lastRevision }) => ({ group, lastRevision })), spans, uncertain },
+    halves,
   };
 }
 
-function mapClaims({ group: holder, lastRevision, places }: ClosedGroup, machine: string): IntervalMap<Claim> {
+/** Returns the revision of each commit of which there is a record, by attempt. */
+function mapCommits(groups: readonly ClosedGroup[], earlier: RepairPlan | null): ReadonlyMap<string, number> {
+  const commits = [
+    ...groups.flatMap(({ outcomes }) => outcomes.map(({ id, revision }) => ({ id, committedAt: revision }))),
+    ...groups.flatMap(({ receipts }) => receipts),
+    // A repaired group has deleted its receipts.
+    ...(earlier?.groups.flatMap((group) => group.commits) ?? []),
+  ];
+  return new Map(commits.map(({ id, committedAt }) => [id, committedAt]));
+}
+
+function mapClaims(
+  { group: holder, lastRevision, places, keptSlices }: ClosedGroup,
+  machine: string,
+): IntervalMap<Claim> {
   const claims = new IntervalMap<Claim>();
   for (const { span, state, group, revision } of places.get(machine) ?? [])
     // A group that has lost everything has no copy of its initial positions.
     if (lastRevision === 0) claims.set(span, { holder, state: "forwarded", group: 0, revision: 0 });
     else claims.set(span, { holder, state, group, revision: state === "owned" ? lastRevision : revision });
+  for (const { slice, target: group, revision } of keptSlices)
+    if (slice.machine === machine) claims.set(slice.span, { holder, state: "kept", group, revision });
   return claims;
 }
 

@@ -58,8 +58,8 @@ export const rangeBugs: readonly Mutant[] = [
   ]),
   bug("161b", "A driver takes the commit of another attempt for its own.", "V2 V3 R2 R4", [
     DRIVER,
-    "readCommittedId(bytes) !== id",
-    "readCommittedId(bytes) === null",
+    "commit?.id !== id",
+    "commit === null",
   ]),
   bug("162", "A driver aborts if `decide` has an unknown outcome.", "R2 V3", [
     DRIVER,
@@ -85,8 +85,8 @@ export const rangeBugs: readonly Mutant[] = [
   ]),
   bug("165", "A coordinator forgets a commit before all participants have resolved it.", "R1 R2 V3 V5", [
     "packages/cluster/src/transactions/clean-up.ts",
-    "await this.#context.calls.resolve(participants, id, revision)",
-    "this.#context.calls.resolve(participants, id, revision)",
+    "await this.#context.calls.resolve(participants, id, revision, writes)",
+    "this.#context.calls.resolve(participants, id, revision, writes)",
   ]),
   bug("166a", "The check of a read misses deleted keys.", "V3", [STAGING, "keys !== part.keys", "keys > part.keys"]),
   bug("166b", "The check of a read misses changed keys.", "R2 V3", [STAGING, "revision > part.revision", NEVER]),

@@ -73,6 +73,7 @@ import { statesNotCompared } from "./71-states-not-compared.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
+import { lossBugs } from "./190-losses.ts";
 import { effectBugs } from "./200-effects.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
@@ -155,5 +156,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...registerBugs,
   ...actorBugs,
   ...rangeBugs,
+  ...lossBugs,
   ...effectBugs,
 ];

@@ -15,11 +15,11 @@ export class Load {
   readonly clients: VirtualClient[] = [];
   readonly #run: ScenarioRun;
   readonly #cluster: VirtualCluster;
-  readonly #workloads: readonly Workload[];
+  readonly #workloads: readonly Pick<Workload, "step">[];
   readonly #endMs: number;
   readonly #work = new Map<VirtualClient, Promise<unknown>>();
 
-  constructor(run: ScenarioRun, cluster: VirtualCluster, workloads: readonly Workload[], endMs: number) {
+  constructor(run: ScenarioRun, cluster: VirtualCluster, workloads: readonly Pick<Workload, "step">[], endMs: number) {
     this.#run = run;
     this.#cluster = cluster;
     this.#workloads = workloads;

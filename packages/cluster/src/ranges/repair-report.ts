@@ -1,0 +1,51 @@
+import { catalogMachine, rangesOf, type RepairReport } from "@quorate/catalog";
+import { type Clock, type HalfTransaction, pageOfHalves, QuorateError } from "@quorate/machine";
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { delay } from "../timers.ts";
+import { callGroup, changeRanges, queryGroup, readPages } from "./own-client.ts";
+
+/** What repairs have found. The catalog has all of it but the half transactions. */
+export interface LossReport extends RepairReport {
+  readonly halves: readonly HalfTransaction[];
+}
+
+interface Limit {
+  readonly timeoutMs: number;
+}
+
+const POLL_MS = 100;
+
+/** Returns null if there is nothing to report. */
+export async function readLossReport(quorate: Quorate, limit: Limit): Promise<LossReport | null> {
+  const { report } = rangesOf(await quorate.machine(catalogMachine).read("without-groups", limit));
+  if (report === null) return null;
+  const halves = await readPages((offset) => queryGroup(quorate, FIRST_KEYED_GROUP, { kind: "halves", offset }, limit));
+  return { ...report, halves };
+}
+
+/** Waits until no group is closed for a repair. @throws QuorateError `DEADLINE` after `limit`. */
+export async function untilRepaired(quorate: Quorate, clock: Clock, limit: Limit): Promise<void> {
+  const endMs = clock.nowMs() + (limit.timeoutMs || Infinity);
+  const { groups } = await quorate.machine(catalogMachine).read(null, limit);
+  for (const index of groups.keys()) {
+    const group = FIRST_KEYED_GROUP + index;
+    while ((await queryGroup(quorate, group, { kind: "status" }, limit)).isClosed) {
+      if (clock.nowMs() >= endMs) throw new QuorateError("DEADLINE", "unknown", `group ${group} is not repaired yet`);
+      await delay(clock, POLL_MS);
+    }
+  }
+}
+
+export async function storeHalves(quorate: Quorate, all: readonly HalfTransaction[], limit: Limit): Promise<void> {
+  for (let offset = 0; offset < all.length;) {
+    const halves = pageOfHalves(all, offset);
+    await callGroup(quorate, FIRST_KEYED_GROUP, { kind: "add-halves", halves }, limit);
+    offset += halves.length;
+  }
+}
+
+export async function clearLossReport(quorate: Quorate, limit: Limit): Promise<void> {
+  await callGroup(quorate, FIRST_KEYED_GROUP, { kind: "clear-halves" }, limit);
+  await changeRanges(quorate, { kind: "clear-report" }, limit);
+}

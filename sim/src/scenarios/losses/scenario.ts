@@ -1,0 +1,148 @@
+import { catalogMachine } from "@quorate/catalog";
+import { callGroup, queryGroup, readLossReport, untilRepaired } from "@quorate/cluster";
+import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, MAIN_GROUP, ROUTING_END } from "@quorate/ranges";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import { GroupGhost } from "../ranges/group-ghost.ts";
+import { Load } from "../ranges/load.ts";
+import { driveMoves, operate } from "../ranges/operator.ts";
+import { StepFaults } from "../ranges/step-faults.ts";
+import { attempt, eventually } from "../ranges/workload.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
+import { TwoSites } from "../standby/two-sites.ts";
+import { cutFromStandby } from "./cuts.ts";
+import { books, Transfers } from "./transfers.ts";
+
+const LIMIT = { timeoutMs: 30_000 };
+/** With the lag of a healthy standby, this is still below the wait of standby rule 12. */
+const BRIEF_LAG_MS = 250;
+
+/** Transactions, moves and effects run while the standby loses some groups, and then the primary dies. */
+export const losses: Scenario = {
+  name: "losses",
+  invariants: {
+    R1: "At most one group of the primary serves a key.",
+    Y10: "After a loss, each range has one owner and its old data, and the report names exactly the half transactions. After a brief lag, there are none.",
+    Y16: "After a loss, no effect is repeated, and new ones arrive. After a brief lag, each has its cause and its result.",
+  },
+  events: [
+    ...["import", "inquire"].map((kind) => `${kind} applied`),
+    ...["split", "merge", "add"].map((kind) => `operator's ${kind} ended`),
+    "import lost",
+    "half transaction named",
+    "repair interrupted",
+    "repair planned twice",
+  ],
+  async run(run) {
+    const random = run.random("layout");
+    const isBrief = random.below(3) === 0;
+    const ghost = new GroupGhost(run);
+    const stepFaults = new StepFaults();
+    const sites = await new TwoSites(run.world, {
+      mode: "performance",
+      hasArbiter: false,
+      sizes: [1, random.pick([1, 1, 1, 3])],
+      rttMs: random.pick([2, 20]),
+      groups: random.pick([2, 3]),
+      machines: [books],
+      limits: { checkpointEntries: random.pick([30, 1_000]) },
+      rangeLimits: { rangeRoundMs: 500 },
+      perNode: (process) => ({
+        hooks: process.id === 1 ? { beforeOpen: ghost.beforeOpen } : stepFaults.hooksOf(process),
+      }),
+    }).start();
+    const transfers = new Transfers(run);
+    const writer = sites.connect(sites.east);
+    await transfers.prepare(writer);
+    await writer.close();
+    await sites.operate((operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0));
+    const moving = await losePrimary(run, sites, { ghost, transfers, isBrief });
+    const client = sites.connect(sites.west);
+    disturbRepair(run, sites, stepFaults, client);
+    await attempt(() => sites.operate((operator) => operator.failOver("west", { acceptsLoss: true }), sites.west));
+    await untilRepaired(client, client.process.clock, LIMIT);
+    await Promise.all([stepFaults.heal(run), ...moving]);
+    await eventually(run, "Y10", 20_000, () => describeDisorder(client));
+    const report = await readLossReport(client, LIMIT);
+    if (report === null) return run.fail("Y10", "there is no report");
+    if (report.spans.length > 0) run.fail("Y10", `spans had two owners or none: ${JSON.stringify(report.spans)}`);
+    await transfers.verify(client, report, isBrief);
+  },
+};
+
+/** Returns the operations on ranges that may still run. */
+async function losePrimary(
+  run: ScenarioRun,
+  sites: TwoSites,
+  { ghost, transfers, isBrief }: { ghost: GroupGhost; transfers: Transfers; isBrief: boolean },
+): Promise<readonly Promise<unknown>[]> {
+  const { world, cluster, east } = sites;
+  const random = run.random("loss");
+  const load = new Load(run, cluster, [transfers], Infinity);
+  // The functions that move ranges read `endMs` once, so they end by themselves.
+  const healthyMs = 300 + random.below(1_200);
+  const moves = { ghost, targets: transfers.targets, endMs: world.nowMs + healthyMs + 700 };
+  const mover = random.pick([operate, operate, driveMoves, driveMoves, null]);
+  const moving = mover === null ? [] : [mover(run, cluster, moves)];
+  await world.sleep(healthyMs);
+  const aims = [...ghost.groups, "decide", "resolve", "reserve"] as const;
+  const first = mover !== null && random.below(3) > 0 ? "import" : random.pick(aims);
+  const more = Array.from({ length: random.below(3) }, () => random.pick([...aims, MAIN_GROUP]));
+  const cuts = [cutFromStandby(sites, first)];
+  const endMs = world.nowMs + 1_000;
+  while (cuts[0]!.group === null && world.nowMs < endMs) await world.sleep(10);
+  if (first === "import" && cuts[0]!.group !== null) run.hit("import lost");
+  const lagMs = isBrief ? BRIEF_LAG_MS : random.pick([700, 1_200, 2_500]);
+  for (const aim of more) world.time.after(random.below(lagMs), () => cuts.push(cutFromStandby(sites, aim)));
+  await world.sleep(lagMs);
+  for (const node of east) node.losePower();
+  for (const { process } of load.clients) process.end();
+  await world.sleep(Math.max(500, moves.endMs - world.nowMs));
+  for (const cut of cuts) cut.end();
+  return moving;
+}
+
+/** Lets some groups follow the plan of the repair before others. Then the nodes crash, or the plan becomes void. */
+function disturbRepair(run: ScenarioRun, sites: TwoSites, stepFaults: StepFaults, client: VirtualClient): void {
+  const random = run.random("repair");
+  const fault = random.pick(["none", "crash", "crash", "close"]);
+  if (fault === "none") return;
+  const strike = (): void => {
+    run.hit(fault === "crash" ? "repair interrupted" : "repair planned twice");
+    // A slow controller of an earlier leader may send this at any time.
+    const close = { kind: "close", lastRevision: null, mayLackEntries: false } as const;
+    if (fault === "close") return run.spawn(callGroup(client, FIRST_KEYED_GROUP + random.below(2), close, LIMIT));
+    for (const node of random.some(sites.west)) {
+      node.losePower();
+      run.spawn(sites.restart(node));
+    }
+  };
+  stepFaults.delayNext(run, "repair", 1, 200);
+  const step = fault === "crash" && random.below(4) === 0 ? "add-halves" : "repair";
+  stepFaults.beforeNext(step, () => run.world.time.after(random.pick([0.5, 30]), strike));
+}
+
+/** Describes a span without exactly one owner, or what the protocol has not cleaned up. */
+async function describeDisorder(client: VirtualClient): Promise<string> {
+  const catalog = await client.machine(catalogMachine).read(null, LIMIT);
+  const groups = catalog.groups.map((_, index) => FIRST_KEYED_GROUP + index);
+  for (const group of groups) {
+    const { intents, outcomes, receipts, keptSlices, isClosed } = await queryGroup(
+      client,
+      group,
+      { kind: "status" },
+      LIMIT,
+    );
+    const left = { intents, outcomes, receipts, keptSlices, isClosed };
+    if (Object.values(left).some(Boolean)) return `group ${group} has ${JSON.stringify(left)}`;
+  }
+  for (const machine of [books.name, KEYSPACE_MACHINE]) {
+    const query = { kind: "places", machine, span: ALL_KEYS } as const;
+    const answers = await Promise.all(groups.map((group) => queryGroup(client, group, query, LIMIT)));
+    const owned = answers.flatMap(({ places }) => places.filter(({ state }) => state === "owned"));
+    owned.sort((one, other) => (one.span.from < other.span.from ? -1 : 1));
+    const isChain = owned.every(({ span }, index) => span.from === (owned[index - 1]?.span.end ?? ""));
+    if (!isChain || owned.at(-1)?.span.end !== ROUTING_END)
+      return `the owners of ${machine} are ${JSON.stringify(owned)}`;
+  }
+  return "";
+}

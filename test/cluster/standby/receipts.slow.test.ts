@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { queryGroup, RangeOperator, readLossReport, untilRepaired } from "@quorate/cluster";
+import { groupOf, initialGroupMap } from "@quorate/ranges";
+import { describeReport } from "../../../packages/cli/src/loss-report.ts";
+import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
+import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { ORDERS } from "../ranges/range-cluster.ts";
+import { failOver, losePrimary, startTwoSites } from "./start.ts";
+
+const LIMIT = { timeoutMs: 30_000 };
+const NAMES = Array.from({ length: 20 }, (_, index) => `k${index}`);
+const KEYS = [2, 3].map((group) => NAMES.find((key) => groupOf(initialGroupMap(1, 2, []), "", key) === group)!);
+
+async function start(t: Parameters<typeof startTwoSites>[0]) {
+  const rangeLimits = { moveRetryMs: 2_000 };
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 1], rangeLimits });
+  const { world } = sites;
+  const client = sites.connect(sites.east);
+  const [one, other] = KEYS.map((key) => client.keyed(counter).at(key));
+  const commit = () => client.atomic().call(one!, null).call(other!, null).commit(LIMIT);
+  await commit();
+  await client.keyspace("orders").put("z", "old", LIMIT);
+  const countKept = async () => {
+    const all = await Promise.all([2, 3].map((group) => queryGroup(client, group, { kind: "status" }, LIMIT)));
+    return all.reduce((sum, { receipts, keptSlices }) => sum + receipts + keptSlices, 0);
+  };
+  await world.until(async () => (await countKept()) === 0);
+  await sites.untilReady();
+  const operator = new RangeOperator(client, { clock: client.process.clock, ...LIMIT });
+  const lose = async (cut: { end(): void }) => {
+    client.process.end();
+    losePrimary(sites);
+    await world.sleep(500);
+    cut.end();
+    await failOver(sites, { acceptsLoss: true });
+    const reader = sites.connect(sites.west);
+    await untilRepaired(reader, reader.process.clock, LIMIT);
+    return { reader, report: (await readLossReport(reader, LIMIT))! };
+  };
+  return { sites, world, client, commit, countKept, operator, lose };
+}
+
+for (const [role, lost] of [
+  ["coordinator", 0],
+  ["participant", 1],
+] as const) {
+  test(`the report names the keys of a transaction that its ${role} has lost, until it is cleared`, async (t) => {
+    const { sites, world, commit, lose } = await start(t);
+    const cut = cutFromStandby(sites, 2 + lost);
+    await commit();
+    await world.sleep(4_000);
+    const { reader, report } = await lose(cut);
+    const sums = await Promise.all(KEYS.map((key) => reader.keyed(counter).at(key).read(null, LIMIT)));
+    assert.deepEqual([sums[1 - lost], sums[lost]], [2, 1]);
+    assert.deepEqual(describeReport(report).slice(-3), [
+      `  applied: counter "${KEYS[1 - lost]}"`,
+      `  lost: counter "${KEYS[lost]}"`,
+      "1 transaction is applied in part",
+    ]);
+    await new RangeOperator(reader, { clock: reader.process.clock, ...LIMIT }).clearReport();
+    assert.equal(await readLossReport(reader, LIMIT), null);
+    assert.deepEqual((await queryGroup(reader, 2, { kind: "halves", offset: 0 }, LIMIT)).page, []);
+  });
+}
+
+for (const [step, lagMs] of [
+  ["import", 5_000],
+  ["import", 300],
+  ["reserve-slice", 300],
+  ["reserve-slice", 5_000],
+] as const) {
+  test(`a range keeps its data and one owner if the standby has lacked ${step} for ${lagMs} ms`, async (t) => {
+    const { sites, world, countKept, operator, lose } = await start(t);
+    const cut = cutFromStandby(sites, step);
+    void operator.split(ORDERS, `${ORDERS.from}m`).catch(() => undefined);
+    await world.until(() => cut.group !== null);
+    await world.sleep(lagMs);
+    assert.equal(await countKept(), step === "import" && lagMs > 500 ? 1 : 0);
+    const { reader, report } = await lose(cut);
+    assert.equal((await reader.keyspace("orders").get("z", LIMIT))?.text, "old");
+    assert.deepEqual([report.spans, report.uncertain], [[], []]);
+  });
+}
+
+test("a move pauses while the standby is down, and removing the standby releases it and the receipts", async (t) => {
+  const { sites, world, client, commit, countKept, operator } = await start(t);
+  const cuts = [2, 3].map((group) => cutFromStandby(sites, group));
+  await commit();
+  let moved: unknown = null;
+  void operator.split(ORDERS, `${ORDERS.from}m`).then(({ problems }) => (moved = problems));
+  await world.sleep(8_000);
+  assert.deepEqual([moved, await countKept()], [null, 2]);
+  await client.keyspace("orders").put("z", "served", { timeoutMs: 1_000 });
+  await sites.operate((standby) => standby.remove());
+  await world.until(async () => moved !== null && (await countKept()) === 0);
+  assert.deepEqual(moved, []);
+  for (const cut of cuts) cut.end();
+  await commit();
+  assert.equal(await countKept(), 0);
+});
