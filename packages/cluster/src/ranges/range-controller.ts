@@ -53,6 +53,8 @@ export class RangeController {
   #ended: ReadonlySet<number> = new Set();
   /** By move: since when its target has had no leader. */
   readonly #stalledMs = new Map<number, number>();
+  /** Until this time, rounds follow soon while a group has no leader, because a split waits for a new one. */
+  #awaitsGroupUntilMs = -Infinity;
   #cancel: (() => void) | null = null;
   #isRunning = false;
   #isWanted = false;
@@ -113,6 +115,7 @@ export class RangeController {
     this.#stalledMs.clear();
     // A new group would begin with versions that the others lack, and could not give ranges back.
     const mayAddGroup = isComplete(view) && !view.groups.some(({ isUpgrading }) => isUpgrading);
+    if (!mayAddGroup && nowMs < this.#awaitsGroupUntilMs) this.#isWanted = true;
     const step = planRanges(
       { ...ranges, groups, nodes, mayAddGroup, mayMove: (name) => mayMove(catalog, name) },
       limits,
@@ -134,7 +137,10 @@ export class RangeController {
     const share = by === "size" ? chooseShare(bytesOf(source), this.#context.limits.splitBytes) : undefined;
     const part = await findLowerPart(view, this.#context.ask, source, by, share);
     if (part.spans.length === 0) return history.rest(from, this.#context.clock.nowMs());
-    if (to === null) return addEmptyGroups(quorate, view, { count: 1, isKept: false }, LIMIT);
+    if (to === null) {
+      this.#awaitsGroupUntilMs = this.#context.clock.nowMs() + this.#context.limits.rangeRoundMs;
+      return addEmptyGroups(quorate, view, { count: 1, isKept: false }, LIMIT);
+    }
     const order = { from, to, ...part, why: `group ${from} is too ${by === "size" ? "large" : "busy"}` };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
