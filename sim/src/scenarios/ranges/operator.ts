@@ -15,7 +15,7 @@ import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "./group-ghost.ts";
-import { ORDERS, type Target } from "./workload.ts";
+import { type MoveTarget, ORDERS, type Target } from "./workload.ts";
 
 const LIMIT = { timeoutMs: 2_000 };
 const ALL_ORDERS = { machine: KEYSPACE_MACHINE, ...spanOfPrefix(tenantPrefix(ORDERS, "")) };
@@ -36,6 +36,16 @@ export function drawMove(ghost: GroupGhost, target: Target, random: Random): Mov
   const { from, end } = smallestSpanOf(target);
   const span = { from: random.pick([from, from, ALL_KEYS.from]), end: random.pick([end, ALL_KEYS.end]) };
   return { machine: target.machine, span: intersect(span, owner.span), from: owner.group, to: random.pick(others) };
+}
+
+export function createMoveTarget(run: ScenarioRun, cluster: VirtualCluster, ghost: GroupGhost): MoveTarget {
+  const random = run.random("staged moves");
+  return async (target, group) => {
+    const drawn = drawMove(ghost, target, random);
+    if (drawn === null || drawn.from === group) return null;
+    const move = { ...drawn, span: intersect(drawn.span, smallestSpanOf(target)), to: group ?? drawn.to };
+    return (await cluster.node(1).assembled.transactions.moveSlice(move)).kind === "moved" ? move : null;
+  };
 }
 
 function smallestSpanOf({ machine, key }: Target): Span {

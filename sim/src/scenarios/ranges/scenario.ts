@@ -5,11 +5,11 @@ import type { ClusterOptions, VirtualCluster } from "../../virtual/virtual-clust
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { clientFaults, nodeFaults } from "../faults.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
-import { contend } from "./contention.ts";
+import { contend, outlastCalls } from "./contention.ts";
 import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup } from "./copies.ts";
 import { COUNTED_STEPS, GroupGhost } from "./group-ghost.ts";
 import { Load } from "./load.ts";
-import { driveMoves, operate } from "./operator.ts";
+import { createMoveTarget, driveMoves, operate } from "./operator.ts";
 import {
   arriveTooLate,
   cutDuringMove,
@@ -125,8 +125,10 @@ class RangesRun {
     const cluster = await this.#cluster.start();
     const watcher = cluster.connect();
     for (const workload of this.#workloads) await workload.prepare?.(watcher);
-    // Through a node that has not heard of the groups yet, a call may end with `UNKNOWN_MACHINE`.
-    await run.world.until(() => cluster.nodes.every(({ assembled }) => assembled.keyedGroups.known !== null));
+    if (this.#mover !== "planner") {
+      const move = createMoveTarget(run, cluster, this.#ghost);
+      for (const workload of this.#workloads) await workload.stageMoves?.(watcher, move);
+    }
     const moments: Disks[] = [];
     const saved = await this.#runLoad(watcher, moments);
     await this.#settle(this.#ghost);
@@ -141,6 +143,7 @@ class RangesRun {
     for (const workload of this.#workloads) await workload.verify(reader);
     if (this.#mover === "operator") await this.#checkCatalog(reader);
     if (this.#mover !== "planner" && run.random("hot").below(8) === 0) await contend(run, cluster, this.#ghost);
+    else if (run.random("calls").below(4) === 0) await outlastCalls(run, cluster);
     if (moments.length > 0) saved.push(await saveDisks(run, cluster, this.#ghost, moments, this.#machines));
     for (const { process } of [watcher, reader]) process.end();
     for (const node of cluster.nodes) node.kill();

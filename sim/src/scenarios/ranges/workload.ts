@@ -34,12 +34,20 @@ export interface Copy {
   readonly survivors: readonly Composite[];
 }
 
+/** Moves the smallest span with `target`, by default to any other group. Returns both groups; null if it has not moved. */
+export type MoveTarget = (
+  target: Target,
+  to?: number,
+) => Promise<{ readonly from: number; readonly to: number } | null>;
+
 /** Operations on some keys, with their checks. */
 export interface Workload {
   /** The keys at which moves aim. */
   readonly targets: readonly Target[];
   /** Runs before the faults, on a client that they hit but never kill. */
   prepare?(client: VirtualClient): Promise<void>;
+  /** Makes moves whose order or timing chance seldom produces. Nothing else moves meanwhile. */
+  stageMoves?(client: VirtualClient, move: MoveTarget): Promise<void>;
   /** Runs one operation. It never ends if the client dies. */
   step(client: VirtualClient, random: Random, options: CallOptions): Promise<void>;
   /** Runs after healing, once all clients of `step` have ended. */

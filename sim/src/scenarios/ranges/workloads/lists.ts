@@ -6,6 +6,7 @@ import {
   attempt,
   type Copy,
   drawNames,
+  type MoveTarget,
   ORDERS,
   PATIENT,
   sample,
@@ -56,6 +57,22 @@ export class Lists implements Workload {
       run.spawn(run.world.sleep(afterMs).then(() => watcher.follow(client.keyspace(ORDERS), PREFIX)));
     }
     await this.#readAll(client);
+  }
+
+  /** Two keys visit each other's group. A resumed watch then almost always sees one return before its departure. */
+  async stageMoves(client: VirtualClient, move: MoveTarget): Promise<void> {
+    const run = this.#run;
+    const random = run.random("visiting keys");
+    const [one, other] = sample(random, this.#keys, 2).map(({ target }) => target);
+    const groups = random.below(4) === 0 ? await move(other!) : null;
+    if (groups === null) return;
+    const cursor = await client.keyspace(ORDERS).watch({ prefix: PREFIX }).started();
+    for (const to of [groups.to, groups.from]) await move(one!, to);
+    for (const to of [groups.from, groups.to]) await move(other!, to);
+    const watcher = new KeysWatcher(run, this.#history, random, this.#history.lastElement);
+    this.#keysWatchers.push(watcher);
+    run.spawn(watcher.follow(client.keyspace(ORDERS), PREFIX, cursor));
+    await run.world.sleep(20);
   }
 
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {

@@ -9,6 +9,7 @@ import {
   drawNames,
   eventually,
   keyTarget,
+  type MoveTarget,
   ORDERS,
   PATIENT,
   roomTarget,
@@ -20,6 +21,7 @@ import { RoomWatcher } from "./watchers.ts";
 const PREFIX = "ttl/";
 const KEYS = ["a", "b", "c", "d"].map((key) => PREFIX + key);
 const SETTLE_MS = 10_000;
+const SLOW_IMPORT_MS = 100;
 
 /** Sets an alarm. `earliestMs` is a time of the simulation. */
 type SetAlarm = readonly [afterMs: number, earliestMs: number];
@@ -84,6 +86,23 @@ export class Timers implements Workload {
       }
     };
     run.spawn(follow());
+  }
+
+  /** All groups have about the same log time, so only a slow move shows whether the clock of a room stands still. */
+  async stageMoves(client: VirtualClient, move: MoveTarget): Promise<void> {
+    const run = this.#run;
+    const room = client.keyed(alarms).at(this.#names[0]!);
+    const readClock = async (): Promise<number> => {
+      await room.call([0, 0], PATIENT);
+      return (await room.read(null, PATIENT)).clocks.at(-1)!;
+    };
+    const startMs = run.world.nowMs;
+    const before = await readClock();
+    this.#stepFaults.delayNext(run, "import", 1, SLOW_IMPORT_MS);
+    if ((await move(this.targets[0]!)) === null) return;
+    const passedMs = (await readClock()) - before;
+    if (passedMs > (run.world.nowMs - startMs) * 1.02 - SLOW_IMPORT_MS * 0.9)
+      run.fail("R3", `the clock of room ${room.key} has run for ${passedMs} ms, also during its move`);
   }
 
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {

@@ -48,6 +48,12 @@ export function createVisits(run: ScenarioRun, cluster: VirtualCluster): Workloa
   const rooms = visited.flatMap((machine) => names.map((name) => ({ machine, name })));
   return {
     targets: rooms.map(({ machine, name }) => roomTarget(machine.name, name)),
+    async stageMoves(_, move) {
+      const guest = cluster.connect();
+      await guest.keyed(visited[1]!).at(names[0]!).call(guest.owner, PATIENT);
+      await move(roomTarget(visited[1]!.name, names[0]!));
+      await guest.close();
+    },
     async step(client, random, options) {
       const { machine, name } = random.pick(rooms);
       const kind = random.pick(["transaction", "transaction", "guest", machine === visited[0] ? "guest" : "regular"]);

@@ -14,11 +14,12 @@ export class KeysWatcher {
   readonly #random: Random;
   readonly #seen = new Map<string, { readonly list: List; readonly revision: number }>();
   /** Higher elements were appended after the watch had started. */
-  #lastBeforeStart = Infinity;
+  #lastBeforeStart: number;
   /** Each continues from an earlier cursor, and so has to follow many moves at once. */
   readonly #forks: (() => KeysWatcher)[] = [];
 
-  constructor(run: ScenarioRun, history: ListHistory, random: Random) {
+  constructor(run: ScenarioRun, history: ListHistory, random: Random, lastBeforeStart: number = Infinity) {
+    this.#lastBeforeStart = lastBeforeStart;
     this.#run = run;
     this.#history = history;
     this.#random = random;
@@ -51,8 +52,7 @@ export class KeysWatcher {
   }
 
   #addFork(keyspace: Keyspace, prefix: string, cursor: string): void {
-    const fork = new KeysWatcher(this.#run, this.#history, this.#random);
-    fork.#lastBeforeStart = this.#lastBeforeStart;
+    const fork = new KeysWatcher(this.#run, this.#history, this.#random, this.#lastBeforeStart);
     for (const [key, state] of this.#seen) fork.#seen.set(key, state);
     this.#forks.push(() => {
       this.#run.spawn(fork.follow(keyspace, prefix, cursor));
