@@ -6,7 +6,7 @@ test("a move takes large slices without a rest, unless clients write or slices a
   const pace = new MovePace(50);
   const counters = [0, 0];
   const slice = (local: number, atSource: number, tookMs: number): number[] => {
-    pace.noteLoad([(counters[0] += local), (counters[1] += atSource)]);
+    pace.noteLoad((counters[0] += local), (counters[1] += atSource));
     return [pace.sliceBytes >> 10, pace.endSlice(tookMs)];
   };
   assert.deepEqual(slice(0, 0, 20), [256, 10]);
@@ -16,4 +16,6 @@ test("a move takes large slices without a rest, unless clients write or slices a
   );
   assert.deepEqual(slice(4, 50, 20), [256, 10]);
   assert.deepEqual(slice(50, 2, 900), [256, 100]);
+  assert.deepEqual(slice(4, 2_000, 900), [1_000, 100], "a saturated source gives more");
+  assert.deepEqual(slice(4, 90_000, 900), [4_096, 100]);
 });

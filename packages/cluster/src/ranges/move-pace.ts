@@ -6,12 +6,18 @@ const IDLE_SLICE_BYTES_MAX = 1 << 20;
 const SLICE_MS_MAX = 200;
 /** A slice causes some commands itself, and sessions are renewed. */
 const IDLE_COMMANDS_MAX = 8;
+/**
+ * Each step of a slice queues behind the commands of clients. With slices of a fixed size, a saturated group
+ * would give away almost nothing.
+ */
+const BYTES_PER_COMMAND = 512;
+const BUSY_SLICE_BYTES_MAX = 4 << 20;
 const REST_MS_MAX = 100;
 
 /** Chooses the size of each slice and the rest after it. A move yields to clients, and otherwise runs at full speed. */
 export class MovePace {
   readonly #restPercent: number;
-  #counters: readonly number[] = [];
+  #last: { readonly onNode: number; readonly atSource: number } | null = null;
   #isIdle = false;
   sliceBytes: number = SLICE_BYTES;
 
@@ -19,11 +25,14 @@ export class MovePace {
     this.#restPercent = restPercent;
   }
 
-  /** Must be called before each slice, with counters of the commands with which the move competes. */
-  noteLoad(counters: readonly number[]): void {
-    this.#isIdle = counters.every((count, index) => count - (this.#counters[index] ?? -Infinity) <= IDLE_COMMANDS_MAX);
-    this.#counters = counters;
-    if (!this.#isIdle) this.sliceBytes = SLICE_BYTES;
+  /** Must be called before each slice, with counters of the commands on this node and at the source. */
+  noteLoad(onNode: number, atSource: number): void {
+    const last = this.#last;
+    this.#last = { onNode, atSource };
+    if (last === null) return;
+    this.#isIdle = Math.max(onNode - last.onNode, atSource - last.atSource) <= IDLE_COMMANDS_MAX;
+    const fairBytes = Math.min(BUSY_SLICE_BYTES_MAX, (atSource - last.atSource) * BYTES_PER_COMMAND);
+    if (!this.#isIdle) this.sliceBytes = Math.max(SLICE_BYTES, fairBytes);
   }
 
   /** Returns the rest after a slice, in milliseconds. */

@@ -141,7 +141,7 @@ export class Mover {
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
     // The source may have no replica on this node.
-    pace.noteLoad([countCommands(), place.revision]);
+    pace.noteLoad(countCommands(), place.revision);
     const result = await moveSlice({ machine, span, from: move.from, to: move.to, bytesMax: pace.sliceBytes, signal });
     if (result.kind === "moved") {
       continueAt(result.span.end);
