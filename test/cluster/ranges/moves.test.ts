@@ -101,6 +101,24 @@ test("a growing keyspace spreads over five nodes, and returns to one range when 
   });
 });
 
+for (const isAscending of [true, false]) {
+  test(`a group that fills up gives ${isAscending ? "its tail away" : "nothing away if its keys come in no order"}`, async (t) => {
+    const rangeLimits = { rangeRoundMs: 300, splitBytes: 540_000, mergeCommandsPerSecond: 10 };
+    const { cluster, world, quorate, rangesIn } = await startRanges(t, { machines: [], rangeLimits });
+    const orders = quorate.keyspace("orders");
+    const keys = names(3_000);
+    for (let first = 0; first < keys.length; first += 50, await world.sleep(first < 2_200 ? 20 : 120)) {
+      const indexes = Array.from({ length: 50 }, (_, index) => ((first + index) * (isAscending ? 1 : 997)) % 3_000);
+      await Promise.all(indexes.map((index) => orders.put(keys[index]!, "")));
+    }
+    const ranges = await rangesIn(ORDERS);
+    const moved = cluster.nodes.reduce((sum, node) => sum + node.assembled.ranges.counts.bytes, 0);
+    assert.equal(ranges.length, isAscending ? 2 : 1);
+    assert.ok(moved < 30_000, `${moved} bytes have moved`);
+    assert.equal((await orders.count({ prefix: "" })).count, keys.length);
+  });
+}
+
 test("the busiest group of an overloaded node splits at the middle of its load", async (t) => {
   let busyNode = 0;
   const { cluster, world, quorate, rangesIn, eventually } = await startRanges(t, {

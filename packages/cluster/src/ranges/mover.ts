@@ -59,6 +59,8 @@ const POLL_MS = 100;
 /** A move that waits for the standby tries again after this time. It never gives up. */
 const PAUSED_MS = 1_000;
 const PAUSED = "it waits for the standby site. See: quorate site status";
+/** A span that was ordered as empty has only keys that are being appended. Small slices would never overtake them. */
+const TAIL_BYTES_MAX = 32 << 20;
 const LIMIT = { timeoutMs: 5_000 };
 
 /**
@@ -142,7 +144,8 @@ export class Mover {
     const span = intersect(place.span, rest);
     // The source may have no replica on this node.
     pace.noteLoad(countCommands(), place.revision);
-    const result = await moveSlice({ machine, span, from: move.from, to: move.to, bytesMax: pace.sliceBytes, signal });
+    const bytesMax = move.bytes === 0 && machine === KEYSPACE_MACHINE ? TAIL_BYTES_MAX : pace.sliceBytes;
+    const result = await moveSlice({ machine, span, from: move.from, to: move.to, bytesMax, signal });
     if (result.kind === "moved") {
       continueAt(result.span.end);
       run.bytes += result.bytes;

@@ -16,6 +16,7 @@ import { changeRanges, type OwnClient } from "./own-client.ts";
 import {
   addEmptyGroups,
   findLowerPart,
+  findTail,
   isComplete,
   rangesByMachine,
   type RangeView,
@@ -34,6 +35,7 @@ export interface RangeControllerContext {
   readonly signal: AbortSignal;
 }
 
+const SPLIT_WORDS = { size: "too large", load: "too busy", tail: "filling up at its end" };
 const LIMIT = { timeoutMs: 5_000 };
 /** The pause after a change, and while a repair is needed. */
 const SOON_MS = 200;
@@ -132,16 +134,17 @@ export class RangeController {
     const plannedAt = rangesOf(view.catalog).changedAt;
     if (step.kind === "move")
       return void (await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT));
+    const { ask, clock, limits } = this.#context;
     const { from, to, by } = step;
     const source = view.groups.find(({ group }) => group === from)!;
-    const share = by === "size" ? chooseShare(bytesOf(source), this.#context.limits.splitBytes) : undefined;
-    const part = await findLowerPart(view, this.#context.ask, source, by, share);
-    if (part.spans.length === 0) return history.rest(from, this.#context.clock.nowMs());
+    const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : undefined;
+    const part = await (by === "tail" ? findTail(ask, source) : findLowerPart(view, ask, source, by, share));
+    if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
     if (to === null) {
-      this.#awaitsGroupUntilMs = this.#context.clock.nowMs() + this.#context.limits.rangeRoundMs;
+      this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
       return addEmptyGroups(quorate, view, { count: 1, isKept: false }, LIMIT);
     }
-    const order = { from, to, ...part, why: `group ${from} is too ${by === "size" ? "large" : "busy"}` };
+    const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}` };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
   }

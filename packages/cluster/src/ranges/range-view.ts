@@ -8,6 +8,7 @@ import {
 } from "@quorate/catalog";
 import {
   type AskNode,
+  bytesOf,
   chooseCut,
   chooseMiddlePosition,
   type GroupRanges,
@@ -19,7 +20,16 @@ import {
   type SurveyRequest,
   weightOf,
 } from "@quorate/placement";
-import { ALL_KEYS, intersect, IntervalMap, KEYSPACE_MACHINE, overlaps, ROUTING_END, tenantOf } from "@quorate/ranges";
+import {
+  ALL_KEYS,
+  hasKey,
+  intersect,
+  IntervalMap,
+  KEYSPACE_MACHINE,
+  overlaps,
+  ROUTING_END,
+  tenantOf,
+} from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { changeRanges } from "./own-client.ts";
 
@@ -135,6 +145,27 @@ export async function findLowerPart(
     bytes += Math.round(own.reduce((sum, range) => sum + range.bytes, 0) * share);
   }
   return { spans, bytes };
+}
+
+/**
+ * Returns the end of a tenant if nearly all writes of the group go to its last keys; otherwise no span. An
+ * import in key order then fills one group after the other, and hardly any bytes move.
+ */
+export async function findTail(ask: AskNode, source: GroupRanges): Promise<Pick<MoveOrder, "spans" | "bytes">> {
+  const { group, leader, ranges } = source;
+  const machine = KEYSPACE_MACHINE;
+  const none = { spans: [], bytes: 0 };
+  if (!ranges.some((range) => range.machine === machine && range.keys > 0)) return none;
+  const written = await survey(ask, leader, { machine, ...ALL_KEYS, group, by: "load" });
+  if (written.length < TYPICAL_KEYS_MIN) return none;
+  const { from } = written[Math.floor(written.length / 10)]!;
+  const [tenant, range] = [tenantOf(from), ranges.find((each) => each.machine === machine && hasKey(each, from))];
+  if (tenant === null || range === undefined) return none;
+  const { end } = intersect(tenant, range);
+  if (4 * weightOf(written.filter((key) => hasKey({ from, end }, key.from))) < 3 * weightOf(written)) return none;
+  const segments = await survey(ask, leader, { machine, from, end, group, by: "size" });
+  if (segments.length === 0 || 4 * weightOf(segments) > bytesOf(source)) return none;
+  return { spans: [{ machine, from: segments.at(-1)!.from, end }], bytes: 0 };
 }
 
 /** If a large tenant is cut, only its keys move. So the group keeps its share of future tenants. */

@@ -35,13 +35,19 @@ export interface RangePlanView {
 }
 
 export type RangeStep =
-  /** Gives half of `from` to `to`, or to a new group if that is null. A survey then finds the cut. */
-  | { readonly kind: "split"; readonly from: number; readonly to: number | null; readonly by: "size" | "load" }
+  /** Gives a part of `from` to `to`, or to a new group if that is null. A survey then finds the cut, if there is one. */
+  | { readonly kind: "split"; readonly from: number; readonly to: number | null; readonly by: "size" | "load" | "tail" }
   | { readonly kind: "move"; readonly order: MoveOrder };
 
 /** Returns the next change of the ranges; null if nothing has to move. */
 export function planRanges(view: RangePlanView, limits: RangeLimits): RangeStep | null {
-  return splitBySize(view, limits) ?? splitByLoad(view, limits) ?? joinTenant(view, limits) ?? merge(view, limits);
+  return (
+    splitBySize(view, limits) ??
+    splitByLoad(view, limits) ??
+    joinTenant(view, limits) ??
+    merge(view, limits) ??
+    splitTail(view, limits)
+  );
 }
 
 function splitBySize(view: RangePlanView, limits: RangeLimits): RangeStep | null {
@@ -69,6 +75,18 @@ function splitByLoad(view: RangePlanView, limits: RangeLimits): RangeStep | null
   return null;
 }
 
+/** Begins before the limit, so that the source needs no second split. Comes last, because it often finds no tail. */
+function splitTail(view: RangePlanView, limits: RangeLimits): RangeStep | null {
+  const filling = view.groups.filter(
+    (group) =>
+      3 * bytesOf(group) > 2 * limits.splitBytes &&
+      group.commandsPerSecond >= 4 * limits.mergeCommandsPerSecond &&
+      maySplit(view, group),
+  );
+  const source = least(filling, ({ commandsPerSecond }) => -commandsPerSecond);
+  return source === undefined ? null : split(view, source, "tail", findSpare(view, limits, source));
+}
+
 function maySplit({ mayMove }: RangePlanView, { ranges, isResting }: PlannedGroup): boolean {
   return !isResting && ranges.some(({ machine, keys }) => keys > 1 && mayMove(machine));
 }
@@ -88,7 +106,7 @@ function findSpare(view: RangePlanView, limits: RangeLimits, source: PlannedGrou
 function split(
   view: RangePlanView,
   source: PlannedGroup,
-  by: "size" | "load",
+  by: "size" | "load" | "tail",
   spare: readonly PlannedGroup[],
 ): RangeStep | null {
   const ledBytes = ({ leader }: PlannedGroup): number =>
