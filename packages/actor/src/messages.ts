@@ -1,8 +1,18 @@
 /** What a caller and a worker exchange: one request and one reply, each a CBOR map. */
-import { cbor, checkBoolean, type Code, type Codec, codes, expectBytes, expectInt, expectText } from "@quorate/machine";
+import {
+  cbor,
+  checkBoolean,
+  type Code,
+  type Codec,
+  codes,
+  expectBytes,
+  expectInt,
+  expectObject,
+  expectText,
+} from "@quorate/machine";
 import { KEY_RULE } from "./definition.ts";
 import { NAME_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
-import { checkCallId, expectCount, fieldsOf } from "./machine/command.ts";
+import { checkCallId, expectCount } from "./machine/command.ts";
 import type { CallId } from "./machine/results.ts";
 
 export const MESSAGE_FORMAT = 1;
@@ -29,7 +39,7 @@ export type CallReply =
   | { readonly kind: "retry" | "failed"; readonly code: Code; readonly reason: string; readonly mayBeSaved: boolean };
 
 export const requestCodec: Codec<CallRequest> = cbor((value) => {
-  const fields = fieldsOf(value);
+  const fields = expectObject(value);
   expectInt(fields.format, MESSAGE_FORMAT, MESSAGE_FORMAT);
   const expectedKey = KEY_RULE(fields.key);
   if (expectedKey !== "") throw new TypeError(`expected as the key ${expectedKey}`);
@@ -45,7 +55,7 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
 });
 
 export const replyCodec: Codec<CallReply> = cbor((value) => {
-  const fields = fieldsOf(value);
+  const fields = expectObject(value);
   const { kind } = fields;
   switch (kind) {
     case "result":

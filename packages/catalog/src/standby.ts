@@ -1,4 +1,13 @@
-import { type Check, checkBoolean, checkInt, checkList, checkOneOf, checkText, nameNodes } from "@quorate/machine";
+import {
+  type Check,
+  checkBoolean,
+  checkInt,
+  checkList,
+  checkOneOf,
+  checkText,
+  expectObject,
+  nameNodes,
+} from "@quorate/machine";
 import type { CatalogNode, CatalogState, CatalogTimeline, NodeDisk, StandbySettings } from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
 import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from "./sites.ts";
@@ -85,24 +94,22 @@ export function explainLargeSite(nodes: readonly Pick<CatalogNode, "site">[]): s
     : `site ${site} has ${length} nodes, but at most ${PARTICIPANTS_MAX} can take part in a failover. Remove nodes`;
 }
 
-function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value !== "object" || value === null) throw new TypeError("expected an object");
-  return value as Readonly<Record<string, unknown>>;
-}
-
 function checkCommand(command: Readonly<Record<string, unknown>>): StandbyCommand {
   const { kind, change, to, timeline, participants } = command;
   if (kind === "adopt-arbiter") return { kind, id: SETTING_CHECKS.arbiterId(command["id"]) };
   if (kind === "remove-standby") return { kind };
   if (kind === "switch-over") return { kind, to: checkSiteName(to) };
   if (kind === "set-standby") {
-    const given = Object.entries(SETTING_CHECKS).filter(([name]) => fieldsOf(change)[name] !== undefined);
-    return { kind, change: Object.fromEntries(given.map(([name, check]) => [name, check(fieldsOf(change)[name])])) };
+    const given = Object.entries(SETTING_CHECKS).filter(([name]) => expectObject(change)[name] !== undefined);
+    return {
+      kind,
+      change: Object.fromEntries(given.map(([name, check]) => [name, check(expectObject(change)[name])])),
+    };
   }
-  const { number, id, isLossy } = fieldsOf(timeline);
+  const { number, id, isLossy } = expectObject(timeline);
   const checkDisk = (disk: unknown): NodeDisk => ({
-    node: natural(fieldsOf(disk)["node"]),
-    incarnation: natural(fieldsOf(disk)["incarnation"]),
+    node: natural(expectObject(disk)["node"]),
+    incarnation: natural(expectObject(disk)["incarnation"]),
   });
   return {
     kind: "fail-over",

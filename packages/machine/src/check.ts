@@ -58,6 +58,12 @@ export function expectTuple(value: unknown, length: number): readonly unknown[] 
   return value as readonly unknown[];
 }
 
+/** Expects an object. Does not check its fields. */
+export function expectObject(value: unknown): Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null) throw new TypeError("expected an object");
+  return value as Readonly<Record<string, unknown>>;
+}
+
 /** Returns a check for an integer from `from` to `to`, both included. Refuses −0. */
 export function checkInt(from: number, to: number): Check<number> {
   return (value) => expectInt(value, from, to);

@@ -10,7 +10,7 @@ export {
   MACHINE_ADDRESS_LENGTH_MAX,
   peekBatchLogTimeMs,
 } from "./batch.ts";
-export { expectBytes, expectInt, expectList, expectNumber, expectText, expectTuple } from "./check.ts";
+export { expectBytes, expectInt, expectList, expectNumber, expectObject, expectText, expectTuple } from "./check.ts";
 export { createAfter } from "./clock.ts";
 export { crc32c } from "./crc32c.ts";
 export { describeThrown } from "./describe-thrown.ts";

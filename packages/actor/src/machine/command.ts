@@ -1,4 +1,12 @@
-import { checkBytes, checkNullable, expectBytes, expectInt, expectText, SESSION_LIMITS } from "@quorate/machine";
+import {
+  checkBytes,
+  checkNullable,
+  expectBytes,
+  expectInt,
+  expectObject,
+  expectText,
+  SESSION_LIMITS,
+} from "@quorate/machine";
 import { ID_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "../limits.ts";
 import type { CallId, Results } from "./results.ts";
 
@@ -41,17 +49,12 @@ export interface Owned {
 
 export type Result = Acquired | Owned | { readonly kind: "done" | "fenced" };
 
-export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value !== "object" || value === null) throw new TypeError("expected an object");
-  return value as Readonly<Record<string, unknown>>;
-}
-
 export function expectCount(value: unknown): number {
   return expectInt(value, 0, Number.MAX_SAFE_INTEGER);
 }
 
 export function checkCallId(value: unknown): CallId {
-  const fields = fieldsOf(value);
+  const fields = expectObject(value);
   const number = expectCount(fields.number);
   return {
     caller: expectText(fields.caller, ID_LENGTH_MAX),
@@ -64,7 +67,7 @@ export function checkCallId(value: unknown): CallId {
 const checkState = checkNullable(checkBytes(VALUE_BYTES_MAX));
 
 export function checkCommand(value: unknown): Command {
-  const fields = fieldsOf(value);
+  const fields = expectObject(value);
   const { kind } = fields;
   switch (kind) {
     case "acquire":

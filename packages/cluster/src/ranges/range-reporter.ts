@@ -16,6 +16,7 @@ import {
 import type { ServedReplica } from "@quorate/net";
 import { type GroupRanges, type Segment, type SizedRange, type SurveyRequest, weightOf } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, positionBound, type Span } from "@quorate/ranges";
+import { readLocally } from "../read-locally.ts";
 import { delay } from "../timers.ts";
 
 /** A survey divides the bytes into about this many segments. */
@@ -144,15 +145,11 @@ function keysOf({ codecs, sharding }: MachineDefinition<Shape>, command: Uint8Ar
   }
 }
 
-function query<Q extends NonNullable<RangesQuery>>(
+async function query<Q extends NonNullable<RangesQuery>>(
   replica: Replica,
   asked: Q,
 ): Promise<Extract<RangesReport, { kind: Q["kind"] }>> {
-  return new Promise<Uint8Array>((resolve, reject) =>
-    replica.read("stale", 0, RANGES_MACHINE, rangesQueries.encode(asked), (error, reply) =>
-      error === null ? resolve(reply.bytes) : reject(error),
-    ),
-  ).then((bytes) => decodeReport<Q["kind"]>(asked.kind, bytes));
+  return decodeReport<Q["kind"]>(asked.kind, await readLocally(replica, RANGES_MACHINE, rangesQueries.encode(asked)));
 }
 
 /** Returns the parts of `within` that the group has not given away. */

@@ -7,6 +7,7 @@ import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { AnswerTopic } from "../node-requests.ts";
 import { repeat } from "../timers.ts";
+import { readLocally } from "../read-locally.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
 import { messageOf, refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
@@ -260,11 +261,7 @@ export class NodeStandby {
   }
 }
 
-function readOwnCatalog(main: Replica): Promise<CatalogState> {
+async function readOwnCatalog(main: Replica): Promise<CatalogState> {
   const { name, codecs } = catalogMachine;
-  return new Promise((resolve, reject) =>
-    main.read("stale", 0, name, codecs.query.encode(null), (error, reply) =>
-      error === null ? resolve(codecs.answer.decode(reply.bytes)) : reject(error),
-    ),
-  );
+  return codecs.answer.decode(await readLocally(main, name, codecs.query.encode(null)));
 }

@@ -5,6 +5,7 @@ import { reasonOf } from "../describe-thrown.ts";
 import type { RequestId } from "../errors.ts";
 import { CallFailure, type MachineCall, type MachineCalls, skippedCall } from "../machine-calls.ts";
 import { findRefusal, findUnreadiness } from "../refuse.ts";
+import { sameBytes } from "../same-bytes.ts";
 import type { At, Shape } from "../state-machine.ts";
 import { machineNameOf, machineVersionOf } from "../versions.ts";
 import { earlierAbort, type LocalAbort } from "./aborts.ts";
@@ -167,7 +168,7 @@ export class Staging {
       throw new Aborted(this.#explain(error));
     }
     if (bytes === null) throw this.#aborted("TOO_LARGE", "its results are too large");
-    if (part.expected !== null && isEqual(bytes, part.expected) === part.isNegated) throw this.#aborted("unmet");
+    if (part.expected !== null && sameBytes(bytes, part.expected) === part.isNegated) throw this.#aborted("unmet");
     this.#resultBytesLeft -= bytes.length;
     this.results.push({ index: part.index, bytes });
   }
@@ -232,8 +233,4 @@ function nameBlocker({ intents, claims }: RangesState, accesses: readonly Machin
   if (revision < Infinity) return `reserved at revision ${revision}`;
   const sinceMs = claims.oldestMs(accesses);
   return sinceMs < Infinity ? `claimed by a request of time ${sinceMs}` : "";
-}
-
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, index) => byte === other[index]);
 }
