@@ -128,10 +128,11 @@ export function keyOf(index: number): string {
 /** Writes `count` keys of 1 KiB in ascending order. */
 export async function fill(quorate: Quorate, name: string, count: number): Promise<void> {
   const [keyspace, value] = [quorate.keyspace(name), "x".repeat(1_024)];
-  const write = async (first: number): Promise<void> => {
-    for (let index = first; index < count; index += 1_024) await keyspace.put(keyOf(index), value, { timeoutMs: 0 });
+  let next = 0;
+  const write = async (): Promise<void> => {
+    while (next < count) await keyspace.put(keyOf(next++), value, { timeoutMs: 0 });
   };
-  await Promise.all(Array.from({ length: 1_024 }, (_, first) => write(first)));
+  await Promise.all(Array.from({ length: 1_024 }, write));
 }
 
 /** Scans the keys that `fill` wrote, and returns the keys per second. Throws if one is missing or out of order. */
