@@ -20,9 +20,12 @@ export interface Plan {
   readonly layout: Required<Pick<TwoSitesOptions, "mode" | "hasArbiter" | "sizes" | "rttMs" | "repairAfterMs">>;
   readonly isAutomatic: boolean;
   /** What comes first. See `preludes.ts`. */
-  readonly prelude: "none" | "faults" | "switchover" | "gap" | "stale votes" | "uneven" | "late mark" | "new replica";
+  readonly prelude:
+    "none" | "faults" | "switchover" | "gap" | "stale votes" | "straggler" | "uneven" | "late mark" | "new replica";
   /** Whether the climax comes in the middle of a switchover. */
   readonly isSwitching: boolean;
+  /** Whether that is just when the first group has moved, so that both sites have voters. */
+  readonly isHalfway: boolean;
   /** With `rivals`, the sites are cut apart, and operators try a failover in both. */
   readonly climax: "one link" | "death" | "cut-off" | "rivals";
   /** Whether the site that dies or is cut off is the target of the switchover, and not the primary. */
@@ -42,26 +45,26 @@ const SIZES = [
 ] as const;
 const SYNCHRONOUS = ["protection", "availability"] as const;
 const GUARDED = { mode: "availability", hasArbiter: true } as const;
+const STEADY = { isAutomatic: false, isSwitching: false } as const;
+const HALFWAY = { isSwitching: true, isHalfway: true } as const;
+const UNEVEN = { ...STEADY, mode: "performance", sizes: [1, 3], prelude: "uneven" } as const;
+
+const automatic: Story = (random) => ({ mode: random.pick(SYNCHRONOUS), hasArbiter: true, isAutomatic: true });
 
 /** Each story fixes what a rare order of events needs. The rest of the plan is random. */
 const STORIES: readonly Story[] = [
   // The old primary still serves its clients when the standby takes over.
-  () => ({ ...GUARDED, isAutomatic: false, isSwitching: false, climax: "cut-off", crashStep: null }),
-  (random) => ({ mode: random.pick(SYNCHRONOUS), hasArbiter: true, isAutomatic: true, climax: "one link" }),
-  () => ({ mode: "performance", sizes: [1, 3], prelude: "uneven", isSwitching: false, crashStep: "all open" }),
-  (random) => ({ mode: "protection", hasArbiter: random.fraction() < 0.4, isSwitching: true, climax: "rivals" }),
+  () => ({ ...GUARDED, ...STEADY, sizes: [1, 3], prelude: "straggler", climax: "cut-off", crashStep: null }),
+  (random) => ({ ...automatic(random), climax: "one link" }),
+  () => ({ ...UNEVEN, crashStep: "all open" }),
+  (random) => ({ ...HALFWAY, mode: "protection", hasArbiter: random.fraction() < 0.25, climax: "rivals" }),
   () => ({ ...GUARDED, prelude: "gap", isSwitching: false }),
-  (random) => ({
-    mode: random.pick(SYNCHRONOUS),
-    hasArbiter: true,
-    isAutomatic: true,
-    isSwitching: true,
-    losesTarget: random.fraction() < 0.6,
-  }),
+  (random) => ({ ...automatic(random), ...HALFWAY, losesTarget: true }),
   () => ({ mode: "performance", sizes: [3, 1], prelude: "stale votes", isSwitching: false }),
-  () => ({ mode: "performance", sizes: [1, 3], prelude: "uneven", isSwitching: false, crashStep: "detached" }),
+  () => ({ ...UNEVEN, crashStep: "detached" }),
   () => ({ ...GUARDED, sizes: [3, 1], rttMs: 2, prelude: "late mark" }),
   () => ({ ...GUARDED, sizes: [1, 2], repairAfterMs: 3_000, prelude: "new replica", isSwitching: false }),
+  (random) => ({ ...automatic(random), isSwitching: true, climax: random.pick(["death", "one link", "rivals"]) }),
   () => ({ prelude: "faults" }),
   () => ({ prelude: "switchover" }),
   () => ({ prelude: "faults", hasArbiter: true }),
@@ -78,6 +81,7 @@ export function drawPlan(seed: number, random: Random): Plan {
     isAutomatic: random.fraction() < 0.5,
     prelude: "none",
     isSwitching: random.fraction() < 0.3,
+    isHalfway: random.fraction() < 0.3,
     climax: random.pick(["death", "cut-off"] as const),
     losesTarget: random.fraction() < 0.4,
     crashStep: random.fraction() < 0.7 ? random.pick(STEPS) : null,

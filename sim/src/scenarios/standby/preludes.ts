@@ -50,22 +50,28 @@ export const PRELUDES: Readonly<Record<Plan["prelude"], Prelude>> = {
     const { kv } = sites.connect([first]);
     await kv.put("stale", "");
     const mend = world.cut(first, others);
-    const lag = world.drop(
-      (packet) =>
-        packet.kind === "peer" &&
-        packet.group === MAIN_GROUP &&
-        packet.from !== first &&
-        sites.west.some((node) => node === packet.to),
-    );
-    for (let count = 0; count < 5; count++, await world.sleep(15))
-      void kv.put("stale", "", { timeoutMs: 200 }).catch(unlessBug);
-    await world.until(() => others.some((node) => node.replica()!.state().openBallot !== 0));
-    await changeLeader(sites, others);
-    lag.end();
-    mend();
     const noCatchUp = dropFetches(sites);
+    let hiddenTo = Infinity;
+    const lag = world.drop((packet) => {
+      if (packet.kind !== "peer" || packet.group !== MAIN_GROUP || packet.from === first) return false;
+      return packet.to === sites.west[0] && "ballot" in packet.message && packet.message.ballot <= hiddenTo;
+    });
+    for (let count = 0; count < 8; count++, await world.sleep(15))
+      void kv.put("stale", "", { timeoutMs: 200 }).catch(unlessBug);
+    const second = await world.until(() => others.find((node) => node.replica()!.state().openBallot !== 0));
+    hiddenTo = second.replica()!.state().ballot;
+    await sites.connect(others).kv.put("lost", "");
+    await changeLeader(sites, others);
+    mend();
     await world.sleep(1_500);
-    return [noCatchUp];
+    return [lag, noCatchUp];
+  },
+
+  /** The first node of the standby is behind the others. */
+  async straggler({ world }, sites) {
+    const lag = dropTo(sites, sites.west.slice(0, 1));
+    await world.sleep(700);
+    return [lag];
   },
 
   /** The last node of the standby is ahead of the others. */

@@ -137,16 +137,17 @@ class StandbyRun {
     let hasEnded = false;
     const switching = this.#sites.operate((operator) => operator.switchOver(this.#target));
     this.#run.spawn(switching.catch(unlessBug).then(() => (hasEnded = true)));
-    const group = this.#random.pick([MAIN_GROUP, MAIN_GROUP + 1, MAIN_GROUP + 1, MAIN_GROUP + 2]);
+    const { isHalfway } = this.#plan;
+    const group = MAIN_GROUP + (isHalfway ? 1 : this.#random.below(3));
     const hasMoved = (node: VirtualNode): boolean =>
       target.some(({ id }) => id === node.replica(group)?.state().membership.members.voters[0]?.node);
     const hasVoted = (node: VirtualNode): boolean => {
       const replicas = node.isUp ? node.assembled.host?.timelines?.describeReplicas() : undefined;
       return typeof replicas === "object" && replicas.some((each) => each.group === group && each.undecided.length > 0);
     };
-    const isThere = this.#random.pick([hasMoved, hasMoved, hasVoted]);
+    const isThere = isHalfway ? hasMoved : this.#random.pick([hasMoved, hasVoted]);
     await world.until(() => hasEnded || this.#sites.cluster.nodes.some(isThere));
-    await world.sleep(this.#random.pick([0, 0, this.#random.below(300)]));
+    if (!isHalfway) await world.sleep(this.#random.pick([0, this.#random.below(300)]));
   }
 
   async #cutOneLink(): Promise<void> {
