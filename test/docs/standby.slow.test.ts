@@ -57,6 +57,11 @@ test("the runbook survives the death of the primary under load in each mode, and
     const key = `key/${Math.random()}`;
     acknowledged.set(key, (await client.kv.put(key, "", { timeoutMs: 60_000 })).revision);
   };
+  const findLost = async () => {
+    const lost = new Set(acknowledged.keys());
+    for await (const { key } of client.kv.scan({ prefix: "key/" })) lost.delete(key);
+    return [...lost];
+  };
   while (
     !(await write().then(
       () => true,
@@ -84,6 +89,7 @@ test("the runbook survives the death of the primary under load in each mode, and
     await succeed("site set", "--mode", mode, ...(mode === "availability" ? ["--failover-after", "5s"] : []));
     await untilStatus((standby) => standby.isReady && standby.mode === mode);
     const held = await client.lock.acquire(mode, { timeoutMs: 60_000 });
+    for (const count = acknowledged.size; acknowledged.size < count + 10;) await delay(20);
     await Promise.all(SITES[lost].map((id) => kill(children.get(id)!)));
     let survivesTo = Infinity;
     if (mode === "protection") {
@@ -93,16 +99,18 @@ test("the runbook survives the death of the primary under load in each mode, and
       assert.notEqual((await run(`site failover ${next}`)).code, 0);
       survivesTo = (await succeed(`site failover ${next} --accept-loss`, "--lock-pause", "1s")).losses[0].revision;
     }
-    const before = [...acknowledged].filter(([, revision]) => revision <= survivesTo).map(([key]) => key);
+    // Until the failover is over, so that the last writes of the old primary count, too.
     await write().catch(write);
-    const present = new Set<string>();
-    for await (const { key } of client.kv.scan({ prefix: "key/" })) present.add(key);
-    assert.deepEqual(
-      before.filter((key) => !present.has(key)),
-      [],
-      mode,
-    );
-    if (mode !== "performance") held.assertHeld();
+    if (mode === "performance")
+      for (const [key, revision] of acknowledged) if (revision > survivesTo) acknowledged.delete(key);
+    assert.deepEqual(await findLost(), [], mode);
+    if (mode === "performance") {
+      if (!held.signal.aborted) await once(held.signal, "abort");
+    } else {
+      held.assertHeld();
+      await using rival = connect(SITES[next].map((id) => endpoints[id - 1]!));
+      assert.equal(await rival.lock.tryAcquire(mode), null);
+    }
 
     const [old] = SITES[lost];
     assert.match((await finished(serveNode(old!))).stderr, /SUPERSEDED|left it behind/);
@@ -115,4 +123,5 @@ test("the runbook survives the death of the primary under load in each mode, and
   await untilStatus(({ isReady }) => isReady);
   assert.equal((await succeed("site switchover east")).primary, "east");
   await write();
+  assert.deepEqual(await findLost(), []);
 });
