@@ -4,7 +4,7 @@ import type { FaultKind } from "../facts/fault.ts";
 /** What makes a rare moment likely. A run that aims at it replaces these parts of its configuration. */
 export interface Aim extends Partial<RunConfig> {
   readonly kinds: readonly FaultKind[];
-  /** How often runs have this aim, relative to the others. The default is 1. */
+  /** How often runs have this aim, relative to the others. The default is 1. With 0, only steered runs do. */
   readonly weight?: number;
 }
 
@@ -20,6 +20,18 @@ const LAGGING = {
   chunkBytes: 4096,
   lowLimits: { "log.heldForMs": 200, "log.heldEntriesMax": 1, "log.heldLogBytesMax": 0 },
   kinds: ["isolate", "kill"],
+} as const;
+const WRITING = {
+  thinkMs: 50,
+  valueBytes: 3000,
+  historyRevisionsMax: 20,
+  segmentBytes: 16_384,
+  checkpointEntries: 1000,
+  snapshotBytesPerSecond: 1024 * 1024,
+  chunkBytes: 4096,
+  electionTimeoutMs: 90,
+  groups: 1,
+  spares: 0,
 } as const;
 const RELAYING = { oneNodeClients: true, kvClients: 3 } as const;
 const KEYED = { groups: 2, keyedClients: 3, nodes: 3 } as const;
@@ -75,9 +87,24 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     wire: false,
     gapMs: 800,
     seconds: 5,
-    weight: 6,
+    weight: 4,
   },
-  "machines upgraded again": { ...SERVING, kinds: ["upgrade"], gapMs: 400, seconds: 5, spares: 0, weight: 2 },
+  "torn end of a log discarded": { ...WRITING, kinds: ["power-loss"], gapMs: 150 },
+  "power lost while a file was created": { ...WRITING, kinds: ["file-crash"], gapMs: 200, checkpointEntries: 20 },
+  "sync of a snapshot failed": { ...WRITING, kinds: ["disk-error"], valueBytes: 0, checkpointEntries: 10, weight: 0 },
+  "corruption in the middle of a log repaired": { ...WRITING, kinds: ["bit-rot", "misdirected-write"], valueBytes: 0 },
+  "snapshot installed into an open leader": {
+    ...WRITING,
+    kinds: ["leader-outrun"],
+    valueBytes: 0,
+    leaseMs: 0,
+    wire: false,
+    weight: 0,
+  },
+  "client with too many watches refused": { ...SERVING, kinds: ["client-watches"], tightLimits: true, weight: 0 },
+  "call refused because of a wrong tokens file": { ...SERVING, ...BUSY, kinds: ["client-denied"], weight: 0 },
+  "backup saved during faults": { ...SERVING, ...KEYED, kinds: ["delay"], backupClients: 1, weight: 0 },
+  "machines upgraded again": { ...SERVING, kinds: ["upgrade"], gapMs: 400, seconds: 5, spares: 0 },
 
   "read lease expired while reading": {
     ...BUSY,

@@ -23,6 +23,9 @@ interface Sizes {
   readonly leaseMs: readonly number[];
   readonly readClients: readonly number[];
   readonly keyedClients: readonly number[];
+  readonly thinkMs: readonly number[];
+  readonly quorum: readonly RunConfig["quorum"][];
+  readonly hasControllers: readonly boolean[];
 }
 
 const SIZES: Sizes = {
@@ -33,10 +36,16 @@ const SIZES: Sizes = {
   leaseMs: [0, 100, 300, 1000],
   readClients: [0, 1, 1],
   keyedClients: [1, 2],
+  thinkMs: [20, 150, 150, 400],
+  quorum: ["majority", "majority", "majority", "flexible", "zones"],
+  hasControllers: [false, true, true],
 };
 
 /** Faults of the keyed machine act only on its commands, so their themes need many. */
 const BUSY_KEYS: Partial<Sizes> = { keyedClients: [3, 4] };
+
+/** Faults of disks act only on writes, so their themes need many. */
+const BUSY_DISKS: Partial<Sizes> = { thinkMs: [20, 50, 150] };
 
 /**
  * The focus of a run: kinds of fault that are most effective together, and how often they strike.
@@ -67,7 +76,7 @@ const THEMES: readonly Theme[] = [
   // Leaders change while their accept messages have reached only a minority. The rarest bugs need
   // three leaders that propose in the same slot.
   {
-    probability: 0.12,
+    probability: 0.08,
     kinds: ["leader-storm", "leader-duel", "leader-cut-off", "leader-crash", "partial", "isolate", "flap"],
     otherKindsProbability: 0.1,
     gapsMs: [150, 250, 400],
@@ -87,7 +96,12 @@ const THEMES: readonly Theme[] = [
     kinds: ["kill", "power-loss", "blackout", "leader-crash", "file-crash", "disk-error"],
     otherKindsProbability: 0.1,
     gapsMs: [250, 500, 1000],
-    sizes: { checkpointEntries: [10, 20, 40, 1000], valueBytes: [0, 1500, 3000], segmentKib: [16, 16, 64] },
+    sizes: {
+      ...BUSY_DISKS,
+      checkpointEntries: [10, 20, 40, 1000],
+      valueBytes: [0, 1500, 3000],
+      segmentKib: [16, 16, 64],
+    },
   },
   // Nodes get new releases and settings.
   { probability: 0.02, kinds: ["upgrade", "reconfigure"], otherKindsProbability: 0.03, gapsMs: [500, 1000] },
@@ -146,7 +160,7 @@ const THEMES: readonly Theme[] = [
     kinds: ["read-error", "bit-rot", "misdirected-write", "lost-write", "power-loss", "kill"],
     otherKindsProbability: 0.05,
     gapsMs: [300, 600, 1200],
-    sizes: { checkpointEntries: [40, 100, 1000] },
+    sizes: { ...BUSY_DISKS, checkpointEntries: [40, 100, 1000] },
   },
   // Disks fail or are lost.
   {
@@ -154,6 +168,16 @@ const THEMES: readonly Theme[] = [
     kinds: ["disk-error", "wipe", "old-copy", "power-loss", "kill"],
     otherKindsProbability: 0.05,
     gapsMs: [400, 800, 1500],
+    sizes: { ...BUSY_DISKS, checkpointEntries: [20, 100, 1000] },
+  },
+  // Nodes leave or are lost, and the placement controllers move their replicas.
+  {
+    probability: 0.04,
+    kinds: ["members-remove", "members-replace", "members-return", "wipe", "kill"],
+    otherKindsProbability: 0.02,
+    gapsMs: [400, 800],
+    sizes: { quorum: ["majority"], hasControllers: [true], thinkMs: [150, 400] },
+    scale: { groups: [3], nodes: [3, 4, 5], spares: [1, 2] },
   },
   // Clocks are wrong, which affects everything that relies on them.
   {
@@ -173,7 +197,7 @@ const THEMES: readonly Theme[] = [
   // Clients are slow, send too many requests, or lose their connections. This can disturb the
   // nodes.
   {
-    probability: 0.12,
+    probability: 0.1,
     kinds: [
       "client-clock-steps",
       "client-slow",
@@ -209,7 +233,7 @@ const THEMES: readonly Theme[] = [
     scale: { groups: [2, 2, 3], nodes: [1, 3, 3, 3, 3, 4, 5] },
   },
   // All kinds.
-  { probability: 0.05, kinds: [], otherKindsProbability: 0.5, gapsMs: [250, 600, 1500, 4000] },
+  { probability: 0.04, kinds: [], otherKindsProbability: 0.5, gapsMs: [250, 600, 1500, 4000] },
 ];
 
 function themeOf(draws: Draws): Theme {
@@ -292,14 +316,14 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
   const sizes = { ...SIZES, ...theme.sizes };
   const valueBytes = pick(15, sizes.valueBytes);
   const checkpointEntries = pick(5, sizes.checkpointEntries);
-  const thinkMs = pick(7, [20, 150, 150, 400]);
+  const thinkMs = pick(7, sizes.thinkMs);
   // Each checkpoint copies the store's history. With large values and frequent checkpoints, a long
   // history would make one run as costly as dozens of others.
   const isHistoryCostly = valueBytes > 0 && checkpointEntries * thinkMs < 6000;
   const historyRevisionsMax = isHistoryCostly ? 20 : pick(29, [20, 500]);
   // The bandwidth grows with the maximum size of the state. Otherwise a healed cluster would wait
   // too long for snapshots.
-  const quorum = pick(9, ["majority", "majority", "majority", "flexible", "zones"] as const);
+  const quorum = pick(9, sizes.quorum);
   const kib = pick(30, sizes.snapshotKibPerSecond);
   const electionTimeoutMs = pick(11, [90, 150, 300]);
   return {
@@ -307,7 +331,7 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
     spares: pick(8, scale.spares),
     groups: pick(37, scale.groups),
     // The controllers change only groups whose quorum is a majority.
-    hasControllers: quorum === "majority" && pick(40, [false, true, true]),
+    hasControllers: quorum === "majority" && pick(40, sizes.hasControllers),
     placementZones: pick(41, [0, 2, 3, 3]),
     quorum,
     leaseMs: pick(10, sizes.leaseMs),
