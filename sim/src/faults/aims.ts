@@ -55,8 +55,15 @@ export const MOMENTS: Readonly<Record<string, Aim>> = {
   "submit-again": {
     ...BUSY,
     ...SERVING,
-    kinds: ["client-reset", "corrupt-frames", "disk-stall", "delay"],
-    gapMs: 250,
+    // One stalled disk then keeps all requests open, and a reset hits a client that writes.
+    nodes: 1,
+    spares: 0,
+    groups: 1,
+    readClients: 0,
+    lockClients: 0,
+    watchClients: 0,
+    kinds: ["client-reset", "disk-stall"],
+    gapMs: 150,
     lowLimits: { "client.retryMsMax": 20 },
   },
   "submit-refused-OVERLOADED": { kinds: ["client-burst", "disk-stall"], lowLimits: { "log.waitingCommandsMax": 2 } },
@@ -89,7 +96,7 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     seconds: 5,
     weight: 4,
   },
-  "torn end of a log discarded": { ...WRITING, kinds: ["power-loss"], gapMs: 150 },
+  "torn end of a log discarded": { ...WRITING, kinds: ["power-loss"], gapMs: 300, seconds: 5 },
   "power lost while a file was created": { ...WRITING, kinds: ["file-crash"], gapMs: 200, checkpointEntries: 20 },
   "sync of a snapshot failed": { ...WRITING, kinds: ["disk-error"], valueBytes: 0, checkpointEntries: 10, weight: 0 },
   "corruption in the middle of a log repaired": { ...WRITING, kinds: ["bit-rot", "misdirected-write"], valueBytes: 0 },
@@ -103,7 +110,7 @@ const EVENTS: Readonly<Record<string, Aim>> = {
   },
   "client with too many watches refused": { ...SERVING, kinds: ["client-watches"], tightLimits: true, weight: 0 },
   "call refused because of a wrong tokens file": { ...SERVING, ...BUSY, kinds: ["client-denied"], weight: 0 },
-  "backup saved during faults": { ...SERVING, ...KEYED, kinds: ["delay"], backupClients: 1, weight: 0 },
+  "backup saved during faults": { ...SERVING, ...KEYED, kinds: ["delay"], backupClients: 1, seconds: 5, weight: 0 },
   "machines upgraded again": { ...SERVING, kinds: ["upgrade"], gapMs: 400, seconds: 5, spares: 0 },
 
   "read lease expired while reading": {
