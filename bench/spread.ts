@@ -8,6 +8,8 @@ import { residentMiB } from "./resident-memory.ts";
 
 const NODES = 5;
 const WAIT_MS_MAX = 600_000;
+/** The time in which the nodes may collect the garbage that the moves have left. */
+const REST_MS = 20_000;
 
 /**
  * Imports one ordered keyspace into five nodes, and measures how it spreads, and how it merges after its
@@ -16,7 +18,9 @@ const WAIT_MS_MAX = 600_000;
 export async function measureSpread(folder: string, mebibytes: number): Promise<object> {
   const count = Math.ceil(mebibytes * 1_024);
   const splitBytes = count * 256;
-  const limits = { splitBytes, mergeBytes: splitBytes / 4, mergeAfterMs: 10_000 };
+  // With this limit, the memory that a node reports includes the values.
+  const memoryBytesMax = (2_048 + 4 * mebibytes) * 2 ** 20;
+  const limits = { splitBytes, mergeBytes: splitBytes / 4, mergeAfterMs: 10_000, memoryBytesMax };
   await using cluster = await startTestCluster({ folder, nodes: NODES, groups: NODES, limits });
   await using quorate = connect(cluster.endpoints);
   const operator = new RangeOperator(quorate as never, { clock: createNodeClock(), timeoutMs: 60_000 });
@@ -49,12 +53,16 @@ export async function measureSpread(folder: string, mebibytes: number): Promise<
   );
   const ranges = (await readRanges()).length;
   const { groups } = await readClusterView(quorate as never, { timeoutMs: 60_000 });
-  const nodes = cluster.nodes.map((node) => {
-    const own = groups.filter(({ voters }) => voters.some(({ member }) => member.node === node));
-    const dataMiB = Math.round(own.reduce((sum, { group }) => sum + (byGroup!.get(group) ?? 0), 0) / 2 ** 20);
-    return { node, dataMiB, residentMiB: residentMiB(cluster.pid(node)) };
-  });
   const scannedKeysPerSecond = Math.round(await scanAll(quorate, "large", count));
+  await pause(REST_MS);
+  const nodes = await Promise.all(
+    cluster.nodes.map(async (node, index) => {
+      const own = groups.filter(({ voters }) => voters.some(({ member }) => member.node === node));
+      const dataMiB = Math.round(own.reduce((sum, { group }) => sum + (byGroup!.get(group) ?? 0), 0) / 2 ** 20);
+      const { memoryBytes = NaN } = await quorate.client.status(cluster.endpoints[index]!);
+      return { node, dataMiB, liveMiB: Math.round(memoryBytes / 2 ** 20), residentMiB: residentMiB(cluster.pid(node)) };
+    }),
+  );
   const deleteSeconds = await secondsFor("delete", async () => {
     for (let index = 0; index < count; index += 2_000)
       await quorate.keyspace("large").deleteRange({ from: keyOf(index), end: keyOf(index + 2_000) }, { timeoutMs: 0 });
