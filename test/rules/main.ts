@@ -3,7 +3,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
-import { text } from "node:stream/consumers";
 import { parseArgs } from "node:util";
 
 import { nodeArguments, type Patch, withPlanted } from "@quorate/sim/mutants";
@@ -21,8 +20,8 @@ const { values } = parseArgs({
 const TEST_MS_MAX = 240_000;
 
 /**
- * Whether the test passes on a copy of the sources with these patches. Throws if the test could not
- * run at all, because such a failure does not show that the test detects the patches.
+ * Whether the test passes on a copy of the sources with these patches; it is ended at its first failure.
+ * Throws if the test could not run at all, because that does not show that it detects the patches.
  */
 function passes(test: string, patches: readonly Patch[]): Promise<boolean> {
   const run = async (folder: string): Promise<boolean> => {
@@ -32,12 +31,15 @@ function passes(test: string, patches: readonly Patch[]): Promise<boolean> {
       env: { ...process.env, SCHEDULES_FAST: "1" },
       timeout: TEST_MS_MAX,
     });
-    const [said, [code, signal]] = (await Promise.all([text(child.stdout), once(child, "close")])) as [
-      string,
-      [number | null, string | null],
-    ];
+    let said = "";
+    const hasFailed = (): boolean => /^ *not ok /m.test(said);
+    child.stdout.setEncoding("utf8").on("data", (chunk: string) => {
+      said += chunk;
+      if (hasFailed()) child.kill();
+    });
+    const [code, signal] = (await once(child, "close")) as [number | null, string | null];
     if (code === 0) return true;
-    if (signal === null && !/^not ok /m.test(said)) throw new Error(`${test} could not be run: ${said}`);
+    if (signal === null && !hasFailed()) throw new Error(`${test} could not be run: ${said}`);
     return false;
   };
   return withPlanted(patches, run, ["test"]);
