@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queryGroup, RangeOperator, readLossReport, untilRepaired } from "@quorate/cluster";
+import { fromReducer, keyed } from "@quorate/machine";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import { describeReport } from "../../../packages/cli/src/loss-report.ts";
+import { queryEffects } from "../../../packages/cluster/src/effects/effect-calls.ts";
 import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
-import { ORDERS } from "../ranges/range-cluster.ts";
+import { names, ORDERS } from "../ranges/range-cluster.ts";
 import { failOver, losePrimary, startTwoSites } from "./start.ts";
 
 const LIMIT = { timeoutMs: 30_000 };
@@ -98,4 +100,31 @@ test("a move pauses while the standby is down, and removing the standby releases
   for (const cut of cuts) cut.end();
   await commit();
   assert.equal(await countKept(), 0);
+});
+
+test("the receipts of effects wait for a standby that is down, but do not pile up", async (t) => {
+  const relay = keyed(
+    fromReducer<null, string[], null>({
+      name: "relay",
+      version: 1,
+      effects: true,
+      initial: null,
+      apply(state, targets, _at, room) {
+        for (const target of targets) room.send("relay", target, []);
+        return [state, null];
+      },
+    }),
+  );
+  const options = { mode: "performance", hasArbiter: false, sizes: [1, 1], groups: 1, machines: [relay] } as const;
+  const sites = await startTwoSites(t, options);
+  const client = sites.connect(sites.east);
+  sites.west[0]!.losePower();
+  const countAfter = async (senders: readonly string[]) => {
+    await Promise.all(senders.map((sender) => client.keyed(relay).at(sender).call(NAMES, LIMIT)));
+    await sites.world.sleep(8_000);
+    return (await queryEffects(client, 2, { kind: "receipts", group: 2 }, LIMIT)).ids.length;
+  };
+  assert.equal(await countAfter(["first"]), NAMES.length);
+  const count = await countAfter(names(50));
+  assert.ok(count < 1_000, `${count} receipts are left`);
 });

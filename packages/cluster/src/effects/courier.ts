@@ -37,6 +37,8 @@ const LATER_MS = 100;
 /** A barrier counts as failed after this many looks, so that it does not keep its place for ever. */
 const BARRIER_POLLS_MAX = 50;
 const FORGET_MS = 2_000;
+/** So many receipts of finished effects are deleted without delay. */
+const PILE_RECEIPTS = 1_000;
 /** Errors of the target itself. Any other means that it was not reached. */
 const REFUSALS: ReadonlySet<Code> = new Set<Code>([
   "BAD_COMMAND",
@@ -201,11 +203,12 @@ export class Courier {
       const receipts = await queryEffects(quorate, group, { kind: "receipts", group: source }, CALL);
       const { ids, revision } = await queryEffects(quorate, source, { kind: "finished", ids: receipts.ids }, CALL);
       if (ids.length === 0) return true;
-      // After a failover, the source could otherwise send them again.
-      if (hasStandby(this.#replica) && !(await this.#context.standbyCheck.isStored([source]))) return true;
+      const isPile = ids.length >= PILE_RECEIPTS;
+      // After a failover, the source could otherwise send them again. But a standby may be down for days.
+      if (hasStandby(this.#replica) && !(await this.#context.standbyCheck.isStored([source])) && !isPile) return true;
       const result = await callEffects(quorate, group, { kind: "forget", group: source, asOf: revision, ids }, CALL);
       // Each `forget` turns away the deliveries that are under way, so go on only while receipts pile up.
-      if (result !== "done" || ids.length < 1_000) return true;
+      if (result !== "done" || !isPile) return true;
     }
   }
 
