@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rangesOf } from "@quorate/catalog";
+import { queryGroup } from "@quorate/cluster";
 import { routerOf } from "@quorate/client";
 import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
-import { ORDERS, startRanges } from "./range-cluster.ts";
+import { spanOfKey } from "@quorate/ranges";
+import { storeHalves } from "../../../packages/cluster/src/ranges/repair-report.ts";
+import { names, ORDERS, startRanges } from "./range-cluster.ts";
 
 test("a repair leaves a span with two owners to the newer copy, and reports it until it is cleared", async (t) => {
   const { cluster, quorate, operator, rangesIn, eventually } = await startRanges(t, {
@@ -34,4 +37,17 @@ test("a repair leaves a span with two owners to the newer copy, and reports it u
   assert.equal((await cluster.leader()).assembled!.status()["repairReport"], 1);
   await operator.clearReport();
   assert.equal(await readReport(), null);
+});
+
+test("a repair can store its half transactions if the nodes limit the size of commands", async (t) => {
+  const { quorate } = await startRanges(t, { limits: { commandBytesMax: 4_096 } });
+  const limit = { timeoutMs: 5_000 };
+  const writes = (group, keys) => [{ group, spans: keys.map((key) => ({ machine: "m", span: spanOfKey(key) })) }];
+  const small = names(200).map((id) => ({ id, applied: writes(2, [id]), lost: writes(3, [id]) }));
+  const large = { id: "large", applied: writes(2, ["a"]), lost: writes(3, names(500)) };
+  await quorate.keyspace("orders").put("a", "");
+  await storeHalves(quorate, [...small, large], limit);
+  const { page } = await queryGroup(quorate, 2, { kind: "halves", offset: 0 }, limit);
+  const covering = [{ group: 3, spans: [{ machine: "m", span: { from: "key-0000", end: "key-0499\0" } }] }];
+  assert.deepEqual(page, [...small, { ...large, lost: covering }]);
 });

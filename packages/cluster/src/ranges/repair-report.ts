@@ -1,5 +1,5 @@
 import { catalogMachine, rangesOf, type RepairReport } from "@quorate/catalog";
-import { type Clock, type HalfTransaction, pageOfHalves, QuorateError } from "@quorate/machine";
+import { type Clock, fitWrites, type HalfTransaction, pageOfHalves, QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { delay } from "../timers.ts";
@@ -40,8 +40,25 @@ export async function untilRepaired(quorate: Quorate, clock: Clock, limit: Limit
 export async function storeHalves(quorate: Quorate, all: readonly HalfTransaction[], limit: Limit): Promise<void> {
   for (let offset = 0; offset < all.length;) {
     const halves = pageOfHalves(all, offset);
-    await callGroup(quorate, FIRST_KEYED_GROUP, { kind: "add-halves", halves }, limit);
+    await addHalves(quorate, halves, limit);
     offset += halves.length;
+  }
+}
+
+/** If the nodes limit the size of commands, sends smaller ones. Otherwise all groups would stay closed. */
+async function addHalves(quorate: Quorate, halves: readonly HalfTransaction[], limit: Limit): Promise<void> {
+  try {
+    await callGroup(quorate, FIRST_KEYED_GROUP, { kind: "add-halves", halves }, limit);
+  } catch (error) {
+    if (!(error instanceof QuorateError) || error.code !== "TOO_LARGE") throw error;
+    const middle = halves.length >> 1;
+    if (middle > 0) {
+      await addHalves(quorate, halves.slice(0, middle), limit);
+      return addHalves(quorate, halves.slice(middle), limit);
+    }
+    const { id, applied, lost } = halves[0]!;
+    const vague = { id, applied: fitWrites(applied, 0), lost: fitWrites(lost, 0) };
+    await callGroup(quorate, FIRST_KEYED_GROUP, { kind: "add-halves", halves: [vague] }, limit);
   }
 }
 
