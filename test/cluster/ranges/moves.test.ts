@@ -119,6 +119,16 @@ for (const isAscending of [true, false]) {
   });
 }
 
+test("a large group does not give away one tail after the other of a small, busy tenant", async (t) => {
+  const rangeLimits = { rangeRoundMs: 300, splitBytes: 540_000, mergeCommandsPerSecond: 10 };
+  const { cluster, world, quorate } = await startRanges(t, { machines: [], groups: 1, rangeLimits });
+  await Promise.all(names(40).map((key) => quorate.keyspace("archive").put(key, "x".repeat(10_000))));
+  for (let round = 0; round < 16; round++, await world.sleep(400))
+    await Promise.all(names(80).map((key) => quorate.keyspace("orders").put(key, "")));
+  const slices = cluster.nodes.reduce((sum, node) => sum + node.assembled.ranges.counts.slices, 0);
+  assert.ok(slices <= 1, `${slices} slices have moved`);
+});
+
 test("the busiest group of an overloaded node splits at the middle of its load", async (t) => {
   let busyNode = 0;
   const { cluster, world, quorate, rangesIn, eventually } = await startRanges(t, {

@@ -55,6 +55,8 @@ export class RangeController {
   #ended: ReadonlySet<number> = new Set();
   /** By move: since when its target has had no leader. */
   readonly #stalledMs = new Map<number, number>();
+  /** See `findTail`. */
+  readonly #writtenMiddles = new Map<number, string>();
   /** Until this time, rounds follow soon while a group has no leader, because a split waits for a new one. */
   #awaitsGroupUntilMs = -Infinity;
   #cancel: (() => void) | null = null;
@@ -138,7 +140,9 @@ export class RangeController {
     const { from, to, by } = step;
     const source = view.groups.find(({ group }) => group === from)!;
     const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : undefined;
-    const part = await (by === "tail" ? findTail(ask, source) : findLowerPart(view, ask, source, by, share));
+    const part = await (by === "tail"
+      ? findTail(ask, source, this.#writtenMiddles)
+      : findLowerPart(view, ask, source, by, share));
     if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
     if (to === null) {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;

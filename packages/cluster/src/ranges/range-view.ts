@@ -150,8 +150,14 @@ export async function findLowerPart(
 /**
  * Returns the end of a tenant if nearly all writes of the group go to its last keys; otherwise no span. An
  * import in key order then fills one group after the other, and hardly any bytes move.
+ *
+ * @param middles - by group: the middle of the keys that the last call has seen written. This call updates it.
  */
-export async function findTail(ask: AskNode, source: GroupRanges): Promise<Pick<MoveOrder, "spans" | "bytes">> {
+export async function findTail(
+  ask: AskNode,
+  source: GroupRanges,
+  middles: Map<number, string>,
+): Promise<Pick<MoveOrder, "spans" | "bytes">> {
   const { group, leader, ranges } = source;
   const machine = KEYSPACE_MACHINE;
   const none = { spans: [], bytes: 0 };
@@ -159,6 +165,10 @@ export async function findTail(ask: AskNode, source: GroupRanges): Promise<Pick<
   const written = await survey(ask, leader, { machine, ...ALL_KEYS, group, by: "load" });
   if (written.length < TYPICAL_KEYS_MIN) return none;
   const { from } = written[Math.floor(written.length / 10)]!;
+  const hasAdvanced = from > (middles.get(group) ?? "");
+  middles.set(group, written[written.length >> 1]!.from);
+  // Otherwise each round would measure a large tenant, or take another piece of a small one.
+  if (!hasAdvanced) return none;
   const [tenant, range] = [tenantOf(from), ranges.find((each) => each.machine === machine && hasKey(each, from))];
   if (tenant === null || range === undefined) return none;
   const { end } = intersect(tenant, range);
