@@ -140,11 +140,12 @@ async function useTwoMajorities(
     await use(user);
     for (const { process } of user.connections) process.end();
   };
-  await useWithout(third!, (user) =>
-    history.record("write", QUIET_KEY, "", () =>
-      user.registers.put(QUIET_KEY, "", { timeoutMs: 900 }).then(() => null),
-    ),
-  );
+  await useWithout(third!, async (user) => {
+    await history.record("read", QUIET_KEY, null, () => read(user, QUIET_KEY));
+    // A slow write can reach the second store after the first one has been lost and refilled.
+    world.delay(user.connections, second!, run.random("quiet write").pick([0, 1800, 1800]), { isOneWay: true });
+    await history.record("write", QUIET_KEY, "", () => user.registers.put(QUIET_KEY, "").then(() => null));
+  });
   while (lost!.replica() === undefined || lost!.assembled.incarnation() === incarnation) await world.sleep(50);
   await useWithout(second!, (user) => history.record("read", QUIET_KEY, null, () => read(user, QUIET_KEY)));
 }
