@@ -22,6 +22,7 @@ export {
 export { createProvingDial } from "./proving-dial.ts";
 export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send } from "@quorate/actor";
 export { type ActorWorker, serveActors } from "./actors/serve-actors.ts";
+export { voidFromOf } from "./registers/marker.ts";
 export { type Quorums, registers, type Registers } from "./registers/registers.ts";
 export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
 export type { Atomic } from "./transactions/atomic.ts";

@@ -2,8 +2,8 @@ import { nameArbiter } from "@quorate/catalog";
 import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import { FIRST_TIMELINE, isSameTimeline } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
-import type { Quorate } from "@quorate/sdk";
+import { type Clock, QuorateError } from "@quorate/machine";
+import { type Quorate, voidFromOf } from "@quorate/sdk";
 import { type ArbiterRecord, arbiterRecordCodec, type GroupMark, type TimelineId } from "./messages.ts";
 
 /** Returns a client of the cluster with these addresses. */
@@ -17,9 +17,6 @@ const SESSION_TTL_MS = 4_000;
 const TIME_LIMIT = { timeoutMs: 1_500 };
 /** How often a change is tried while other nodes change the key. */
 const ATTEMPTS_MAX = 20;
-
-/** A restore or a failover of the arbiter raises its revision by at least this much. */
-const REVISION_JUMP = 1_000_000_000;
 
 /** The key at one revision of the arbiter. */
 interface Seen {
@@ -36,20 +33,19 @@ export class Arbiter {
   #isClosed = false;
   /** The id of the record that `#quorate` has met. */
   #recordId: string | undefined;
-  readonly #newId: () => string;
+  readonly #node: number;
+  readonly #clock: Pick<Clock, "wallMs">;
   /** Saves the read before a change, unless another node has changed the key. */
   #lastSeen: Seen | null = null;
 
-  /**
-   * @param name - tells this cluster from all others that use the same arbiter.
-   * @param newId - returns an id that no record of this cluster has had.
-   */
-  constructor(addresses: string, name: string, connect: ConnectArbiter, newId: () => string) {
+  /** @param name - tells this cluster from all others that use the same arbiter. */
+  constructor(addresses: string, name: string, connect: ConnectArbiter, node: number, clock: Pick<Clock, "wallMs">) {
     this.addresses = addresses;
     this.#name = `standby/${name}`;
     this.#connect = () => connect({ endpoints: addresses.split(","), sessionTtlMs: SESSION_TTL_MS });
     this.#quorate = this.#connect();
-    this.#newId = newId;
+    this.#node = node;
+    this.#clock = clock;
   }
 
   /** Returns the addresses of all its nodes. */
@@ -85,7 +81,7 @@ export class Arbiter {
         seen = await this.#fetch();
         continue;
       }
-      const next = { ...changed, voidFrom: seen.revision + REVISION_JUMP };
+      const next = { ...changed, voidFrom: voidFromOf(seen.revision, this.#clock.wallMs()) };
       const value = arbiterRecordCodec.encode(next);
       seen = await this.#replace(seen, value);
       if (seen.revision < next.voidFrom && isSameBytes(seen.value, value)) return next;
@@ -138,7 +134,8 @@ export class Arbiter {
   }
 
   #newRecord(): ArbiterRecord {
-    return { id: this.#newId(), voidFrom: 0, timeline: FIRST_TIMELINE, decision: null, marks: [] };
+    const id = `${this.#node}-${Math.floor(this.#clock.wallMs()).toString(36)}`;
+    return { id, voidFrom: 0, timeline: FIRST_TIMELINE, decision: null, marks: [] };
   }
 }
 

@@ -254,8 +254,7 @@ export class NodeStandby {
     if (connectArbiter === undefined) throw refusal("this program cannot connect to an arbiter");
     if (this.#closing.signal.aborted) throw new QuorateError("CLOSED", "not-applied", "the node stops");
     const name = `${cluster}/${host.timelines!.clusterId.toString(16)}`;
-    const newId = (): string => `${node}-${Math.floor(clock.wallMs()).toString(36)}`;
-    const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter, newId);
+    const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter, node, clock);
     this.#arbiters.set(addresses, { arbiter, usedMs: clock.nowMs() });
     return arbiter;
   }
