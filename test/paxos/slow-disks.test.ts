@@ -61,6 +61,26 @@ test("disks that sync within a tenth of an election timeout have a leader within
   }
 });
 
+test("a node that has promised a ballot gives its candidate an election timeout to finish", () => {
+  for (const lateMs of [0, electionTimeoutMs / 2, electionTimeoutMs]) {
+    const lab = labOf(majorityOf(1, 2, 3));
+    const findPrepare = () => lab.wire.find(({ message }) => message.kind === "prepare");
+    while (findPrepare() === undefined) {
+      lab.pass(STEP_MS);
+      lab.deliver(({ message }) => message.kind !== "prepare");
+    }
+    const prepare = findPrepare()!;
+    lab.pass(lateMs);
+    lab.arrive(prepare);
+    lab.wire = [];
+    lab.pass(electionTimeoutMs - STEP_MS);
+    assert.deepEqual(
+      lab.wire.filter(({ from }) => from.node === prepare.to).map(({ message }) => message.kind),
+      [],
+    );
+  }
+});
+
 test("a leader stays if its process is stalled again and again, although its disk cannot report meanwhile", () => {
   const lab = labOf(majorityOf(1, 2, 3));
   const leader = lab.elect();
