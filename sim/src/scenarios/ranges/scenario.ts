@@ -195,6 +195,8 @@ class RangesRun {
       const { moves } = rangesOf(await read());
       return moves.length === 0 ? "" : `the catalog has the moves ${JSON.stringify(moves)}`;
     });
+    // Staged moves bypass the catalog, and the controller keeps its tables only once a move was ordered there.
+    if (rangesOf(await read()).changedAt === 0) return;
     const rooms = this.#workloads
       .flatMap(({ targets }) => targets)
       .filter(({ machine }) => machine !== KEYSPACE_MACHINE);
