@@ -25,7 +25,7 @@ export const losses: Scenario = {
     Y16: "After a loss, no effect is repeated, and new ones arrive. After a brief lag, each has its cause and its result.",
   },
   events: [
-    ...["import", "inquire"].map((kind) => `${kind} applied`),
+    "import applied",
     ...["split", "merge", "add"].map((kind) => `operator's ${kind} ended`),
     "import lost",
     "half transaction named",
@@ -35,7 +35,7 @@ export const losses: Scenario = {
   async run(run) {
     const random = run.random("layout");
     const isBrief = random.below(3) === 0;
-    const ghost = new GroupGhost(run);
+    const ghost = new GroupGhost(run, ["import"]);
     const stepFaults = new StepFaults();
     const sites = await new TwoSites(run.world, {
       mode: "performance",

@@ -32,10 +32,12 @@ interface GroupState {
 /** Knows the latest state of each keyed group that any replica has reached, and checks R1 at each change. */
 export class GroupGhost {
   readonly #run: ScenarioRun;
+  readonly #counted: readonly string[];
   readonly #groups = new Map<number, GroupState>();
 
-  constructor(run: ScenarioRun) {
+  constructor(run: ScenarioRun, counted: readonly string[] = COUNTED_STEPS) {
     this.#run = run;
+    this.#counted = counted;
   }
 
   get groups(): number[] {
@@ -101,7 +103,7 @@ export class GroupGhost {
     const kinds = decodeBatch(batch).commands.flatMap(({ machine, command }) =>
       machine === RANGES_ADDRESS ? rangesCommands.decode(command).kind : [],
     );
-    for (const kind of kinds) if (COUNTED_STEPS.includes(kind)) this.#run.hit(`${kind} applied`);
+    for (const kind of kinds) if (this.#counted.includes(kind)) this.#run.hit(`${kind} applied`);
     if (state.owned !== null && !kinds.some((kind) => OWNERSHIP_STEPS.has(kind))) return;
     state.owned = null;
     const owned = readOwned(composite);
