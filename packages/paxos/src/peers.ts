@@ -41,10 +41,13 @@ export interface Peer {
   leaseHeartbeatSentMs: number;
   grantMs: number;
   /**
-   * The `acceptedTo` in the peer's last heartbeat reply. If the next reply has the same value
+   * The `acceptedTo` in the peer's last checked heartbeat reply. If the next one has the same value
    * although this node has sent higher slots, an `accept` message was probably lost.
    */
   acceptedToBefore: number;
+  /** The last slot and the last heartbeat round that this node had sent when that reply arrived. */
+  sentToBefore: number;
+  roundBefore: number;
   /**
    * Whether the peer follows this node's ballot: it has answered a heartbeat in this ballot, and has
    * started no pre-vote since.
@@ -163,6 +166,8 @@ export class Peers {
       peer.leaseHeartbeatSentMs = -Infinity;
       peer.grantMs = 0;
       peer.acceptedToBefore = -1;
+      peer.sentToBefore = 0;
+      peer.roundBefore = 0;
       peer.isFollowing = false;
       peer.confirmedBallot = 0;
       peer.silentSinceMs = Infinity;
@@ -190,6 +195,8 @@ function newPeer(node: number, incarnation: number): Peer {
     leaseHeartbeatSentMs: -Infinity,
     grantMs: 0,
     acceptedToBefore: -1,
+    sentToBefore: 0,
+    roundBefore: 0,
     isFollowing: false,
     isAnswerPresumed: false,
     activeMs: -Infinity,

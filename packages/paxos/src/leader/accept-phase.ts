@@ -132,10 +132,13 @@ export class AcceptPhase {
   /**
    * Sends entries again if a follower reports the same `acceptedTo` twice in a row, although the
    * leader has sent entries of higher slots. An `accept` message was then probably lost.
+   *
+   * @param isLate - whether the link is slow, so that entries sent since the first report may still be on their way.
    */
-  resendLost(peer: Peer, acceptedTo: number): void {
-    const stuck = acceptedTo === peer.acceptedToBefore && acceptedTo < this.sentTo;
+  resendLost(peer: Peer, acceptedTo: number, isLate: boolean): void {
+    const stuck = acceptedTo === peer.acceptedToBefore && acceptedTo < (isLate ? peer.sentToBefore : this.sentTo);
     peer.acceptedToBefore = acceptedTo;
+    peer.sentToBefore = this.sentTo;
     if (!stuck) return;
     const repeatedMessage = this.createAcceptMessage(acceptedTo + 1, this.sentTo);
     if (repeatedMessage !== null) this.core.send([peer.node], repeatedMessage);

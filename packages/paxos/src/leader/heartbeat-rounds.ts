@@ -123,11 +123,7 @@ export class HeartbeatRounds {
     return round <= this.round;
   }
 
-  /**
-   * Records the reply of `peer`. Returns whether it belongs to the last round that the timer
-   * started.
-   */
-  recordAnswer(peer: Peer, message: HeartbeatAnswer): boolean {
+  recordAnswer(peer: Peer, message: HeartbeatAnswer): void {
     peer.answeredMs = this.core.nowMs;
     peer.isAnswerPresumed = false;
     peer.isFollowing = true;
@@ -137,7 +133,16 @@ export class HeartbeatRounds {
       peer.leaseHeartbeatSentMs = sentMs;
       peer.grantMs = message.grantedMs;
     }
-    return message.round === this.timerRound;
+  }
+
+  /**
+   * Checks a reply for lost entries, at most once per round of the timer and per round trip. If a round
+   * trip takes longer than the heartbeat interval, no reply ever belongs to the timer's last round.
+   */
+  checkForLoss(peer: Peer, { round, acceptedTo }: HeartbeatAnswer, accepts: AcceptPhase): void {
+    if (round <= peer.roundBefore || round > this.timerRound) return;
+    peer.roundBefore = this.round;
+    accepts.resendLost(peer, acceptedTo, round < this.timerRound);
   }
 
   /** Whether both a prepare quorum and an accept quorum responded recently. */

@@ -364,7 +364,8 @@ export class Leadership {
   onHeartbeatAnswer(peer: Peer, message: HeartbeatAnswer): void {
     if (message.life !== this.core.config.life || !this.heartbeatRounds.hasBegun(message.round))
       return this.core.ignore(peer.node, message.kind, "not asked for");
-    if (this.heartbeatRounds.recordAnswer(peer, message)) this.accepts!.resendLost(peer, message.acceptedTo);
+    this.heartbeatRounds.recordAnswer(peer, message);
+    this.heartbeatRounds.checkForLoss(peer, message, this.accepts!);
     this.onAccepted(peer, message);
     if (this.core.acceptor.promised === this.ballot) this.heartbeatRounds.confirmReads();
     this.handover.resignOnceCaughtUp(this.accepts!.nextSlot - 1);
