@@ -86,6 +86,7 @@ const EVENTS: Readonly<Record<string, Aim>> = {
   "promises of two values for one slot": {
     ...BUSY,
     kinds: ["leader-duel"],
+    quorum: "majority",
     electionTimeoutMs: 90,
     leaseMs: 0,
     groups: 1,

@@ -79,6 +79,9 @@ export const leaderStorm: FaultDefinition = {
     `each leader that sends accepts is cut off from a majority, until shortly after the next leader is, ${describeDuration({ forMs: stormMs(fault) })}`,
 };
 
+/** Two duels at once would each keep a leader isolated while they wait for the next one, which then never comes. */
+const DUELLING_GROUPS = new WeakSet<SimulatedGroup>();
+
 /**
  * Isolates two leaders in a row when they send accept messages, so that each has its own value in a slot. Then it
  * reconnects both, and isolates as many other nodes as a majority can spare. So the next leader needs the promises of
@@ -86,6 +89,8 @@ export const leaderStorm: FaultDefinition = {
  */
 export const leaderDuel: FaultDefinition = {
   strike: ({ world, group }) => {
+    if (DUELLING_GROUPS.has(group)) return DO_NOTHING;
+    DUELLING_GROUPS.add(group);
     let rivals: SimulatedNode[] = [];
     let heals: Undo[] = [];
     let disarm = DO_NOTHING;
@@ -98,7 +103,8 @@ export const leaderDuel: FaultDefinition = {
         armForNextLeader();
         if (rivals.includes(leader)) return;
         if (rivals.length === 0) undoAll(...heals.splice(0))();
-        if (rivals.length === 2) return;
+        // Until a leader is open, it may propose the same no-op as its successor.
+        if (rivals.length === 2 || (rivals.length === 0 && leader.openBallotIn(group.id) === 0)) return;
         rivals.push(leader);
         heals.push(...isolate(leader));
         if (rivals.length === 2) world.time.after(2 * world.config.electionTimeoutMs, joinRivals);
@@ -113,7 +119,7 @@ export const leaderDuel: FaultDefinition = {
       rivals = [];
     };
     armForNextLeader();
-    return () => undoAll(disarm, ...heals.splice(0))();
+    return () => undoAll(disarm, () => void DUELLING_GROUPS.delete(group), ...heals.splice(0))();
   },
   durationMs: duelMs,
   describe: (_names, fault) =>
