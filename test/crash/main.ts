@@ -22,6 +22,9 @@ if (!(Number(values.seconds) >= 10) || !Number.isInteger(Number(values.seed))) {
   );
   process.exit(2);
 }
+// Nodes get the options of this process. With its loader for TypeScript, each restart would take seconds.
+process.execArgv = [];
+
 const run = values.transactions ? transactionRun : crashRun;
 const { report, complaints } = await run(Number(values.seconds), values.folder, seededRandom(Number(values.seed)));
 for (const complaint of complaints) process.stderr.write(`crash: ${complaint}\n`);
