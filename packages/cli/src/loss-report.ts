@@ -15,7 +15,7 @@ export function describeReport(report: LossReport | null): readonly string[] {
   return [
     ...groups.map(({ group, lastRevision }) =>
       lastRevision === 0
-        ? `group ${group} has lost all its data`
+        ? `group ${group} has lost all its data, if it had any`
         : `group ${group} may lack the changes after revision ${lastRevision}`,
     ),
     ...spans.map((span) => {
