@@ -57,7 +57,7 @@ const OMITTED_METHODS = {
 
 export function keyspaceClient(router: KeyspaceRouter, name: string): Keyspace {
   argument.checkArguments("keyspace", NAME_ARGUMENTS, [name]);
-  return createKeyspace(router, name, "");
+  return findKeyspace(router, name, "");
 }
 
 export function tenantsClient(router: KeyspaceRouter, name: string): Tenants {
@@ -66,12 +66,28 @@ export function tenantsClient(router: KeyspaceRouter, name: string): Tenants {
     name,
     at(tenant) {
       argument.checkArguments("tenants.at", TENANT_ARGUMENTS, [tenant]);
-      return createKeyspace(router, name, tenant);
+      return findKeyspace(router, name, tenant);
     },
   };
 }
 
 type Methods = Omit<Keyspace, "name" | "tenant" | typeof PARTICIPANT>;
+
+/** Applications ask for a keyspace in each request, and creating its client costs as much as sending a put. */
+const recentKeyspaces = new WeakMap<KeyspaceRouter, Map<string, Keyspace>>();
+const RECENT_KEYSPACES_MAX = 256;
+
+function findKeyspace(router: KeyspaceRouter, name: string, tenant: string): Keyspace {
+  const recent = recentKeyspaces.get(router) ?? new Map<string, Keyspace>();
+  const id = `${name.length} ${name}${tenant}`;
+  let keyspace = recent.get(id);
+  if (keyspace === undefined) {
+    if (recent.size >= RECENT_KEYSPACES_MAX) recent.clear();
+    keyspace = createKeyspace(router, name, tenant);
+    recentKeyspaces.set(router, recent.set(id, keyspace));
+  }
+  return keyspace;
+}
 
 function createKeyspace(router: KeyspaceRouter, name: string, tenant: string): Keyspace {
   const scope = new Scope(name, tenant);
