@@ -50,6 +50,14 @@ test("a transaction over three groups applies all parts or none", async (t) => {
   assert.equal(await bank.countLeft(), 0);
 });
 
+test("transfers between the same rooms take turns, and none is aborted", async (t) => {
+  const bank = await startBank(t);
+  const { cluster, q, a, b } = bank;
+  await Promise.all(Array.from({ length: 16 }, () => q.atomic().call(a, -1).call(b, 1).commit()));
+  assert.deepEqual(await bank.balances(), [84, 16, 0]);
+  assert.deepEqual([...(await cluster.leader(2)).assembled.transactions.outcomes], [["committed", 16]]);
+});
+
 test("wherever the coordinator's leader dies, the transaction is applied once, and nothing stays reserved", async (t) => {
   const bank = await startBank(t);
   const { cluster, world, q, a, b, c } = bank;

@@ -25,8 +25,9 @@ import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp } from "./clean-up.ts";
-import { Driver } from "./driver.ts";
+import { type Commit, Driver } from "./driver.ts";
 import { GroupCalls } from "./group-calls.ts";
+import { Lines } from "./lines.ts";
 import { Releases } from "./releases.ts";
 import { type MoveRequest, type MoveResult, SliceMove } from "./slice-move.ts";
 
@@ -42,6 +43,8 @@ export interface NodeTransactionsContext {
   readonly countGroups: () => number;
 }
 
+type Submit = (command: RangesCommand, done: Done<Reply>) => void;
+
 /** Runs the transactions that this node coordinates as a leader, and the moves that it is asked for. */
 export class NodeTransactions {
   /** The attempts of transactions that this node has driven: "committed", or by the cause of their abort. */
@@ -53,12 +56,14 @@ export class NodeTransactions {
   readonly #calls: GroupCalls;
   readonly #cleanUp: CleanUp;
   readonly #releases: Releases;
+  readonly #lines: Lines;
   #attemptCount = 0;
 
   constructor(context: NodeTransactionsContext) {
     const { clock, connect } = context;
     this.#context = context;
     this.#calls = new GroupCalls(clock, connect);
+    this.#lines = new Lines(clock);
     this.#releases = new Releases(clock, this.#calls, context.standbyCheck);
     this.#cleanUp = new CleanUp({
       clock,
@@ -138,12 +143,7 @@ export class NodeTransactions {
     return this.#calls.close();
   }
 
-  #handle(
-    replica: Replica,
-    bytes: Uint8Array,
-    submit: (command: RangesCommand, done: Done<Reply>) => void,
-    done: Done<Reply>,
-  ): void {
+  #handle(replica: Replica, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
     let request: CommitRequest;
     try {
       request = decodeRequest(bytes, replica.group);
@@ -152,6 +152,16 @@ export class NodeTransactions {
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
     }
     if (request.kind !== "commit") return submit(request, done);
+    if (request.line === undefined) return this.#drive(replica, request, submit, done);
+    this.#lines.enter(`${replica.group} ${request.line}`, (leave) =>
+      this.#drive(replica, request, submit, (error, reply) => {
+        done(error, reply);
+        leave();
+      }),
+    );
+  }
+
+  #drive(replica: Replica, request: Commit, submit: Submit, done: Done<Reply>): void {
     const { revision, openBallot, versions, membership } = replica.state();
     const attempt = {
       id: this.#createId(),

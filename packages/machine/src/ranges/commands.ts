@@ -231,6 +231,8 @@ export type CommitRequest =
       readonly groups: readonly GroupParts[];
       readonly claimant: Claimant | null;
       readonly patienceMs: number;
+      /** The hash of a key that it changes outside of the coordinator. Attempts with the same one take turns. */
+      readonly line?: number | undefined;
     }
   | Extract<RangesCommand, { kind: "claim" | "unclaim" }>;
 
@@ -358,6 +360,7 @@ export const commitRequests: Codec<CommitRequest> = messageCodec(
         groups: listField(objectField<GroupParts>({ group: checkGroup, parts }), PARTS_MAX),
         claimant,
         patienceMs: checkPatience,
+        line: optionalField(checkNatural),
       },
     ],
     claim,

@@ -11,7 +11,7 @@ import {
   type Span,
   TRANSACTION_BYTES_MAX,
 } from "@quorate/machine";
-import { intersect, MAIN_GROUP, type RangeHint } from "@quorate/ranges";
+import { intersect, MAIN_GROUP, positionOf, type RangeHint } from "@quorate/ranges";
 import type { Contest } from "./contest.ts";
 
 /** What `decide` has besides the parts. */
@@ -116,7 +116,17 @@ function createRequest(
     byGroup.get(range.group)!.push(toPart(steps[step]!, index, span));
   }
   const groups = [...byGroup].sort(([one], [other]) => one - other).map(([group, parts]) => ({ group, parts }));
-  return { kind: "commit", groups, claimant, patienceMs };
+  return { kind: "commit", groups, claimant, patienceMs, line: chooseLine(steps, pieces, groups[0]?.group) };
+}
+
+/** Reads and conditions have no line, because they do not block each other. */
+function chooseLine(steps: readonly Step[], pieces: readonly Piece[], coordinator?: number): number | undefined {
+  for (const { step: index, range, span } of pieces) {
+    const step = steps[index]!;
+    if (range.group !== coordinator && "command" in step && step.command.expected === undefined)
+      return positionOf(`${machineOf(step)} ${span.from}`);
+  }
+  return undefined;
 }
 
 function toPart(step: Step, index: number, piece: Span): Part {

@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Lines } from "../../../packages/cluster/src/transactions/lines.ts";
+
+test("attempts wait only in their own line, and not for one that is stuck", () => {
+  const timers = new Set<() => void>();
+  const after = (_ms: number, run: () => void) => (timers.add(run), () => timers.delete(run));
+  const lines = new Lines({ after } as never);
+  const started = new Map<string, () => void>();
+  const enter = (attempt: string) => lines.enter(attempt[0]!, (leave) => started.set(attempt, leave));
+  for (const attempt of ["a1", "a2", "b1", "a3", "a4"]) enter(attempt);
+  started.get("a1")!();
+  assert.deepEqual([...started.keys()], ["a1", "b1", "a2"]);
+
+  assert.equal(timers.size, 1);
+  for (const run of timers) run();
+  enter("a5");
+  enter("a6");
+  started.get("a2")!();
+  assert.deepEqual([...started.keys()].slice(3), ["a3", "a4", "a5"]);
+});
