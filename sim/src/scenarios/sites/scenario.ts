@@ -19,6 +19,8 @@ const REPAIR_AFTER_MS = 3000;
 const PLACED_MS_MAX = 40_000;
 /** Longer than any election, and long enough for the controllers to begin a repair. */
 const LOSS_MS = 8000;
+/** Within this time after a loss, a step that was planned before it may still arrive. */
+const PLANNED_BEFORE_MS = 1000;
 const LIMIT = { timeoutMs: 20_000 };
 
 /** Two to four distant sites get their settings, suffer faults, and then lose one site. */
@@ -107,25 +109,29 @@ class SiteWorld {
       if (world.nowMs > endMs) this.#run.fail(problem[0], `${problem[1]}, with ${JSON.stringify(this.#layout)}`);
     }
     if (this.#layout.settings.replicas === 5) this.#run.hit("five replicas placed");
-    const catalog = await this.#client.machine(catalogMachine).read(null, LIMIT);
-    return readSiteStatus(catalog, createAskNode(this.#client.client));
+    // Like the command, use a new client. An old one may still have a dead connection to a node that lost power.
+    const operator = this.cluster.connect();
+    const catalog = await operator.machine(catalogMachine).read(null, LIMIT);
+    return readSiteStatus(catalog, createAskNode(operator.client));
   }
 
   async loseSite({ sites: states }: SiteStatus): Promise<void> {
     const run = this.#run;
     const { name, nodes, ifLost } = run.random("lost site").pick(states);
     await Promise.all(GROUPS.map((group) => this.#write(group, 1, LIMIT)));
-    const membersBefore = GROUPS.map((group) => this.#memberIds(group));
+    const listMembers = (): readonly (readonly number[])[] => GROUPS.map((group) => this.#memberIds(group));
+    const membersAtLoss = listMembers();
     const restart = this.#powerOff(name);
-    const [arePossible] = await Promise.all([
+    const [arePossible, membersSoon] = await Promise.all([
       Promise.all(GROUPS.map((group) => this.#canWrite(group))),
+      run.world.sleep(PLANNED_BEFORE_MS).then(listMembers),
       run.world.sleep(LOSS_MS),
     ]);
     const stopped = GROUPS.filter((_, index) => !arePossible[index]);
     if (stopped.join() !== ifLost.stopped.join())
       run.fail("Z3", `the loss of ${name} stopped groups [${stopped.join()}] instead of [${ifLost.stopped.join()}]`);
     const copied = GROUPS.find((group, index) =>
-      this.#memberIds(group).some((id) => !membersBefore[index]!.includes(id)),
+      this.#memberIds(group).some((id) => !membersAtLoss[index]!.includes(id) && !membersSoon[index]!.includes(id)),
     );
     if (nodes.length > 1 && copied !== undefined)
       run.fail("Z4", `group ${copied} got a replica while ${name} was lost`);
