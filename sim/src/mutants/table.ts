@@ -167,16 +167,17 @@ ${[...new Set(violatedInvariants)].sort().join("\n")}
 /** Creates the page `docs/kill-table.md`. */
 export function pageOf(mutants: readonly Mutant[], results: Results): string {
   const currentResults = resultsOf(mutants, results);
-  const rows = mutants.map(({ id, what, scenario }) => {
+  const rows = mutants.map(({ id, what, scenario, expects }) => {
     const result = currentResults.get(id);
-    const verdict = result === undefined ? "not hunted" : (result.kill?.invariant ?? "**survived**");
+    const verdict = result === undefined ? `${expects.join(", ")}?` : (result.kill?.invariant ?? "**survived**");
     return `| ${id} | ${what} | ${verdict}${scenario === undefined ? "" : ` (${scenario})`} |`;
   });
   return `# The kill table
 
 Each row is a bug that similar systems have had. A [patch](../sim/src/mutants/patches) plants it into a copy of the
 sources, and the usual campaign, or that of the scenario in brackets, runs on that copy until an
-[invariant](simulator.md) fails. \`npm run sim:kill-table\` generates this page.
+[invariant](simulator.md) fails. \`npm run sim:kill-table\` generates this page. A question mark means that the bug
+was not hunted for this page, so these invariants are only expected to find it.
 
 | Row | What is wrong | Invariant |
 | --- | --- | --- |
