@@ -121,5 +121,8 @@ test("what is known is not done again: a kill is made small, then controlled; ot
 
 test("the page for the docs has a row for every mutant, and shows which were not killed", () => {
   const page = pageOf([ONE, OTHER, { ...ONE, id: "2" }], results(resultOf(ONE, true), resultOf(OTHER, false)));
-  assert.ok(page.endsWith(`| 1a | One. | J2 |\n| 1b | Other. | **survived** |\n| 2 | One. | ${ONE.expects.join(", ")}? |\n`), page);
+  assert.ok(
+    page.endsWith(`| 1a | One. | J2 |\n| 1b | Other. | **survived** |\n| 2 | One. | ${ONE.expects.join(", ")}? |\n`),
+    page,
+  );
 });
