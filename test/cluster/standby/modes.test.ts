@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeOperator } from "@quorate/cluster";
+import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
 import { assertNothingLost, failOver, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 
 /** Returns the voters and the standby replicas of each group, such as "123+456". */
@@ -73,6 +74,28 @@ test("mode availability falls back within 2 s and a few round trips, and no fail
   await sites.untilReady();
   await assertNothingLost(sites, ledger);
   assert.deepEqual([ledger.failedCalls, sites.timelineOf(west[0]!)], [0, 0]);
+});
+
+test("three nodes that lead busy groups fall back within 2 s and three round trips", async (t) => {
+  const rttMs = 150;
+  const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, rttMs, groups: 12 });
+  const { world, east, west } = sites;
+  const client = sites.connect();
+  const cutMs = world.nowMs + 1_500;
+  const writers = Array.from({ length: 16 }, async (_, writer) => {
+    let longestMs = 0;
+    for (; world.nowMs < cutMs + 1_000; await world.sleep(20)) {
+      const startedMs = world.nowMs;
+      await (writer === 0 ? client.kv.put("key", "v") : client.keyed(counter).at(`key-${writer}`).call(null));
+      longestMs = Math.max(longestMs, world.nowMs - startedMs);
+    }
+    return longestMs;
+  });
+  await world.sleep(cutMs - world.nowMs);
+  world.cut(east, west);
+  // A usual call takes one round trip.
+  const pauseMs = Math.max(...(await Promise.all(writers))) - rttMs;
+  assert.ok(pauseMs > 1_800 && pauseMs <= 2_000 + 3 * rttMs, `${pauseMs} ms`);
 });
 
 test("mode protection waits for its standby without ending sessions or failing over, until an operator falls back", async (t) => {

@@ -31,6 +31,7 @@ export class MarkKeeper {
   #isStoring = false;
   #mustRunAgain = false;
   #verifyMs = -Infinity;
+  #wasSilent = false;
 
   constructor(context: StandbyContext) {
     this.#context = context;
@@ -50,7 +51,11 @@ export class MarkKeeper {
     const isWaiting = ({ progress }: LedGroup): boolean => progress.state === "waiting";
     if (this.permit === null && led.some(isWaiting)) void this.#borrowPermit();
     const isNeeded = led.some((each) => isWaiting(each) || each.progress.state === "fallen-back");
-    if (this.permit !== null && !isNeeded && this.#isStandbyBack()) this.permit = null;
+    const isSilent = !this.#isStandbyBack();
+    if (this.permit !== null && !isNeeded && !isSilent) this.permit = null;
+    // A fall-back may follow. Without a read now, its first compare-and-set would probably fail.
+    if (isSilent && !this.#wasSilent) this.#verifyMs = -Infinity;
+    this.#wasSilent = isSilent;
     this.run(led);
   }
 
@@ -86,10 +91,9 @@ export class MarkKeeper {
     const arbiters = [...new Set(marked.map(({ terms }) => terms.arbiter))];
     const problems = await Promise.all(
       arbiters.map((name) =>
-        this.#store(
-          name,
-          marked.filter(({ terms }) => terms.arbiter === name),
-        ).catch((error: unknown) => `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${messageOf(error)}`),
+        this.#store(name).catch(
+          (error: unknown) => `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${messageOf(error)}`,
+        ),
       ),
     );
     this.#isStoring = false;
@@ -104,12 +108,19 @@ export class MarkKeeper {
   }
 
   /** Returns why the arbiter refuses the marks; empty if it does not. */
-  async #store(name: string, led: readonly LedGroup[]): Promise<string> {
-    const { number, id } = this.#context.host.timelines!.current;
-    const marks = led.map(({ mark }) => mark!);
+  async #store(name: string): Promise<string> {
+    const timelines = this.#context.host.timelines!;
+    const { number, id } = timelines.current;
+    let led: readonly LedGroup[] = [];
     const arbiter = this.#context.arbiter(name);
     const isTrusted = (record: ArbiterRecord): boolean => arbiter.nameOf(record) === name;
-    const record = await arbiter.update((old) => (isTrusted(old) ? withMarks(old, { number, id }, marks) : null));
+    const record = await arbiter.update((old) => {
+      // The nodes take turns at one key, one round trip each. So a retry includes the requests that came meanwhile.
+      if (isSameTimeline(timelines.current, { number, id }))
+        led = this.#findLed().filter((each) => each.terms.arbiter === name && this.#mayStore(each));
+      const marks = led.map(({ mark }) => mark!);
+      return isTrusted(old) ? withMarks(old, { number, id }, marks) : null;
+    });
     this.#stored.delete(name);
     if (!isTrusted(record))
       return "the arbiter has lost its data, so this site cannot continue alone until both sites have adopted it again";
