@@ -7,14 +7,16 @@ import { failOver, losePrimary, startTwoSites } from "./start.ts";
 test("a group that never reached the standby does not win back the ranges that it gave away", async (t) => {
   const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 1], machines: [] });
   const { world, east, west } = sites;
-  const dropping = world.drop(
-    (packet) => packet.kind === "peer" && (packet.group === 2 || packet.group === 3) && packet.to === west[0],
-  );
   const client = sites.connect(east);
   for (const key of ["a", "z"]) await client.keyspace("orders").put(key, "1", { timeoutMs: 30_000 });
   const operator = new RangeOperator(client, { clock: client.process.clock, timeoutMs: 20_000 });
   const [order] = (await operator.split(ORDERS, `${ORDERS.from}m`)).orders;
-  assert.equal(order!.to, 4);
+  assert.deepEqual([order!.from, order!.to], [3, 4]);
+  // A move waits for the standby, so only a standby that has begun anew can lack its source.
+  const dropping = world.drop((packet) => packet.kind === "peer" && packet.group === 3 && packet.to === west[0]);
+  await sites.rejoin(west[0]!);
+  const hasTarget = () => west[0]!.replica(4)?.state().role === "non-voter";
+  for (const endMs = world.nowMs + 90_000; !hasTarget(); await world.sleep(1_000)) assert.ok(world.nowMs < endMs);
   await world.sleep(1_000);
   losePrimary(sites);
   await world.sleep(500);

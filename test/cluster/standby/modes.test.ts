@@ -98,6 +98,19 @@ test("three nodes that lead busy groups fall back within 2 s and three round tri
   assert.ok(pauseMs > 1_800 && pauseMs <= 2_000 + 3 * rttMs, `${pauseMs} ms`);
 });
 
+test("a standby node with a new disk gets the replicas of its old one", async (t) => {
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 1] });
+  const { world, east, west } = sites;
+  await sites.rejoin(west[0]!);
+  const incarnation = west[0]!.assembled.incarnation();
+  const isOnNewDisk = (group: number) => {
+    const { nonVoters } = east[0]!.replica(group)!.state().membership.members;
+    return nonVoters.some((member) => member.isStandby && member.incarnation === incarnation);
+  };
+  for (const endMs = world.nowMs + 60_000; ![1, 2, 3].every(isOnNewDisk); await world.sleep(1_000))
+    assert.ok(world.nowMs < endMs, "a group still counts on the old disk");
+});
+
 test("mode protection waits for its standby without ending sessions or failing over, until an operator falls back", async (t) => {
   const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, failoverAfterMs: 3_000 });
   const { world, east, west } = sites;

@@ -28,7 +28,8 @@ export class StandbyPlan {
     this.groups = readGroups(this.#nodes);
     for (const { voters, nonVoters } of this.groups) {
       for (const { member } of [...voters, ...nonVoters]) this.#replicas.add(member.node, 1);
-      for (const { member, hasCaughtUp } of nonVoters) if (!hasCaughtUp) this.#arrivals.add(member.node, 1);
+      for (const { member, hasCaughtUp, health } of nonVoters)
+        if (!hasCaughtUp && health !== "lost") this.#arrivals.add(member.node, 1);
     }
     const led = this.groups.filter(({ leader }) => leader !== 0);
     const moving = led.filter(({ voters }) => voters.some(({ member }) => this.isOutside(member)));
