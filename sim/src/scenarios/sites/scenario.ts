@@ -30,7 +30,7 @@ export const sites: Scenario = {
     Z1: "A healed cluster soon has as many voters as were set, spread as evenly over the sites as possible.",
     Z2: "A healed cluster soon has all leaders in the sites that were set.",
     Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",
-    Z4: "While a site of several nodes is silent, no keyed group gets a new replica.",
+    Z4: "While a site with keyed replicas on several nodes is silent, no keyed group gets a new replica.",
   },
   events: ["five replicas placed", "site loss survived", "site loss stopped a group", "site of the leaders lost"],
   async run(run) {
@@ -133,7 +133,9 @@ class SiteWorld {
     const copied = GROUPS.find((group, index) =>
       this.#memberIds(group).some((id) => !membersAtLoss[index]!.includes(id) && !membersSoon[index]!.includes(id)),
     );
-    if (nodes.length > 1 && copied !== undefined)
+    // The controllers ignore dead nodes without keyed replicas, and repair a single node.
+    const holders = nodes.filter((node) => membersAtLoss.slice(1).some((ids) => ids.includes(node)));
+    if (holders.length > 1 && copied !== undefined)
       run.fail("Z4", `group ${copied} got a replica while ${name} was lost`);
     run.hit(stopped.length === 0 ? "site loss survived" : "site loss stopped a group");
     if (this.#layout.settings.leaders!.includes(name)) run.hit("site of the leaders lost");
