@@ -1,5 +1,6 @@
 import { kv } from "@quorate/kv";
 import { QuorateError } from "@quorate/machine";
+import { OmittedCall } from "../world/call-ledger.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";
 import type { Program } from "./program.ts";
@@ -31,6 +32,7 @@ export async function repeatUntilAnswered(
     try {
       return void (await call());
     } catch (error) {
+      if (error instanceof OmittedCall) return;
       if (!(error instanceof QuorateError)) throw error;
       world.failed(client, error, `the last call of client ${client.id}`, group);
     }
