@@ -18,6 +18,8 @@ export function chooseCore(world: World): readonly SimulatedNode[] {
   if (config.kinds.length === 0 || bits % 2 === 0 || !world.isFormed || !world.haveAllLogsBegun) return nodes;
   // Without the other voters, the replicas that differ may find no majority.
   if (groups.some(({ impurity }) => impurity.node !== 0)) return nodes;
+  // Only all members together, or an operator, can skip a failed step (rule 28).
+  if (world.shortStacks.hasStepFailed) return nodes;
   const memberships = groups.flatMap(({ operator }) => operator.possibleMemberships());
   let core: readonly SimulatedNode[] = nodes;
   const order = [...nodes].sort((left, right) => rank(seed, left) - rank(seed, right));

@@ -26,6 +26,10 @@ export class ShortStacks {
     this.#report = report;
   }
 
+  get hasStepFailed(): boolean {
+    return this.#failed.size > 0;
+  }
+
   /** Makes `nodes` short of stack until the returned function is called. */
   strike(nodes: readonly number[]): () => void {
     this.#faults.add(nodes);
