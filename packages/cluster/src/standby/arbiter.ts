@@ -2,7 +2,7 @@ import { nameArbiter } from "@quorate/catalog";
 import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import { FIRST_TIMELINE, isSameTimeline } from "@quorate/log";
-import { type Clock, QuorateError } from "@quorate/machine";
+import { type Clock, QuorateError, sameBytes } from "@quorate/machine";
 import { type Quorate, voidFromOf } from "@quorate/sdk";
 import { type ArbiterRecord, arbiterRecordCodec, type GroupMark, type TimelineId } from "./messages.ts";
 
@@ -84,7 +84,7 @@ export class Arbiter {
       const next = { ...changed, voidFrom: voidFromOf(seen.revision, this.#clock.wallMs()) };
       const value = arbiterRecordCodec.encode(next);
       seen = await this.#replace(seen, value);
-      if (seen.revision < next.voidFrom && isSameBytes(seen.value, value)) return next;
+      if (seen.revision < next.voidFrom && seen.value !== null && sameBytes(seen.value, value)) return next;
     }
     throw new QuorateError("OVERLOADED", "not-applied", `other nodes keep changing the key ${this.#name}`);
   }
@@ -137,10 +137,6 @@ export class Arbiter {
     const id = `${this.#node}-${Math.floor(this.#clock.wallMs()).toString(36)}`;
     return { id, voidFrom: 0, timeline: FIRST_TIMELINE, decision: null, marks: [] };
   }
-}
-
-function isSameBytes(one: Uint8Array | null, other: Uint8Array): boolean {
-  return one?.length === other.length && one.every((byte, index) => byte === other[index]);
 }
 
 /** Returns `record` with those of `marks` that it may take (standby rule 3); null if there are none. */
