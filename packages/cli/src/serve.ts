@@ -298,5 +298,6 @@ function nodeOptions(options: ServeOptions): NodeOptions {
 }
 
 function notifyParent(notice: ServeNotice): void {
-  if (process.connected) process.send?.(notice);
+  // The message fails if the parent has just ended. The event `disconnect` follows then.
+  if (process.connected) process.send?.(notice, () => undefined);
 }

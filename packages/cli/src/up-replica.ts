@@ -8,6 +8,7 @@ import { LINKS_VARIABLE, STOPPED_BY_PARENT_VARIABLE } from "./serve.ts";
 const COMMAND_FILE = packageFile("bin/quorate.js");
 /** Milliseconds after which a replica that does not stop is killed. */
 const STOP_TIMEOUT_MS = 5_000;
+const NOT_STARTED = "has not started yet";
 
 /** State of a replica's process. */
 export type ReplicaState = "runs" | "frozen" | "cut-off" | "ended";
@@ -42,7 +43,7 @@ export class UpReplica {
   isKilled = false;
   isReady = false;
   /** The latest reason why the replica does not serve yet. */
-  waitsFor = "has not started yet";
+  waitsFor: string = NOT_STARTED;
   /** When the replica last made progress, by `performance.now()`. */
   lastProgressAtMs: number = performance.now();
 
@@ -79,6 +80,9 @@ export class UpReplica {
       this.process = this.#spawn();
       this.state = "runs";
       this.isKilled = false;
+      this.isReady = false;
+      this.waitsFor = NOT_STARTED;
+      this.lastProgressAtMs = performance.now();
     } else if (action === "kill" && state !== "ended") {
       this.isKilled = true;
       child.kill("SIGKILL");
