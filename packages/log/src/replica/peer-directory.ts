@@ -26,6 +26,8 @@ export class PeerDirectory {
   readonly #node: number;
   readonly #peers = new Map<number, AnnouncedPeer>();
   #ownAnnouncement: Announcement = EMPTY_ANNOUNCEMENT;
+  /** Every status has them. Null until they are needed. */
+  #differences: readonly string[] | null = null;
   /**
    * The lowest `commandBytesMax` of this node and all known peers, members or not. Commands up to
    * this size need no further check.
@@ -96,14 +98,16 @@ export class PeerDirectory {
    * operator must resolve.
    */
   describeDifferences(): readonly string[] {
-    return [...this.#peers.values()]
+    this.#differences ??= [...this.#peers.values()]
       .sort((one, other) => one.from.node - other.from.node)
       .flatMap(({ from, announcement }) => this.#describeDifferencesTo(from.node, announcement));
+    return [...this.#differences];
   }
 
   #summarizeAnnouncements(): void {
     const all = [this.#ownAnnouncement, ...[...this.#peers.values()].map((peer) => peer.announcement)];
     const lowest = (name: string): number => Math.min(...all.map(({ limits }) => limits[name] ?? Infinity));
+    this.#differences = null;
     this.commandBytesLowest = lowest("commandBytesMax");
     this.entryBytesLowest = lowest("entryBytesMax");
     this.hasFullDisk = all.some(({ diskFull }) => diskFull);
