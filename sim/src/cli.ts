@@ -26,7 +26,7 @@ import type { ScenarioFailure } from "./scenarios/shrink.ts";
 const USAGE = `npm run sim -- [options]
   --seeds N         number of runs (default 20)
   --seed S          seed of the first run (default 1); each further run uses the next one
-  --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 3 to 5, at most 30)
+  --seconds T       simulated seconds of load and faults in each run (default: drawn from the seed, mostly 2 to 5, at most 30)
   --calm T          simulated seconds after healing in which nothing may fail (default: drawn from the seed, or 20 with --seconds; 0: clients end when the cluster heals)
   --for 60s         wall time limit (s, m or h), instead of a number of runs
   --jobs N          number of processes that share the runs (default 1)

@@ -33,8 +33,8 @@ export const watchProgram: Program = async (world, client, number) => {
   for (let count = 1; world.isLoaded; count++) {
     const abort = new AbortController();
     const fraction = keyedFraction(world.seed, Purpose.program, number, count, 31);
-    if (fraction < LONG_WATCHES_FRACTION) world.whenLoadEnds(() => abort.abort());
-    else client.process.clock.after(WATCH_MS_MAX * fraction, () => abort.abort());
+    world.whenLoadEnds(() => abort.abort());
+    if (fraction >= LONG_WATCHES_FRACTION) client.process.clock.after(WATCH_MS_MAX * fraction, () => abort.abort());
     const { prefix = "", ...options } = selection;
     const fromRevision = checker === null ? 0 : checker.deliveredTo + 1;
     const watch = store.watch(

@@ -127,6 +127,8 @@ export interface RunConfig {
    * Remaining work waits for the next turn.
    */
   readonly turnRoundsMax: number;
+  /** How often the timer of a node starts a turn within an election timeout. By default, it does so every 10 ms. */
+  readonly ticksPerTimeout?: number;
   /**
    * An idle log appends a seal after this time, in milliseconds. A seal is a write unit without
    * records. It proves that all records before it were synced. So if one of these is damaged later,

@@ -14,29 +14,33 @@ export interface Scale {
   readonly nodes: readonly number[];
   readonly spares: readonly number[];
   readonly groups: readonly number[];
+  /** Most turns of a short run are those of idle ticks, so it has fewer of them than production. */
+  readonly ticksPerTimeout?: number;
   /** Whether runs may have low limits and an aim. Both would slow down a long run, or disturb its calm phase. */
   readonly seeksRareCases?: boolean;
 }
 
 const SMALL: Scale = {
-  seconds: [3, 4, 5],
+  seconds: [2, 2, 3],
   calmSeconds: [0],
-  gapMsMax: 500,
+  gapMsMax: 300,
   formsFirst: [true, true, true, true, false],
   nodes: [1, 3, 3, 3, 3, 3, 3, 3, 4, 5],
-  spares: [0, 0, 1, 1, 2],
+  spares: [0, 0, 0, 1],
   groups: [1, 1, 1, 1, 1, 1, 2, 3],
+  ticksPerTimeout: 9,
   seeksRareCases: true,
 };
 
 const MEDIUM: Scale = {
-  seconds: [8, 10],
+  seconds: [6, 8],
   calmSeconds: [0, 4],
   gapMsMax: 1000,
   formsFirst: [true, false],
   nodes: [3, 3, 4, 5, 5],
   spares: [0, 1, 2, 2],
   groups: [1, 2, 3, 3],
+  ticksPerTimeout: 9,
 };
 
 const LARGE: Scale = {
@@ -50,8 +54,8 @@ const LARGE: Scale = {
 };
 
 /** A large run costs as much as twenty small ones, and a medium one as much as four. */
-const LARGE_EVERY = 64;
-const MEDIUM_EVERY = 8;
+const LARGE_EVERY = 128;
+const MEDIUM_EVERY = 16;
 
 /**
  * Returns the scale of a run. Most bugs show within seconds on three nodes, so most runs are small.

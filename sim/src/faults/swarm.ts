@@ -153,6 +153,7 @@ const THEMES: readonly Theme[] = [
     ],
     otherKindsProbability: 0.1,
     gapsMs: [250, 500, 1000],
+    scale: { spares: [0, 1, 1, 2, 2] },
   },
   // Data on disks is damaged or missing.
   {
@@ -326,6 +327,7 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
   const quorum = pick(9, sizes.quorum);
   const kib = pick(30, sizes.snapshotKibPerSecond);
   const electionTimeoutMs = pick(11, [90, 150, 300]);
+  const formingMs = pick(94, scale.formsFirst) ? FORMING_TIMEOUTS * electionTimeoutMs : 0;
   return {
     nodes: options.nodes === 0 ? pick(1, scale.nodes) : options.nodes,
     spares: pick(8, scale.spares),
@@ -346,11 +348,11 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
     keyedSessionTtlMs: pick(39, [1000, 3000, 300_000]),
     backupClients: pick(42, [0, 0, 0, 1]),
     oneNodeClients: pick(36, [false, true]),
-    seconds: pick(92, scale.seconds),
+    seconds: pick(92, scale.seconds) + Math.round(formingMs / 1000),
     calmSeconds: options.calmSeconds ?? pick(93, scale.calmSeconds),
     kinds,
     gapMs: Math.min(pick(4, theme.gapsMs), scale.gapMsMax),
-    ...(pick(94, scale.formsFirst) ? { faultsFromMs: FORMING_TIMEOUTS * electionTimeoutMs } : {}),
+    ...(formingMs > 0 ? { faultsFromMs: formingMs } : {}),
     checkpointEntries,
     segmentBytes: pick(14, sizes.segmentKib) * 1024,
     keys: pick(6, [1, 3, 8]),
@@ -363,6 +365,7 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
     snapshotBytesPerSecond: kib * 1024 * (valueBytes === 0 ? 1 : 16) * (historyRevisionsMax > 100 ? 4 : 1),
     batchCommandsMax: pick(25, [1, 4, 256]),
     turnRoundsMax: pick(26, [1, 8]),
+    ...(scale.ticksPerTimeout === undefined ? {} : { ticksPerTimeout: scale.ticksPerTimeout }),
     sealMs: pick(27, [20, 200]),
     sessionTtlMs: pick(28, [1000, 3000]),
     historyRevisionsMax,

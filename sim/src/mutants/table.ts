@@ -147,7 +147,7 @@ takes ${medianKillSeconds.toFixed(1)} s of one core, the longest ${longestKill.t
 ${describeShrinking(kills)}
 
 - **What is wrong**: text in brackets names a common bug that Quorate's design excludes. The row then tests the nearest possible one.
-- **Runs**: seeds to the first violation, each ${(results.mutants[0]?.seconds ?? HUNT_SECONDS) || "3 to 30"} simulated seconds of load and faults, then healing.
+- **Runs**: seeds to the first violation, each ${(results.mutants[0]?.seconds ?? HUNT_SECONDS) || "2 to 30"} simulated seconds of load and faults, then healing.
 - **CPU s**: seconds of one core until then. This does not include the shrinking of the failure.
 - **Faults**: the number of faults in that run → the number after shrinking, when each remaining one is necessary, and their kinds.
 - **Control**: the same campaign without the kinds of faults that reveal the bug. It has twice as many runs as the kill needed, and at least 50.

@@ -88,7 +88,8 @@ function parseRepro(text: string, file: string): Repro {
   const fields: Json = { backupClients: 0, ...(config as Json) };
   for (const [name, sample] of Object.entries(SAMPLE)) mustBeLike(name, sample, fields[name], must);
   must(((config as Json)["nodes"] as number) <= 9, `"config.nodes" must be 9 at most`);
-  const { lowLimits = {}, moment = "" } = fields;
+  const { lowLimits = {}, moment = "", ticksPerTimeout = 1 } = fields;
+  must(Number(ticksPerTimeout) >= 1, `"config.ticksPerTimeout" must be a number of 1 or more`);
   must(
     isObject(lowLimits) &&
       Object.entries(lowLimits).every(([name, value]) => LOW_VALUES.has(name) && Number(value) >= 0),

@@ -91,7 +91,7 @@ export function hostLimitsOf(
   id: number,
   low: LowLimits = {},
 ): Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol"> {
-  const { segmentBytes, electionTimeoutMs, turnRoundsMax, windowSlots, messageEntriesMax } = config;
+  const { segmentBytes, electionTimeoutMs, turnRoundsMax, ticksPerTimeout, windowSlots, messageEntriesMax } = config;
   // A batch must fit into one write unit.
   const batchBytesMax = Math.min(BATCH_BYTES_MAX, segmentBytes / 4);
   return {
@@ -103,6 +103,7 @@ export function hostLimitsOf(
       batchBytesMax,
       batchCommandsMax: Math.min(config.batchCommandsMax, segmentBytes / 1024),
       turnRoundsMax,
+      tickMs: ticksPerTimeout === undefined ? LOG_LIMITS.tickMs : Math.ceil(electionTimeoutMs / ticksPerTimeout),
       logBytesMax: logBytesMaxOf(config),
       supplyBytesPerTurn: 16 * 1024,
       ...limitsOfPart("log", low),
