@@ -8,3 +8,4 @@ export { routerOf } from "./groups/group-clients.ts";
 export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./groups/locate-messages.ts";
 export type { RangeRouter } from "./groups/range-router.ts";
 export { CALLER_ARGUMENTS } from "./arguments.ts";
+export { tryDecode } from "./try-decode.ts";

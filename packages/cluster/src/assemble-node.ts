@@ -249,6 +249,7 @@ export class AssembledNode {
       endpoints: peers.endpoints,
       replica: (group) => this.#findReplica(group),
       leaders: () => this.#host?.leaders() ?? new Map(),
+      clusterId: () => this.#host?.timelines?.clusterId ?? 0,
       timeline: () => this.standby.timelineForClients(),
       relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
       status: () => this.status(),

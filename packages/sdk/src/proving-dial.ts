@@ -1,4 +1,4 @@
-import type { CallFrame, Dial } from "@quorate/client";
+import { type CallFrame, type Dial, tryDecode } from "@quorate/client";
 import { sessionResults } from "@quorate/machine";
 
 /**
@@ -71,10 +71,10 @@ export function createProvingDial(dial: Dial): Dial {
           return;
         }
         const opening = sentOpenings.get(id);
-        if (opening !== undefined && frame.kind === "reply") {
-          const sessionId = sessionResults.decodeOpened(frame.bytes).session;
-          openingCalls.add(sessionId, opening);
-          provenSessions.add(`${opening.group}/${sessionId}`);
+        const opened = opening && frame.kind === "reply" ? tryDecode(sessionResults.decodeOpened, frame.bytes) : null;
+        if (opening !== undefined && opened !== null) {
+          openingCalls.add(opened.session, opening);
+          provenSessions.add(`${opening.group}/${opened.session}`);
         }
         sentOpenings.delete(id);
         events.received(frame);

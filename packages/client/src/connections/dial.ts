@@ -273,6 +273,11 @@ export type ServerFrame =
    * have changed. A node that does not send this frame does not support the `Route` of requests.
    */
   | { readonly kind: "leaders"; readonly leaders: readonly GroupLeader[] }
+  /**
+   * Precedes each `leaders` frame, except in older releases. The id differs from that of an earlier
+   * cluster with the same name and addresses. It is 0 while the node belongs to no cluster.
+   */
+  | { readonly kind: "cluster"; readonly clusterId: number }
   /** Precedes each `leaders` frame of a cluster that has a standby site, or has had a failover. */
   | ({ readonly kind: "timeline" } & ServedTimeline);
 

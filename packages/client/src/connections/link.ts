@@ -74,6 +74,8 @@ export interface LinkOptions {
 export class Link {
   /** What the node has reported on the present connection. */
   timeline: ServedTimeline | null = null;
+  /** See the frame `cluster`. Null if the node has sent none on the present connection. */
+  clusterId: number | null = null;
   readonly endpoint: string;
   readonly index: number;
   node: number;
@@ -106,6 +108,8 @@ export class Link {
   readonly #handlers = new IdMap<ResponseHandler>();
   #connection: Connection | null = null;
   #nextId = 1;
+  /** The node names its cluster before its first leaders and its first pong, unless its release is too old. */
+  #introduction: "missing" | "requested" | "received" = "missing";
   /**
    * Number of consecutive connections that failed, ended soon after they were opened, or were to a
    * replica without a leader.
@@ -228,6 +232,8 @@ export class Link {
         this.node = hello.node;
         this.why = "";
         this.timeline = null;
+        this.clusterId = null;
+        this.#introduction = "missing";
         this.clientRefusal = "";
         this.openedMs = clock.nowMs();
         this.#roundTripMs = (this.openedMs - this.dialledAtMs) / 2;
@@ -249,7 +255,9 @@ export class Link {
         this.#unansweredSinceMs = this.#dueReplies > 0 ? clock.nowMs() : Infinity;
         this.suspectedAtMs = Infinity;
         if (this.#probedMs !== Infinity) this.#endProbe();
+        if (frame.kind === "pong" || frame.kind === "leaders") this.#introduction = "received";
         if (frame.kind === "pong") ponged?.(this);
+        if (frame.kind === "cluster") return void (this.clusterId = frame.clusterId);
         if (frame.kind === "endpoints") return endpointsReported(frame.endpoints);
         if (frame.kind === "timeline") {
           this.timeline = frame;
@@ -289,6 +297,18 @@ export class Link {
     return id;
   }
 
+  /**
+   * Returns whether `clusterId` is final. If not, asks for a pong, so that a node which dies right after its
+   * hello counts as silent.
+   */
+  requireIntroduction(): boolean {
+    if (this.#introduction === "missing") {
+      this.#introduction = "requested";
+      this.ask((id) => ({ kind: "ping", id }), { received: () => undefined, lost: () => undefined });
+    }
+    return this.#introduction === "received";
+  }
+
   /** Sends a frame that gets no reply. */
   send(frame: ClientFrame): void {
     this.#connection?.send(frame);
@@ -301,7 +321,7 @@ export class Link {
 
   /** Returns the handler of a frame, if there is one. Removes it if the frame is the last for it. */
   #takeHandler(frame: ServerFrame): ResponseHandler | undefined {
-    if (frame.kind === "endpoints" || frame.kind === "leaders" || frame.kind === "timeline") return undefined;
+    if (!("id" in frame)) return undefined;
     return frame.kind === "event" ? this.#handlers.get(frame.id) : this.#removeHandler(frame.id);
   }
 

@@ -96,6 +96,8 @@ export class Request implements ResponseHandler {
    * lifetime of its session from this time, even if it sent more copies later (rule 25).
    */
   firstSent: LeaseTime | null = null;
+  /** The id of the cluster that has answered; set only for session commands. 0 means unknown. */
+  clusterId = 0;
   /**
    * Whether an earlier copy may have reached the log, with an outcome that this client does not
    * know.
@@ -170,6 +172,7 @@ export class Request implements ResponseHandler {
     if (this.isOver) return;
     if (frame.kind === "reply") {
       const { bytes, revision, logTimeMs } = frame;
+      if (this.isInternal) this.clusterId = link.clusterId ?? 0;
       this.#owner.answered(this, link, { bytes, revision, logTimeMs });
     } else if (frame.kind === "error") {
       if (frame.outcome === "unknown" && !frame.settled) this.isOutcomeUnknown = true;

@@ -270,6 +270,7 @@ export class Requests implements RequestOwner {
         return;
       }
       if (link.isFull) return this.#waitForTurn(link);
+      if (awaitsClusterId(session, link)) return;
       this.#unnumbered.removeFirst();
       request.session = session;
       request.number = session.nextNumber();
@@ -278,8 +279,30 @@ export class Requests implements RequestOwner {
   }
 
   #send(request: Request, link: Link): void {
+    const clusterId = request.session?.clusterId ?? 0;
+    if (clusterId !== 0 && clusterId !== (link.clusterId ?? clusterId)) return this.#refuseOtherCluster(request, link);
     this.#recentBytes.add(request.content.bytes.length);
     request.send(link, this.#seenRevision);
+  }
+
+  /**
+   * A cluster that has begun anew gives the ids of old sessions to other clients. It would apply the request in
+   * their session, or answer with their result. So the client refuses the request in place of the node.
+   */
+  #refuseOtherCluster(request: Request, link: Link): void {
+    const hasCluster = link.clusterId !== 0;
+    // The answer names the cluster, once the node has one.
+    if (!hasCluster) link.ping();
+    const refusal = {
+      kind: "error",
+      id: 0,
+      code: hasCluster ? "SESSION_ENDED" : "NOT_FORMED",
+      outcome: "not-applied",
+      settled: hasCluster,
+      message: `node ${link.node} ${hasCluster ? "belongs to another cluster than the session" : "does not serve yet"}`,
+      leader: 0,
+    } as const;
+    request.received(refusal, link);
   }
 
   /** Tries again soon, because too many bytes still wait to be sent at `link`. */
@@ -311,6 +334,7 @@ export class Requests implements RequestOwner {
       return this.#finish(request, requestError(request, "NO_REPLICA", "not-applied", why), null);
     }
     if (link.isFull && !request.isInternal) return this.#waitForTurn(link);
+    if (request.session !== null && awaitsClusterId(request.session, link)) return;
     this.#waiting.delete(request.serial);
     this.#send(request, link);
   }
@@ -416,6 +440,11 @@ export class Requests implements RequestOwner {
     if (wasUnnumbered) this.#unnumbered.removeEnded();
     if (this.#unnumbered.size > 0) this.#sendUnnumbered();
   }
+}
+
+/** Whether the requests of `session` must wait until the node at `link` has named its cluster. */
+function awaitsClusterId({ clusterId }: Session, link: Link): boolean {
+  return clusterId !== 0 && link.clusterId === null && !link.requireIntroduction();
 }
 
 /** After this many milliseconds, bytes count half. */

@@ -37,6 +37,10 @@ export class KnownOutcomes {
     return this.#outcomes.get(nameRequest(request)) ?? null;
   }
 
+  clear(): void {
+    this.#outcomes.clear();
+  }
+
   add(request: RequestId, settlement: Settlement): void {
     this.#outcomes.set(nameRequest(request), settlement);
     if (this.#outcomes.size <= this.#countMax) return;

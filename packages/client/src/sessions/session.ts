@@ -6,6 +6,8 @@ import { LocalLease, type LeaseClock, type LeaseTime, type SessionLease } from "
  */
 export class Session implements SessionLease {
   readonly id: number;
+  /** The cluster that has opened it; 0 if its node has not said so. */
+  readonly clusterId: number;
   readonly clock: LeaseClock;
   readonly #windowMax: number;
   readonly #drift: number;
@@ -21,6 +23,7 @@ export class Session implements SessionLease {
 
   constructor(options: {
     readonly id: number;
+    readonly clusterId?: number;
     readonly clock: LeaseClock;
     readonly ttlMs: number;
     /** When the client sent the first copy of the request that opened this session. */
@@ -31,6 +34,7 @@ export class Session implements SessionLease {
     readonly renewalMayBeDue: () => void;
   }) {
     this.id = options.id;
+    this.clusterId = options.clusterId ?? 0;
     this.clock = options.clock;
     this.#ttlMs = options.ttlMs;
     this.#windowMax = options.windowMax;

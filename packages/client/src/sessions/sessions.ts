@@ -14,6 +14,7 @@ import { limitCall } from "../requests/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";
 import type { NoAnswerReport } from "../connections/report.ts";
 import { createRequestId, type OnEnd, type Request } from "../requests/request.ts";
+import { tryDecode } from "../try-decode.ts";
 import { Session } from "./session.ts";
 import { decodeSettlement, type KnownOutcomes, type Settlement } from "../requests/settlement.ts";
 
@@ -57,6 +58,8 @@ interface SessionWaiter {
 const UNANSWERED_RENEWALS_MAX = 2;
 /** Pause after the log refused to open a session, in milliseconds. */
 const REOPEN_PAUSE_MS = 200;
+/** The ids of this many earlier sessions are remembered. */
+const USED_IDS_MAX = 16;
 const NO_REPORT: NoAnswerReport = { code: null, words: "", detail: {} };
 
 /**
@@ -84,6 +87,9 @@ export class Sessions {
   #callLease: LocalLease | null = null;
   #openingRequest: Request | null = null;
   #openAttempts = 0;
+  #usedIds: readonly number[] = [];
+  /** The last cluster that is known to have opened a session. */
+  #clusterId = 0;
   #nextOpenMs = 0;
   /** When the last request to open or renew the session was sent. */
   #renewalSent: LeaseTime;
@@ -205,7 +211,9 @@ export class Sessions {
       let settlement: Settlement | null = null;
       if (reply !== null) {
         session.markFinished(number);
-        settlement = decodeSettlement(reply.bytes, request);
+        settlement = tryDecode((bytes) => decodeSettlement(bytes, request), reply.bytes);
+        if (settlement === null) this.handleSessionEnd(session);
+        settlement ??= { outcome: "forgotten" };
       } else if (session.isOver || error?.code === "SESSION_ENDED") settlement = { outcome: "forgotten" };
       const callbacks = this.#settleCallbacks.get(key) ?? [];
       this.#settleCallbacks.delete(key);
@@ -280,10 +288,10 @@ export class Sessions {
     let isOver = false;
     const request = send(null, number, sessionCommands.encodeOpen({ ttlMs }), 0, (error, reply) => {
       isOver = true;
-      const openSentAt = this.#openingRequest?.firstSent ?? null;
+      const opening = this.#openingRequest;
       this.#openingRequest = null;
       if (this.#closed) return;
-      if (reply !== null && openSentAt !== null) return this.#handleOpened(reply, openSentAt);
+      if (reply !== null && opening !== null && this.#adopt(reply, opening)) return;
       this.#nextOpenMs = clock.nowMs() + REOPEN_PAUSE_MS;
       if (error?.code === "DENIED") this.#rejectAll(error);
       wakeAt(this.#nextOpenMs);
@@ -291,11 +299,20 @@ export class Sessions {
     if (!isOver) this.#openingRequest = request;
   }
 
-  #handleOpened(reply: Reply, openSentAt: LeaseTime): void {
-    const { limits, drift, wakeAt } = this.#options;
-    const { session: id, ttlMs } = sessionResults.decodeOpened(reply.bytes);
+  /** Begins to use the session that `reply` names. Returns false if another one must be opened. */
+  #adopt(reply: Reply, { firstSent, clusterId }: Request): boolean {
+    const { limits, drift, outcomes, wakeAt } = this.#options;
+    const opened = tryDecode(sessionResults.decodeOpened, reply.bytes);
+    // A cluster that has begun anew uses ids again. Locks and callers of `settle` tell sessions apart by their ids.
+    if (opened === null || this.#usedIds.includes(opened.session)) return false;
+    const { session: id, ttlMs } = opened;
+    this.#usedIds = [id, ...this.#usedIds].slice(0, USED_IDS_MAX);
+    if (clusterId !== 0 && this.#clusterId !== 0 && clusterId !== this.#clusterId) outcomes.clear();
+    this.#clusterId = clusterId || this.#clusterId;
+    const openSentAt = firstSent!;
     const session = new Session({
       id,
+      clusterId,
       clock: this.#leaseClock,
       ttlMs,
       openSentAt,
@@ -306,6 +323,7 @@ export class Sessions {
     this.#current = session;
     this.#renewalSent = openSentAt;
     this.#handleConfirmation(session);
+    return true;
   }
 
   #renew(session: Session): void {
@@ -317,7 +335,10 @@ export class Sessions {
       if (session !== this.#current) return;
       this.#unansweredRenewals -= 1;
       if (reply === null) return wakeAt(0);
-      session.handleRenewal(request.firstSent!, sessionResults.decodeRenewed(reply.bytes).ttlMs);
+      const renewed = tryDecode(sessionResults.decodeRenewed, reply.bytes);
+      // The result of another request shows that another client uses this session.
+      if (renewed === null) return this.handleSessionEnd(session);
+      session.handleRenewal(request.firstSent!, renewed.ttlMs);
       this.#handleConfirmation(session);
     });
   }

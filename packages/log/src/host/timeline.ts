@@ -39,7 +39,7 @@ export interface ReplicaHoldings extends Omit<KnownMembers, "isDurable"> {
 export interface Timelines {
   /** Changes only once the new value is durable. */
   readonly current: Timeline;
-  /** The same on all nodes that belong to one cluster. A restored cluster has another one. */
+  /** The same on all nodes that belong to one cluster. A restored cluster has another one. 0 before the node has any. */
   readonly clusterId: number;
   /**
    * Stores `timeline`, and then obeys it. The node ignores the nodes of all other timelines. Its

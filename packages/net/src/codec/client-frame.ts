@@ -293,6 +293,8 @@ function encodeServerItem(frame: ServerFrame): Item {
       return [ServerTag.pong, frame.id];
     case "endpoints":
       return [ServerTag.endpoints, encodeEndpoints(frame.endpoints)];
+    case "cluster":
+      return [ServerTag.cluster, NO_REQUEST_ID, frame.clusterId];
     case "timeline":
       return [ServerTag.timeline, NO_REQUEST_ID, frame.clusterId, frame.number];
     case "leaders":
@@ -361,9 +363,21 @@ function decodeServerItem(item: Item): ServerFrame | null {
     case ServerTag.pong:
       checkItemSize(item, 2);
       return { kind: "pong", id: readId(item) };
+    default:
+      return decodeNotification(item);
+  }
+}
+
+/** Decodes an item that answers no request. Returns null for an unknown tag. */
+function decodeNotification(item: Item): ServerFrame | null {
+  switch (item[0]) {
     case ServerTag.endpoints:
       checkItemSize(item, 2);
       return { kind: "endpoints", endpoints: decodeEndpoints(item[1]) };
+    case ServerTag.cluster:
+      checkItemSize(item, 3);
+      expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);
+      return { kind: "cluster", clusterId: readNatural(item[2]) };
     case ServerTag.timeline:
       checkItemSize(item, 4);
       expectInt(item[1], NO_REQUEST_ID, NO_REQUEST_ID);

@@ -74,6 +74,7 @@ export const ServerTag = {
   endpoints: 8,
   leaders: 9,
   timeline: 10,
+  cluster: 11,
 } as const;
 
 /**

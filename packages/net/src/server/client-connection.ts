@@ -48,6 +48,8 @@ export class ClientConnection {
   #sentEndpoints: readonly (readonly [node: number, endpoint: string])[] = [];
   /** The version of the leaders that were last sent to this client. */
   #sentLeadersVersion = -1;
+  /** Whether the client was told that this node belongs to no cluster. */
+  #lacksClusterId = false;
   /** See `OldClients`. Ends with the first list of leaders. */
   #mayBeTooOld: boolean;
   /** The number of the request to open a session that `#testForOldClient` has refused; 0 if none. */
@@ -136,10 +138,11 @@ export class ClientConnection {
   }
 
   #sendLeaders(): void {
-    const { version, message } = this.#port.leaders;
+    const { version, message, clusterId } = this.#port.leaders;
     if (version === this.#sentLeadersVersion) return;
     this.#sentLeadersVersion = version;
     this.#mayBeTooOld = false;
+    this.#lacksClusterId = clusterId === 0;
     this.#socket.send(message);
   }
 
@@ -169,6 +172,11 @@ export class ClientConnection {
       return this.close(code, reason);
     }
     if (this.#mayBeTooOld) return this.#testForOldClient(frames);
+    // The client must know the cluster before it gets a session in it.
+    if (this.#lacksClusterId) {
+      this.#port.leaders.refresh();
+      this.#sendLeaders();
+    }
     for (const frame of frames) {
       if (this.#isClosed) return;
       this.#handleFrame(frame);

@@ -42,6 +42,11 @@ export interface ClientPortOptions {
    * learn of changes within a second. By default, only the leader of group 1 is known.
    */
   readonly leaders?: () => ReadonlyMap<number, number>;
+  /**
+   * Returns the id of the cluster, which keeps clients from using a session of an earlier cluster; 0
+   * until the node belongs to one. By default, clients are told none.
+   */
+  readonly clusterId?: () => number;
   /** Returns the timeline in which this node serves. By default, clients are told none. */
   readonly timeline?: () => ServedTimeline | null;
   /**
@@ -133,11 +138,7 @@ class WebSocketClientPort implements ClientPort {
     this.#counters = createCounters(options.clock);
     this.#limits = { ...NET_LIMITS, ...options.limits };
     const counters = this.#counters;
-    this.#leaders = new GroupLeaders(
-      options.leaders ?? ((): Leaders => leaderOfMainGroup(replica(1))),
-      clock,
-      options.timeline,
-    );
+    this.#leaders = new GroupLeaders(options.leaders ?? ((): Leaders => leaderOfMainGroup(replica(1))), clock, options);
     this.#leaderCheck = new LeaderCheck(
       (group) => replica(group) ?? this.#absentReplicas.get(group) ?? null,
       this.#leaders,

@@ -12,12 +12,18 @@ const AGE_MS_MAX = 50;
  */
 const FREQUENT_READING_MS = 2000;
 
+/** What clients are told together with the leaders. See `ClientPortOptions`. */
+export interface ClusterSources {
+  readonly clusterId?: () => number;
+  readonly timeline?: () => ServedTimeline | null;
+}
+
 /** The node that leads each group, as far as this node knows. Shared by all client connections. */
 export class GroupLeaders {
   readonly #read: () => ReadonlyMap<number, number>;
   readonly #clock: Clock;
   #leaders: ReadonlyMap<number, number> = new Map();
-  readonly #readTimeline: () => ServedTimeline | null;
+  readonly #sources: ClusterSources;
   #timeline: ServedTimeline | null = null;
   #readMs = -Infinity;
   #readOftenUntilMs = -Infinity;
@@ -26,21 +32,19 @@ export class GroupLeaders {
   #message: Uint8Array | null = null;
   /** Incremented each time that the leader of any group has changed. */
   version = 0;
+  /** The id that `message` names; null if it names none. */
+  clusterId: number | null = null;
 
   /** @param read - returns the leader of each group, by group. */
-  constructor(
-    read: () => ReadonlyMap<number, number>,
-    clock: Clock,
-    readTimeline: () => ServedTimeline | null = () => null,
-  ) {
+  constructor(read: () => ReadonlyMap<number, number>, clock: Clock, sources: ClusterSources = {}) {
     this.#read = read;
-    this.#readTimeline = readTimeline;
+    this.#sources = sources;
     this.#clock = clock;
   }
 
-  /** The `leaders` frame for clients, after the `timeline` frame if there is one. It is encoded once for all of them. */
+  /** The `leaders` frame for clients, after the frames `cluster` and `timeline`. It is encoded once for all of them. */
   get message(): Uint8Array {
-    return (this.#message ??= encodeLeaders(this.#leaders, this.#timeline));
+    return (this.#message ??= encodeLeaders(this.#leaders, this.clusterId, this.#timeline));
   }
 
   /** Returns the leader of `group` when the leaders were last read; 0 if none was known. */
@@ -75,8 +79,10 @@ export class GroupLeaders {
     const changed = [...new Set([...last.keys(), ...leaders.keys()])].filter(
       (group) => last.get(group) !== leaders.get(group),
     );
-    const timeline = this.#readTimeline();
-    if (changed.length === 0 && timeline?.number === this.#timeline?.number) return;
+    const timeline = this.#sources.timeline?.() ?? null;
+    const clusterId = this.#sources.clusterId?.() ?? null;
+    if (changed.length === 0 && timeline?.number === this.#timeline?.number && clusterId === this.clusterId) return;
+    this.clusterId = clusterId;
     this.#timeline = timeline;
     this.#leaders = leaders;
     this.#message = null;
@@ -99,8 +105,13 @@ export class GroupLeaders {
   }
 }
 
-function encodeLeaders(leaders: ReadonlyMap<number, number>, timeline: ServedTimeline | null): Uint8Array {
+function encodeLeaders(
+  leaders: ReadonlyMap<number, number>,
+  clusterId: number | null,
+  timeline: ServedTimeline | null,
+): Uint8Array {
   return encodeServerFrames([
+    ...(clusterId === null ? [] : [{ kind: "cluster", clusterId } as const]),
     ...(timeline === null ? [] : [{ kind: "timeline", ...timeline } as const]),
     { kind: "leaders", leaders: [...leaders].map(([group, node]) => ({ group, node })) },
   ]);
