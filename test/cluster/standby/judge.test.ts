@@ -121,16 +121,21 @@ test("standby rule 8: a group is complete only if the participants must have all
 
 test("standby rule 8: a group that only a catalog or the arbiter knows is incomplete", () => {
   const nodes = [
-    { ...holdingsOf(4), left: [2] },
+    { ...holdingsOf(4), left: [{ group: 2, slot: 7 }] },
     { ...holdingsOf(5), groupCount: 2 },
   ];
   const verdicts = judge({ ...DECISION, marks: [MARK, { ...MARK, group: 3 }] }, nodes);
   assert.deepEqual(
-    verdicts.map(({ why, voters, revision }) => [why !== "", voters.map(({ node }) => node), revision]),
+    verdicts.map(({ why, voters, revision, emptyAt }) => [
+      why !== "",
+      voters.map(({ node }) => node),
+      revision,
+      emptyAt,
+    ]),
     [
-      [false, [4, 5], 5],
-      [true, [5], 0],
-      [true, [4, 5], 0],
+      [false, [4, 5], 5, undefined],
+      [true, [4, 5], 0, 8],
+      [true, [4, 5], 0, undefined],
     ],
   );
 });

@@ -12,6 +12,8 @@ export interface GroupVerdict extends GroupLoss {
   readonly end: LogEnd | null;
   /** Whether the participants may even lack entries that a majority of the standby replicas had. */
   readonly lacksStandby: boolean;
+  /** See `Timeline`. */
+  readonly emptyAt?: number;
 }
 
 /**
@@ -35,9 +37,18 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
   const holders = nodes.filter((node) => node.groups.some((each) => each.group === group));
   const replicas = holders.map((node) => node.groups.find((each) => each.group === group)!);
   if (replicas.length === 0) {
-    const voters = nodes.filter(({ left }) => !left.includes(group)).map(diskOf);
-    const why = `no participant has a replica, so it ${voters.length > 0 ? "starts empty" : "cannot start"}`;
-    return { group, why, revision: 0, silentMs: null, voters, members: null, end: findLogEnd([]), lacksStandby: true };
+    const leftAt = nodes.flatMap(({ left }) => left.find((each) => each.group === group)?.slot ?? []);
+    return {
+      group,
+      why: "no participant has a replica, so it starts empty",
+      end: findLogEnd([]),
+      revision: 0,
+      silentMs: null,
+      voters: nodes.map(diskOf),
+      members: null,
+      lacksStandby: true,
+      ...(leftAt.length === 0 ? {} : { emptyAt: Math.max(...leftAt) + 1 }),
+    };
   }
   const voters = holders.map(diskOf);
   const newest = replicas.reduce((best, other) => (other.chosen.slot > best.chosen.slot ? other : best));

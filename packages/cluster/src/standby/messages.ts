@@ -90,8 +90,8 @@ export interface NodeHoldings extends NodeDisk {
   /** The number of groups in its catalog, including the main group. */
   readonly groupCount: number;
   readonly groups: readonly GroupHoldings[];
-  /** The groups that it has left. It cannot start them without a snapshot. */
-  readonly left: readonly number[];
+  /** The groups that it has left, each with the last slot that it knew to be chosen. */
+  readonly left: readonly { readonly group: number; readonly slot: number }[];
 }
 
 export interface Survey {
@@ -206,7 +206,7 @@ const holdingsField = objectField<NodeHoldings>({
     }),
     GROUPS_MAX,
   ),
-  left: checkList(natural, GROUPS_MAX),
+  left: listField(objectField<NodeHoldings["left"][number]>({ group: natural, slot: natural }), GROUPS_MAX),
 });
 
 export const decisionCodec: Codec<Decision> = messageCodec(decisionField);

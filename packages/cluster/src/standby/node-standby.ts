@@ -215,10 +215,13 @@ export class NodeStandby {
     }
     const catalog = await readOwnCatalog(main);
     const stored = new Set(host.storedGroups().map(({ group }) => group));
+    const left = host.timelines!.describeLeft();
     const missing = catalog.groups.flatMap(({ timeline: createdIn = 0 }, index) => {
       const group = FIRST_KEYED_GROUP + index;
-      const voters = takeover.groups.find((each) => each.group === group)?.voters ?? takeover.participants;
-      return createdIn !== number && !stored.has(group) && voters.some((voter) => voter.node === node) ? [group] : [];
+      const { voters = takeover.participants, emptyAt = 0 } =
+        takeover.groups.find((each) => each.group === group) ?? {};
+      const isMissing = !stored.has(group) || left.some((each) => each.group === group && each.slot < emptyAt);
+      return createdIn !== number && isMissing && voters.some((voter) => voter.node === node) ? [group] : [];
     });
     for (const group of missing) this.#options.openGroup(group);
     if (catalog.timeline !== undefined && isSameTimeline(catalog.timeline, timeline)) {

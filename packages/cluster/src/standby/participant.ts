@@ -131,7 +131,13 @@ export class Participant {
     if (isLossy && !this.detached!.decision.acceptsLoss)
       return `writes may be lost. To continue, run: quorate site failover ${decision.site} --accept-loss`;
     const start = { revision: decision.revision, isLossy, lockPauseMs: decision.lockPauseMs };
-    const groups = verdicts.map(({ group, voters, end, lacksStandby }) => ({ group, voters, end, lacksStandby }));
+    const groups = verdicts.map(({ group, voters, end, lacksStandby, emptyAt }) => ({
+      group,
+      voters,
+      end,
+      lacksStandby,
+      ...(emptyAt === undefined ? {} : { emptyAt }),
+    }));
     const takeover = { start, groups, participants: decision.participants };
     await this.#change((timeline) => (isCurrent(timeline) ? { ...timeline, isOpen: true, takeover } : null));
     return "";
@@ -158,7 +164,7 @@ export class Participant {
         silentMs: silenceOf(this.#context, chosen.members.voters),
       };
     });
-    const left = host.storedGroups().flatMap(({ group, hasLeft }) => (hasLeft ? [group] : []));
+    const left = host.timelines!.describeLeft();
     const holdings = { node, incarnation, groupCount: catalog.groups.length + 1, groups, left };
     return { holdings, isSettled: replicas.every(({ isSettled }) => isSettled) };
   }

@@ -4,6 +4,7 @@ import { takeCheckpoint } from "../snapshot/checkpoint.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { Identity } from "./identity.ts";
+import { areMembersLost } from "./timeline.ts";
 
 /** Returns what the replica of a group needs from its host. */
 export function createReplicaContext(
@@ -48,6 +49,7 @@ export function createReplicaContext(
     rulings: folder.rulings,
     skippedSteps,
     isTrusted,
+    areMembersLost: (members) => areMembersLost(context.timeline(), members),
     report: (error) => callbacks.add(() => onProblem?.(error), null, undefined),
     onMarkRequested: () => callbacks.add(() => onMarkRequested?.(), null, undefined),
     messageEntriesMax: protocol.limits.messageEntriesMax,

@@ -30,7 +30,10 @@ import type { GroupsContext } from "./groups-context.ts";
 import type { Identity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
 import { LeavingGroups } from "./leaving-groups.ts";
-import { obey } from "./timeline.ts";
+import { findEmptyStart, obey } from "./timeline.ts";
+
+/** Delay before the first snapshot of a group is written again to a full disk. */
+const SPACE_RETRY_MS = 1_000;
 
 /** A group that is being opened. */
 interface GroupOpening {
@@ -166,6 +169,9 @@ export class Groups {
     const { snapshots } = this.#context.folder;
     const head = snapshots.latest(group);
     const recovered = this.#findRecovered(group);
+    const emptyAt = findEmptyStart(this.#context.timeline(), group);
+    if (Math.max(head?.slot ?? 0, recovered?.durable.base ?? 0) < emptyAt)
+      return this.#writeEmptySnapshot(opening, identity, emptyAt);
     const slotNeeded = (recovered?.durable.base ?? 0) + (recovered?.hasLeft === true ? 1 : 0);
     if ((head?.slot ?? 0) < slotNeeded) return this.#fetchSnapshot(opening, identity, slotNeeded);
     if (head === null) {
@@ -191,6 +197,27 @@ export class Groups {
         this.#startFromSnapshot(opening, identity, head, readHead, image);
       },
     );
+  }
+
+  /** All voters write the same snapshot, in place of the one that a failover has lost (standby rule 9). */
+  #writeEmptySnapshot(opening: GroupOpening, identity: Identity, slot: number): void {
+    const { options, folder, snapshotReceiver, callbacks, stopError } = this.#context;
+    const { group, machine } = opening.options;
+    const { revision, digest } = machine;
+    const membership = { ...opening.initialMembership, slot };
+    const head = { group, slot, membership, orderState: FIRST_ORDER_STATE, revision, digest };
+    const unlessStopped = (run: () => void): void => {
+      const stopReason = stopError();
+      return stopReason === null ? run() : callbacks.refuse(opening.done, stopReason);
+    };
+    const open = (): void => unlessStopped(() => this.#restoreSnapshot(opening, identity));
+    const write = (): void =>
+      folder.snapshots.write(head, machine.image(), (error) => {
+        if (error === null) open();
+        else if (error.code === "DISK_FULL") options.clock.after(SPACE_RETRY_MS, open);
+        else this.#refuse(opening, error);
+      });
+    snapshotReceiver.abort(group, () => unlessStopped(write));
   }
 
   #startFromSnapshot(

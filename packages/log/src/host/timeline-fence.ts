@@ -9,6 +9,7 @@ import type { HostOptions } from "./host-options.ts";
 import { writeIdentity } from "./identity.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
 import {
+  findEmptyStart,
   FIRST_TIMELINE,
   isSameTimeline,
   obey,
@@ -21,7 +22,7 @@ import {
 const ADOPT_RETRY_MS = 1_000;
 
 /** What {@link TimelineFence} needs from the host. */
-export interface FenceContext extends Pick<SnapshotTransfers, "snapshotReceiver"> {
+export interface FenceContext extends Pick<SnapshotTransfers, "snapshotReceiver" | "missingSnapshots"> {
   readonly options: Pick<HostOptions, "id" | "disk" | "clock">;
   readonly formation: ClusterFormation;
   readonly groups: Groups;
@@ -98,7 +99,7 @@ export class TimelineFence implements Timelines {
   }
 
   enter(timeline: Timeline, done: Done): void {
-    const { options, formation, groups, stopError, announce } = this.#context;
+    const { options, formation, groups, missingSnapshots, stopError, announce } = this.#context;
     const createClosedError = (): QuorateError => closed(`node ${options.id}`, "unknown", null);
     if (stopError() !== null) return options.clock.endOfTurn(() => done(createClosedError(), undefined));
     const identity = { ...formation.identity, timeline };
@@ -110,13 +111,18 @@ export class TimelineFence implements Timelines {
       announce();
       if (!isSameTimeline(current, timeline) || current.isOpen !== timeline.isOpen)
         for (const [group, replica] of groups.replicas) replica.steer((engine) => obey(engine, group, timeline));
+      // Nobody is left to send these snapshots.
+      for (const group of missingSnapshots.groups)
+        if (findEmptyStart(timeline, group) > 0) missingSnapshots.complete(group);
       done(null, undefined);
     });
   }
 
   describeReplicas(): readonly ReplicaHoldings[] | string {
     const { groups, snapshotReceiver } = this.#context;
-    const closedGroup = groups.findStored().find(({ group, hasLeft }) => !hasLeft && !groups.replicas.has(group));
+    const closedGroup = groups
+      .findStored()
+      .find(({ group, hasLeft }) => (hasLeft ? groups.findLeftAt(group) < 0 : !groups.replicas.has(group)));
     if (closedGroup !== undefined) return `its replica of group ${closedGroup.group} does not run`;
     const holdings: ReplicaHoldings[] = [];
     for (const [group, replica] of groups.replicas) {
@@ -127,6 +133,12 @@ export class TimelineFence implements Timelines {
       holdings.push({ ...rest, group, isSettled: isSettled && !snapshotReceiver.isWriting });
     }
     return holdings;
+  }
+
+  describeLeft(): readonly { readonly group: number; readonly slot: number }[] {
+    const { groups } = this.#context;
+    const left = groups.findStored().filter(({ hasLeft }) => hasLeft);
+    return left.map(({ group }) => ({ group, slot: groups.findLeftAt(group) })).filter(({ slot }) => slot >= 0);
   }
 
   /** Describes each peer that has opened another timeline with the same number. */

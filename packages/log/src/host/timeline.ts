@@ -1,5 +1,5 @@
 import { encodeTimelineBatch, type TimelineStart } from "@quorate/machine";
-import type { Engine, KnownMembers, LogEnd } from "@quorate/paxos";
+import type { Engine, KnownMembers, LogEnd, Members } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { FormedMember, TimelineName } from "../transport/transport.ts";
 
@@ -17,6 +17,11 @@ export interface Timeline extends TimelineName {
       readonly end: LogEnd | null;
       /** See `TimelineStart.lacksStandby`. */
       readonly lacksStandby?: boolean;
+      /**
+       * Set if no replica has survived, but some participants have left the group. Their logs cannot go back, so
+       * all voters begin with an empty state after this slot.
+       */
+      readonly emptyAt?: number;
     }[];
   } | null;
   /** What the program needs to continue the failover after a restart. The host does not read it. */
@@ -48,10 +53,22 @@ export interface Timelines {
   enter(timeline: Timeline, done: Done): void;
   /** Returns what each replica has; or why this node cannot take part in a failover now, for people. */
   describeReplicas(): readonly ReplicaHoldings[] | string;
+  /** Returns the groups that this node has left, each with the last slot that it knew to be chosen. */
+  describeLeft(): readonly { readonly group: number; readonly slot: number }[];
 }
 
 export function isSameTimeline(one: Pick<TimelineName, "number" | "id">, other: typeof one): boolean {
   return one.number === other.number && one.id === other.id;
+}
+
+/** See `emptyAt` in `Timeline`; 0 if it is not set. */
+export function findEmptyStart({ takeover }: Timeline, group: number): number {
+  return takeover?.groups.find((each) => each.group === group)?.emptyAt ?? 0;
+}
+
+/** Whether a failover with a loss has replaced these members. */
+export function areMembersLost({ number, takeover }: Timeline, { timeline = 0 }: Members): boolean {
+  return takeover?.start.isLossy === true && timeline < number;
 }
 
 /** Pauses the engine of `group`, or lets it continue, as `timeline` demands. */

@@ -57,6 +57,8 @@ export interface ReplicaContext {
   /** See `ReplicaOptions`. */
   readonly skippedSteps: readonly Step[];
   readonly isTrusted: boolean;
+  /** Whether a failover with a loss has replaced these members. */
+  areMembersLost(members: Members): boolean;
   /** Tells the operator about a failed step or a wrong state. */
   report(error: QuorateError): void;
   readonly messageEntriesMax: number;

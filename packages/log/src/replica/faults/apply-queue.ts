@@ -51,6 +51,8 @@ export class ApplyQueue {
   isDiverged = false;
   /** Whether all members apply the next entry, and all later ones, as rule 28 demands. */
   isTracked: boolean;
+  /** Whether this replica runs entries in place of the members that a failover has lost (standby rule 9). */
+  replacesLostMembers = false;
   retryAtMs = 0;
   #retryMs = RETRY_MS_MIN;
   /** A peer has run every call of the slots above `from`, up to `to`. */
@@ -139,6 +141,12 @@ export class ApplyQueue {
     return this.#isMemberAfter(entry.slot - 1);
   }
 
+  /** Whether a failover with a loss has replaced the members at the slot of `entry`. */
+  areMembersLostAt({ slot }: Entry): boolean {
+    const { context, membershipHistory } = this.#parts;
+    return context.areMembersLost(membershipHistory.membershipAt(slot - 1).members);
+  }
+
   #isMemberAfter(slot: number): boolean {
     const membership = this.#parts.membershipHistory.membershipAt(slot);
     if (membership !== this.#membership) {
@@ -160,6 +168,7 @@ export class ApplyQueue {
     const leavesTrace =
       slot <= dispatcher.durableSlot || nodeOf(origin) === context.node || slot <= agreement.startSlot;
     if (leavesTrace && this.isMemberAt(entry)) return true;
+    if (leavesTrace && this.replacesLostMembers && this.areMembersLostAt(entry)) return true;
     return (this.#confirmed.from < slot && slot <= this.#confirmed.to) || !this.isTracked || context.isTrusted;
   }
 

@@ -286,9 +286,20 @@ export class Repair {
     const hasSource = !isSkipping && this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo >= entry.slot);
     // A peer may need a snapshot of the state before the entry, to join the agreement.
     if (!hasSource && queue.isTorn && (obstacle === "torn" || checkpoints.isRequested)) this.#rebuild(nowMs);
+    if (obstacle === "unconfirmed" && !hasSource) this.#replaceLostMembers(wait, entry);
     if (obstacle === "unconfirmed" || (!hasSource && waitedMs < PATIENCE_MS)) return;
     this.halt = hasSource ? takesSnapshot(this.#parts.context) : this.#describeStuckCall(wait, entry);
     if (!hasSource && (this.#rebuildError !== null || !agreement.isSkipping(entry.slot))) this.#report(wait);
+  }
+
+  /** No peer will ever confirm `entry`, if its members are lost and all voters have said that they have not run it. */
+  #replaceLostMembers(wait: Wait, entry: Entry): void {
+    const { context, view, queue } = this.#parts;
+    if (queue.replacesLostMembers || !queue.areMembersLostAt(entry)) return;
+    queue.replacesLostMembers = view.membership.members.voters.every(
+      (voter) => voter.node === context.node || (wait.progressOf(voter)?.appliedTo ?? Infinity) < entry.slot,
+    );
+    if (queue.replacesLostMembers) context.wake();
   }
 
   #describeStuckCall(wait: Wait, entry: Entry): QuorateError {
