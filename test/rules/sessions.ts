@@ -148,8 +148,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/log/src/replica/engine-rounds.ts",
-        anchor: `noLeader(context.group, view.otherLeader, "unknown", request)`,
-        replacement: `noLeader(context.group, view.otherLeader, "not-applied", request)`,
+        anchor: `noLeader(context.group, view.findLeaderHint(nowMs), "unknown", request)`,
+        replacement: `noLeader(context.group, view.findLeaderHint(nowMs), "not-applied", request)`,
       },
     ],
     test: "test/log/replica/replica.test.ts",

@@ -37,6 +37,8 @@ export class ReportedLeader implements CallLinks {
   readonly #refusedMs = new WeakMap<Link, number>();
   /** The connection to the node that passes calls on to the leader; null if none was chosen. */
   #passingLink: Link | null = null;
+  /** The node that a former leader has named. It gets the calls although it may refuse some while it campaigns. */
+  #successor: { readonly link: Link; readonly untilMs: number } | null = null;
 
   constructor(options: ReportedLeaderOptions) {
     this.#options = options;
@@ -72,6 +74,7 @@ export class ReportedLeader implements CallLinks {
     const { endpoints, refusals, clock, staysAtOneNode } = this.#options;
     refusals.setReason(link, describeRefusal(refusal));
     this.#refusedMs.set(link, clock.nowMs());
+    this.#noteSuccessor(link, refusal);
     if (refusals.isPausedAfterFailure) return;
     refusals.add(refusal);
     refusals.pause();
@@ -106,8 +109,21 @@ export class ReportedLeader implements CallLinks {
     return null;
   }
 
+  /** The next report may take a second, and each call through a node of another site takes a round trip more. */
+  #noteSuccessor(link: Link, { leader }: ErrorFrame): void {
+    const { group, endpoints, clock, staysAtOneNode } = this.#options;
+    if (staysAtOneNode || link.leaders?.get(group) !== link.node || leader === 0 || leader === link.node) return;
+    const named = endpoints.findLinkOfNode(leader);
+    named?.dialIfDue();
+    this.#successor = named === null ? null : { link: named, untilMs: clock.nowMs() + TRY_OTHERS_AFTER_MS };
+  }
+
   #choosePassingLink(): Link | null {
-    const { current, links } = this.#options.endpoints;
+    const { clock, endpoints } = this.#options;
+    const { current, links } = endpoints;
+    if (this.#successor !== null && clock.nowMs() >= this.#successor.untilMs) this.#successor = null;
+    const successor = this.#successor?.link;
+    if (successor?.isUsable === true && successor.leaders !== null) return (this.#passingLink = successor);
     const canPass = (link: Link | null): boolean =>
       link !== null && link.leaders !== null && !link.isBypassed && !this.#tried.has(link);
     if (canPass(this.#passingLink)) return this.#passingLink;

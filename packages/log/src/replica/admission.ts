@@ -33,9 +33,10 @@ export class Admission {
 
   /** Why a command cannot be submitted here now; `null` if it can. */
   findRefusal(request: RequestId, releasedTo: number, machine: string, command: Uint8Array): QuorateError | null {
-    const { group, limits } = this.#context;
+    const { group, limits, clock } = this.#context;
     const { waitingCommandsMax, waitingBytesMax } = limits;
-    if (!this.leadsOrWasElected) return noLeader(group, this.#view.otherLeader, "not-applied", request);
+    if (!this.leadsOrWasElected)
+      return noLeader(group, this.#view.findLeaderHint(clock.nowMs()), "not-applied", request);
     const invalidRequestError =
       this.#findSizeRefusal(request, command) ?? findMalformedError(group, request, releasedTo, machine);
     if (invalidRequestError !== null) return invalidRequestError;

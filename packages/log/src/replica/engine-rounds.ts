@@ -190,7 +190,7 @@ export class EngineRounds {
       return false;
     }
     if (openBallotBefore !== 0)
-      requests.refuseAllProposed((request) => noLeader(context.group, view.otherLeader, "unknown", request));
+      requests.refuseAllProposed((request) => noLeader(context.group, view.findLeaderHint(nowMs), "unknown", request));
     upgrades.stopLeading();
     if (output.openBallot !== 0) {
       const { versions } = applier.composite;
@@ -206,11 +206,12 @@ export class EngineRounds {
   #refuseWaiting(): void {
     const { context, view, batcher, requests } = this.#parts;
     if (batcher.waitingCount === 0) return;
+    const leader = view.findLeaderHint(context.clock.nowMs());
     for (const pending of batcher.removeWaiting()) {
       // Some of these commands may have been proposed before: if a batch was void, that is, had no
       // effect (rule 9), its commands wait again. To be safe, their outcome is reported as unknown.
       const outcome = pending.isProposed ? "unknown" : "not-applied";
-      requests.refuse(pending, noLeader(context.group, view.otherLeader, outcome, pending.request));
+      requests.refuse(pending, noLeader(context.group, leader, outcome, pending.request));
     }
   }
 }

@@ -82,6 +82,28 @@ export class Handover {
   }
 
   /**
+   * After a switchover, returns a new voter that can campaign as soon as it hears that the change is chosen; 0
+   * if there is none. Waiting until the new voters confirm that, as `resignIfRemoved` does, would pause the group for
+   * two more round trips between the sites. It is not needed, because this node stays a member (rule 13).
+   *
+   * @param ackFrom - the first slot that a heartbeat can report as chosen.
+   */
+  findSwitchoverSuccessor(ackFrom: number): number {
+    const { learner, peers, config, isVoter } = this.core;
+    const { slot, members } = learner.membership;
+    if (isVoter || members.standby === undefined || slot < ackFrom) return 0;
+    if (!this.core.isMember(config.self, config.incarnation)) return 0;
+    const { quorum } = learner;
+    const ready = quorum.voters.filter(({ node, incarnation }) => {
+      const { acceptedTo, chosenTo } = peers.findOrCreate(node, incarnation);
+      return acceptedTo >= slot && chosenTo >= ackFrom - 1;
+    });
+    const readyVoters = ready.reduce((bits, { node, incarnation }) => bits | quorum.bit(node, incarnation), 0);
+    // The seed differs among groups, which spreads their leaders.
+    return quorum.isAcceptQuorum(readyVoters) ? ready[config.seed % ready.length]!.node : 0;
+  }
+
+  /**
    * Cancels a transfer that took too long. Returns true if `resignAtMs` has passed: this leader is
    * no longer a voter, and must resign now.
    */

@@ -102,7 +102,16 @@ export class Leadership {
     this.proposeReportedValues();
     this.openForProposals();
     this.proposeChange();
-    this.handover.resignIfRemoved();
+    const successor = this.handover.findSwitchoverSuccessor(this.accepts!.ackFrom);
+    if (successor !== 0) this.finishSwitchover(successor);
+    else this.handover.resignIfRemoved();
+  }
+
+  /** The last heartbeat tells the new voters that they are voters. */
+  private finishSwitchover(successor: number): void {
+    this.heartbeatRounds.start();
+    this.heartbeatRounds.sendRoundIfDue(this.accepts!);
+    this.actions.resign("the standby has become the primary", successor);
   }
 
   /** Whether this node accepts chosen entries from other nodes: see `onSlotsLearned`. */

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { startTwoSites } from "./start.ts";
+
+const RTT_MS = 80;
+const WRITERS = 8;
+
+test("a switchover delays no call by much more than three round trips, and fails none", async (t) => {
+  const sites = await startTwoSites(t, {
+    mode: "availability",
+    hasArbiter: true,
+    groups: 4,
+    rttMs: RTT_MS,
+  });
+  const { world, cluster } = sites;
+  const client = cluster.connect();
+  let durations: number[] = [];
+  let isRunning = true;
+  const writers = Array.from({ length: WRITERS }, async (_, writer) => {
+    for (; isRunning; await world.sleep(20)) {
+      const startedMs = world.nowMs;
+      await (writer === 0 ? client.kv.put("key", "") : client.keyed(counter).at(`room ${writer}`).call(null));
+      durations.push(world.nowMs - startedMs);
+    }
+  });
+  await world.sleep(1_000);
+  const usualMs = durations.sort((one, other) => one - other)[durations.length >> 1]!;
+  durations = [];
+  await sites.operate((operator) => operator.switchOver("west"));
+  await world.sleep(1_500);
+  isRunning = false;
+  await Promise.all(writers);
+  const pause = (Math.max(...durations) - usualMs) / RTT_MS;
+  assert.ok(pause < 3.3, `${pause} round trips`);
+});
