@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RangeOperator } from "@quorate/cluster";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
+import { startCluster } from "../virtual-cluster.ts";
 import { assertNothingLost, failOver, startLoad, startTwoSites, statusOf, type TwoSites } from "./start.ts";
 
 /** Returns the voters and the standby replicas of each group, such as "123+456". */
@@ -76,7 +77,7 @@ test("mode availability falls back within 2 s and a few round trips, and no fail
   assert.deepEqual([ledger.failedCalls, sites.timelineOf(west[0]!)], [0, 0]);
 });
 
-test("three nodes that lead busy groups fall back within 2 s and three round trips", async (t) => {
+test("three nodes that lead busy groups fall back within 2 s and about four round trips", async (t) => {
   const rttMs = 150;
   const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, rttMs, groups: 12 });
   const { world, east, west } = sites;
@@ -95,7 +96,8 @@ test("three nodes that lead busy groups fall back within 2 s and three round tri
   world.cut(east, west);
   // A usual call takes one round trip.
   const pauseMs = Math.max(...(await Promise.all(writers))) - rttMs;
-  assert.ok(pauseMs > 1_800 && pauseMs <= 2_000 + 3 * rttMs, `${pauseMs} ms`);
+  // The nodes take turns at the arbiter, and the first may need a second turn for a group that was late.
+  assert.ok(pauseMs > 1_800 && pauseMs <= 2_000 + 4.2 * rttMs, `${pauseMs} ms`);
 });
 
 test("a standby node with a new disk gets the replicas of its old one", async (t) => {
@@ -203,4 +205,14 @@ test("an added group gets three voters although only the standby has three nodes
     firstMembers.map(({ node }) => node),
     [1, 2, 3],
   );
+});
+
+test("an arbiter can be set although it needs seconds for its first answer", async (t) => {
+  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: false, sizes: [1, 1], machines: [] });
+  const { world } = sites;
+  const [arbiter] = (await startCluster(t, { world, nodes: 1, cluster: "arbiter" })).nodes;
+  arbiter!.process.stop();
+  void world.sleep(3_000).then(() => arbiter!.process.resume());
+  const settings = await sites.operate((operator) => operator.set({ arbiter: arbiter!.endpoint }));
+  assert.equal(settings.arbiter, arbiter!.endpoint);
 });

@@ -15,6 +15,8 @@ export type ConnectArbiter = (options: {
 /** The lock of a lost primary is free after this time. */
 const SESSION_TTL_MS = 4_000;
 const TIME_LIMIT = { timeoutMs: 1_500 };
+/** The first contact also connects and opens a session, while all other nodes do the same. */
+const FIRST_TIME_LIMIT = { timeoutMs: 5_000 };
 /** How often a change is tried while other nodes change the key. */
 const ATTEMPTS_MAX = 20;
 
@@ -48,9 +50,9 @@ export class Arbiter {
     this.#clock = clock;
   }
 
-  /** Returns the addresses of all its nodes. */
+  /** Connects, and returns the addresses of all its nodes. */
   async findEndpoints(): Promise<readonly string[]> {
-    await this.#fetch();
+    await this.#quorate.client.session(FIRST_TIME_LIMIT);
     return this.#quorate.client.endpoints().map(({ endpoint }) => endpoint);
   }
 

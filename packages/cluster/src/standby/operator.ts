@@ -21,6 +21,8 @@ const POLL_MS = 100;
 const LEADER_TIMEOUT_MS = 1_000;
 /** A node answers a request for a failover within this time. */
 const FAILOVER_MS_MAX = 20_000;
+/** A node connects to a new arbiter, and reads and writes its record, within this time. */
+const TRY_ARBITER_MS_MAX = 15_000;
 /** An asynchronous standby that lags by more would keep a switchover half done. */
 const SWITCHOVER_LAG_MS_MAX = 5_000;
 /** A group is out of sync for a moment after each change of its leader, so a switchover waits this long. */
@@ -51,7 +53,7 @@ export class StandbyOperator {
     const running = addresses === "" ? [] : view.nodes.filter(({ report }) => report !== null);
     const [answer] = await Promise.all(
       running.map(({ node }) =>
-        this.#ask(node, STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses }), 5_000).catch(
+        this.#ask(node, STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses }), TRY_ARBITER_MS_MAX).catch(
           (error: unknown) => {
             throw refusal(
               `the standby was not changed, because node ${node} cannot use the arbiter: ${messageOf(error)}`,
