@@ -77,6 +77,7 @@ export class AssembledNode {
       standbyCheck,
       seed: random48Bits(options.seed, "attempts"),
       definitions: () => this.machines.definitions,
+      isStandbySet: () => this.keyedGroups.catalog?.standby !== undefined,
       countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
       mainReplica: () => this.#replica,
       connect: () => this.connectInProcess(),

@@ -39,6 +39,8 @@ export interface NodeTransactionsContext {
   readonly mainReplica: () => Replica | null;
   readonly connect: () => Quorate;
   readonly standbyCheck: StandbyCheck;
+  /** Whether the catalog names a standby. Other groups may get their standby replicas before those of this node. */
+  readonly isStandbySet: () => boolean;
   /** Returns the number of keyed groups that this node knows. */
   readonly countGroups: () => number;
 }
@@ -127,11 +129,11 @@ export class NodeTransactions {
 
   /** Moves about the first 256 KiB of a span to another group. Retries conflicts for some seconds. */
   moveSlice(request: MoveRequest): Promise<MoveResult> {
-    const { clock, definitions, mainReplica, standbyCheck: check } = this.#context;
+    const { clock, definitions, mainReplica, isStandbySet, standbyCheck: check } = this.#context;
     const endsSessions =
       definitions().find(({ name }) => name === request.machine)?.sharding?.endsSessionsOnMove === true;
     const replicas = [mainReplica(), this.#replicas.get(request.to)];
-    const standby = replicas.some(hasStandby) ? { check, releases: this.#releases } : null;
+    const standby = replicas.some(hasStandby) || isStandbySet() ? { check, releases: this.#releases } : null;
     return new SliceMove(
       { clock, calls: this.#calls, cleanUp: this.#cleanUp, createId: () => this.#createId(), endsSessions, standby },
       request,
@@ -169,7 +171,7 @@ export class NodeTransactions {
       beganAt: revision,
       // An early inquiry would also abort the attempts of other clients (rule 35).
       patienceMs: Math.max(PATIENCE_MS_MIN, request.patienceMs),
-      ...(membership.members.standby === undefined ? {} : { hasStandby: true }),
+      ...(membership.members.standby !== undefined || this.#context.isStandbySet() ? { hasStandby: true } : {}),
     };
     const count = (outcome: string): void => void this.outcomes.set(outcome, (this.outcomes.get(outcome) ?? 0) + 1);
     // The others would hold their keys while the driver waits for a group that does not exist.
