@@ -36,11 +36,12 @@ test("the runbook survives the death of the primary under load in each mode, and
     await client.close();
     rmSync(folder, { recursive: true, force: true });
   });
-  const run = (line: string, ...more: string[]) => {
+  const runForText = (line: string, ...more: string[]) => {
     const general = (text: string) => text.replaceAll(/east|west/g, "SITE").replaceAll(/add \d/g, "add N");
     assert.ok(general(PAGE).includes(general(`quorate ${line}`)), `the page lacks: ${line}`);
-    return quorate([...line.split(" "), ...more, "--json", "--timeout", "60s", "--endpoints", endpoints.join(",")]);
+    return quorate([...line.split(" "), ...more, "--timeout", "60s", "--endpoints", endpoints.join(",")]);
   };
+  const run = (line: string, ...more: string[]) => runForText(line, ...more, "--json");
   const succeed = async (line: string, ...more: string[]) => {
     const { code, stdout, stderr } = await run(line, ...more);
     assert.equal(code, 0, stdout + stderr);
@@ -86,6 +87,8 @@ test("the runbook survives the death of the primary under load in each mode, and
     ["availability", "west", "east"],
     ["performance", "east", "west"],
   ] as const) {
+    // A loss then has keyed groups to repair.
+    if (mode === "performance") await client.keyspace("orders").put("old", "1", { timeoutMs: 60_000 });
     await succeed("site set", "--mode", mode, ...(mode === "availability" ? ["--failover-after", "5s"] : []));
     await untilStatus((standby) => standby.isReady && standby.mode === mode);
     const held = await client.lock.acquire(mode, { timeoutMs: 60_000 });
@@ -97,7 +100,18 @@ test("the runbook survives the death of the primary under load in each mode, and
       assert.deepEqual((await succeed(`site failover ${next}`)).losses, []);
     } else if (mode === "performance") {
       assert.notEqual((await run(`site failover ${next}`)).code, 0);
-      survivesTo = (await succeed(`site failover ${next} --accept-loss`, "--lock-pause", "1s")).losses[0].revision;
+      const { code, stdout, stderr } = await runForText(`site failover ${next} --accept-loss`, "--lock-pause", "1s");
+      assert.equal(code, 0, stdout + stderr);
+      assert.match(stdout, /^group +survives up to revision +primary last heard +why it may lose writes$/im);
+      assert.match(stdout, /^Site west is the primary, in timeline 3, with node 4\. All sessions have ended/m);
+      survivesTo = Number(/^ *1 +(\d+) .* its writes do not wait for the standby$/m.exec(stdout)![1]);
+      const report = (await runForText("range report")).stdout;
+      assert.match(
+        report,
+        /^group 2 may lack the changes after revision \d+\n.*^no transactions are applied in part\n$/ms,
+      );
+      assert.ok(stdout.endsWith(report), stdout);
+      assert.equal((await client.keyspace("orders").get("old", { timeoutMs: 60_000 }))?.text, "1");
     }
     // Until the failover is over, so that the last writes of the old primary count, too.
     await write().catch(write);

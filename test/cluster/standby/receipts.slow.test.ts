@@ -2,10 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { queryGroup, RangeOperator, readLossReport, untilRepaired } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
+import { startStep } from "@quorate/placement";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import { describeReport } from "../../../packages/cli/src/loss-report.ts";
 import { queryEffects } from "../../../packages/cluster/src/effects/effect-calls.ts";
 import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
+import { books } from "../../../sim/src/scenarios/losses/transfers.ts";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
 import { names, ORDERS } from "../ranges/range-cluster.ts";
 import { failOver, losePrimary, startTwoSites } from "./start.ts";
@@ -14,9 +16,17 @@ const LIMIT = { timeoutMs: 30_000 };
 const NAMES = Array.from({ length: 20 }, (_, index) => `k${index}`);
 const KEYS = [2, 3].map((group) => NAMES.find((key) => groupOf(initialGroupMap(1, 2, []), "", key) === group)!);
 
-async function start(t: Parameters<typeof startTwoSites>[0]) {
+type Options = Partial<Parameters<typeof startTwoSites>[1]>;
+
+async function start(t: Parameters<typeof startTwoSites>[0], options: Options = {}) {
   const rangeLimits = { moveRetryMs: 2_000 };
-  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 1], rangeLimits });
+  const sites = await startTwoSites(t, {
+    mode: "performance",
+    hasArbiter: false,
+    sizes: [1, 1],
+    rangeLimits,
+    ...options,
+  });
   const { world } = sites;
   const client = sites.connect(sites.east);
   const [one, other] = KEYS.map((key) => client.keyed(counter).at(key));
@@ -63,6 +73,48 @@ for (const [role, lost] of [
     await new RangeOperator(reader, { clock: reader.process.clock, ...LIMIT }).clearReport();
     assert.equal(await readLossReport(reader, LIMIT), null);
     assert.deepEqual((await queryGroup(reader, 2, { kind: "halves", offset: 0 }, LIMIT)).page, []);
+  });
+}
+
+test("a commit leaves receipts even if its coordinator is the last group to get the standby", async (t) => {
+  let isLate = false;
+  const hooks = {
+    startStep: (...[step, replica, done]: Parameters<typeof startStep>) =>
+      isLate && step.group === 2 ? done(null, undefined) : startStep(step, replica, done),
+  };
+  const { sites, world, commit, lose } = await start(t, { perNode: () => ({ hooks }) });
+  const hasStandby = (group: number) => sites.east[0]!.replica(group)!.state().membership.members.standby !== undefined;
+  await sites.operate((operator) => operator.remove());
+  await world.until(() => ![1, 2, 3].some(hasStandby));
+  isLate = true;
+  await sites.operate((operator) => operator.set({ primary: "east", standby: "west", mode: "performance" }));
+  await world.until(() => sites.east[0]!.replica(3)!.state().standby);
+  const cut = cutFromStandby(sites, 3);
+  await commit();
+  isLate = false;
+  await world.until(() => sites.east[0]!.replica(2)!.state().standby?.lagSlots === 0);
+  assert.equal((await lose(cut)).report.halves.length, 1);
+});
+
+for (const [lagMs, deliveries] of [
+  [300, 1],
+  [2_000, 2],
+] as const) {
+  test(`if the standby has lacked a commit for ${lagMs} ms, its effect arrives ${deliveries} times`, async (t) => {
+    const { sites, world, client, lose } = await start(t, { machines: [counter, books] });
+    const [inbox, sender] = KEYS as [string, string];
+    const cut = cutFromStandby(sites, "resolve");
+    const atomic = client.atomic().call(client.keyed(counter).at(inbox), null);
+    void atomic
+      .call(client.keyed(books).at(sender), { id: "paid", tell: inbox })
+      .commit(LIMIT)
+      .catch(() => undefined);
+    await world.until(() => cut.group !== null);
+    await world.sleep(lagMs);
+    const { reader } = await lose(cut);
+    await world.sleep(3_000);
+    assert.deepEqual(await reader.keyed(books).at(sender).read(null, LIMIT), ["paid"]);
+    assert.equal((await reader.keyed(books).at(inbox).read(null, LIMIT)).length, deliveries);
   });
 }
 

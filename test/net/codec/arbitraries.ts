@@ -317,5 +317,6 @@ export const serverFrames: Readonly<Record<ServerFrame["kind"], fc.Arbitrary<Ser
     kind: fc.constant("endpoints"),
     endpoints: fc.array(record({ node: fc.integer({ min: 1, max: 1023 }), endpoint: name }), { maxLength: 5 }),
   }),
+  cluster: record({ kind: fc.constant("cluster"), clusterId: fc.nat() }),
   leaders: record({ kind: fc.constant("leaders"), leaders: fc.array(record({ group, node }), { maxLength: 5 }) }),
 };

@@ -22,7 +22,7 @@ export const losses: Scenario = {
   invariants: {
     R1: "At most one group of the primary serves a key.",
     Y10: "After a loss, each range has one owner and its old data, and the report names exactly the half transactions. After a brief lag, there are none.",
-    Y16: "After a loss, no effect is repeated, and new ones arrive. After a brief lag, each has its cause and its result.",
+    Y16: "After a loss, an effect is repeated only with its cause, and new ones arrive. After a brief lag, each has its cause and one result.",
   },
   events: [
     "import applied",
