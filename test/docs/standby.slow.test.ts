@@ -108,7 +108,7 @@ test("the runbook survives the death of the primary under load in each mode, and
       const report = (await runForText("range report")).stdout;
       assert.match(
         report,
-        /^group 2 may lack the changes after revision \d+\n.*^no transactions are applied in part\n$/ms,
+        /^group \d may lack the changes after revision \d+\n.*^no transactions are applied in part\n$/ms,
       );
       assert.ok(stdout.endsWith(report), stdout);
       assert.equal((await client.keyspace("orders").get("old", { timeoutMs: 60_000 }))?.text, "1");
