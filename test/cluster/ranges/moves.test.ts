@@ -45,6 +45,21 @@ test("added groups take only their share, and calls, watches and the map follow 
   });
 });
 
+test("a transaction reads across two ranges that were merged since its client used them", async (t) => {
+  const { quorate, operator } = await startRanges(t);
+  const orders = quorate.keyspace("orders");
+  await Promise.all(names(40).map((key) => orders.put(key, key)));
+  await operator.split(ORDERS, `${ORDERS.from}key-0030`);
+  assert.equal((await orders.count({ prefix: "" })).count, 40);
+  await operator.merge(ORDERS);
+  const counted = await quorate.transact(async (transaction) => {
+    const { count } = await transaction.in(orders).count({ prefix: "" });
+    transaction.in(orders).put("count", String(count));
+    return count;
+  });
+  assert.equal(counted, 40);
+});
+
 test("a manual cut outlives automatic merges, until it is merged by hand", async (t) => {
   const { world, quorate, operator, rangesIn } = await startRanges(t, { rangeLimits: FAST });
   const orders = quorate.keyspace("orders");

@@ -42,7 +42,11 @@ export async function tryCommit(contest: Contest, steps: readonly Step[]): Promi
   requireFewParts(pieces.length);
   // The count of a read cannot be divided between two owners (rule 37).
   const divided = pieces.find(({ step }, index) => "check" in steps[step]! && pieces[index + 1]?.step === step);
-  if (divided !== undefined) return { abort: { cause: "changed", part: divided.step, reason: "" }, span: divided.span };
+  if (divided !== undefined) {
+    // After a merge, one group answers the whole read, so none refuses the outdated hint of the other.
+    for (const { step, range } of pieces) if (step === divided.step) router.refused(machineOf(steps[step]!), range);
+    return { abort: { cause: "changed", part: divided.step, reason: "" }, span: divided.span };
+  }
   const request = createRequest(contest, steps, pieces);
   contest.requireTimeLeft();
   const result = await contest.send(request.groups[0]!.group, request, encodeWithinLimit(request));
