@@ -110,6 +110,8 @@ export class GroupClient implements Caller {
     const refusal = this.#findRefusal(`The read from "${machine}"`, machine, query);
     if (refusal !== null) return Promise.reject(refusal);
     const { level = "linearizable", at = 0 } = options;
+    if (level === "session" && this.#watches.isAhead)
+      return this.#watches.catchUp(this.read(machine, query, { ...options, level: "linearizable" }));
     return this.#requests.ask({ kind: "read", machine, bytes: query, level, at }, options);
   }
 

@@ -26,6 +26,8 @@ export interface WatchOwner {
    * state.
    */
   noteRevision(revision: number): void;
+  /** Called when a replica stops serving a watch that {@link Watch.isAhead}. */
+  noteUnknownRevision(): void;
   ended(watch: Watch): void;
 }
 
@@ -59,6 +61,8 @@ export class Watch implements ResponseHandler {
   readonly isWatch = true;
   /** Called once, when the watch has ended. */
   onEnd: () => void = () => undefined;
+  /** Whether the last event had no revision, as in an unfinished backlog. It may be newer than all known revisions. */
+  isAhead = false;
   readonly #owner: WatchOwner;
   readonly #options: WatchOptions;
   #events: EventFrame[] = [];
@@ -100,6 +104,7 @@ export class Watch implements ResponseHandler {
     if (!this.isWaiting) return;
     const link = this.#owner.linkForWatches();
     if (link === null) return;
+    this.#leaveReplica();
     this.#events = [];
     this.#nextEventIndex = 0;
     this.#consumedBytes = 0;
@@ -125,6 +130,7 @@ export class Watch implements ResponseHandler {
       // already read at level `session`. This read must not return a state that is older than the
       // first event.
       this.#owner.noteRevision(frame.revision);
+      this.isAhead = frame.revision === 0;
       if (this.#options.newestOnly) this.#replaceEvent(frame);
       else if (this.#resolve === null) this.#events.push(frame);
       else this.#deliver(this.#resolve, frame);
@@ -165,6 +171,7 @@ export class Watch implements ResponseHandler {
       this.#error = null;
       reject(error);
     } else resolve?.({ done: true, value: undefined });
+    this.#leaveReplica();
     this.onEnd();
     this.#owner.ended(this);
   }
@@ -190,6 +197,11 @@ export class Watch implements ResponseHandler {
       this.#resolve = resolve;
       this.#reject = reject;
     });
+  }
+
+  #leaveReplica(): void {
+    if (this.isAhead) this.#owner.noteUnknownRevision();
+    this.isAhead = false;
   }
 
   #refused(link: Link, { code, message }: ErrorFrame): void {

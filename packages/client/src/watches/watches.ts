@@ -26,6 +26,9 @@ export class Watches implements WatchOwner {
   readonly group: number;
   readonly #options: WatchesOptions;
   readonly #openWatches = new Set<Watch>();
+  /** How often a watch has left events of unknown revisions behind, and how many of these times a read has covered. */
+  #unknownCount = 0;
+  #coveredCount = 0;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
@@ -36,6 +39,20 @@ export class Watches implements WatchOwner {
   get isWaiting(): boolean {
     for (const watch of this.#openWatches) if (watch.isWaiting) return true;
     return false;
+  }
+
+  /** Whether the client may have got an event above the highest revision that it knows. */
+  get isAhead(): boolean {
+    for (const watch of this.#openWatches) if (watch.isAhead) return true;
+    return this.#coveredCount < this.#unknownCount;
+  }
+
+  /** Takes a linearizable read that has just begun. Its revision is at least that of all earlier events. */
+  async catchUp(read: Promise<Reply>): Promise<Reply> {
+    const count = this.#unknownCount;
+    const reply = await read;
+    this.#coveredCount = Math.max(this.#coveredCount, count);
+    return reply;
   }
 
   /**
@@ -118,6 +135,10 @@ export class Watches implements WatchOwner {
 
   noteRevision(revision: number): void {
     this.#options.noteRevision(revision);
+  }
+
+  noteUnknownRevision(): void {
+    this.#unknownCount += 1;
   }
 
   ended(watch: Watch): void {
