@@ -6,6 +6,7 @@ import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";
 import { repeatUntilAnswered } from "./last-calls.ts";
 import type { Program } from "./program.ts";
+import { settleIfUnknown } from "./settle-request.ts";
 import { TALLY_MACHINE, type TallyCommand, tallyMachine } from "./tally-machine.ts";
 
 const { codecs } = tallyMachine(1);
@@ -86,13 +87,15 @@ async function call(
   key: string,
   command: TallyCommand,
 ): Promise<void> {
+  const what = `${command.kind} of ${key} by client ${client.id}`;
+  let caller = callerOfKey(world, client, key);
   try {
-    const isOwner = group === groupOfKey(world, key);
-    const caller = isOwner ? callerOfKey(world, client, key) : await callerOfGroup(client, group);
+    if (group !== groupOfKey(world, key)) caller = await callerOfGroup(client, group);
     await caller.call(TALLY_MACHINE, commandCodec.encode([key, command]));
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    world.failed(client, error, `${command.kind} of ${key} by client ${client.id}`, group);
+    world.failed(client, error, what, group);
+    await settleIfUnknown(world, caller, error, what);
   }
 }
 

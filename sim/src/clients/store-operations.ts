@@ -1,7 +1,8 @@
 import type { StoreOperation } from "../facts/operations.ts";
-import { compare, type Kv, operation } from "@quorate/kv";
+import { compare, operation } from "@quorate/kv";
 import type { ReadLevel } from "@quorate/machine";
-import type { Report } from "../facts/catalogue.ts";
+import type { StoreTurn } from "./store-turn.ts";
+import { followKeys, readTogether } from "./store-views.ts";
 
 /**
  * Prefixes of the keys that the operations in this file change: keys with arbitrary values,
@@ -27,35 +28,6 @@ const BRIEF_KEYS = 12;
  */
 const BRIEF_TTL_MS_MAX = 4;
 const READ_LEVELS: readonly ReadLevel[] = ["linearizable", "lease", "session", "stale"];
-
-/** The context of one store operation. */
-export interface StoreTurn {
-  readonly store: Kv;
-  readonly seen: SeenRevisions;
-  /** A text that no other operation writes. */
-  readonly value: string;
-  readonly keyCount: number;
-  /**
-   * Returns the id of a random node to which the client may send requests. `what` is passed to
-   * `randomBits`, whose result determines the node.
-   */
-  readonly anyNode: (what: number) => number;
-  /** Reports a result that a correct store never returns. */
-  readonly report: Report;
-  /**
-   * Returns random bits for one decision of the client. `decision` is the number of this decision.
-   * The bits of different decisions are independent.
-   */
-  readonly randomBits: (decision: number) => number;
-}
-
-/** The revisions that one client has seen. */
-export interface SeenRevisions {
-  /** The last known modification revision of each key. */
-  readonly modRevisions: Map<string, number>;
-  /** The highest revision that the client has seen. */
-  revision: number;
-}
 
 /**
  * The implementation of each store operation. Each function returns the revision of its result, or
@@ -177,6 +149,8 @@ export const STORE_IMPLEMENTATIONS: Readonly<Record<StoreOperation, (turn: Store
     }
     return 0;
   },
+  "read-together": (turn) => readTogether(turn, `${VALUE_KEY_PREFIX}${turn.randomBits(1) % turn.keyCount}`),
+  follow: followKeys,
   status: async ({ store, randomBits }) =>
     (await store.status({ level: READ_LEVELS[randomBits(1) % READ_LEVELS.length]! })).revision,
   /** Reads from one particular node, whether it leads or not. */

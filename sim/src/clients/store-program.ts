@@ -1,11 +1,13 @@
 import { KvError, kv } from "@quorate/kv";
-import { QuorateError, type RequestId } from "@quorate/machine";
+import { QuorateError } from "@quorate/machine";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";
 import type { Report } from "../facts/catalogue.ts";
 import type { Program } from "./program.ts";
-import { type SeenRevisions, STORE_IMPLEMENTATIONS } from "./store-operations.ts";
+import { settleIfUnknown } from "./settle-request.ts";
+import { STORE_IMPLEMENTATIONS } from "./store-operations.ts";
+import type { SeenRevisions } from "./store-turn.ts";
 
 /**
  * Calls the store operations that the configuration lists, on a few keys that all clients of this
@@ -28,6 +30,7 @@ export const storeProgram: Program = async (world, client, number) => {
         value,
         keyCount,
         anyNode: (what) => client.anyNode(randomBits(what)),
+        sleep: (ms) => client.sleep(ms),
         report,
         randomBits,
       }),
@@ -51,22 +54,7 @@ async function revisionOfCall(
     // results.
     if (error instanceof KvError) return 0;
     world.failed(client, error, what);
-    if (error.outcome === "unknown" && error.request !== null) await settleRequest(world, client, error.request, what);
+    await settleIfUnknown(world, client.caller, error, what);
     return 0;
-  }
-}
-
-/**
- * Asks the log for the outcome of a request. If the request was not applied yet, this ensures that
- * it never will be.
- */
-async function settleRequest(world: World, client: SimulatedClient, request: RequestId, what: string): Promise<void> {
-  try {
-    const settled = await client.caller.settle(request);
-    world.hash.addText(settled.outcome);
-    world.checks?.outcomeQueried(request, settled, what);
-  } catch (error) {
-    if (!(error instanceof QuorateError)) throw error;
-    world.hash.addText(error.code);
   }
 }

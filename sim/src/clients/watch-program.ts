@@ -2,6 +2,7 @@ import { kv } from "@quorate/kv";
 import { QuorateError } from "@quorate/machine";
 import type { WatchChecker, WatchSelection } from "../invariants/watch.ts";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
+import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { Program } from "./program.ts";
 
 /** Maximum duration of most watches, on the client's clock. */
@@ -48,6 +49,10 @@ export const watchProgram: Program = async (world, client, number) => {
       for await (const event of watch) {
         isServed = true;
         checker?.checkEvent(event);
+        // The frames of an unfinished backlog have no revision, so the observed caller cannot report it.
+        world.observer.watchDelivered(client.id, event.revision, MAIN_GROUP);
+        if (event.kind !== "compacted" && watch.revision !== event.revision)
+          world.report("J4", `${watchName} has delivered revision ${event.revision}, but says ${watch.revision}`);
       }
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;

@@ -39,6 +39,8 @@ export const STORE_OPERATIONS = [
   "delete",
   "delete-range",
   "compact",
+  "read-together",
+  "follow",
 ] as const;
 
 /** One of the {@link STORE_OPERATIONS}. */
