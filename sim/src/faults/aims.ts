@@ -97,10 +97,20 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     seconds: 5,
     weight: 4,
   },
-  "torn end of a log discarded": { ...WRITING, kinds: ["power-loss"], gapMs: 300, seconds: 5 },
+  "torn end of a log discarded": { ...WRITING, ...SERVING, kinds: ["power-loss"], gapMs: 300, seconds: 4 },
   "power lost while a file was created": { ...WRITING, kinds: ["file-crash"], gapMs: 200, checkpointEntries: 20 },
   "sync of a snapshot failed": { ...WRITING, kinds: ["disk-error"], valueBytes: 0, checkpointEntries: 10, weight: 0 },
-  "corruption in the middle of a log repaired": { ...WRITING, kinds: ["bit-rot", "misdirected-write"], valueBytes: 0 },
+  "corruption in the middle of a log repaired": {
+    ...WRITING,
+    kinds: ["bit-rot", "misdirected-write"],
+    valueBytes: 1500,
+    // The log must have entries to damage, and no checkpoint above them.
+    faultsFromMs: 800,
+    lowLimits: { "log.checkpointBytes": 2 ** 26, "log.replayBytesMax": 2 ** 27, "log.closeMsMax": 0 },
+    gapMs: 400,
+    seconds: 3,
+  },
+  "old copy of a disk put back": { ...WRITING, ...SERVING, kinds: ["old-copy"], valueBytes: 0, gapMs: 600, seconds: 4 },
   "snapshot installed into an open leader": {
     ...WRITING,
     kinds: ["leader-outrun"],

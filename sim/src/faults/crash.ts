@@ -123,8 +123,10 @@ export const powerLoss: FaultDefinition = {
       node.losePower(randomBits);
       return () => node.start();
     }
-    const isLogWrite = (writer: SimulatedNode, { kind, path }: DiskOperation): boolean =>
-      writer === node && kind === "write" && path.startsWith(LOG_FOLDER);
+    // Most writes have only one sector, which is seldom torn.
+    const bytesMin = world.config.valueBytes > 0 && randomBits % 4 !== 1 ? world.config.valueBytes : 0;
+    const isLogWrite = (writer: SimulatedNode, { kind, path, bytes }: DiskOperation): boolean =>
+      writer === node && kind === "write" && path.startsWith(LOG_FOLDER) && bytes >= bytesMin;
     return losePowerDuring(world, isLogWrite, UNIT_WRITE_MS, randomBits);
   },
   describe: ({ node }, fault) =>

@@ -177,6 +177,8 @@ export class Ghost extends IgnoringObserver {
     if (incarnation !== null && incarnation !== node.member.incarnation)
       node.changeIdentity({ node: node.id, incarnation, zone: 0 });
     this.#readSnapshots(node);
+    // Records of other kinds repeat, so an old one on the disk would pass for an unsynced one.
+    node.unsynced = node.unsynced.filter(({ kind }) => kind === "accepted" || kind === "promised");
     for (const { intact, damaged } of this.#disks.logOf(node.id)) {
       // The reader uses production code. A bug there could invent a vote that the node never cast.
       // Such a vote does not count here.
