@@ -4,14 +4,16 @@ import type { ScenarioRun } from "../scenario.ts";
 
 /** No fault of this scenario lasts so long, so every call learns its outcome. */
 export const PATIENT = { timeoutMs: 60_000 } as const;
+const REFUSED_MS_MAX = 20_000;
 
 /** Repeats a call while it is refused for a passing reason. */
 export async function insist<T>(run: ScenarioRun, call: () => Promise<T>): Promise<T> {
-  for (; ; await run.world.sleep(100)) {
+  for (const endMs = run.world.nowMs + REFUSED_MS_MAX; ; await run.world.sleep(100)) {
     try {
       return await call();
     } catch (error) {
-      if (!isTransient(error) || (error as QuorateError).outcome !== "not-applied") throw error;
+      if (!isTransient(error) || (error as QuorateError).outcome !== "not-applied" || run.world.nowMs > endMs)
+        throw error;
     }
   }
 }

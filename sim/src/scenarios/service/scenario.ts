@@ -44,6 +44,6 @@ export const service: Scenario = {
       run.hit(name);
     }
     isOver = true;
-    await load;
+    await Promise.race([load, run.world.sleep(JOB_MS_MAX).then(() => run.fail("K1", "the applications do not end"))]);
   },
 };
