@@ -326,12 +326,14 @@ function plainConfigOf(seed: number, draws: Draws, options: ConfigOptions): RunC
   // too long for snapshots.
   const quorum = pick(9, sizes.quorum);
   const kib = pick(30, sizes.snapshotKibPerSecond);
-  const electionTimeoutMs = pick(11, [90, 150, 300]);
+  const groups = pick(37, scale.groups);
+  // The final checks of several groups take many seconds, in which a short timeout only adds heartbeats.
+  const electionTimeoutMs = pick(11, groups === 1 || options.seconds > 0 ? [90, 150, 300] : [150, 300, 300]);
   const formingMs = pick(94, scale.formsFirst) ? FORMING_TIMEOUTS * electionTimeoutMs : 0;
   return {
     nodes: options.nodes === 0 ? pick(1, scale.nodes) : options.nodes,
     spares: pick(8, scale.spares),
-    groups: pick(37, scale.groups),
+    groups,
     // The controllers change only groups whose quorum is a majority.
     hasControllers: quorum === "majority" && pick(40, sizes.hasControllers),
     placementZones: pick(41, [0, 2, 3, 3]),
