@@ -29,3 +29,24 @@ test("a read of level session shows what a watch has delivered from an unfinishe
   world.cut(lagging, cluster.others(lagging));
   assert.match((await reader.kv.get("key", { level: "session", at: lagging.id }))!.text, /^new/u);
 });
+
+test("reads of level session need no leader again once one has covered the backlog of an open watch", async (t) => {
+  const cluster = await startCluster(t, { portLimits: { pullBytes: 64 } });
+  const { world } = cluster;
+  const client = cluster.connect();
+  const { revision } = await client.kv.put("key", "old".padEnd(100));
+  await client.kv.put("key", "new".padEnd(100));
+  const events = world.record((packet) => packet.kind === "reply" && packet.frame.kind === "event");
+  const watch = client.kv.watch({ key: "key" }, { fromRevision: revision })[Symbol.asyncIterator]();
+  await watch.next();
+  await world.sleep(500);
+  // The backlog ends with a full pull, so its last event has no revision.
+  const last = events.packets.at(-1)!;
+  assert.ok(last.kind === "reply" && last.frame.kind === "event" && last.frame.revision === 0);
+  await client.kv.get("key", { level: "session" });
+  const [node, ...others] = cluster.nodes;
+  world.cut(node!, others);
+  assert.match((await client.kv.get("key", { level: "session", at: node!.id, timeoutMs: 500 }))!.text, /^new/u);
+  await watch.return!();
+  assert.match((await client.kv.get("key", { level: "session", at: node!.id, timeoutMs: 500 }))!.text, /^new/u);
+});

@@ -26,8 +26,10 @@ export interface WatchOwner {
    * state.
    */
   noteRevision(revision: number): void;
-  /** Called when a replica stops serving a watch that {@link Watch.isAhead}. */
-  noteUnknownRevision(): void;
+  /** Counts an event without a revision, and returns its serial number among those of all watches. */
+  countUnknownRevision(): number;
+  /** Called with {@link Watch.aheadSerial} when a replica stops serving a watch. */
+  leftReplica(aheadSerial: number): void;
   ended(watch: Watch): void;
 }
 
@@ -61,8 +63,11 @@ export class Watch implements ResponseHandler {
   readonly isWatch = true;
   /** Called once, when the watch has ended. */
   onEnd: () => void = () => undefined;
-  /** Whether the last event had no revision, as in an unfinished backlog. It may be newer than all known revisions. */
-  isAhead = false;
+  /**
+   * The serial number of the last event if that had no revision, as in an unfinished backlog; else 0. Such an event
+   * may be newer than all known revisions.
+   */
+  aheadSerial = 0;
   readonly #owner: WatchOwner;
   readonly #options: WatchOptions;
   #events: EventFrame[] = [];
@@ -130,7 +135,7 @@ export class Watch implements ResponseHandler {
       // already read at level `session`. This read must not return a state that is older than the
       // first event.
       this.#owner.noteRevision(frame.revision);
-      this.isAhead = frame.revision === 0;
+      this.aheadSerial = frame.revision === 0 ? this.#owner.countUnknownRevision() : 0;
       if (this.#options.newestOnly) this.#replaceEvent(frame);
       else if (this.#resolve === null) this.#events.push(frame);
       else this.#deliver(this.#resolve, frame);
@@ -200,8 +205,8 @@ export class Watch implements ResponseHandler {
   }
 
   #leaveReplica(): void {
-    if (this.isAhead) this.#owner.noteUnknownRevision();
-    this.isAhead = false;
+    this.#owner.leftReplica(this.aheadSerial);
+    this.aheadSerial = 0;
   }
 
   #refused(link: Link, { code, message }: ErrorFrame): void {

@@ -26,9 +26,11 @@ export class Watches implements WatchOwner {
   readonly group: number;
   readonly #options: WatchesOptions;
   readonly #openWatches = new Set<Watch>();
-  /** How often a watch has left events of unknown revisions behind, and how many of these times a read has covered. */
+  /** How many events had no revision, and how many of these a linearizable read has covered. */
   #unknownCount = 0;
   #coveredCount = 0;
+  /** The highest `aheadSerial` with which a watch has left a replica. The next replica may lag behind that event. */
+  #leftSerial = 0;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
@@ -43,8 +45,8 @@ export class Watches implements WatchOwner {
 
   /** Whether the client may have got an event above the highest revision that it knows. */
   get isAhead(): boolean {
-    for (const watch of this.#openWatches) if (watch.isAhead) return true;
-    return this.#coveredCount < this.#unknownCount;
+    for (const watch of this.#openWatches) if (watch.aheadSerial > this.#coveredCount) return true;
+    return this.#leftSerial > this.#coveredCount;
   }
 
   /** Takes a linearizable read that has just begun. Its revision is at least that of all earlier events. */
@@ -137,8 +139,12 @@ export class Watches implements WatchOwner {
     this.#options.noteRevision(revision);
   }
 
-  noteUnknownRevision(): void {
-    this.#unknownCount += 1;
+  countUnknownRevision(): number {
+    return ++this.#unknownCount;
+  }
+
+  leftReplica(aheadSerial: number): void {
+    this.#leftSerial = Math.max(this.#leftSerial, aheadSerial);
   }
 
   ended(watch: Watch): void {
