@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
-import { startTwoSites } from "./start.ts";
+import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites } from "./start.ts";
 
 const RTT_MS = 80;
 const WRITERS = 8;
@@ -34,3 +34,37 @@ test("a switchover delays no call by much more than three round trips, and fails
   const pause = (Math.max(...durations) - usualMs) / RTT_MS;
   assert.ok(pause < 3.3, `${pause} round trips`);
 });
+
+for (const sequel of ["the old leader sends the change again", "the old site dies, and a failover loses nothing"]) {
+  test(`if the last heartbeat of a switchover is lost, ${sequel}`, async (t) => {
+    const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, groups: 1, leaseMs: 500 });
+    const { world, east, west } = sites;
+    const ledger = await startLoad(sites);
+    const lost = world.drop(
+      (packet) =>
+        packet.kind === "peer" &&
+        ["heartbeat", "resign", "learn", "pre-vote"].includes(packet.message.kind) &&
+        east.some(
+          (node) => node === packet.from && node.isUp && node.replica(packet.group)?.state().role === "non-voter",
+        ),
+    );
+    const switching = sites.operate((operator) => operator.switchOver("west"));
+    // It cannot finish if the old site dies.
+    switching.catch(() => undefined);
+    await world.until(() =>
+      lost.packets.some(
+        (packet) => packet.kind === "peer" && packet.message.kind === "resign" && packet.to === west[2],
+      ),
+    );
+    assert.ok(west.every((node) => node.replica(2)!.state().role === "non-voter"));
+    if (sequel.includes("dies")) {
+      losePrimary(sites);
+      await world.sleep(500);
+      assert.deepEqual((await failOver(sites)).losses, []);
+    } else {
+      lost.end();
+      await switching;
+    }
+    await assertNothingLost(sites, ledger);
+  });
+}
