@@ -6,8 +6,8 @@ import type { ChildOrder, ChildResult, ChildTask } from "./child.ts";
 import { type Patch, patched, ROOT } from "./plant.ts";
 import { withSwitches } from "./switches.ts";
 
-/** Inlining costs about as much time in the compiler as it saves. */
-const V8_FLAGS = ["--no-turbo-inlining", "--single-threaded-gc", "--min-semi-space-size=32"];
+/** The flags of `npm run sim`. */
+const V8_FLAGS = ["--single-threaded-gc", "--min-semi-space-size=32"];
 
 /** Until the child replaces it, `planted` notes which switches were asked while the modules loaded. */
 const BANNER = `globalThis.askedAtLoad = [];
