@@ -13,6 +13,7 @@ const MEMBERS: Members = { voters: [1, 2, 3].map(diskOf), nonVoters: [], quorum:
 /** A replica that has applied one batch, in slot 5, and then a no-op of ballot 40. */
 function follower(batch: { readonly origin: number; readonly logTimeMs: number }): {
   readonly logClock: LogClock;
+  readonly applier: Applier;
   readonly startMs: () => number;
 } {
   const applier = new Applier(
@@ -27,7 +28,7 @@ function follower(batch: { readonly origin: number; readonly logTimeMs: number }
     applier.apply({ slot, ballot: 40, origin, anchored: true, kind, bytes });
   }
   const logClock = new LogClock(1, diskOf(1), new Map());
-  return { logClock, startMs: () => logClock.startLeading(40, applier, MEMBERS, 0) };
+  return { logClock, applier, startMs: () => Math.floor(logClock.startLeading(40, applier, MEMBERS, 0)) };
 }
 
 /** A claim whose leader reads log time `logTimeMs` when its own clock shows 0. */
@@ -84,6 +85,17 @@ describe("the log time of a new leader", () => {
     const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
     logClock.hear(diskOf(4), claimOf(30, 5, 500), 9_000);
     assert.equal(startMs(), 9_500);
+  });
+
+  it("Ignores the idle time of a deposed leader, although the next leader's first batch changed no revision.", () => {
+    const { logClock, applier } = follower({ origin: 20, logTimeMs: 700 });
+    const idleTime = { ...logClock.measure(applier, MEMBERS, 0), reachedMs: 9_000 };
+    const deposed = new LogClock(1, diskOf(2), new Map([[1, idleTime]]));
+    assert.equal(deposed.measure(applier, MEMBERS, 0).reachedMs, 9_000);
+    const bytes = encodeBatch(logClock.startLeading(40, applier, MEMBERS, 0), []);
+    applier.apply({ slot: 7, ballot: 40, origin: 40, anchored: true, kind: "batch", bytes });
+    assert.equal(applier.composite.revision, idleTime.revision);
+    assert.equal(Math.floor(deposed.startLeading(50, applier, MEMBERS, 0)), 700);
   });
 
   it("Continues from this replica's own earlier leadership.", () => {

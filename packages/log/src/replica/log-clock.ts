@@ -15,6 +15,12 @@ export interface KnownIdleTimes {
   get(group: number): IdleTime | undefined;
 }
 
+/**
+ * A leader's first batch is at least this much later than the last one. A renewal changes no revision, so with the same
+ * log time, an idle time from before it would still match the state, and end the session too early.
+ */
+const FIRST_STEP_MS = 2 ** -10;
+
 /** A leadership, and the highest log time that its leader has reported. */
 interface HeardLeadership {
   readonly leader: DiskIdentity;
@@ -85,7 +91,8 @@ export class LogClock {
    * starts to lead.
    */
   startLeading(ballot: Ballot, applier: Applier, members: Members, nowMs: number): number {
-    const logTimeMs = this.#reachedMs(applier, members);
+    const earliestMs = applier.lastBatch.slot === 0 ? 0 : applier.composite.logTimeMs + FIRST_STEP_MS;
+    const logTimeMs = Math.max(earliestMs, this.#reachedMs(applier, members));
     this.claim = this.#createClaim(ballot, applier.appliedTo, logTimeMs - nowMs);
     return logTimeMs;
   }
