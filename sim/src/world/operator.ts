@@ -237,9 +237,9 @@ export class Operator {
 
   #request(leader: SimulatedNode, current: Members, target: Members): void {
     // If the leader does not know the newest membership yet, the change would be based on an old
-    // one.
-    const { currentMembers } = this.members;
-    if (currentMembers === null || !sameMembers(currentMembers, current)) return;
+    // one. The first membership has the lease length that each founder was started with.
+    const { currentMembers, slot } = this.members;
+    if (currentMembers === null || (slot > 0 && !sameMembers(currentMembers, current))) return;
     if (!this.requestedChanges.keepsQuorums(current, target)) return;
     const replica = leader.replicaOf(this.group)!;
     const { membership } = replica.state();
