@@ -2,7 +2,9 @@ import { INVARIANTS } from "../facts/catalogue.ts";
 import { actors } from "./actors/scenario.ts";
 import { counters } from "./counters/scenario.ts";
 import { effects } from "./effects/scenario.ts";
+import { halts } from "./halts/scenario.ts";
 import { losses } from "./losses/scenario.ts";
+import { oldLogs } from "./old-logs/scenario.ts";
 import { ranges } from "./ranges/scenario.ts";
 import { leaderless } from "./registers/scenario.ts";
 import type { Scenario } from "./scenario.ts";
@@ -20,6 +22,8 @@ export const SCENARIOS: readonly Scenario[] = [
   losses,
   effects,
   service,
+  halts,
+  oldLogs,
 ];
 
 /** Returns the sentence of an invariant of the default run, or of a scenario. */

@@ -30,3 +30,11 @@ export class Random {
     return choices.filter((_, index) => this.fraction() < 0.5 || index === first);
   }
 }
+
+/** Picks `count` choices in random order. All but one take turns by the seed, so that a few runs have every choice. */
+export function pickTurns<T>(seed: number, random: Random, choices: readonly T[], count: number): T[] {
+  const picked = [random.pick(choices)];
+  for (let turn = 1; turn < count; turn++)
+    picked.splice(random.below(turn + 1), 0, choices[(seed * (count - 1) + turn) % choices.length]!);
+  return picked;
+}

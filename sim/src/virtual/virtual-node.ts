@@ -71,6 +71,15 @@ export function endpointOf(cluster: string, id: number): string {
   return `ws://${cluster}-${id}:7401`;
 }
 
+export function hostLimitsOf(
+  changed: NodeOptions["limits"],
+  electionTimeoutMs = 300,
+): AssembleNodeOptions["hostLimits"] {
+  const limits = { ...LOG_LIMITS, ...WAL_DEFAULTS, ...SNAPSHOT_DEFAULTS, ...SMALL_FILES, ...changed };
+  const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / 6 };
+  return { limits, walLimits: limits, snapshotLimits: limits, protocol };
+}
+
 /** A machine whose disk and clocks outlive the node processes that run on it. */
 export class VirtualNode implements End {
   readonly id: number;
@@ -203,11 +212,9 @@ export class VirtualNode implements End {
     const { id } = this;
     const world = this.#world;
     const { clock } = process;
-    const { hooks, limits: changedLimits, electionTimeoutMs = 300, ...options } = this.#optionsOf(process);
+    const { hooks, limits, electionTimeoutMs, ...options } = this.#optionsOf(process);
     const { cluster = this.#cluster, initialNodes = [id], isMemoryFull = (): boolean => false } = options;
     const seed = keyedSeed(world.seed, Purpose.nodeSeed, this.address, this.#starts);
-    const limits = { ...LOG_LIMITS, ...WAL_DEFAULTS, ...SNAPSHOT_DEFAULTS, ...SMALL_FILES, ...changedLimits };
-    const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / 6 };
     const endOf = (peer: number): End => world.nodes.get(endpointOf(this.#cluster, peer))!;
     const transport = createPeerTransportOver({
       cluster,
@@ -237,7 +244,7 @@ export class VirtualNode implements End {
       machines: [],
       skippedRequests: [],
       upgradesAutomatically: true,
-      hostLimits: { limits, walLimits: limits, snapshotLimits: limits, protocol, isMemoryFull },
+      hostLimits: { ...hostLimitsOf(limits, electionTimeoutMs), isMemoryFull },
       portLimits: {},
       ...options,
       hooks: {

@@ -1,12 +1,22 @@
-import { encodeCbor, fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
+import {
+  type Clock,
+  encodeCbor,
+  fromReducer,
+  keyed,
+  type KeyedMachineDefinition,
+  type KeyMemory,
+} from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { showData } from "../../facts/show-data.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { codeOf, insist, PATIENT } from "./patience.ts";
+import { codeOf, insist, PATIENT } from "../patience.ts";
+
+declare const Buffer: { from(text: string): Uint8Array };
 
 export const BOXES = "boxes";
+const SWEEP_MS = 400;
 const KEYS = ["a", "b", "c", "d", "e", "f"];
 
 interface Box {
@@ -26,11 +36,12 @@ const CONTENTS: readonly unknown[] = [
   Float32Array.of(1, Number.NaN),
   "\uFEFF".padEnd(100, "é"),
   Uint8Array.of(1, 2, 3),
+  { buffers: new Map([[1, [Buffer.from("a part of a pool")]]]) },
 ];
 
 /** A room holds any value, and a command returns the one before it. A release can convert only the version before its own. */
-export function boxes(version: number): KeyedMachineDefinition<Box, BoxCommand, unknown, null, unknown> {
-  const machine = fromReducer<Box, BoxCommand, unknown, null, unknown>({
+export function boxes(version: number): KeyedMachineDefinition<Box, BoxCommand, unknown, "date" | null, unknown> {
+  const machine = fromReducer<Box, BoxCommand, unknown, "date" | null, unknown>({
     name: BOXES,
     version,
     versionMin: Math.max(1, version - 1),
@@ -43,10 +54,21 @@ export function boxes(version: number): KeyedMachineDefinition<Box, BoxCommand, 
       if (flaw === "promise in the state") return [{ content: Promise.reject(new Error("as ordered")) }, null];
       return [{ content }, flaw === undefined ? box.content : { result: notData }];
     },
-    query: ({ content }) => content,
+    query: ({ content }, query, room) => (query === "date" ? room!.dateMs : content),
     upgrade: (box) => box,
   });
   return keyed(machine);
+}
+
+/** Does what the server does each second, but evicts all states that are not in use, and checks the accounts. */
+export function sweepOften(run: ScenarioRun, clock: Clock, memory: KeyMemory): void {
+  clock.after(SWEEP_MS, () => {
+    memory.sweep(clock.nowMs(), 0);
+    const warnings = memory.takeWarnings();
+    if (memory.encodedBytes < 0 || memory.oversizedKeys + warnings.length > 0)
+      run.fail("V11", `small rooms take ${memory.encodedBytes} bytes, or count as too large: ${warnings.join()}`);
+    sweepOften(run, clock, memory);
+  });
 }
 
 const notData = (): null => null;

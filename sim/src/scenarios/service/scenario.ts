@@ -1,7 +1,12 @@
+import type { NodeOptions } from "../../virtual/virtual-node.ts";
+import { checkNoneDiverged } from "../divergence.ts";
 import { nodeFaults } from "../faults.ts";
+import { pickTurns } from "../random.ts";
 import type { Scenario } from "../scenario.ts";
-import { boxes, useBoxes } from "./boxes.ts";
-import { type Desk, JOBS, split } from "./jobs.ts";
+import { boxes, sweepOften, useBoxes } from "./boxes.ts";
+import type { Desk } from "./desk.ts";
+import { JOBS } from "./jobs.ts";
+import { split } from "./range-jobs.ts";
 import { useTwins } from "./twins.ts";
 
 const FAULTS_MS = 2_000;
@@ -21,13 +26,17 @@ export const service: Scenario = {
   events: Object.keys(JOBS),
   async run(run) {
     const random = run.random("operator");
-    const state = { fullNodes: new Set<number>(), version: 1 };
+    const state = { fullNodes: new Set<number>(), version: 1, changes: new Map<number, NodeOptions>() };
     const cluster = await run.startCluster({
       upgradesAutomatically: false,
       repairAfterMs: 1_000,
       ownSessionTtlMs: 3_000,
-      limits: { checkpointEntries: random.pick([20, 1000]) },
-      perNode: ({ id }) => ({ machines: [boxes(state.version)], isMemoryFull: () => state.fullNodes.has(id) }),
+      limits: { checkpointEntries: random.pick([20, 20, 1000]), logBytesMax: random.pick([1, 2 ** 30]) },
+      perNode: ({ id, clock }) => {
+        const rooms = boxes(state.version);
+        sweepOften(run, clock, rooms.keyMemory!);
+        return { machines: [rooms], isMemoryFull: () => state.fullNodes.has(id), ...state.changes.get(id) };
+      },
     });
     const desk: Desk = Object.assign(state, { run, cluster, random, admin: cluster.connect(CLIENT) });
     let isOver = false;
@@ -36,7 +45,7 @@ export const service: Scenario = {
     await split(desk);
     await run.disturb({ ms: FAULTS_MS, faults: nodeFaults(cluster.nodes) });
     await run.world.until(() => cluster.nodes.every((node) => node.replica() !== undefined));
-    const names = Array.from({ length: JOB_COUNT }, () => random.pick(Object.keys(JOBS)));
+    const names = pickTurns(run.seed, random, Object.keys(JOBS), JOB_COUNT);
     for (const name of [...names, ...names]) {
       const overdue = run.world.sleep(JOB_MS_MAX).then(() => `it has not ended after ${JOB_MS_MAX} ms`);
       const problem = await Promise.race([JOBS[name]!(desk), overdue]);
@@ -45,5 +54,6 @@ export const service: Scenario = {
     }
     isOver = true;
     await Promise.race([load, run.world.sleep(JOB_MS_MAX).then(() => run.fail("K1", "the applications do not end"))]);
+    checkNoneDiverged(run, cluster, "V11");
   },
 };

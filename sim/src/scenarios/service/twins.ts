@@ -13,7 +13,7 @@ import { keyspaceRoutes } from "@quorate/sdk";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
-import { insist, PATIENT } from "./patience.ts";
+import { insist, PATIENT } from "../patience.ts";
 
 export const TWIN_KEYSPACE = "twin";
 export const TWIN_KEYS: readonly string[] = ["a", "b1", "b2", "b3", "c", "d"];
@@ -86,6 +86,15 @@ function drawCall(random: Random, client: VirtualClient, keyspace: Keyspace): re
           .when(condition)
           .do(...then)
           .otherwise(...otherwise)
+          .commit(PATIENT),
+    ],
+    "reading transaction": [
+      (store) =>
+        store
+          .transaction()
+          .when(condition)
+          .do(operation.range(range, options), operation.get(other))
+          .otherwise(operation.get(key))
           .commit(PATIENT),
     ],
     transact: [

@@ -1,8 +1,8 @@
 import { QuorateError } from "@quorate/machine";
 import { isTransient } from "@quorate/sdk";
-import type { ScenarioRun } from "../scenario.ts";
+import type { ScenarioRun } from "./scenario.ts";
 
-/** No fault of this scenario lasts so long, so every call learns its outcome. */
+/** No fault lasts so long, so every call learns its outcome. */
 export const PATIENT = { timeoutMs: 60_000 } as const;
 const REFUSED_MS_MAX = 20_000;
 

@@ -1,0 +1,114 @@
+import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
+import { encodeCbor, sameBytes } from "@quorate/machine";
+import { showData } from "../../facts/show-data.ts";
+import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import { checkNoneDiverged } from "../divergence.ts";
+import { nodeFaults } from "../faults.ts";
+import { journal } from "../journal.ts";
+import { codeOf, insist, PATIENT } from "../patience.ts";
+import type { Scenario, ScenarioRun } from "../scenario.ts";
+import { encodeOldValue, startFirstRelease } from "./first-release.ts";
+import { ledger } from "./ledger.ts";
+import { connectAsOldClient } from "./old-client.ts";
+import { type Acknowledged, LOCK, writeOldLog } from "./old-load.ts";
+
+const FAULTS_MS = 1_500;
+
+/** Today's nodes take over the disks of the first release, under faults. Each has its checkpoint at another slot. */
+export const oldLogs: Scenario = {
+  name: "old-logs",
+  invariants: {
+    V15: "Every replica has what the first release acknowledged, and its locks last until their sessions expire.",
+    V16: "A program that lacks a machine of the old log stops, and a client of the first release is told why it is refused.",
+  },
+  events: ["old node left behind", "machine missing"],
+  async run(run) {
+    const random = run.random("operator");
+    const machines = [journal(), ledger(random.below(2) === 0)] as never[];
+    const limits = { checkpointEntries: random.pick([3, 1000]) };
+    const cluster = run.createCluster({ machines, limits });
+    const acknowledged = await useFirstRelease(run, cluster);
+    if (random.below(3) === 0) await startWithoutLedger(run, cluster.node(1), machines);
+    for (const node of cluster.nodes) run.spawn(node.start({ machines }));
+    const client = cluster.connect({ sessionTtlMs: 300_000 });
+    const takeLock = async (): Promise<void> => {
+      const { token } = await insist(run, () => client.lock.acquire(LOCK, PATIENT));
+      const earlyMs = acknowledged.heldUntilMs - run.world.nowMs;
+      if (earlyMs > 0 || token <= acknowledged.token)
+        run.fail("V15", `the lock of token ${acknowledged.token} got token ${token}, ${-earlyMs} ms after its expiry`);
+    };
+    await Promise.all([takeLock(), run.disturb({ ms: FAULTS_MS, faults: nodeFaults(cluster.nodes) })]);
+    await checkReplicas(run, cluster, client, acknowledged);
+    const node = random.pick(cluster.nodes);
+    const codes = (await connectAsOldClient(cluster, node)).join(", ");
+    if (codes !== "TOO_STALE, DENIED") run.fail("V16", `a client of the first release got ${codes}`);
+    // The node suspects this client, too.
+    await insist(run, () =>
+      cluster
+        .connect({ endpoints: [node.endpoint] })
+        .machine(journal())
+        .call({ word: "new" }),
+    );
+    acknowledged.words.push("new");
+    for (const each of cluster.nodes) each.losePower();
+    await cluster.start();
+    await checkReplicas(run, cluster, client, acknowledged);
+    checkNoneDiverged(run, cluster, "V15");
+  },
+};
+
+async function useFirstRelease(run: ScenarioRun, cluster: VirtualCluster): Promise<Acknowledged> {
+  const random = run.random("first release");
+  const replicas = await startFirstRelease(cluster, random);
+  const findLeader = (): Promise<(typeof replicas)[number]> =>
+    run.world.until(() => replicas.find((each, index) => cluster.nodes[index]!.process && each.state().openBallot > 0));
+  const acknowledged = await writeOldLog(run, findLeader, () => {
+    if (random.below(2) === 0) return;
+    run.hit("old node left behind");
+    random.pick(cluster.nodes.slice(1)).losePower();
+  });
+  for (const node of cluster.nodes) node.losePower(random.pick([KEEP_ALL, LOSE_ALL]));
+  return acknowledged;
+}
+
+async function startWithoutLedger(run: ScenarioRun, node: VirtualNode, [other]: readonly never[]): Promise<void> {
+  let code = "";
+  run.spawn(codeOf(node.start({ machines: [other!] })).then((own) => (code ||= own)));
+  await run.world.until(async () => (code ||= node.failures.pop()?.code ?? ""));
+  if (code !== "UNKNOWN_MACHINE") run.fail("V16", `a node without a machine of its log has stopped with ${code}`);
+  node.kill();
+  run.hit("machine missing");
+}
+
+async function checkReplicas(
+  run: ScenarioRun,
+  cluster: VirtualCluster,
+  client: VirtualClient,
+  { revisions, words, entries, sessions }: Acknowledged,
+): Promise<void> {
+  const keys = [...revisions].map(([key, revision]) => `${key}=${key}@${revision}`).sort();
+  const expected = [
+    keys,
+    { words },
+    { entries: entries.map((entry, at) => ({ entry, at })), authors: [], ended: sessions },
+  ];
+  let first: Uint8Array | undefined;
+  for (const { id } of cluster.nodes) {
+    const found = await insist(run, async () => {
+      const options = { ...PATIENT, at: id };
+      const page = await client.kv.range({ prefix: "key" }, options);
+      return [
+        page.entries.map(({ key, text, modRevision }) => `${key}=${text}@${modRevision}`).sort(),
+        await client.machine(journal()).read(null, options),
+        await client.machine(ledger(false)).read(null, options),
+      ];
+    });
+    if (!sameBytes(encodeOldValue(found), encodeOldValue(expected)))
+      run.fail("V15", `node ${id} has ${showData(found)}, not ${showData(expected)}`);
+    // The order of keys is part of a state.
+    if (!sameBytes(encodeCbor(found), (first ??= encodeCbor(found))))
+      run.fail("V15", `node ${id} encodes ${showData(found)} unlike node 1`);
+  }
+}

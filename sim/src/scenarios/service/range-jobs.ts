@@ -1,0 +1,90 @@
+import { routerOf } from "@quorate/client";
+import { createAskNode, listRanges, type OwnedRange, RangeOperator, rangesByMachine } from "@quorate/cluster";
+import { RANGE_TOPICS, rangeCodecs } from "@quorate/placement";
+import { hasKey, KEYSPACE_MACHINE, overlaps, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
+import { codeOf, insist, PATIENT } from "../patience.ts";
+import { type Desk, type Job, waitFor } from "./desk.ts";
+import { TWIN_KEYS, TWIN_KEYSPACE } from "./twins.ts";
+
+const TWIN_PREFIX = tenantPrefix(TWIN_KEYSPACE, "");
+const TWIN_RANGE = { machine: KEYSPACE_MACHINE, ...spanOfPrefix(TWIN_PREFIX) };
+
+function operatorOf({ admin }: Desk): RangeOperator {
+  return new RangeOperator(admin, { clock: admin.process.clock, ...PATIENT, onProgress: () => undefined });
+}
+
+async function readOwned(operator: RangeOperator): Promise<readonly OwnedRange[]> {
+  return rangesByMachine(await operator.read(true)).get(KEYSPACE_MACHINE) ?? [];
+}
+
+/** Splits the keyspace or merges its ranges, and waits until a new client and the nodes' own views agree. */
+async function cutRanges(desk: Desk, change: (operator: RangeOperator) => Promise<unknown>): ReturnType<Job> {
+  const { run, cluster } = desk;
+  const operator = operatorOf(desk);
+  let isDone = false;
+  const listWhileMoving = async (): Promise<string | undefined> => {
+    for (; !isDone; await run.world.sleep(20)) {
+      const listed = listRanges(await insist(run, () => operator.read()));
+      const twice = listed.find((one) =>
+        listed.some((other) => other !== one && other.machine === one.machine && overlaps(one, other)),
+      );
+      if (twice !== undefined) return `the list has keys of group ${twice.group} twice`;
+    }
+    return undefined;
+  };
+  const [problem] = await Promise.all([
+    listWhileMoving(),
+    insist(run, () => change(operator)).finally(() => (isDone = true)),
+  ]);
+  const key = TWIN_PREFIX + TWIN_KEYS.at(-1)!;
+  const show = (ranges: readonly { readonly end: string; readonly group: number }[]): string =>
+    JSON.stringify(ranges.map(({ end, group }) => JSON.stringify([end, group])).sort());
+  await waitFor(desk, async () => {
+    const owned = await readOwned(operator);
+    const live = (await Promise.all(cluster.nodes.map(({ assembled }) => assembled.ranges.live()))).flatMap((view) =>
+      view.owned.filter(({ machine }) => machine === KEYSPACE_MACHINE),
+    );
+    const newcomer = cluster.connect();
+    const { group } = await routerOf(newcomer.client).locate(KEYSPACE_MACHINE, key, PATIENT);
+    await newcomer.close();
+    return group === owned.find((range) => hasKey(range, key))?.group && show(live) === show(owned);
+  });
+  return problem;
+}
+
+export const split: Job = (desk) =>
+  cutRanges(desk, (operator) => operator.split(TWIN_RANGE, TWIN_PREFIX + desk.random.pick(TWIN_KEYS.slice(1))));
+
+export const merge: Job = async (desk) => {
+  const operator = operatorOf(desk);
+  const codes = [
+    await codeOf(operator.merge(TWIN_RANGE, `${TWIN_PREFIX}no bound`)),
+    await codeOf(operator.merge({ ...TWIN_RANGE, machine: "unknown" })),
+    await codeOf(operator.allowMoves("unknown")),
+  ].join();
+  if (codes !== "BAD_OPTION,UNKNOWN_MACHINE,UNKNOWN_MACHINE") return `impossible orders got ${codes}`;
+  return cutRanges(desk, () => operator.merge(TWIN_RANGE));
+};
+
+/** A survey of the load must find the one key that is written, and a split without a place must divide the keys. */
+export const surveyLoad: Job = async (desk) => {
+  const { run, admin, random } = desk;
+  const name = `busy ${random.below(2 ** 30)}`;
+  const [keyspace, prefix] = [admin.keyspace(name), tenantPrefix(name, "")];
+  const tenant = { machine: KEYSPACE_MACHINE, ...spanOfPrefix(prefix) };
+  const operator = operatorOf(desk);
+  const keys = ["a", "b", "c", "d"];
+  for (const key of keys) await insist(run, () => keyspace.put(key, key, PATIENT));
+  const { group, leader } = (await readOwned(operator)).find((range) => overlaps(range, tenant))!;
+  const request = rangeCodecs.survey.encode({ ...tenant, group, by: "load" });
+  const hotKey = random.pick(keys);
+  let answer: Uint8Array | undefined;
+  run.spawn(createAskNode(admin.client)(leader, RANGE_TOPICS.survey, request).then((bytes) => (answer = bytes)));
+  for (; answer === undefined; await run.world.sleep(50)) await insist(run, () => keyspace.put(hotKey, "", PATIENT));
+  const found = rangeCodecs.segments.decode(answer).map(({ from }) => from.slice(prefix.length));
+  if (found.some((key) => key !== hotKey)) return `only ${hotKey} is written, but the survey has ${found.join()}`;
+  const problem = await cutRanges(desk, () => operator.split(tenant));
+  const owned = await readOwned(operator);
+  const groups = new Set(keys.map((key) => owned.find((range) => hasKey(range, prefix + key))?.group));
+  return groups.size === 2 ? problem : `after a split in the middle, ${groups.size} groups have the keys`;
+};
