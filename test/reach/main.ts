@@ -1,17 +1,18 @@
 /**
- * `npm run sim:reach -- --seeds 100 --jobs 2` runs a campaign with the options of `npm run sim`, and lists the
- * functions that it never ran. `+` separates several campaigns: `--seeds 100 + --scenario counters`.
+ * `npm run sim:reach -- --seed 1 --seeds 1000` runs a campaign, and lists the functions that it never ran. It takes the
+ * options of `npm run sim`; `campaignsOf` says which runs these stand for.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { build } from "esbuild";
 import { ROOT } from "../runner/find.ts";
+import { campaignsOf } from "./campaigns.ts";
 import { instrument, type SourceFunction } from "./instrument.ts";
 
 const PACKAGES = ["paxos", "log", "client", "net", "machine", "lock", "kv", "cluster"];
-/** Code for real disks and sockets, and test suites for users. */
-const OUTSIDE_SIMULATOR = /^(?:(?:node|suite)[/\\]|browser-socket\.ts$)/u;
+/** Code for real disks and sockets, and what no node or client runs: test suites, the synod and a planted bug. */
+const OUTSIDE_SIMULATOR = /^(?:(?:node|suite|synod)[/\\]|browser-socket\.ts$|disk[/\\]lying-disk\.ts$)/u;
 
 const functions: (SourceFunction & { readonly file: string })[] = [];
 const instrumented = new Map<string, string>();
@@ -59,12 +60,8 @@ await build({
   ],
 });
 
-const campaigns: string[][] = [[]];
-for (const word of process.argv.slice(2)) {
-  if (word === "+") campaigns.push([]);
-  else campaigns.at(-1)!.push(word);
-}
-for (const words of campaigns) {
+for (const words of campaignsOf(process.argv.slice(2))) {
+  console.log(`npm run sim -- ${words.join(" ")}`);
   const { status } = spawnSync(
     process.execPath,
     ["--single-threaded-gc", "--no-turbo-inlining", program, "--json", ...words],
