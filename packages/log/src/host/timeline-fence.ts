@@ -62,6 +62,9 @@ export class TimelineFence implements Timelines {
 
   /** A peer announces its timeline before it sends anything else in it. */
   hear({ node, life }: Sender, { timeline = FIRST_TIMELINE }: Announcement): void {
+    const known = this.#peers.get(node);
+    // The hello of a request to be dialled has its own connection, so later announcements can overtake it.
+    if (known?.life === life && rankOf(timeline) < rankOf(known.timeline)) return;
     this.#peers.set(node, { life, timeline });
     this.#update();
   }
@@ -169,4 +172,9 @@ export class TimelineFence implements Timelines {
     this.#mustCompare = [...this.#peers.values()].some(({ timeline }) => timeline.number > 0);
     this.isIdle = !this.#mustCompare && !this.#isEmpty && !this.#isAdopting && this.current.number === 0;
   }
+}
+
+/** Rises with each change of the timeline of a node. */
+function rankOf({ number, isOpen }: TimelineName): number {
+  return 2 * number + Number(isOpen);
 }

@@ -84,6 +84,8 @@ export class PeerLink {
   /** The short connection on which this node asks the peer to dial it. */
   #dialRequest: Socket | null = null;
   #cancelSilenceCheck: (() => void) | null = null;
+  /** An announcement that is newer than the hello on the present connection, which is not open yet. */
+  #lateAnnouncement: Uint8Array | null = null;
 
   constructor(options: PeerLinkOptions) {
     this.node = options.node;
@@ -168,6 +170,15 @@ export class PeerLink {
     this.#socket.send(frame);
   }
 
+  /**
+   * Sends a frame that replaces the announcement in the hello. It is never dropped, because nothing repeats it, and
+   * a peer that misses a new timeline ignores this node for as long as the link lasts.
+   */
+  announce(frame: Uint8Array): void {
+    if (this.#isOpen) this.#socket?.send(frame);
+    else this.#lateAnnouncement = frame;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#cancelTimers();
@@ -189,7 +200,7 @@ export class PeerLink {
     this.#socket?.close(CloseCode.replaced, REPLACED);
     this.#cancelTimers();
     this.#socket = socket;
-    socket.send(this.encodeHello());
+    this.#sendHello(socket);
     const events = this.#createSocketEvents(socket);
     this.#handleHello(hello);
     events.message(firstFrame);
@@ -201,6 +212,11 @@ export class PeerLink {
     const { self, incarnation, firstItems } = this.#options;
     const { cluster, node, credential } = self;
     return encodePeerHello({ cluster, node, incarnation: incarnation(), credential }, firstItems());
+  }
+
+  #sendHello(socket: Socket): void {
+    this.#lateAnnouncement = null;
+    socket.send(this.encodeHello());
   }
 
   #connect(): void {
@@ -246,7 +262,7 @@ export class PeerLink {
     return {
       opened: () => {
         if (!isCurrent()) return socket.terminate();
-        socket.send(this.encodeHello());
+        this.#sendHello(socket);
       },
       message: (bytes) => {
         if (!isCurrent()) return;
@@ -278,6 +294,7 @@ export class PeerLink {
   #handleHello(hello: PeerHello): void {
     this.#options.counters.add("links-opened");
     this.#isOpen = true;
+    if (this.#lateAnnouncement !== null) this.announce(this.#lateAnnouncement);
     this.#dialledUrl = "";
     this.#hasBeenOpen = true;
     this.#attempt = 0;

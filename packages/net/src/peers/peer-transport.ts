@@ -202,7 +202,7 @@ class WebSocketTransport implements PeerTransport {
     const addresses = this.#addresses.listConfirmed();
     this.#greeting = [encodeSender(0, sender), encodePeerMessage({ ...announcement, addresses })];
     const frame = joinItems(this.#greeting);
-    for (const { link } of this.#peers.values()) if (link.isOpen) link.send(frame);
+    for (const { link } of this.#peers.values()) link.announce(frame);
   }
 
   send(group: number, sender: Sender, to: readonly number[], message: PeerMessage): void {
