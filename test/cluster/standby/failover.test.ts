@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Packet } from "../virtual-cluster.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
 
 for (const mode of ["protection", "availability"] as const) {
@@ -128,4 +129,21 @@ test("keyed groups that begin after the standby was set have it from their first
   await world.sleep(500);
   assert.deepEqual((await failOver(sites)).losses, []);
   assert.equal((await sites.connect(west).keyspace("late").get("a"))?.text, "1");
+});
+
+test("an operator gets the result of a failover, although another node names the new timeline first", async (t) => {
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 3], machines: [] });
+  const { world, west } = sites;
+  losePrimary(sites);
+  await world.sleep(1_000);
+  // The node that is asked gets the reports of the others late.
+  const isReport = (packet: Packet) =>
+    packet.kind === "peer" && packet.message.kind === "relay" && packet.to === west[0];
+  const failing = failOver(sites, { acceptsLoss: true });
+  await world.until(() => west.slice(1).some((node) => sites.timelineOf(node) === 1));
+  const late = world.hold(isReport);
+  assert.equal(sites.timelineOf(west[0]!), null);
+  await world.sleep(1_200);
+  late.end();
+  assert.equal((await failing).isOpen, true);
 });

@@ -194,6 +194,7 @@ export class EndpointRequests {
         createFrame,
         state: "waiting",
         movesOn: () => endpoint === null && !mayChange,
+        isIrreplaceable: () => endpoint !== null && mayChange && this.#openRequests.has(request),
         received: (received: ServerFrame, link: Link) => {
           const answered = decodeAnswer(received);
           if (answered !== null) {

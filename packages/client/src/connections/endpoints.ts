@@ -51,6 +51,8 @@ export class Endpoints {
   #wasConnected = false;
   /** The highest timeline that any node has reported, by `ServedTimeline.clusterId`. */
   readonly #newestTimelines = new Map<number, number>();
+  /** Whether a link to an older timeline is still open (see `Link.leave`). */
+  #hasOlderTimelines = false;
   /** Cancels the timer of `keepConnected`; null if it is not set. */
   #cancelReconnect: (() => void) | null = null;
 
@@ -127,6 +129,7 @@ export class Endpoints {
       if (staysAtEndpoints && link.isOpen && nowMs - link.leaderlessSinceMs >= TRY_OTHERS_AFTER_MS)
         link.fail("knows no leader");
     }
+    if (this.#hasOlderTimelines) this.#leaveOlderTimelines();
     this.#overdue.check(nowMs);
     const open = this.#links.filter((link) => link.isOpen);
     if (!open.some((link) => link.isSilent)) return;
@@ -283,8 +286,9 @@ export class Endpoints {
       link.isOpen && link.timeline !== null ? [{ link, ...link.timeline }] : [],
     );
     for (const { clusterId, number } of reporting) newest.set(clusterId, Math.max(number, newest.get(clusterId) ?? 0));
-    for (const { link, clusterId, number } of reporting)
-      if (number < newest.get(clusterId)! && link.isOpen) link.leave("a failover has left it behind");
+    const older = reporting.filter(({ clusterId, number }) => number < newest.get(clusterId)!);
+    for (const { link } of older) if (link.isOpen) link.leave("a failover has left it behind");
+    this.#hasOlderTimelines = older.some(({ link }) => link.isOpen);
   }
 
   #add(endpoint: string, node: number): Link {

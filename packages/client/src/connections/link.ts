@@ -27,6 +27,8 @@ export interface ResponseHandler {
    * `lost` follows. By default, it stays.
    */
   movesOn?(): boolean;
+  /** Returns whether its caller waits for an answer that only this node can give, and only once. By default, no. */
+  isIrreplaceable?(): boolean;
   received(frame: ServerFrame, link: Link): void;
   /** Called when the connection ended. The request may or may not have arrived. */
   lost(why: string): void;
@@ -449,8 +451,12 @@ export class Link {
     this.#handlers.clear();
   }
 
-  /** Ends the connection to a node that must not be used, and dials it again after a pause. */
+  /**
+   * Ends the connection to a node that must not be used, and dials it again after a pause. Does nothing while an
+   * irreplaceable answer is due: the node that runs `site failover` may name the new timeline later than others.
+   */
   leave(why: string): void {
+    if (this.#handlers.values().some((handler) => handler.isIrreplaceable?.() === true)) return;
     this.#connection?.close();
     this.leaderlessSinceMs = 0;
     this.#end("", why);
