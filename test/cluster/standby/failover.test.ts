@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Packet } from "../virtual-cluster.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
 
 for (const mode of ["protection", "availability"] as const) {
@@ -136,13 +135,9 @@ test("an operator gets the result of a failover, although another node names the
   const { world, west } = sites;
   losePrimary(sites);
   await world.sleep(1_000);
-  // The node that is asked gets the reports of the others late.
-  const isReport = (packet: Packet) =>
-    packet.kind === "peer" && packet.message.kind === "relay" && packet.to === west[0];
   const failing = failOver(sites, { acceptsLoss: true });
-  await world.until(() => west.slice(1).some((node) => sites.timelineOf(node) === 1));
-  const late = world.hold(isReport);
-  assert.equal(sites.timelineOf(west[0]!), null);
+  await world.until(() => sites.timelineOf(west[0]!) === null);
+  const late = world.hold(({ kind, from }) => kind === "reply" && from === west[0]);
   await world.sleep(1_200);
   late.end();
   assert.equal((await failing).isOpen, true);
