@@ -25,5 +25,7 @@ test("a list of ranges shows a moving slice once, whenever its two groups have a
     ["fz", "bd"],
   ])
     assert.equal(list(["ab", source!], [target!]), "ab:2:1 bf:3:1 fz:2:1");
+  // The first slice has stayed at the source.
+  assert.equal(list(["ac", "fz"], ["cd"]), "ac:2:1 cf:3:1 fz:2:1");
   assert.equal(list([], ["bd"]), "bd:3:1");
 });

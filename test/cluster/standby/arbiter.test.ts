@@ -5,7 +5,7 @@ import { restoredRevision } from "../../../packages/server/src/snapshot/restored
 
 type Swap = { command: { value: Uint8Array } };
 
-test("an arbiter's record is void after a restore, also a minute after the previous one", async () => {
+test("a restore voids the record and the client of an arbiter, also a minute after the previous one", async () => {
   let wallMs = Date.UTC(2026, 5, 1);
   let revision = restoredRevision(7, wallMs);
   let value: Uint8Array | null = null;
@@ -18,7 +18,11 @@ test("an arbiter's record is void after a restore, also a minute after the previ
     range: async () => read(),
     transaction: () => ({ do: (swap: Swap) => ({ commit: () => commit(swap) }) }),
   };
-  const connect = () => ({ kv, close: async () => {} }) as never;
+  const clients: string[] = [];
+  const connect = () => {
+    const index = clients.push("open") - 1;
+    return { kv, close: async () => (clients[index] = "closed") } as never;
+  };
   const arbiter = new Arbiter("arbiter:7401", "shop", connect, 1, { wallMs: () => wallMs });
 
   wallMs += 30_000;
@@ -26,7 +30,10 @@ test("an arbiter's record is void after a restore, also a minute after the previ
   wallMs += 30_000;
   revision += 1_000;
   assert.equal((await arbiter.read()).id, id);
+  assert.deepEqual(clients, ["open"]);
 
   revision = restoredRevision(revision, wallMs);
   assert.notEqual((await arbiter.read()).id, id);
+  await arbiter.read();
+  assert.deepEqual(clients, ["closed", "open"]);
 });
