@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 import { LOSE_ALL, MemoryDisk } from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
+import { crc32c, type QuorateError } from "@quorate/machine";
 import {
   decodeIdentity,
   encodeIdentity,
@@ -124,6 +124,25 @@ describe("identity", () => {
     assert.ok(write(IDENTITY));
     for (const path of disk.paths()) disk.flipBit(path, 0, 3);
     assert.equal(codeOf(read()), "LOG_CORRUPT");
+  });
+
+  it("Invalid fields are named, although the checksum matches.", () => {
+    const valid = { ...IDENTITY, members: [] };
+    for (const [fields, message] of [
+      [null, /the fields are not an object/],
+      [7, /the fields are not an object/],
+      [{ ...valid, cluster: 1 }, /cluster, node or incarnation is missing/],
+      [{ ...valid, node: "2" }, /cluster, node or incarnation is missing/],
+      [{ ...valid, incarnation: null }, /cluster, node or incarnation is missing/],
+      [{ ...valid, state: "lost" }, /the state is unknown/],
+      [{ ...valid, members: {} }, /the members are missing/],
+      [{ ...valid, members: [[1]] }, /a member is not a pair/],
+      [{ ...valid, timeline: null }, /the timeline is invalid/],
+    ] as const) {
+      const body = `quorate identity 1\n${JSON.stringify(fields)}\n`;
+      const checksum = crc32c(Buffer.from(body)).toString(16).padStart(8, "0");
+      assert.throws(() => decodeIdentity(Buffer.from(`${body}${checksum}\n`)), { code: "LOG_CORRUPT", message });
+    }
   });
 
   it("The folder of another cluster or of another node is refused.", () => {

@@ -50,6 +50,14 @@ for (const check of DISK_CHECKS) {
   });
 }
 
+test("an empty write beyond the end changes neither the file nor its reported length", async () => {
+  const path = folder();
+  const file = await ended<DiskFile>((done) => createNodeDisk(path).create("one", 0, () => new Uint8Array(0), done));
+  await ended<void>((done) => file.write(100, [], done));
+  assert.deepEqual([file.bytes, readFileSync(join(path, "one")).length], [0, 0]);
+  await ended<void>((done) => file.close(done));
+});
+
 test(
   "on Linux what is written through goes through a descriptor with O_DSYNC, from any memory and at any place, and closes with the file",
   { skip: process.platform !== "linux" },
