@@ -863,6 +863,18 @@ test("reads take no number and may go to a node of choice", async () => {
   assert.equal(cluster.liveSessions.size, 0);
 });
 
+test("a connection that opens for another purpose does not draw calls away from the leader", async () => {
+  const { clock, cluster, client } = world();
+  await Promise.all([client.call("kv", words("a")), clock.pass(100)]);
+  for (const at of [2, 3]) await Promise.all([client.read("kv", words("q"), { level: "stale", at }), clock.pass(100)]);
+  cluster.frames.length = 0;
+  await Promise.all([client.call("kv", words("b")), clock.pass(100)]);
+  assert.deepEqual(
+    cluster.frames.filter(({ frame }) => frame.kind === "call").map(({ node }) => node),
+    [cluster.leader],
+  );
+});
+
 test("a session read asks for everything that this client has seen", async () => {
   const { clock, cluster, client } = world(1);
   const call = outcomeOf(client.call("kv", words("a")));

@@ -156,6 +156,23 @@ test("what was compacted surfaces with its code", async () => {
   assert.equal(seen.error?.code, "COMPACTED");
 });
 
+test("a failed watch throws once and is then done, as a generator is, whether or not its reader was waiting", async () => {
+  for (const isWaiting of [true, false]) {
+    const w = world(1);
+    const events = w.client.watch("kv", request)[Symbol.asyncIterator]();
+    const first = events.next();
+    await w.clock.settle();
+    event(w, "a", 5);
+    await w.clock.settle();
+    await first;
+    const { frame, connection } = w.watches[0]!;
+    w.cluster.refuse(connection, frame.id, { code: "COMPACTED" });
+    if (!isWaiting) await w.clock.settle();
+    await Promise.all([assert.rejects(events.next(), { code: "COMPACTED" }), w.clock.settle()]);
+    assert.deepEqual(await events.next(), { done: true, value: undefined });
+  }
+});
+
 test("a replica that cannot serve a watch now is not asked in a loop", async () => {
   const w = world(1);
   const seen = reader(w.client.watch("kv", request));

@@ -82,6 +82,12 @@ for (const [kind, setup] of KINDS) {
     assert.deepEqual(images[0], images[1]);
   });
 
+  test(`${kind}: a log of version 2 replays to its old results, although its encoding loses shared references`, () => {
+    const machine = new OneReducer(seats, { ...setup, logVersion: 2 });
+    machine.call(null);
+    assert.deepEqual(machine.call(null), [true, 1]);
+  });
+
   test(`${kind}: replicas that shared different parts under log version 2 agree under version 3`, () => {
     const outcomes = [false, true].map((restarts) => {
       const machine = new OneReducer(seats, { ...setup, restarts, logVersion: 2 });

@@ -137,6 +137,25 @@ test("rule 30: an intent on an absent room blocks calls, reads and other transac
   assert.deepEqual(seen(Infinity), ["x"]);
 });
 
+test("with full memory, only what makes rooms grow is refused, so that an attempt can always finish", () => {
+  const { log, session } = createGroup();
+  const reserve = { kind: "reserve", attempt: attempt("1"), claimant: null, parts: [read(0, 1), write("x")] } as const;
+  const decide = { ...reserve, kind: "decide", votes: [], results: [], abort: null } as const;
+  const cases: [RangesCommand, boolean][] = [
+    [reserve, true],
+    [{ ...reserve, parts: [read(0, 1)] }, false],
+    [decide, true],
+    [{ ...decide, abort: { cause: "blocked", part: 0, reason: "" } }, false],
+    [{ kind: "resolve", id: "1", committedAt: 1 }, false],
+    [{ kind: "forget", ids: ["1"] }, false],
+    [{ kind: "upload", id: "1", offset: 0, bytes: new Uint8Array(1) }, true],
+  ];
+  for (const [command, expected] of cases) {
+    const needs = log.composite.needsMemory({ session, number: 1 }, RANGES_ADDRESS, rangesCommands.encode(command));
+    assert.equal(needs, expected, JSON.stringify(command));
+  }
+});
+
 test("rule 30: timers and ends of sessions wait for shared intents, which then admit no more", () => {
   const { log, reserve, resolve, call, seen } = createGroup();
   const { revision } = call(50, log.open(100));

@@ -5,6 +5,7 @@ import { createClient } from "@quorate/client";
 import { browserSocket, createClientPort, dialOver, type PlatformSocketConstructor } from "@quorate/net";
 import { dialWebSocket, type Listener } from "@quorate/net/node";
 import { WebSocket } from "ws";
+import { CloseCode } from "../../packages/net/src/handshake.ts";
 import { clock, closing, FakeReplica, listening, until } from "./sockets.ts";
 
 const open: Listener[] = [];
@@ -77,6 +78,23 @@ for (const [platform, make] of makes) {
     assert.equal(seen.end.why, "the node stops");
   });
 }
+
+test("of all close codes, only a wrong cluster and a denial tell the client that a retry is useless", () => {
+  const finalCodes: Record<string, string> = { wrongCluster: "WRONG_CLUSTER", denied: "DENIED" };
+  for (const [name, code] of Object.entries(CloseCode)) {
+    let close = (): void => undefined;
+    const dial = dialOver({
+      clock,
+      openSocket(_url, events) {
+        close = () => events.closed({ code, reason: name, refused: false });
+        return {} as never;
+      },
+    });
+    const { seen } = dialled(dial, "ws://unused");
+    close();
+    assert.deepEqual(seen.end, { code: finalCodes[name] ?? "", why: name });
+  }
+});
 
 test("an address where nobody listens, and one that is none, are told in a later turn", async () => {
   const { endpoint, listener } = await serve();

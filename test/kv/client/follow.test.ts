@@ -3,6 +3,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { type FollowedChange, type FollowedMap, kv, operation } from "@quorate/kv";
 import { QuorateError } from "@quorate/machine";
+import { follow } from "../../../packages/kv/src/client/follow.ts";
 import { LogOfOne } from "../log-of-one.ts";
 
 /** Waits one turn of the event loop, in which the watch of a map can process changes. */
@@ -73,4 +74,20 @@ test("a map ends with the signal of its caller, and a closed one leaves nothing 
   controller.abort();
   await turn();
   assert.equal(map.ended.aborted, true);
+});
+
+test("a load is repeated only after a compaction, and at most five times in all", async () => {
+  for (const [error, expected] of [
+    [new QuorateError("COMPACTED", "not-applied", "the revision is gone"), 5],
+    [new QuorateError("DENIED", "not-applied", "no right"), 1],
+    [new TypeError("a bad range"), 1],
+  ] as const) {
+    let attempts = 0;
+    const load = (): Promise<never> => {
+      attempts++;
+      return Promise.reject(error);
+    };
+    await assert.rejects(follow(load, {}), error);
+    assert.equal(attempts, expected, error.message);
+  }
 });

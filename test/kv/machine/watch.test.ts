@@ -217,6 +217,13 @@ test("previous values and filters are as asked", () => {
   assert.deepEqual(revisionsOf(drain(onlyPuts)), [3]);
 });
 
+test("previous values count towards the size of a pull only if they are sent", () => {
+  const log = new LogOfOne();
+  for (const value of ["x".repeat(1_000), "small"]) for (const key of ["a", "b"]) log.put(key, value);
+  const pull = (flags: number) => revisionsOf(watch(log, { range: ALL, afterRevision: 3, flags }).pull(1_500));
+  assert.deepEqual([pull(0), pull(1)], [[4, 5], [4]]);
+});
+
 test("a watcher is woken once until it is pulled, and not at all by other keys or after it was closed", () => {
   const log = new LogOfOne();
   let wakes = 0;
