@@ -98,7 +98,17 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     weight: 4,
   },
   "torn end of a log discarded": { ...WRITING, ...SERVING, kinds: ["power-loss"], gapMs: 300, seconds: 4 },
-  "power lost while a file was created": { ...WRITING, kinds: ["file-crash"], gapMs: 200, checkpointEntries: 20 },
+  "power lost while a file was created": {
+    ...WRITING,
+    ...SERVING,
+    kinds: ["file-crash"],
+    gapMs: 150,
+    checkpointEntries: 10,
+    // A segment that is used again is not created.
+    lowLimits: { "wal.recycledMax": 0 },
+    seconds: 3,
+    weight: 2,
+  },
   "sync of a snapshot failed": { ...WRITING, kinds: ["disk-error"], valueBytes: 0, checkpointEntries: 10, weight: 0 },
   "corruption in the middle of a log repaired": {
     ...WRITING,

@@ -84,8 +84,21 @@ function slowMs(strength: number): number {
   return SLOW_MS_MAX * strength ** 2;
 }
 
-/** Duplicates frames. */
-export const duplicate: FaultDefinition = createNoiseFault("repeat frames", (strength) => ({ duplication: strength }));
+const repeatedFrames = createNoiseFault("repeat frames", (strength) => ({ duplication: strength }));
+/**
+ * Duplicates frames. A node's request for the first entries also reaches its peers again, so they offer snapshots
+ * that it no longer needs.
+ */
+export const duplicate: FaultDefinition = {
+  ...repeatedFrames,
+  strike: (hit) => {
+    const { world, node, group } = hit;
+    const request = world.strayFrames.createFetchRequest(node.id, group.id);
+    for (const { id, process } of world.nodes)
+      if (id !== node.id && !world.config.wire) process?.enter(() => world.peers.inject(node.id, id, request));
+    return repeatedFrames.strike(hit);
+  },
+};
 /** Makes frames overtake each other. */
 export const reorder: FaultDefinition = createNoiseFault("let frames overtake each other", (strength) => ({
   reorderMs: REORDER_MS_MAX * strength,
