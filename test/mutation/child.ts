@@ -47,6 +47,8 @@ export async function runChecks(
   let before = performance.eventLoopUtilization();
   // Counting ticks makes a pause of the whole process, however long, count as one second.
   setInterval(() => {
+    // A simulator run never waits, and forbids the clock that this check reads.
+    if (idleSecondsLeft === Infinity) return;
     if (performance.eventLoopUtilization(before).utilization < 0.1) idleSecondsLeft -= 1;
     before = performance.eventLoopUtilization();
     if (idleSecondsLeft < 0) process.exit(IDLE_EXIT_CODE);
@@ -54,7 +56,7 @@ export async function runChecks(
   for (const { name, hungSeconds } of checks) {
     const began = cpuSeconds();
     deadline[0] = began + hungSeconds;
-    idleSecondsLeft = 2 * hungSeconds;
+    idleSecondsLeft = name in tests ? 2 * hungSeconds : Infinity;
     switches.mattered.clear();
     const measure = (violation: string | null): string =>
       PROGRESS + JSON.stringify({ cpuSeconds: cpuSeconds() - began, mattered: [...switches.mattered], violation });
