@@ -64,7 +64,7 @@ for (const words of campaignsOf(process.argv.slice(2))) {
   console.log(`npm run sim -- ${words.join(" ")}`);
   const { status } = spawnSync(
     process.execPath,
-    ["--single-threaded-gc", "--no-turbo-inlining", program, "--json", ...words],
+    ["--single-threaded-gc", "--min-semi-space-size=32", program, "--json", ...words],
     {
       stdio: "inherit",
     },
