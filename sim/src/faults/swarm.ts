@@ -292,7 +292,7 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
   let config = plainConfigOf(seed, draws, options);
   let { aim } = options;
   if (scaleOf(seed, options).seeksRareCases === true && config.calmSeconds === 0 && options.isPlain !== true) {
-    config = { ...config, lowLimits: lowLimitsOf(seed, draws) };
+    config = { ...config, lowLimits: lowLimitsOf(seed, draws, config) };
     if (seed % AIMED_EVERY === 0) aim ??= evenDraws(seed / AIMED_EVERY).pick(96, WEIGHTED_AIMS);
   }
   if (aim === undefined) return config;
@@ -302,10 +302,15 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
   return { ...aimed, kinds, nodes: options.nodes === 0 ? aimed.nodes : options.nodes };
 }
 
+/** A slower snapshot would be outdated on each arrival, unless its sender holds the log meanwhile. */
+const FAST_SNAPSHOT_BYTES_PER_SECOND = 256 * 1024;
+
 /** Lowers none, a quarter or most of the limits. */
-function lowLimitsOf(seed: number, { pick }: Draws): LowLimits {
+function lowLimitsOf(seed: number, { pick }: Draws, { snapshotBytesPerSecond }: RunConfig): LowLimits {
   const share = pick(97, [0, 0.25, 0.25, 0.75]);
-  const lowered = [...LOW_VALUES].filter(([name]) => keyedFraction(seed, Purpose.swarm, hashText(name), 1) < share);
+  const lowered = [...LOW_VALUES]
+    .filter(([name]) => keyedFraction(seed, Purpose.swarm, hashText(name), 1) < share)
+    .filter(([name]) => !name.startsWith("log.held") || snapshotBytesPerSecond >= FAST_SNAPSHOT_BYTES_PER_SECOND);
   return Object.fromEntries(lowered.map(([name, values]) => [name, pick(hashText(name), values)]));
 }
 
