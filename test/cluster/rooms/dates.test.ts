@@ -81,7 +81,8 @@ test("one wrong clock does not move the date, whether it leads or not, and is re
   const { dateMs, closedMs } = await sale.call({});
   assertNow(dateMs);
   assert.equal(closedMs, 0);
-  await world.sleep(4_000);
+  // Up to 5 s until the next check, which then waits for the dead node.
+  await world.sleep(9_000);
   assert.match(leader.assembled.status().clockProblems!, /no majority agrees/);
 });
 

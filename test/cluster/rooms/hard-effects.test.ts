@@ -152,7 +152,8 @@ test("an effect that needs a new version of its target waits for it, on old and 
   );
   const { cluster, world, q, list } = await start(t, { machines: [sales, inboxes] });
   const [sale, inbox] = [q.keyed(sales).at(keysIn(2)[0]!), q.keyed(inboxes).at(keysIn(4)[0]!)];
-  await sale.call({});
+  // Both groups must have activated the first versions.
+  await Promise.all([sale.call({}), inbox.read()]);
   const old = await cluster.leader(2);
   for (const node of cluster.others(old)) await node.restart({ machines: [sales, next] });
   old.kill();
