@@ -300,6 +300,19 @@ test("connections that are not used any more are closed, but for the one to the 
   assert.deepEqual(open(), [3]);
 });
 
+test("an unused connection outlasts the pause between two attempts, however low its limit is", async () => {
+  const { clock, cluster, client } = world(2, { limits: { unusedMs: 1, retryMsMax: 10_000 } });
+  for (const leader of [1, 2]) {
+    cluster.leader = leader;
+    await Promise.all([client.call("kv", words("a")), clock.settle()]);
+  }
+  const countOpen = (): number => client.endpoints().filter(({ state }) => state === "open").length;
+  await clock.pass(10_000);
+  assert.equal(countOpen(), 2);
+  await clock.pass(30_000);
+  assert.equal(countOpen(), 1);
+});
+
 test("a healthy connection survives a pause of its client", async () => {
   const { clock, cluster, client } = world(1);
   await Promise.all([client.session(), clock.settle()]);

@@ -43,7 +43,7 @@ export interface ClientLimits {
   readonly silenceMs: number;
   /**
    * A connection that was not used for this long is closed, unless it leads to the replica that
-   * gets the calls.
+   * gets the calls. At least twice `retryMsMax` applies.
    */
   readonly unusedMs: number;
   /**

@@ -429,10 +429,14 @@ export class Link {
     if (silentMs >= pingAfterMs) this.ping();
   }
 
-  /** Closes the connection if it was not used for `unusedMs`. */
+  /**
+   * Closes the connection if it was not used for `unusedMs`. It always outlasts the pause of a refused request, for
+   * whose next attempt it may have been dialled.
+   */
   closeIfUnused(nowMs: number): void {
+    const { unusedMs, retryMsMax } = this.#options.limits;
     if (this.isBusy) this.#lastUsedMs = nowMs;
-    else if (this.isOpen && nowMs - this.#lastUsedMs >= this.#options.limits.unusedMs) this.close();
+    else if (this.isOpen && nowMs - this.#lastUsedMs >= Math.max(unusedMs, 2 * retryMsMax)) this.close();
   }
 
   /** Closes the connection, and reports the loss to all requests and watches that use it. */
