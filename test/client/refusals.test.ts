@@ -46,3 +46,15 @@ test("calls to a keyed group leave a node that is full and knows no leader", () 
   time.run(CLIENT_LIMITS.retryMsMax);
   assert.deepEqual([first.node, calls.choose()?.node], [1, 2]);
 });
+
+test("a client dials the leader that a refusal names, although no node has reported it", () => {
+  const clock = new TestTime().clock();
+  const refusals = new Refusals(clock, 1, CLIENT_LIMITS);
+  const link = { node: 1, leaders: new Map(), isBypassed: false };
+  const dialled = [];
+  const findLinkOfNode = (node) => ({ dialIfDue: () => dialled.push(node) });
+  const endpoints = { links: [link], current: link, findLinkOfNode } as never;
+  const calls = new ReportedLeader({ group: 2, clock, endpoints, refusals, hedgeMs: 100, staysAtOneNode: false });
+  calls.handleRefusal(calls.choose()!, { code: "NO_LEADER", leader: 5 } as ErrorFrame);
+  assert.deepEqual(dialled, [5]);
+});

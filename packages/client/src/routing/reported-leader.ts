@@ -112,9 +112,11 @@ export class ReportedLeader implements CallLinks {
   /** The next report may take a second, and each call through a node of another site takes a round trip more. */
   #noteSuccessor(link: Link, { leader }: ErrorFrame): void {
     const { group, endpoints, clock, staysAtOneNode } = this.#options;
-    if (staysAtOneNode || link.leaders?.get(group) !== link.node || leader === 0 || leader === link.node) return;
+    if (staysAtOneNode || leader === 0 || leader === link.node) return;
     const named = endpoints.findLinkOfNode(leader);
+    // A node that hears the leader, but cannot reach it, names it only in refusals, and those take seconds.
     named?.dialIfDue();
+    if (link.leaders?.get(group) !== link.node) return;
     this.#successor = named === null ? null : { link: named, untilMs: clock.nowMs() + TRY_OTHERS_AFTER_MS };
   }
 
