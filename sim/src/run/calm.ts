@@ -79,3 +79,11 @@ export function describeNode({ groups }: World, node: SimulatedNode): string {
   });
   return states.join("; ");
 }
+
+/** Describes a member of group 1 in the core whose present process the catalog does not know; undefined if there is none. */
+export function findUnregistered({ catalog, members }: World, core: readonly SimulatedNode[]): string | undefined {
+  return core
+    .filter((node) => isMember(node, members))
+    .map(({ running }) => (running === null ? "" : catalog.explainOutdatedEntry(running.host!.status())))
+    .find((problem) => problem !== "");
+}

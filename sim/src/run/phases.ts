@@ -13,7 +13,7 @@ import { logBytesMaxOf } from "../world/node-limits.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { World } from "../world/world.ts";
 import { findBusyGauge } from "./at-rest.ts";
-import { describeNode, GRACE_MS, hasConverged, isMember, isCoreServing } from "./calm.ts";
+import { describeNode, findUnregistered, GRACE_MS, hasConverged, isMember, isCoreServing } from "./calm.ts";
 import { chooseCore, disableOutsideCore } from "./core.ts";
 import { drain, type PromiseWatch } from "./drain.ts";
 import { IdleGroupTest } from "./idle-groups.ts";
@@ -179,12 +179,8 @@ export class Phases {
 
   /** Checks that the catalog soon knows the present process of each healed member of group 1 (N4). */
   async #checkRegistrations(): Promise<void> {
-    const { catalog, members, time, report } = this.#world;
-    const findProblem = (): string | undefined =>
-      this.#core
-        .filter((node) => isMember(node, members))
-        .map(({ running }) => (running === null ? "" : catalog.explainOutdatedEntry(running.host!.status())))
-        .find((problem) => problem !== "");
+    const { time, report } = this.#world;
+    const findProblem = (): string | undefined => findUnregistered(this.#world, this.#core);
     const endMs = time.nowMs + RECOVERY_MS_MAX;
     while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== undefined)
       await this.#runUntil(time.nextMs + CLEANUP_MS_MAX, () => false);

@@ -3,6 +3,7 @@ import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../world/placeme
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
 import type { World } from "../world/world.ts";
+import { findUnregistered } from "./calm.ts";
 
 /** The number of voters that the controllers want for each group. */
 const VOTERS = 3;
@@ -60,7 +61,9 @@ export async function testPlacement(
   await runUntil(healedMs + PLACED_MS_MAX, () => {
     if (time.nowMs < nextCheckMs || !isQuiet()) return false;
     nextCheckMs = time.nowMs + CHECK_EVERY_MS;
-    return findProblem() === null || isOutage(healed);
+    // A node that registers later gives the controllers new work.
+    if (findUnregistered(world, core) !== undefined) placement.lastChangeMs = time.nowMs;
+    return isQuiet() && (findProblem() === null || isOutage(healed));
   });
   // If too many nodes are silent, the controllers wait for them.
   if (world.violation !== null || isOutage(healed)) return;
