@@ -64,7 +64,10 @@ export const losses: Scenario = {
     await eventually(run, "Y10", 20_000, () => describeDisorder(client));
     const report = await readLossReport(client, LIMIT);
     if (report === null) return run.fail("Y10", "there is no report");
-    if (report.spans.length > 0) run.fail("Y10", `spans had two owners or none: ${JSON.stringify(report.spans)}`);
+    // The repair cannot tell a group that was never written from one that has lost everything.
+    const unwritten = report.groups.filter(({ lastRevision }) => lastRevision === 0).map(({ group }) => group);
+    const spans = report.spans.filter(({ group, owners }) => owners.length > 0 || !unwritten.includes(group));
+    if (spans.length > 0) run.fail("Y10", `spans had two owners or none: ${JSON.stringify(spans)}`);
     await transfers.verify(client, report, isBrief);
   },
 };
