@@ -44,7 +44,7 @@ function createWorld(
   const nodes = zones.map((_zone, index) => {
     const id = index + 1;
     const replicaOf = (group: number) => (group === 1 || id <= 3 || strays.includes(id) ? replica : null);
-    return { id, incarnation: id, startCount: 1, process: {}, release: 2, replicaOf };
+    return { id, incarnation: id, startCount: 1, process: {}, running: null, release: 2, replicaOf };
   });
   const members = { currentMembers: membersOf(1, 2, 3), all: () => [membersOf(1, 2, 3)] };
   const world: Record<string, unknown> = {
@@ -55,6 +55,7 @@ function createWorld(
     coverage,
     nodes,
     placement,
+    members,
     calmCore: nodes,
     dataLossGuard: { isLost: () => false },
     network: { isCut: () => false },
