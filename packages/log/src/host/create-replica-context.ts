@@ -49,6 +49,7 @@ export function createReplicaContext(
     rulings: folder.rulings,
     skippedSteps,
     isTrusted,
+    timelineNumber: () => context.timeline().number,
     areMembersLost: (members) => areMembersLost(context.timeline(), members),
     report: (error) => callbacks.add(() => onProblem?.(error), null, undefined),
     onMarkRequested: () => callbacks.add(() => onMarkRequested?.(), null, undefined),

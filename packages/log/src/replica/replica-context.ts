@@ -57,6 +57,8 @@ export interface ReplicaContext {
   /** See `ReplicaOptions`. */
   readonly skippedSteps: readonly Step[];
   readonly isTrusted: boolean;
+  /** Each failover raises it. */
+  timelineNumber(): number;
   /** Whether a failover with a loss has replaced these members. */
   areMembersLost(members: Members): boolean;
   /** Tells the operator about a failed step or a wrong state. */

@@ -51,14 +51,14 @@ export class ApplyQueue {
   isDiverged = false;
   /** Whether all members apply the next entry, and all later ones, as rule 28 demands. */
   isTracked: boolean;
-  /** Whether this replica runs entries in place of the members that a failover has lost (standby rule 9). */
-  replacesLostMembers = false;
   retryAtMs = 0;
   #retryMs = RETRY_MS_MIN;
   /** A peer has run every call of the slots above `from`, up to `to`. */
   #confirmed = { from: 0, to: 0 };
   #membership: MembershipEpoch | null = null;
   #isMember = false;
+  /** The timeline in which `replacesLostMembers` was set; null if it is not set. */
+  #replacingTimeline: number | null = null;
 
   constructor(parts: ApplyQueueParts) {
     this.#parts = parts;
@@ -67,6 +67,18 @@ export class ApplyQueue {
 
   get next(): Entry | undefined {
     return this.#entries[this.#firstIndex];
+  }
+
+  /**
+   * Whether this replica runs entries in place of the members that a failover has lost (standby rule 9). It ends
+   * with the timeline, because the next failover has other voters, which may have run other entries.
+   */
+  get replacesLostMembers(): boolean {
+    return this.#replacingTimeline !== null && this.#replacingTimeline === this.#parts.context.timelineNumber();
+  }
+
+  set replacesLostMembers(replaces: boolean) {
+    this.#replacingTimeline = replaces ? this.#parts.context.timelineNumber() : null;
   }
 
   add(chosen: readonly Entry[]): void {
