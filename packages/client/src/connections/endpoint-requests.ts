@@ -229,7 +229,7 @@ export class EndpointRequests {
     for (const request of [...this.#openRequests]) {
       if (request.state === "sent") continue;
       const link = (request.link ??= this.#replicas.choose());
-      if (link === null) continue;
+      if (link === null || link.isLeft) continue;
       if (link.isOpen) this.#send(request, link);
       else if (link.state === "idle") {
         // Dial only once. If no connection opens, fail the request immediately, so that the caller

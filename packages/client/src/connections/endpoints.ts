@@ -82,7 +82,7 @@ export class Endpoints {
     const nowMs = this.#options.clock.nowMs();
     const link = this.findLinkOfNode(node);
     if (link !== null) {
-      if (link.isOpen) return link;
+      if (link.isOpen) return link.isLeft ? null : link;
       if (nowMs >= link.dialFromMs) link.dial();
       return null;
     }
@@ -217,7 +217,9 @@ export class Endpoints {
    * Returns the node that leads a group, as the connected nodes have reported; 0 if none is known.
    */
   findLeader(group: number): number {
-    const reports = this.#links.map((link) => ({ node: link.node, leader: link.leaders?.get(group) ?? 0 }));
+    const reports = this.#links
+      .filter((link) => !link.isLeft)
+      .map((link) => ({ node: link.node, leader: link.leaders?.get(group) ?? 0 }));
     // A new leader reports itself first. The reports of the other nodes may still name the old one.
     const ownReport = reports.find(({ node, leader }) => leader === node && leader !== 0);
     return (ownReport ?? reports.find(({ leader }) => leader !== 0))?.leader ?? 0;

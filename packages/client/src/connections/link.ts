@@ -154,8 +154,10 @@ export class Link {
   #roundTripMs = 0;
   /** Whether the last `checkOverdue` found its ping unanswered, and nothing has arrived since. */
   isOverdue = false;
-  /** Whether requests avoid this replica until something arrives from it (see `OverdueLinks`). */
+  /** Whether requests avoid this replica until something arrives from it (see `OverdueLinks`), or while `isLeft`. */
   isBypassed = false;
+  /** Whether the connection stays open only for an irreplaceable answer (see `leave`). No new request may use it. */
+  isLeft = false;
 
   constructor(options: LinkOptions) {
     this.endpoint = options.endpoint;
@@ -261,10 +263,7 @@ export class Link {
         if (frame.kind === "pong") ponged?.(this);
         if (frame.kind === "cluster") return void (this.clusterId = frame.clusterId);
         if (frame.kind === "endpoints") return endpointsReported(frame.endpoints);
-        if (frame.kind === "timeline") {
-          this.timeline = frame;
-          return this.#options.timelineReported?.();
-        }
+        if (frame.kind === "timeline") return this.#handleTimeline(frame);
         if (frame.kind === "leaders") {
           this.leaders = new Map(frame.leaders.map(({ group, node }) => [group, node]));
           this.leaderlessSinceMs = this.leaders.size > 0 ? Infinity : Math.min(this.leaderlessSinceMs, clock.nowMs());
@@ -321,6 +320,14 @@ export class Link {
     if (this.#removeHandler(id) !== undefined) this.#connection?.send({ kind: "cancel", id });
   }
 
+  /** The node may have caught up. If not, `timelineReported` leaves it again. */
+  #handleTimeline(timeline: ServedTimeline): void {
+    this.timeline = timeline;
+    this.isLeft = false;
+    this.isBypassed = false;
+    this.#options.timelineReported?.();
+  }
+
   /** Returns the handler of a frame, if there is one. Removes it if the frame is the last for it. */
   #takeHandler(frame: ServerFrame): ResponseHandler | undefined {
     if (!("id" in frame)) return undefined;
@@ -370,18 +377,22 @@ export class Link {
 
   /** Sends the requests that can move on to other replicas. The connection stays open for the rest. */
   bypass(): void {
+    this.#sendAway((handler) => handler.movesOn?.() === true, "it is silent, and other nodes answer");
+  }
+
+  #sendAway(mustGo: (handler: ResponseHandler) => boolean, why: string): void {
     this.isBypassed = true;
     for (const [id, handler] of this.#handlers.entries()) {
-      if (handler.movesOn?.() !== true) continue;
+      if (!mustGo(handler)) continue;
       this.cancel(id);
-      handler.lost("it is silent, and other nodes answer");
+      handler.lost(why);
     }
   }
 
   #endProbe(): void {
     this.#probedMs = Infinity;
     this.isOverdue = false;
-    this.isBypassed = false;
+    this.isBypassed = this.isLeft;
   }
 
   /**
@@ -448,19 +459,27 @@ export class Link {
   /** Closes the connection without notifying the requests and watches on it. */
   close(): void {
     this.#connection?.close();
-    this.#connection = null;
-    this.leaders = null;
-    this.state = "idle";
-    this.#endProbe();
+    this.#forgetConnection();
     this.#handlers.clear();
   }
 
+  #forgetConnection(): void {
+    this.#connection = null;
+    this.leaders = null;
+    this.state = "idle";
+    this.isLeft = false;
+    this.#endProbe();
+  }
+
   /**
-   * Ends the connection to a node that must not be used, and dials it again after a pause. Does nothing while an
-   * irreplaceable answer is due: the node that runs `site failover` may name the new timeline later than others.
+   * Ends the connection to a node that must not be used, and dials it again after a pause. While an
+   * irreplaceable answer is due, the connection stays open for it alone, and the caller must call again later: the
+   * node that runs `site failover` may name the new timeline later than others.
    */
   leave(why: string): void {
-    if (this.#handlers.values().some((handler) => handler.isIrreplaceable?.() === true)) return;
+    const isReplaceable = (handler: ResponseHandler): boolean => handler.isIrreplaceable?.() !== true;
+    this.isLeft = !this.#handlers.values().every(isReplaceable);
+    if (this.isLeft) return this.#sendAway(isReplaceable, why);
     this.#connection?.close();
     this.leaderlessSinceMs = 0;
     this.#end("", why);
@@ -472,10 +491,7 @@ export class Link {
     const worked =
       this.state === "open" && nowMs - this.openedMs >= limits.pingMs && this.leaderlessSinceMs === Infinity;
     if (worked) this.#failures = 0;
-    this.#connection = null;
-    this.leaders = null;
-    this.state = "idle";
-    this.#endProbe();
+    this.#forgetConnection();
     this.why = why;
     this.clientRefusal = code;
     // If the connection had worked for a while, dial again immediately. Otherwise wait first; the
