@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { initialMembers, type Replica } from "@quorate/log";
+import { FIRST_TIMELINE, initialMembers, type MemoryDisk, type Replica } from "@quorate/log";
 import { compose, encodeCbor, type QuorateError, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { ballotOf, encodeMembers } from "@quorate/paxos";
 import { MemoryCluster } from "../memory-cluster.ts";
+import { breakDisk, mendDisk, senderOf } from "./fakes.ts";
 import { count, GroupClient } from "./group-client.ts";
+import { LoneHost } from "./lone-host.ts";
 
 const NODES = [1, 2, 3];
 const GROUPS = 60;
@@ -113,5 +116,164 @@ describe("a host with 60 groups", () => {
       [...replicas.values()].every((members) => members.slice(1).some(isOpen)),
     );
     assert.ok(led.length > 0, "the node that died led no group");
+  });
+});
+
+describe("opening a group", () => {
+  const stranger = { node: 2, incarnation: 200, zone: 0 };
+  /** Node 1 and a node that never answers. */
+  const pair = { ...initialMembers([1]), nonVoters: [stranger] };
+  const snapshotsOf = (disk: MemoryDisk) => disk.paths().filter((path) => path.startsWith("snapshot/2-"));
+
+  /** Returns a new process on a folder in which group 2 has a checkpoint. */
+  function restartWithCheckpoint(members = initialMembers([]), meanwhile?: (disk: MemoryDisk) => void) {
+    const first = new LoneHost();
+    const slot = first.checkpoint(first.open(2, { members }));
+    first.clock.advance(300);
+    const node = first.restart(meanwhile);
+    node.clock.run();
+    return { node, slot };
+  }
+  const damageSnapshot = (disk: MemoryDisk) =>
+    disk.flipBit(snapshotsOf(disk)[0]!, disk.bytes(snapshotsOf(disk)[0]!).length - 20, 1);
+  const loseSnapshot = (disk: MemoryDisk) => disk.deleteDurably(snapshotsOf(disk)[0]!);
+
+  it("Is refused for an invalid id, and for a group that is open.", () => {
+    const node = new LoneHost();
+    node.open(1);
+    for (const group of [1, 0, 2.5]) assert.throws(() => node.open(group), { code: "BAD_OPTION" });
+    assert.deepEqual([node.host.status().groups, node.failures], [[1], []]);
+  });
+
+  it("Needs the incarnation of each member that has not formed the cluster.", () => {
+    const node = new LoneHost();
+    assert.throws(() => node.open(2, { members: initialMembers([1, 2]) }), { code: "BAD_OPTION", detail: { node: 2 } });
+    const { voters, nonVoters } = node.open(2, { members: pair }).state().membership.members;
+    assert.deepEqual(
+      [voters, nonVoters],
+      [[{ node: 1, incarnation: node.host.status().incarnation, zone: 0 }], [stranger]],
+    );
+  });
+
+  it("Continues from its snapshot.", () => {
+    const { node, slot } = restartWithCheckpoint();
+    assert.deepEqual(node.host.storedGroups(), [{ group: 2, hasLeft: false }]);
+    assert.equal(node.open(2).status().checkpointTo, slot);
+  });
+
+  it("Fails if no other member can replace its snapshot, and leaves the node running.", () => {
+    for (const [spoil, message] of [
+      [damageSnapshot, /the snapshot is damaged/u],
+      [loseSnapshot, /the file is missing/u],
+    ] as const) {
+      const { node } = restartWithCheckpoint(undefined, spoil);
+      for (let attempt = 0; attempt < 2; attempt++) assert.throws(() => node.open(2), { code: "LOG_CORRUPT", message });
+      assert.deepEqual([node.host.status().failedGroups.map(({ group }) => group), node.failures], [[2], []]);
+    }
+  });
+
+  it("Asks the other members for a snapshot that is damaged or missing.", () => {
+    for (const spoil of [damageSnapshot, loseSnapshot]) {
+      const { node, slot } = restartWithCheckpoint(pair, spoil);
+      const outcomes = node.tryOpen(2, { members: pair });
+      node.clock.advance(310);
+      assert.deepEqual([outcomes, node.host.status().fetching], [[], [2]]);
+      assert.deepEqual(
+        node.sent.filter(({ group }) => group === 2).map(({ to, message }) => [to, message]),
+        [[[2], { kind: "snapshot-wanted", slot, position: 0 }]],
+      );
+    }
+  });
+
+  it("Can be repeated with the machine that was missing.", () => {
+    const { node } = restartWithCheckpoint();
+    assert.throws(() => node.open(2, { machine: compose([count]) }));
+    assert.equal(node.host.status().failedGroups.length, 1);
+    node.open(2);
+    assert.deepEqual(node.host.status().failedGroups, []);
+  });
+
+  it("Stops the node if the disk fails.", () => {
+    const { node } = restartWithCheckpoint();
+    breakDisk(node.disk, "open", "snapshot/", "full");
+    assert.throws(() => node.open(2), { code: "DISK_FULL" });
+    assert.deepEqual(node.failureCodes, ["DISK_FULL"]);
+  });
+
+  it("Is refused if the host closes while it reads the snapshot.", () => {
+    const { node } = restartWithCheckpoint();
+    node.disk.fault = ({ kind }) => (kind === "read" && node.host.close(() => undefined), null);
+    assert.throws(() => node.open(2), { code: "CLOSED" });
+  });
+
+  it("Writes an empty snapshot where a failover has lost the group, and waits for space to do so.", () => {
+    const node = new LoneHost();
+    node.clock.run();
+    const voters = [{ node: 1, incarnation: node.host.status().incarnation }];
+    const start = { revision: 0, isLossy: true, lockPauseMs: null };
+    const takeover = { start, participants: voters, groups: [{ group: 2, voters, end: null, emptyAt: 30 }] };
+    node.clock.finish((done) => node.host.timelines!.enter({ ...FIRST_TIMELINE, number: 1, id: 7, takeover }, done));
+    assert.deepEqual(node.take("announcement").at(-1)!.timeline, { number: 1, id: 7, isOpen: true });
+    breakDisk(node.disk, "create", "snapshot/", "full");
+    const outcomes = node.tryOpen(2);
+    assert.deepEqual(outcomes, []);
+    mendDisk(node.disk);
+    node.clock.advance(1_100);
+    const { appliedTo, membership } = (outcomes[0] as Replica).state();
+    assert.deepEqual([appliedTo > 30, membership.members.timeline], [true, 1]);
+  });
+});
+
+describe("a replica that is removed", () => {
+  const ballot = ballotOf(1, 2);
+  const others = { ...initialMembers([]), voters: [{ node: 2, incarnation: 200, zone: 0 }] };
+  const members = { ...others, nonVoters: initialMembers([1]).voters };
+
+  /** Opens group 2, and lets its only voter confirm that it has removed this node in slot 1. */
+  function remove(leavesWhenRemoved: boolean) {
+    const node = new LoneHost();
+    const left: number[] = [];
+    const options = { members, leavesWhenRemoved, onLeft: () => left.push(2) };
+    const replica = node.open(2, options);
+    const change = {
+      slot: 1,
+      ballot,
+      origin: ballot,
+      anchored: true,
+      kind: "members",
+      bytes: encodeMembers(others),
+    } as const;
+    node.hear(senderOf(2), 2, { kind: "learn", entries: [change], floors: [ballot], chosenTo: 1 });
+    node.hear(senderOf(2), 2, { kind: "pre-vote-answer", ballot: 0, granted: false, promised: ballot, chosenTo: 1 });
+    node.clock.advance(700);
+    return { node, replica, left, options };
+  }
+
+  it("Keeps running by default.", () => {
+    const { node, replica, left } = remove(false);
+    assert.deepEqual([replica.state().role, node.host.status().groups, left], ["removed", [2], []]);
+  });
+
+  it("Leaves if it should, and then waits 10 s for a sign that it is a member again.", () => {
+    const { node, replica, left, options } = remove(true);
+    assert.deepEqual([replica.state().error?.code, node.host.status().groups, left], ["CLOSED", [], [2]]);
+    assert.deepEqual(
+      [node.host.storedGroups(), node.host.timelines!.describeLeft()],
+      [[{ group: 2, hasLeft: true }], [{ group: 2, slot: 1 }]],
+    );
+    const outcomes = node.tryOpen(2, options);
+    node.clock.advance(10_020);
+    assert.deepEqual([(outcomes[0] as QuorateError).code, left, node.take("snapshot-wanted")], ["CLOSED", [2, 2], []]);
+  });
+
+  it("Needs a snapshot above the slot at which it has left.", () => {
+    const { node, options } = remove(true);
+    node.tryOpen(2, options);
+    node.hear(senderOf(2), 2, { kind: "prepare", ballot, slotFrom: 3, chosenTo: 2 });
+    node.clock.advance(310);
+    assert.deepEqual(
+      node.take("snapshot-wanted").map(({ slot }) => slot),
+      [2],
+    );
   });
 });

@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { MemoryCluster } from "../memory-cluster.ts";
+import type { Relay } from "@quorate/log";
+import { compose, fromReducer, type QuorateError } from "@quorate/machine";
+import { InvariantError } from "@quorate/paxos";
+import { MemoryCluster, words, wordsDefinition } from "../memory-cluster.ts";
+import { breakDisk, errorOf, mendDisk, senderOf } from "./fakes.ts";
+import { LoneHost, observerOf } from "./lone-host.ts";
 
 const NODES = [1, 2, 3];
 
@@ -204,5 +209,213 @@ describe("a host", () => {
       return JSON.stringify([cluster.network.delivered, cluster.replicas.map((replica) => replica.status())]);
     };
     assert.equal(run(), run());
+  });
+});
+
+describe("a host whose peers the test plays", () => {
+  const RELAY: Relay = { kind: "relay", to: 0, from: 1, number: 1, bytes: new Uint8Array(0) };
+  const codesOf = (outcomes: readonly unknown[]) => outcomes.map((outcome) => (outcome as QuorateError).code);
+
+  it("Reports each stage of its life, and is connected only while it runs.", () => {
+    const node = new LoneHost();
+    const { host } = node;
+    assert.deepEqual(
+      [host.status().state, host.status().incarnation, host.timelines, host.storedGroups()],
+      ["starting", 0, null, []],
+    );
+    node.open(1);
+    assert.deepEqual(
+      [host.status().state, host.status().groups, host.leaders().get(1), node.isConnected],
+      ["formed", [1], 1, true],
+    );
+    node.close();
+    node.clock.run();
+    const { state, failedGroups, turns } = host.status();
+    assert.deepEqual([state, failedGroups, node.isConnected], ["closed", [], false]);
+    node.clock.advance(1_000);
+    assert.equal(host.status().turns, turns);
+  });
+
+  it("Refuses groups that wait when it closes, and later ones.", () => {
+    const node = new LoneHost({ initialNodes: [1, 2] });
+    const waiting = node.tryOpen(1);
+    node.close();
+    assert.deepEqual(codesOf([...waiting, ...node.tryOpen(2)]), ["CLOSED", "CLOSED"]);
+  });
+
+  it("Can be closed while it starts, and twice.", () => {
+    const node = new LoneHost();
+    node.close();
+    const next = new LoneHost({}, node.clock, node.disk);
+    next.open(1);
+    node.close();
+    assert.deepEqual([node.failures, node.isConnected, next.failures], [[], false, []]);
+  });
+
+  it("Relays messages only while it runs.", () => {
+    let received = 0;
+    const node = new LoneHost({ onRelay: () => received++ });
+    const exchange = () => {
+      node.host.relay(2, RELAY);
+      node.receive(senderOf(2), 0, RELAY);
+      return [node.take("relay").length, received];
+    };
+    assert.deepEqual(exchange(), [0, 0]);
+    node.clock.run();
+    const { turns } = node.host.status();
+    assert.deepEqual(exchange(), [1, 1]);
+    node.clock.run();
+    assert.equal(node.host.status().turns, turns + 1);
+    node.close();
+    assert.deepEqual(exchange(), [0, 1]);
+  });
+
+  it("Announces its machines in the order of their names, and only when they change.", () => {
+    const node = new LoneHost();
+    const machineOf = (name: string) => compose([fromReducer({ ...wordsDefinition, name })]);
+    const announced = () =>
+      node
+        .take("announcement")
+        .map(({ machines }) => machines.map(({ name }) => name).filter((name) => name.startsWith("w")));
+    node.open(1);
+    assert.deepEqual(announced(), [["words"]]);
+    node.open(2, { machine: compose([words]) });
+    assert.deepEqual(announced(), []);
+    node.open(3, { machine: machineOf("wax") });
+    assert.deepEqual(announced(), [["wax", "words"]]);
+  });
+
+  it("Announces at the next tick that its memory is full, or free again.", () => {
+    let isFull = false;
+    const node = new LoneHost({ isMemoryFull: () => isFull });
+    node.open(1);
+    node.sent.length = 0;
+    for (isFull of [true, false]) {
+      node.clock.advance(30);
+      assert.deepEqual(
+        node.take("announcement").map(({ memoryFull = false }) => memoryFull),
+        [isFull],
+      );
+      assert.equal(node.host.status().memoryFull, isFull);
+    }
+  });
+
+  it("Waits for disk space at the start, and says so.", () => {
+    const node = new LoneHost();
+    breakDisk(node.disk, "create", "", "full");
+    const outcomes = node.tryOpen(1);
+    node.clock.advance(2_000);
+    assert.deepEqual([node.host.status().state, node.host.status().shortage !== ""], ["starting", true]);
+    mendDisk(node.disk);
+    node.clock.advance(500);
+    assert.deepEqual([codesOf(outcomes), node.host.status().shortage], [[undefined], ""]);
+  });
+
+  it("Stops waiting for disk space when it is closed.", () => {
+    const node = new LoneHost();
+    breakDisk(node.disk, "create", "", "full");
+    node.clock.run();
+    node.close();
+    assert.deepEqual(node.failures, []);
+  });
+
+  it("Releases its folder at once if it fails before the log is open.", () => {
+    const node = new LoneHost();
+    breakDisk(node.disk, "create");
+    assert.deepEqual(codesOf(node.tryOpen(1)), ["LOG_FAILED"]);
+    assert.deepEqual([node.host.status().state, node.host.status().error], ["failed", node.failures[0]]);
+    mendDisk(node.disk);
+    new LoneHost({}, node.clock, node.disk).open(1);
+  });
+
+  it("Stops only the group for an error in its data, and the node for a broken invariant.", () => {
+    const node = new LoneHost();
+    const throwing = (error: Error) => ({
+      observer: observerOf(() => {
+        throw error;
+      }),
+    });
+    const main = node.open(1);
+    node.open(2, throwing(errorOf("LOG_CORRUPT")));
+    assert.deepEqual([node.host.status().failedGroups.map(({ group }) => group), node.failures], [[2], []]);
+    node.open(3, throwing(new InvariantError("a test")));
+    assert.deepEqual(
+      [node.failureCodes, node.failures[0]!.detail["group"], main.state().error?.code],
+      [["ASSERTION"], 3, "ASSERTION"],
+    );
+    assert.deepEqual(codesOf(node.tryOpen(4)), ["ASSERTION"]);
+    assert.deepEqual(codesOf(new LoneHost({}, node.clock, node.disk).tryOpen(1)), ["FOLDER_IN_USE"]);
+    node.restart().open(1);
+  });
+
+  it("Does not swallow an unknown exception.", () => {
+    const observer = observerOf(() => {
+      throw new RangeError("a bug");
+    });
+    assert.throws(() => new LoneHost().open(1, { observer }), RangeError);
+  });
+
+  /** Tells a node that a peer has heard of one more write unit than it started with. */
+  function tellOldCopy(node: LoneHost, change: object = {}): void {
+    const { incarnation, life, unitAtStart } = node.sent.at(-1)!.sender;
+    node.receive(senderOf(2), 0, { kind: "old-copy", incarnation, life, unit: unitAtStart + 1, ...change });
+  }
+
+  it("Stops for good if a peer proves that its folder is an old copy.", () => {
+    const node = new LoneHost();
+    node.open(1);
+    tellOldCopy(node);
+    node.clock.run();
+    assert.deepEqual([node.failureCodes, node.isConnected], [["WIPED"], false]);
+    assert.doesNotMatch(node.failures[0]!.message, /cannot be written down/u);
+    assert.deepEqual(codesOf(node.restart().tryOpen(1)), ["WIPED"]);
+  });
+
+  it("Says so if it cannot mark its folder as an old copy, and says nothing once it is closed.", () => {
+    const [node, closed] = [new LoneHost(), new LoneHost()];
+    for (const each of [node, closed]) {
+      each.open(1);
+      breakDisk(each.disk, "create");
+      tellOldCopy(each);
+    }
+    closed.close();
+    for (const { clock } of [node, closed]) clock.run();
+    assert.match(node.failures[0]!.message, /cannot be written down/u);
+    assert.deepEqual(closed.failures, []);
+  });
+
+  it("Ignores reports of an old copy that concern another disk or process, or prove nothing.", () => {
+    const node = new LoneHost();
+    node.open(1);
+    for (const change of [{ incarnation: 5 }, { life: 5 }, { unit: node.sent[0]!.sender.unitAtStart }])
+      tellOldCopy(node, change);
+    const forming = new LoneHost({ initialNodes: [1, 2] });
+    forming.clock.run();
+    tellOldCopy(forming);
+    assert.deepEqual(
+      [node, forming].map(({ host }) => host.status().counters["old-copy-not-meant"]),
+      [3, 1],
+    );
+  });
+
+  it("Visits all groups once if a peer refuses connections.", () => {
+    const node = new LoneHost();
+    node.open(1);
+    node.hear(senderOf(2), 0, {
+      kind: "node-heartbeat",
+      clockMs: 0,
+      base: 0,
+      version: 0,
+      claims: [],
+      heardLife: 0,
+      heardVersion: 0,
+    });
+    const visitsOfRefusal = () => {
+      const before = node.host.status().groupVisits;
+      node.refuse(2);
+      node.clock.run();
+      return node.host.status().groupVisits - before;
+    };
+    assert.deepEqual([visitsOfRefusal(), visitsOfRefusal()], [1, 0]);
   });
 });

@@ -165,3 +165,92 @@ test("a log that is too long causes no checkpoint if the one in progress makes i
   };
   assert.deepEqual([39, 40].map(requestsWith), [[40], []]);
 });
+
+/** Returns a budget of 1,000 bytes for a longer log, whose oldest segment group 1 needs up to slot 40. */
+function createBudget() {
+  const clock = new Turns();
+  const calls: string[] = [];
+  const replica = {
+    failure: null as Error | null,
+    appliedTo: 40,
+    checkpointingTo: 0,
+    requestCheckpoint: () => calls.push("checkpoint"),
+  };
+  const pinning = [{ group: 1, slot: 40 }];
+  const groups = [{ group: 1, liveBytes: 100 }];
+  const wal = {
+    bytes: 2_000,
+    isDiskFull: false,
+    groups,
+    findPinningGroups: () => pinning,
+    freeOldestSegment: () => calls.push("copy"),
+  };
+  const snapshots = { totalBytes: 0, latest: () => null };
+  const replicas = new Map([[1, replica]]);
+  const budget = new LogBudget(
+    clock,
+    { ...LOG_LIMITS, logBytesMax: 1_000 },
+    { log: { wal }, snapshots } as never,
+    replicas as never,
+  );
+  const checkAfter = (ms = 0) => (clock.advance(ms), budget.requestCheckpoints(), calls.splice(0));
+  return { replica, replicas, pinning, wal, snapshots, checkAfter };
+}
+
+test("the log is too long if it exceeds both its budget and the snapshots, or if the disk is full", () => {
+  for (const [bytes, totalBytes, isDiskFull, isTooLong] of [
+    [1_000, 0, false, false],
+    [1_001, 0, false, true],
+    [2_000, 2_000, false, false],
+    [2_001, 2_000, false, true],
+    [10, 0, true, true],
+  ] as const) {
+    const { wal, snapshots, checkAfter } = createBudget();
+    Object.assign(wal, { bytes, isDiskFull });
+    snapshots.totalBytes = totalBytes;
+    assert.deepEqual(checkAfter(), isTooLong ? ["checkpoint"] : []);
+  }
+});
+
+test("a checkpoint is requested once, when the replica has applied the slot", () => {
+  const { replica, pinning, checkAfter } = createBudget();
+  pinning.push({ group: 2, slot: 1 });
+  replica.appliedTo = 39;
+  assert.deepEqual(checkAfter(), []);
+  replica.appliedTo = 40;
+  assert.deepEqual([checkAfter(), checkAfter()], [["checkpoint"], []]);
+});
+
+test("the oldest segment is copied after the log was too long for 30 s, then every 5 s, but not to a full disk", () => {
+  const { wal, checkAfter } = createBudget();
+  wal.bytes = 10;
+  checkAfter(20_000);
+  wal.bytes = 2_000;
+  assert.deepEqual(
+    [29_999, 1, 4_999, 1].map((ms) => checkAfter(ms)),
+    [["checkpoint"], ["copy"], [], ["copy"]],
+  );
+  wal.isDiskFull = true;
+  assert.deepEqual(checkAfter(5_000), []);
+});
+
+test("entries of stopped replicas are copied at once, if they take at most half of the log", () => {
+  for (const [stopped, unopened, isCopied] of [
+    [0, 0, false],
+    [600, 400, true],
+    [600, 401, false],
+  ] as const) {
+    const { replica, replicas, wal, checkAfter } = createBudget();
+    replicas.set(3, { ...replica });
+    replica.failure = new Error("stopped");
+    wal.groups = [stopped, unopened, 900].map((liveBytes, index) => ({ group: index + 1, liveBytes }));
+    assert.deepEqual(checkAfter(), isCopied ? ["copy"] : []);
+  }
+});
+
+test("nothing is copied if no group needs the oldest segment", () => {
+  const { replicas, pinning, checkAfter } = createBudget();
+  replicas.clear();
+  pinning.length = 0;
+  assert.deepEqual(checkAfter(), []);
+});

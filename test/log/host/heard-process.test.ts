@@ -1,0 +1,24 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ENGINE_DEFAULTS } from "@quorate/paxos";
+import { HeardProcess } from "../../../packages/log/src/host/heard-process.ts";
+import { OwnClaims } from "../../../packages/log/src/host/own-claims.ts";
+import { senderOf } from "./fakes.ts";
+
+const createProcess = () => new HeardProcess(senderOf(2), -1, 0, new OwnClaims(), ENGINE_DEFAULTS);
+
+test("a process falls silent after an election timeout, which is reported once", () => {
+  const heard = createProcess();
+  assert.deepEqual(
+    [299, 300, 301].map((nowMs) => heard.checkSilence(nowMs, 1)),
+    [false, true, false],
+  );
+  assert.deepEqual([heard.hear(310), heard.hear(320), heard.heardMs], [true, false, 320]);
+});
+
+test("a stall longer than the timeout restarts the silence, and lengthens the timeout", () => {
+  assert.equal(createProcess().checkSilence(300, 300), true);
+  const heard = createProcess();
+  assert.equal(heard.checkSilence(301, 301), false);
+  assert.deepEqual([heard.heardMs, heard.silentMsMax], [301, 50 + 4 * 251]);
+});

@@ -1,0 +1,109 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MissingSnapshots } from "../../../packages/log/src/host/missing-snapshots.ts";
+import { Calls, senderOf } from "./fakes.ts";
+
+/** Begins at time 0 to fetch a snapshot of group 7 that covers slot 40. */
+function fetchFrom(peers: number[], leader?: number, electionTimeoutMs = 300) {
+  const calls = new Calls();
+  const world = { nowMs: 0, isReceiving: false };
+  const asked: number[] = [];
+  const missing = new MissingSnapshots({
+    transport: { send: (_group, _sender, to: number[]) => (assert.notEqual(to.length, 0), asked.push(...to)) },
+    retryMs: 100,
+    electionTimeoutMs,
+    snapshotReceiver: { ...calls.of("receiveChunk"), isReceiving: () => world.isReceiving },
+    nowMs: () => world.nowMs,
+    sender: () => senderOf(1),
+    leaderOf: () => leader,
+  } as never);
+  missing.fetch({ group: 7, slot: 40, peers, onArrived: calls.to("arrived"), onUnheard: calls.to("unheard") });
+  const askedAt = (nowMs: number) => (missing.turn((world.nowMs = nowMs)), asked.splice(0));
+  const hearAt = (nowMs: number, from: number) => ((world.nowMs = nowMs), missing.heard(7, from));
+  return { calls, world, missing, askedAt, hearAt };
+}
+
+test("only the leader is asked in the first 5 s", () => {
+  assert.deepEqual(
+    [0, 4_999, 5_000].map((nowMs) => fetchFrom([2, 3], 4).askedAt(nowMs)),
+    [[4], [4], [2, 3, 4]],
+  );
+});
+
+test("without a leader, the peers are asked after an election timeout", () => {
+  assert.deepEqual([299, 300].map(fetchFrom([2, 3]).askedAt), [[], [2, 3]]);
+});
+
+test("requests are repeated with exponential backoff, up to 10 s", () => {
+  const { askedAt } = fetchFrom([2], 2);
+  let nowMs = 0;
+  askedAt(0);
+  for (const waitMs of [200, 400, 800, 1_600, 3_200, 6_400, 10_000, 10_000]) {
+    nowMs += waitMs;
+    assert.deepEqual([nowMs - 1, nowMs].map(askedAt), [[], [2]]);
+  }
+});
+
+test("nobody is asked while a snapshot arrives", () => {
+  const { world, askedAt } = fetchFrom([2], 2);
+  world.isReceiving = true;
+  assert.deepEqual(askedAt(0), []);
+});
+
+test("a node is asked for 2 s after its message for the group", () => {
+  for (const [nowMs, asked] of [
+    [2_000, [2, 5]],
+    [2_001, [2]],
+  ] as const) {
+    const { askedAt, hearAt } = fetchFrom([2]);
+    assert.equal(hearAt(0, 5), true);
+    assert.deepEqual(askedAt(nowMs), asked);
+  }
+});
+
+test("a node that returns after more than 2 s ends the backoff", () => {
+  for (const [silentMs, asked] of [
+    [2_000, []],
+    [2_001, [2]],
+  ] as const) {
+    const { askedAt, hearAt } = fetchFrom([2], 2);
+    hearAt(0, 2);
+    askedAt(silentMs);
+    hearAt(silentMs, 2);
+    assert.deepEqual(askedAt(silentMs + 100), asked);
+  }
+});
+
+test("without peers, even the leader is asked only after a message for the group", () => {
+  const { askedAt, hearAt } = fetchFrom([], 4);
+  assert.deepEqual(askedAt(1_000), []);
+  hearAt(1_000, 5);
+  assert.deepEqual(askedAt(1_000), [4]);
+});
+
+test("without peers, the request ends 10 s or 30 election timeouts after the last message", () => {
+  for (const [electionTimeoutMs, limitMs] of [
+    [300, 10_000],
+    [1_000, 30_000],
+  ]) {
+    const { calls, missing, askedAt, hearAt } = fetchFrom([], undefined, electionTimeoutMs);
+    hearAt(500, 5);
+    askedAt(500 + limitMs);
+    assert.deepEqual([calls.take(), missing.groups], [[], [7]]);
+    askedAt(501 + limitMs);
+    assert.deepEqual([calls.take(), missing.groups], [["unheard"], []]);
+  }
+});
+
+test("chunks and messages count only while the snapshot of their group is missing", () => {
+  const { calls, missing } = fetchFrom([2]);
+  const useAll = () => [missing.receive(7, 2, {} as never), missing.heard(7, 2), missing.complete(7)];
+  assert.deepEqual(
+    [useAll(), calls.take()],
+    [
+      [true, true, true],
+      ["receiveChunk 7 2 39", "arrived"],
+    ],
+  );
+  assert.deepEqual([useAll(), calls.take()], [[false, false, false], []]);
+});

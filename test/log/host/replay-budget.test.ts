@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LOG_LIMITS } from "@quorate/log";
+import { ReplayBudget } from "../../../packages/log/src/host/replay-budget.ts";
+import { Turns } from "../turns.ts";
+
+const KIB = 1024;
+
+/** Returns a budget of 1,000 KiB. For each group from 1: the KiB of its entries to replay, and of its snapshot. */
+function createBudget(...sizes: (readonly [number, number])[]) {
+  const clock = new Turns();
+  const requests: number[] = [];
+  const replicas = sizes.map(([replayKib], index) => ({
+    group: index + 1,
+    replayBytes: replayKib * KIB,
+    requestCheckpoint: () => requests.push(index + 1),
+  }));
+  const limits = { ...LOG_LIMITS, replayBytesMax: 1_000 * KIB };
+  const snapshots = { fileBytes: (group: number) => sizes[group - 1]![1] * KIB };
+  const budget = new ReplayBudget(clock, limits, snapshots, new Map(replicas.entries()) as never);
+  /** Returns the groups that are asked for a checkpoint after this time, in which group 1 has grown. */
+  return (ms = 1_000, grownBytes = 0) => {
+    clock.advance(ms);
+    replicas[0]!.replayBytes += grownBytes;
+    budget.requestCheckpoints();
+    return requests.splice(0);
+  };
+}
+
+test("the limit is the budget, or the size of all snapshots if that is more", () => {
+  assert.deepEqual(createBudget([1_000, 0])(), []);
+  assert.deepEqual(createBudget([1_001, 0])(), [1]);
+  assert.deepEqual(createBudget([2_000, 1_000], [0, 1_000])(), []);
+  assert.deepEqual(createBudget([2_001, 1_000], [0, 1_000])(), [1]);
+});
+
+test("the checkpoints that save most for their cost come first, until half of the limit is left", () => {
+  assert.deepEqual(createBudget([500, 900], [300, 0], [400, 0])(), [3, 2]);
+  assert.deepEqual(createBudget([501, 900], [300, 0], [400, 0])(), [3, 2, 1]);
+});
+
+test("the budget is checked once per second", () => {
+  const check = createBudget([1_001, 0]);
+  assert.deepEqual([check(), check(999), check(1)], [[1], [], [1]]);
+});
+
+test("after three seconds with at most 64 KiB each, groups with a quarter of their snapshot to replay take a checkpoint", () => {
+  for (const [grownBytes, requests] of [
+    [64 * KIB, [2]],
+    [64 * KIB + 1, []],
+  ] as const) {
+    const check = createBudget([0, 9_000], [1_000, 3_744], [999, 3_744]);
+    assert.deepEqual([check(), check(), check(), check(1_000, grownBytes)], [[], [], [], requests]);
+  }
+});
+
+test("a quiet node within its budget takes no checkpoint", () => {
+  const check = createBudget([1_000, 0]);
+  for (let second = 0; second < 5; second++) assert.deepEqual(check(), []);
+});
