@@ -193,7 +193,7 @@ export interface ConfigOptions {
   readonly nodes: number;
   /** Whether runs keep the default limits and have no aim, unless `aim` names one. The default is false. */
   readonly isPlain?: boolean;
-  /** A rare moment or event that every run aims at. By default, a third of the short runs aim at one each. */
+  /** A rare moment or event that every run aims at. By default, half of the short runs aim at one each. */
   readonly aim?: string;
   readonly without: readonly FaultKind[];
   readonly plant: PlantedBug;

@@ -44,6 +44,7 @@ export const MEMBERSHIP_CHANGES: readonly FaultKind[] = [
   "members-return",
   "leader-removed",
   "candidate-removed",
+  "newcomer-removed",
   "reconfigure",
   ...DISK_REPLACEMENTS,
 ];

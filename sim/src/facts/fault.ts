@@ -68,6 +68,7 @@ export const FAULT_KINDS = [
   "at-moment",
   "reconfigure",
   "leader-duel",
+  "newcomer-removed",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

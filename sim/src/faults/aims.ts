@@ -1,5 +1,6 @@
 import type { RunConfig } from "../facts/config.ts";
 import type { FaultKind } from "../facts/fault.ts";
+import { evenDraws } from "./draws.ts";
 
 /** What makes a rare moment likely. A run that aims at it replaces these parts of its configuration. */
 export interface Aim extends Partial<RunConfig> {
@@ -9,6 +10,31 @@ export interface Aim extends Partial<RunConfig> {
 }
 
 const BUSY = { thinkMs: 20, valueBytes: 0 } as const;
+/** So little load that a run with several groups stays cheap. */
+const QUIET = {
+  thinkMs: 400,
+  valueBytes: 0,
+  kvClients: 1,
+  readClients: 0,
+  storeClients: 0,
+  lockClients: 0,
+  watchClients: 0,
+  backupClients: 0,
+  wire: false,
+} as const;
+/** The controllers have a free node for each group. */
+const PLACED = {
+  ...QUIET,
+  groups: 3,
+  nodes: 4,
+  spares: 1,
+  hasControllers: true,
+  quorum: "majority",
+  electionTimeoutMs: 300,
+  faultsFromMs: 1000,
+  gapMs: 800,
+  seconds: 3,
+} as const;
 const LAGGING = {
   ...BUSY,
   checkpointEntries: 10,
@@ -132,6 +158,20 @@ const EVENTS: Readonly<Record<string, Aim>> = {
   "client with too many watches refused": { ...SERVING, kinds: ["client-watches"], tightLimits: true, weight: 0 },
   "call refused because of a wrong tokens file": { ...SERVING, ...BUSY, kinds: ["client-denied"], weight: 0 },
   "backup saved during faults": { ...SERVING, ...KEYED, kinds: ["delay"], backupClients: 1, seconds: 5, weight: 0 },
+  "group spread over more zones": { ...PLACED, kinds: ["pause"], placementZones: 3, seconds: 2 },
+  "replica replaced by the controller": { ...PLACED, kinds: ["members-remove"], placementZones: 0 },
+  "group served while group 1 had no quorum": {
+    ...QUIET,
+    kinds: ["newcomer-removed", "members-return", "power-loss"],
+    groups: 2,
+    nodes: 5,
+    spares: 0,
+    quorum: "majority",
+    electionTimeoutMs: 150,
+    faultsFromMs: 600,
+    gapMs: 400,
+    seconds: 3,
+  },
   "machines upgraded again": { ...SERVING, kinds: ["upgrade"], gapMs: 400, seconds: 5, spares: 0 },
 
   "read lease expired while reading": {
@@ -150,10 +190,16 @@ const EVENTS: Readonly<Record<string, Aim>> = {
 
 export const AIMS: Readonly<Record<string, Aim>> = { ...MOMENTS, ...EVENTS };
 
-/** The name of each aim, as often as its weight says. */
-export const WEIGHTED_AIMS: readonly string[] = Object.entries(AIMS).flatMap(([name, { weight = 1 }]) =>
-  Array.from({ length: weight }, () => name),
-);
+/** Returns the name of each aim, as often as its weight says. */
+function deckOf(aims: Readonly<Record<string, Aim>>): readonly string[] {
+  return Object.entries(aims).flatMap(([name, { weight = 1 }]) => Array.from({ length: weight }, () => name));
+}
+
+/** Returns the aim that a short run is dealt: an event for every third seed, and a moment for every sixth. */
+export function aimOf(seed: number): string | undefined {
+  if (seed % 3 === 0) return evenDraws(seed / 3).pick(96, deckOf(EVENTS));
+  return seed % 6 === 1 ? evenDraws((seed - 1) / 6).pick(95, deckOf(MOMENTS)) : undefined;
+}
 
 /** Changes a configuration so that its run is likely to reach an aim. */
 export function withAim(config: RunConfig, name: string): RunConfig {

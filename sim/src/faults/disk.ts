@@ -1,17 +1,8 @@
 import type { Fault } from "../facts/fault.ts";
 import type { SpaceShortage } from "../world/faulty-disk.ts";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import { REPAIR_AFTER_MS } from "../world/placement.ts";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
-import {
-  type FaultDefinition,
-  type FaultTargets,
-  describeDuration,
-  DO_NOTHING,
-  once,
-  undoAll,
-  type Undo,
-} from "./strike.ts";
+import { cutOffOnceOpened } from "./newcomer.ts";
+import { type FaultDefinition, type FaultTargets, describeDuration, DO_NOTHING, undoAll, type Undo } from "./strike.ts";
 
 /** Stalls a disk: no operation completes. */
 export const diskStall: FaultDefinition = {
@@ -152,9 +143,6 @@ export const misdirectedWrite: FaultDefinition = createDamageFault(
 
 /** Time in which the new disk opens a group, and controllers replace the replicas of the lost one. */
 const REPLACEMENT_MS = 4 * REPAIR_AFTER_MS;
-/** Far shorter than the time between two heartbeats. */
-const OPENED_CHECK_MS = 2;
-const REMOVED_CHECK_MS = 500;
 
 function isCutOffAfterWipe({ randomBits }: Pick<Fault, "randomBits">): boolean {
   return randomBits % 2 === 1;
@@ -162,13 +150,12 @@ function isCutOffAfterWipe({ randomBits }: Pick<Fault, "randomBits">): boolean {
 
 /** Replaces a disk by an empty one. Does nothing if chosen entries could get lost. */
 export const wipe: FaultDefinition = {
-  strike: (hit) => {
-    const { world, node, fault } = hit;
+  strike: ({ world, node, fault }) => {
     if (!world.dataLossGuard.tryLose(node)) return DO_NOTHING;
     node.wipe();
     if (!isCutOffAfterWipe(fault)) return () => node.start();
     node.start();
-    return cutOffOnceOpened(hit);
+    return cutOffOnceOpened(world, node, world.groups.slice(1));
   },
   durationMs: (fault) => fault.forMs + (isCutOffAfterWipe(fault) ? REPLACEMENT_MS : 0),
   describe: ({ node }, fault) =>
@@ -176,32 +163,6 @@ export const wipe: FaultDefinition = {
       ? `${node} loses its disk, starts with an empty one, and is cut off as soon as it opens a keyed group`
       : `${node} loses its disk, and starts with an empty one ${describeDuration(fault).replace("for", "after")}`,
 };
-
-/**
- * Makes the message on which a node opens a keyed group the last one that it gets from the group: cuts
- * the node off until it is no member any more.
- */
-function cutOffOnceOpened({ world: { groups, network, nodes, time }, node }: FaultTargets): Undo {
-  let heal = DO_NOTHING;
-  let isOver = false;
-  const healOnceRemoved = (group: SimulatedGroup): void => {
-    if (isOver || !group.operator.isMember(node.id)) heal();
-    else time.after(REMOVED_CHECK_MS, () => healOnceRemoved(group));
-  };
-  const check = (): void => {
-    if (isOver) return;
-    const opened = groups.find(({ id }) => id !== MAIN_GROUP && node.replicaOf(id) !== null);
-    if (opened === undefined) return time.after(OPENED_CHECK_MS, check);
-    const others = nodes.filter((other) => other !== node);
-    heal = once(undoAll(...others.flatMap(({ id }) => [network.cut(node.id, id), network.cut(id, node.id)])));
-    healOnceRemoved(opened);
-  };
-  check();
-  return () => {
-    isOver = true;
-    heal();
-  };
-}
 
 /**
  * A copy is put back at least this long after it was made. Earlier, the other nodes have rarely

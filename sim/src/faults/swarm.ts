@@ -3,7 +3,7 @@ import { hashText, keyedBits, keyedFraction, Purpose } from "../facts/keyed-rand
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
 import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
-import { WEIGHTED_AIMS, withAim } from "./aims.ts";
+import { aimOf, withAim } from "./aims.ts";
 import { type Draws, evenDraws, independentDraws } from "./draws.ts";
 import { type Scale, scaleOf } from "./scale.ts";
 
@@ -275,9 +275,6 @@ function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): rea
   return ignoresTheme && allowed.length > 0 ? someOf(seed, 202, allowed) : kinds;
 }
 
-/** One of this many short runs has an aim. */
-const AIMED_EVERY = 3;
-
 /** A new cluster usually serves after this many election timeouts. */
 const FORMING_TIMEOUTS = 3;
 
@@ -293,7 +290,7 @@ export function configOf(seed: number, options: ConfigOptions): RunConfig {
   let { aim } = options;
   if (scaleOf(seed, options).seeksRareCases === true && config.calmSeconds === 0 && options.isPlain !== true) {
     config = { ...config, lowLimits: lowLimitsOf(seed, draws, config) };
-    if (seed % AIMED_EVERY === 0) aim ??= evenDraws(seed / AIMED_EVERY).pick(96, WEIGHTED_AIMS);
+    aim ??= aimOf(seed);
   }
   if (aim === undefined) return config;
   const aimed = withAim(config, aim);

@@ -11,6 +11,7 @@ import * as link from "./link.ts";
 import * as machine from "./machine.ts";
 import * as members from "./members.ts";
 import * as moment from "./moment.ts";
+import { newcomerRemoved } from "./newcomer.ts";
 import * as partition from "./partition.ts";
 import * as restart from "./rolling-restart.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
@@ -78,6 +79,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   wipe: disk.wipe,
   "members-return": members.membersReturn,
   "candidate-removed": members.candidateRemoved,
+  "newcomer-removed": newcomerRemoved,
   "short-stack": machine.shortStack,
   "impure-machine": machine.impureMachine,
   "at-moment": moment.atMoment,

@@ -1,7 +1,9 @@
+import type { PeerMessage } from "@quorate/log";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import type { FaultKind } from "../facts/fault.ts";
 import { CUT_LINKS, POWER_LOSSES, RESTARTS } from "../facts/fault-effects.ts";
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
+import { DO_NOTHING, type Undo, undoAll } from "../faults/strike.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
@@ -9,8 +11,10 @@ import type { SimulatedNode } from "../world/simulated-node.ts";
 import type { World } from "../world/world.ts";
 import { describeNode, isMember } from "./calm.ts";
 
-/** How long no client uses the groups before the test, in milliseconds. */
-const IDLE_MS = 3000;
+/** A group counts as idle once its leader has sent nothing for this many election timeouts. */
+const SILENT_TIMEOUTS = 2;
+/** How long the test waits for that, in milliseconds. A group with leases is never idle. */
+const IDLE_MS_MAX = 3000;
 /** Interval between two attempts to get an answer, in milliseconds. */
 const RETRY_MS = 5;
 /** An idle group must answer within this many election timeouts. */
@@ -24,20 +28,14 @@ const TIMEOUT_GROWTH_MAX = 8;
 const COMMAND_MS_MAX = 50;
 /** Time in which nodes start and elect a leader, in milliseconds. */
 const START_MS_MAX = 5000;
+/** Election timeouts after which the followers of a dead leader have usually given it up. */
+const NOTICED_TIMEOUTS = 3;
 /** Lifetime of the session that the test opens, in milliseconds. */
 const SESSION_TTL_MS = 10_000;
 
-/** What is out of order while an idle group must answer. */
-interface Disturbance {
-  readonly words: string;
-  /** The time within which the group must answer, in milliseconds. */
-  readonly answerMsMax: number;
-  readonly invariant: "W2" | "W4";
-}
-
 /**
  * Tests a group that was idle for a while, at the end of a run. The group must answer a command soon,
- * although a link is cut or a node is down (W2), or although group 1 has no quorum (W4).
+ * although a link is cut or a node is down (W2), and then although group 1 has no quorum (W4).
  *
  * The test cuts links and ends processes only if the faults of the run also do so. Otherwise, a
  * campaign without these faults would still find the bugs that they reveal.
@@ -53,7 +51,8 @@ export class IdleGroupTest {
    * caused, and must elect a new leader sooner.
    */
   readonly #restartsFirst: boolean;
-  #isAnswered = false;
+  #heal: Undo = DO_NOTHING;
+  #commandCount = 0;
 
   /** @param runUntil - runs the simulation until the condition is met, or until this time. */
   constructor(
@@ -65,7 +64,7 @@ export class IdleGroupTest {
     this.#core = core;
     this.#runUntil = runUntil;
     this.#bits = keyedBits(world.seed, Purpose.idleGroup, 0);
-    this.#restartsFirst = this.#has(RESTARTS) && (this.#bits >>> 25) % 2 === 0;
+    this.#restartsFirst = this.#has(RESTARTS) && (this.#bits >>> 2) % 4 !== 0;
     this.#group = world.groups[1 + (this.#bits % (world.groups.length - 1))]!;
   }
 
@@ -81,13 +80,41 @@ export class IdleGroupTest {
       this.#restart(this.#core);
       await this.#runUntil(time.nowMs + START_MS_MAX, () => groups.every(({ operator }) => operator.leader() !== null));
     }
-    await this.#runUntil(time.nowMs + IDLE_MS, () => false);
+    await this.#untilIdle();
     if (this.#world.violation !== null) return;
-    const { words, answerMsMax, invariant } = this.#disturb();
-    const beganMs = time.nowMs;
-    this.#sendCommand();
-    await this.#runUntil(beganMs + answerMsMax, () => this.#isAnswered);
-    if (this.#isAnswered || this.#world.violation !== null) return;
+    await this.#expectAnswer("W2", this.#disturb(), this.#answerMsMax);
+    const words = this.#world.violation === null && this.#has(RESTARTS) ? this.#stopMainGroup() : null;
+    if (words === null) return;
+    // The nodes notice that group 1 has no leader.
+    await this.#runUntil(time.nowMs + NOTICED_TIMEOUTS * this.#world.config.electionTimeoutMs, () => false);
+    await this.#expectAnswer("W4", words, this.#answerMsMax + START_MS_MAX);
+  }
+
+  /** Clients have ended, but their sessions still expire. So the group is silent only in between. */
+  async #untilIdle(): Promise<void> {
+    const { time, config } = this.#world;
+    let sentMs = time.nowMs;
+    const noteMessage = ({ kind }: PeerMessage): boolean => {
+      if (kind === "accept" || kind === "heartbeat") sentMs = time.nowMs;
+      return false;
+    };
+    const disarm = this.#world.whenSends(this.#group.id, noteMessage, DO_NOTHING);
+    const silentMs = SILENT_TIMEOUTS * config.electionTimeoutMs;
+    await this.#runUntil(time.nowMs + IDLE_MS_MAX, () => time.nowMs - sentMs > silentMs);
+    disarm();
+  }
+
+  /** The time within which a group answers that only has to elect a leader, in milliseconds. */
+  get #answerMsMax(): number {
+    const timeoutMsMax = (this.#restartsFirst ? 1 : TIMEOUT_GROWTH_MAX) * this.#world.config.electionTimeoutMs;
+    return ANSWER_TIMEOUTS_MAX * timeoutMsMax + COMMAND_MS_MAX;
+  }
+
+  /** @param words - what is out of order. */
+  async #expectAnswer(invariant: "W2" | "W4", words: string, answerMsMax: number): Promise<void> {
+    const isAnswered = this.#sendCommand();
+    await this.#runUntil(this.#world.time.nowMs + answerMsMax, isAnswered);
+    if (isAnswered() || this.#world.violation !== null) return;
     const nodes = this.#core.map((node) => describeNode(this.#world, node)).join("; ");
     const what = `group ${this.#group.id} was idle, and does not answer within ${answerMsMax} ms although only ${words}`;
     this.#world.report(invariant, `${what}: ${nodes}`);
@@ -98,10 +125,8 @@ export class IdleGroupTest {
     return kinds.some((kind) => this.#world.config.kinds.includes(kind));
   }
 
-  #disturb(): Disturbance {
-    const { electionTimeoutMs } = this.#world.config;
-    const timeoutMsMax = (this.#restartsFirst ? 1 : TIMEOUT_GROWTH_MAX) * electionTimeoutMs;
-    const answerMsMax = ANSWER_TIMEOUTS_MAX * timeoutMsMax + COMMAND_MS_MAX;
+  /** Stops a node or cuts a link, and returns a description. */
+  #disturb(): string {
     const members = this.#core.filter((node) => isMember(node, this.#group.members));
     const one = members[(this.#bits >>> 8) % members.length]!;
     const other = members[(this.#bits >>> 16) % members.length]!;
@@ -110,44 +135,45 @@ export class IdleGroupTest {
         this.#group,
         members.filter((each) => each !== node),
       );
-    const choice = (this.#bits >>> 4) % 4;
-    if (choice === 0 && this.#has(RESTARTS)) {
-      const words = this.#stopMainGroup();
-      if (words !== null) return { words, answerMsMax: answerMsMax + START_MS_MAX, invariant: "W4" };
-    }
-    if (choice === 1 && this.#has(CUT_LINKS) && one !== other && canSpare(one) && canSpare(other)) {
-      this.#world.network.cut(one.id, other.id);
-      this.#world.network.cut(other.id, one.id);
-      return { words: `the link between the nodes ${one.id} and ${other.id} is cut`, answerMsMax, invariant: "W2" };
-    }
     // Only the loss of the leader needs an election, so the leader is the most frequent victim.
     const leader = members.find((node) => node === this.#group.operator.leader());
-    const victim = (this.#bits >>> 26) % 2 === 0 ? (leader ?? one) : one;
-    if (choice >= 2 && this.#has(RESTARTS) && canSpare(victim)) {
-      // If only the process dies, the other nodes notice it at once. If the machine loses power, they
-      // notice only its silence.
-      const losesPower = this.#has(POWER_LOSSES) && (this.#bits >>> 27) % 4 !== 0;
-      if (losesPower) victim.losePower(this.#bits);
-      else victim.kill();
-      return { words: `node ${victim.id} has ${losesPower ? "lost power" : "died"}`, answerMsMax, invariant: "W2" };
+    const victim = (this.#bits >>> 21) % 8 === 0 ? one : (leader ?? one);
+    const canStop = this.#has(RESTARTS) && canSpare(victim);
+    const canCut = this.#has(CUT_LINKS) && one !== other && canSpare(one) && canSpare(other);
+    if (canCut && (!canStop || (this.#bits >>> 5) % 4 === 0)) {
+      const { network } = this.#world;
+      this.#heal = undoAll(network.cut(one.id, other.id), network.cut(other.id, one.id));
+      return `the link between the nodes ${one.id} and ${other.id} is cut`;
     }
-    return { words: "it was idle", answerMsMax, invariant: "W2" };
+    return canStop ? this.#stop(victim) : "it was idle";
   }
 
   /**
-   * Stops nodes until group 1 has no quorum, but the tested group still has one. Half of the time,
+   * Ends the process of a node, and returns a description. If only the process dies, the other nodes
+   * notice it at once. If the machine loses power, they notice only its silence.
+   */
+  #stop(node: SimulatedNode): string {
+    const losesPower = this.#has(POWER_LOSSES) && (this.#bits >>> 27) % 4 !== 0;
+    if (losesPower) node.losePower(this.#bits);
+    else node.kill();
+    return `node ${node.id} has ${losesPower ? "lost power" : "died"}`;
+  }
+
+  /**
+   * Stops nodes until group 1 has no quorum, but the tested group still has one. Mostly,
    * the remaining nodes restart. Returns a description; null if this is impossible.
    */
   #stopMainGroup(): string | null {
     const [mainGroup] = this.#world.groups;
     const isInGroup = (node: SimulatedNode): number => (isMember(node, this.#group.members) ? 1 : 0);
-    let running = this.#core;
-    for (const node of [...this.#core].sort((one, two) => isInGroup(one) - isInGroup(two))) {
+    let running = this.#core.filter((node) => node.process !== null);
+    for (const node of [...running].sort((one, two) => isInGroup(one) - isInGroup(two))) {
       const others = running.filter((each) => each !== node);
       if (this.#hasQuorum(mainGroup!, running) && this.#hasQuorum(this.#group, others)) running = others;
     }
-    if (this.#hasQuorum(mainGroup!, running)) return null;
-    const restarts = (this.#bits >>> 24) % 2 === 0;
+    if (this.#hasQuorum(mainGroup!, running) || !this.#hasQuorum(this.#group, running)) return null;
+    this.#heal();
+    const restarts = (this.#bits >>> 24) % 4 !== 0;
     for (const node of this.#core) if (!running.includes(node)) node.kill();
     if (restarts) this.#restart(running);
     this.#world.coverage.hit("group served while group 1 had no quorum");
@@ -172,27 +198,30 @@ export class IdleGroupTest {
 
   /**
    * Sends a command to every node again and again, until one of them has answered. The command opens
-   * a session. The log does this only once, since all copies have the same number.
+   * a session. The log does this only once, since all copies have the same number. Returns a
+   * function that tells whether it was answered.
    */
-  #sendCommand(): void {
+  #sendCommand(): () => boolean {
+    let isAnswered = false;
     const { observer, time } = this.#world;
     const { id: group } = this.#group;
-    const request = { session: 0, number: 1 + this.#bits };
+    const request = { session: 0, number: ++this.#commandCount + this.#bits };
     const command = sessionCommands.encodeOpen({ ttlMs: SESSION_TTL_MS });
     observer.requestSent(0, request.session, request.number, SESSION_MACHINE, command, group);
     const send = (): void => {
-      if (this.#isAnswered) return;
+      if (isAnswered) return;
       for (const node of this.#core) {
         const replica = node.replicaOf(group);
         if (replica === null || node.openBallotIn(group) === 0) continue;
         node.process?.enter(() =>
           replica.submit(request, 0, SESSION_MACHINE, command, (error) => {
-            if (error === null) this.#isAnswered = true;
+            if (error === null) isAnswered = true;
           }),
         );
       }
       time.after(RETRY_MS, send);
     };
     send();
+    return () => isAnswered;
   }
 }

@@ -18,6 +18,7 @@ import { chooseCore, disableOutsideCore } from "./core.ts";
 import { drain, type PromiseWatch } from "./drain.ts";
 import { IdleGroupTest } from "./idle-groups.ts";
 import { testPlacement } from "./placement-test.ts";
+import { findStrayReplica } from "./stray-replicas.ts";
 import { FILLED_MS_MAX, fillDiskOf, HANDOVER_MS_MAX, canFillDisk, leadsSparingGroup } from "./full-disk.ts";
 
 /**
@@ -99,6 +100,7 @@ export class Phases {
     if (this.#world.violation === null) await this.#checkRegistrations();
     if (this.#world.violation === null) await this.#checkRetainedState();
     if (this.#world.violation === null) await this.#checkRest();
+    if (this.#world.violation === null) await this.#checkStrayReplicas();
     if (this.#world.violation === null && this.#world.groups.length > 1) await this.#testIdleGroup();
     this.#world.checks?.sessions.countUnknownOutcomes();
     const report = (invariant: InvariantId, witness: string): void => this.#world.report(invariant, witness);
@@ -179,13 +181,31 @@ export class Phases {
 
   /** Checks that the catalog soon knows the present process of each healed member of group 1 (N4). */
   async #checkRegistrations(): Promise<void> {
+    await this.#awaitNoProblem("N4", "the cluster has converged", CLEANUP_MS_MAX, () =>
+      findUnregistered(this.#world, this.#core),
+    );
+  }
+
+  /** Checks that nodes delete their replicas of the keyed groups that have removed them (P7). */
+  async #checkStrayReplicas(): Promise<void> {
+    await this.#awaitNoProblem("P7", "the cluster has come to rest", REPAIR_POLL_MS, () =>
+      findStrayReplica(this.#world, this.#core),
+    );
+  }
+
+  /** Reports a violation unless `findProblem` soon returns undefined. `since` names the present moment. */
+  async #awaitNoProblem(
+    invariant: InvariantId,
+    since: string,
+    pollMs: number,
+    findProblem: () => string | undefined,
+  ): Promise<void> {
     const { time, report } = this.#world;
-    const findProblem = (): string | undefined => findUnregistered(this.#world, this.#core);
     const endMs = time.nowMs + RECOVERY_MS_MAX;
     while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== undefined)
-      await this.#runUntil(time.nextMs + CLEANUP_MS_MAX, () => false);
+      await this.#runUntil(time.nextMs + pollMs, () => false);
     const problem = findProblem();
-    if (problem !== undefined) report("N4", `${RECOVERY_MS_MAX} ms after the cluster has converged, ${problem}`);
+    if (problem !== undefined) report(invariant, `${RECOVERY_MS_MAX} ms after ${since}, ${problem}`);
   }
 
   /**
@@ -248,21 +268,16 @@ export class Phases {
 
   /** Ends all clients, and checks that the queues, windows and quotas of the nodes return to their idle values (K3). */
   async #checkRest(): Promise<void> {
-    const { groups, time, report } = this.#world;
     // The leader of an idle group produces no output, so K1 would consider it lost.
-    for (const { checks } of groups) checks?.liveness.end();
+    for (const { checks } of this.#world.groups) checks?.liveness.end();
     for (const client of this.#clients) {
       if (!client.process.isAlive) continue;
       client.process.end();
       this.#world.observer.processDied(client.id);
     }
-    const findProblem = (): string | undefined =>
-      this.#core.map(findBusyGauge).find((problem) => problem !== undefined);
-    const endMs = time.nowMs + RECOVERY_MS_MAX;
-    while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== undefined)
-      await this.#runUntil(time.nextMs + REST_POLL_MS, () => false);
-    const problem = findProblem();
-    if (problem !== undefined) report("K3", `${RECOVERY_MS_MAX} ms after the last client has ended, ${problem}`);
+    await this.#awaitNoProblem("K3", "the last client has ended", REST_POLL_MS, () =>
+      this.#core.map(findBusyGauge).find((problem) => problem !== undefined),
+    );
   }
 
   async #testIdleGroup(): Promise<void> {

@@ -31,14 +31,14 @@ interface HealedWorld {
 
 /** A violation: the replicas of a group are on the wrong nodes. */
 interface Misplacement {
-  readonly invariant: "P3" | "P5" | "P7";
+  readonly invariant: "P3" | "P5";
   /** Describes what is wrong, beginning with the number of the group. */
   readonly what: string;
 }
 
 /**
  * Waits after healing until the placement controllers have moved all replicas to the right nodes,
- * and reports a violation if this takes too long (P3, P5, P7). From then on, they must request no more
+ * and reports a violation if this takes too long (P3, P5). From then on, they must request no more
  * membership changes (P4).
  *
  * @param runUntil - runs the simulation until the condition is met, or until this time.
@@ -123,17 +123,7 @@ function findMisplacement(healed: HealedWorld, group: SimulatedGroup): Misplacem
   const wrongReplica = findWrongReplica(healed, group, free);
   if (wrongReplica !== null) return { invariant: "P5", what: `group ${group.id} ${wrongReplica}` };
   const sharedZone = findSharedZone(healed, group, free);
-  if (sharedZone !== null) return { invariant: "P3", what: `group ${group.id} ${sharedZone}` };
-  const stray = findStrayReplica(healed, group);
-  if (stray === undefined) return null;
-  return { invariant: "P7", what: `group ${group.id} has a replica on node ${stray.id}, which is no member` };
-}
-
-/** Returns a node that keeps a replica of a group without being a member. Such a node is never ready. */
-function findStrayReplica({ core }: HealedWorld, group: SimulatedGroup): SimulatedNode | undefined {
-  const { voters = [], nonVoters = [] } = group.members.currentMembers ?? {};
-  const members = [...voters, ...nonVoters].map(({ node }) => node);
-  return core.find((node) => !members.includes(node.id) && node.replicaOf(group.id) !== null);
+  return sharedZone === null ? null : { invariant: "P3", what: `group ${group.id} ${sharedZone}` };
 }
 
 /** Returns the nodes that could have one more replica of a group. */

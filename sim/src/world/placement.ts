@@ -64,10 +64,18 @@ export function hasPlacement({ hasControllers, groups }: Pick<RunConfig, "hasCon
 
 /**
  * Returns the name of a node's zone; empty if no node has one. The zones may have different numbers
- * of nodes, and some may have none.
+ * of nodes, and some may have none. In most runs with spare machines, these bring a new zone, so that
+ * replicas must move.
  */
-export function zoneNameOf({ placementZones }: Pick<RunConfig, "placementZones">, seed: number, node: number): string {
-  return placementZones === 0 ? "" : `zone-${1 + (keyedBits(seed, Purpose.nodeZone, node) % placementZones)}`;
+export function zoneNameOf(
+  { placementZones, nodes, spares }: Pick<RunConfig, "placementZones" | "nodes" | "spares">,
+  seed: number,
+  node: number,
+): string {
+  if (placementZones === 0) return "";
+  const hasNewZone = spares > 0 && placementZones > 1 && keyedBits(seed, Purpose.nodeZone, 0) % 8 !== 0;
+  if (hasNewZone) return `zone-${node > nodes ? placementZones : 1 + (node % (placementZones - 1))}`;
+  return `zone-${1 + (keyedBits(seed, Purpose.nodeZone, node) % placementZones)}`;
 }
 
 /**

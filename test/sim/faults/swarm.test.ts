@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, FAULT_KINDS, type FaultKind } from "@quorate/sim";
+import { aimOf } from "../../../sim/src/faults/aims.ts";
 import { LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
 import { MOMENTS } from "../../../sim/src/faults/aims.ts";
 
@@ -38,7 +39,9 @@ test("without a duration, most runs are short and small, and some are long and l
     configOf(seed, { seconds: 0, nodes: 0, without: [], plant: "none" }),
   );
   assert.ok(configs.filter(({ seconds, nodes }) => seconds <= 5 && nodes <= 3).length > 500);
-  assert.ok(configs.every(({ seconds, gapMs }) => (seconds * 1000) / gapMs >= 6));
+  // An aim may need few faults, because further ones would hide what it is after.
+  const unaimed = configs.filter((_, seed) => aimOf(seed) === undefined);
+  assert.ok(unaimed.every(({ seconds, gapMs }) => (seconds * 1000) / gapMs >= 6));
   assert.ok(configs.some(({ seconds, calmSeconds, nodes }) => seconds === 30 && calmSeconds === 20 && nodes === 7));
   assert.ok(configs.filter(({ groups, hasControllers }) => groups === 3 && hasControllers).length > 40);
 });

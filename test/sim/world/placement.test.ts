@@ -4,6 +4,7 @@ import { MAJORITY, type Member, type Members } from "@quorate/paxos";
 import type { Step } from "@quorate/placement";
 import { configOf, type Fault, type RunConfig, runOnce } from "@quorate/sim";
 import { testPlacement } from "../../../sim/src/run/placement-test.ts";
+import { findStrayReplica } from "../../../sim/src/run/stray-replicas.ts";
 import { PlacedOperator } from "../../../sim/src/world/placed-operator.ts";
 import { Placement } from "../../../sim/src/world/placement.ts";
 
@@ -72,19 +73,17 @@ interface Healing {
   readonly zones?: readonly string[];
   readonly silent?: readonly number[];
   readonly leaving?: readonly number[];
-  /** Nodes with a replica of group 2 that are no members. */
-  readonly strays?: readonly number[];
 }
 
 /**
  * Heals a world in which the controllers work, but change nothing. Returns the violations, and
  * whether the replicas count as being on the right nodes.
  */
-async function heal({ zones = FOUR_NODES, silent = [], leaving = [], strays = [] }: Healing): Promise<{
+async function heal({ zones = FOUR_NODES, silent = [], leaving = [] }: Healing): Promise<{
   readonly violations: readonly string[];
   readonly isSettled: boolean;
 }> {
-  const { world, placement, violations, time } = createWorld(zones, leaving, strays);
+  const { world, placement, violations, time } = createWorld(zones, leaving);
   const nodes = world["nodes"] as { id: number; process: object | null }[];
   for (const node of nodes) if (silent.includes(node.id)) node.process = null;
   const runUntil = (endMs: number, isMet: () => boolean): Promise<void> => {
@@ -118,10 +117,14 @@ test("P3 is violated if two replicas stay in one zone although a node in another
   assert.deepEqual(await heal({ zones: ["a", "a", "b", "c"], leaving: [4] }), HOLDS, "the third zone has no free node");
 });
 
-test("P7 is violated if a node keeps a replica although it is no member", async () => {
-  assert.deepEqual((await heal({ strays: [4] })).violations, [
-    "P7: 60000 ms after healing, group 2 has a replica on node 4, which is no member",
-  ]);
+test("P7 is violated if a node keeps a replica although it is no member", () => {
+  const findStray = (strays) => {
+    const { world, operator } = createWorld(FOUR_NODES, [], strays);
+    const groups = [{ id: 1 }, { id: 2, operator }];
+    return findStrayReplica({ groups } as never, world["nodes"] as never);
+  };
+  assert.equal(findStray([]), undefined);
+  assert.equal(findStray([4]), "group 2 has a replica on node 4, which is no member");
 });
 
 test("P3 and P5 do not hold while a third of the nodes or a whole zone is silent", async () => {

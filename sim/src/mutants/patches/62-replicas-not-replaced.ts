@@ -31,7 +31,7 @@ export const replicasNotReplaced: readonly Mutant[] = [
   },
   {
     id: "62c",
-    what: "A new disk that opens a group on the last message for the lost disk keeps the replica forever.",
+    what: "A node that opens a group on the last message that it gets from the group keeps the replica forever.",
     patches: [
       {
         file: "packages/paxos/src/membership/leaving.ts",
