@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BatchCommand, decodeBatch, encodeBatch, peekBatchLogTimeMs, QuorateError, xxh32 } from "@quorate/machine";
+import {
+  type BatchCommand,
+  decodeBatch,
+  encodeBatch,
+  findNote,
+  noteActivation,
+  peekBatchLogTimeMs,
+  QuorateError,
+  xxh32,
+} from "@quorate/machine";
 import fc from "fast-check";
 
 const natural = fc.oneof(fc.nat(300), fc.maxSafeNat());
@@ -134,4 +143,61 @@ test("what cannot be read back is not encoded", () => {
   assert.throws(() => encodeBatch(0, one({ machine: "m".repeat(65) })), bad);
   assert.throws(() => encodeBatch(NaN, []), bad);
   assert.throws(() => encodeBatch(-1, []), bad);
+});
+
+test("a batch that ends inside a number or a name, or has too long a one, is refused for that reason", () => {
+  const body = (...inside: number[]) => sealed(Uint8Array.from([1, ...new Uint8Array(8), ...inside, 0, 0, 0, 0]));
+  const named = (length: number) => body(1, length, ...Buffer.alloc(length, "a"), 0);
+  decodeBatch(named(64));
+  for (const [bytes, reason] of [
+    [body(0, 0x80), /ends inside a number/],
+    [body(1, 1, 0x61), /ends inside a number/],
+    [body(1, 2, 0x61), /name claims to have 2 bytes/],
+    [body(1, 1, 0x61, 1, 1, 1, 0, 0, 2, 1), /claims to have 2 bytes/],
+    [body(0, 1, 0, 0, 0, 0), /claims to have 1 items/],
+    [body(...Buffer.alloc(8, 0x80), 1), /longer than 8 bytes/],
+    [named(65), /has 65 characters/],
+    [body(0), /too few/],
+    [sealed(Uint8Array.of(3, ...new Uint8Array(14))), /format 3 is unknown/],
+  ])
+    assert.throws(() => decodeBatch(bytes), reason);
+});
+
+test("a log time must be finite and not negative, on both ways", () => {
+  for (const logTimeMs of [Infinity, -1]) {
+    assert.throws(() => encodeBatch(logTimeMs, []), { code: "BAD_COMMAND" });
+    const bytes = encodeBatch(0, []);
+    new DataView(bytes.buffer).setFloat64(1, logTimeMs, true);
+    assert.throws(() => decodeBatch(sealed(bytes)), corrupt);
+  }
+});
+
+test("a look at the log time refuses what does not begin like a batch", () => {
+  const bytes = encodeBatch(5, []);
+  assert.equal(peekBatchLogTimeMs(bytes), 5);
+  for (const other of [bytes.subarray(0, -1), bytes.with(0, 3)])
+    assert.throws(() => peekBatchLogTimeMs(other), corrupt);
+});
+
+test("a note travels among the activations, but is none of them", () => {
+  const note = Uint8Array.of(7);
+  const others = [
+    { machine: "m", version: 1, image: Uint8Array.of(1) },
+    { machine: "session", version: 1, image: new Uint8Array(0) },
+  ];
+  const bytes = encodeBatch(0, [], [...others, noteActivation(note)]);
+  assert.deepEqual([findNote(bytes), decodeBatch(bytes).activations], [note, others]);
+  assert.deepEqual([findNote(encodeBatch(0, [], others)), findNote(encodeBatch(0, []))], [null, null]);
+});
+
+test("a machine's name may be empty, or have up to 64 characters", () => {
+  const commandFor = (machine: string) => ({
+    request: { session: 1, number: 1 },
+    releasedTo: 0,
+    machine,
+    command: new Uint8Array(0),
+  });
+  const list = ["", "", "x".repeat(64)].map(commandFor);
+  assert.deepEqual(decodeBatch(encodeBatch(0, list)).commands, list);
+  assert.throws(() => encodeBatch(0, [commandFor("x".repeat(65))]), { code: "BAD_COMMAND" });
 });

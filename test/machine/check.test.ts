@@ -13,6 +13,7 @@ import {
   checkOneOf,
   checkText,
   checkTuple,
+  expectObject,
 } from "@quorate/machine";
 
 const cases: readonly (readonly [
@@ -60,5 +61,34 @@ test("a refusal names what was expected and what came, without its content", () 
   assert.throws(
     () => checkText(2)(new Uint8Array(5)),
     new TypeError("expected a string of at most 2 characters, got 5 bytes"),
+  );
+});
+
+test("an object is anything but a primitive or null", () => {
+  assert.deepEqual(expectObject({ a: 1 }), { a: 1 });
+  for (const value of [null, "a"]) assert.throws(() => expectObject(value), /expected an object/);
+});
+
+test("a refusal describes each kind of value", () => {
+  for (const [value, words] of [
+    [null, "null"],
+    [undefined, "undefined"],
+    [true, "true"],
+    [7, "7"],
+    [[1], "an array of 1"],
+    [{}, "an object"],
+    [1n, "a bigint"],
+  ] as const)
+    assert.throws(() => checkBytes(Infinity)(value), { message: `expected bytes, got ${words}` });
+});
+
+test("a tuple is copied if a check returns another item", () => {
+  const tuple = [1, 2];
+  assert.deepEqual(
+    [checkTuple(checkInt(1, 1), String)(tuple), tuple],
+    [
+      [1, "2"],
+      [1, 2],
+    ],
   );
 });

@@ -7,14 +7,15 @@ import {
   encodeBatch,
   encodeCbor,
   fromReducer,
+  keyed,
   type MachineDefinition,
   type MachineFault,
   QuorateError,
   SESSION_LIMITS,
   SESSION_MACHINE,
   sessionCommands,
-  sessionResults,
   type SessionLimits,
+  sessionResults,
   type Settlement,
   settlementError,
 } from "@quorate/machine";
@@ -30,6 +31,7 @@ import {
   repliesOf,
   restored,
 } from "./log-of-machines.ts";
+import { decide, Group, recorder, reserve, resolve, rooms, sliceOf, write } from "./keyed-group.ts";
 
 function logOf(limits: Partial<SessionLimits> = {}): LogOfMachines {
   return new LogOfMachines(compose([notes, alarms], { limits }));
@@ -699,4 +701,140 @@ test("running out of stack is no result: the step throws, unless the request is 
     }
     assert.deepEqual(errors, group === 5 ? [] : ["OUT_OF_RESOURCES"]);
   }
+});
+
+test("only the listed requests of this group are skipped, also commands of transactions", () => {
+  const skippedRequests = [
+    { session: 1, number: 2, group: 2 },
+    { session: 1, number: 4, group: 2 },
+    { session: 9, number: 1, group: 2 },
+    { session: 1, number: 3 },
+  ];
+  const group = new Group({ skippedRequests });
+  assert.deepEqual(
+    ["a", "b", "c"].map((text) => group.call("a", text)),
+    ["a", "MACHINE_FAULT", "ac"],
+  );
+  assert.deepEqual([group.outcome(decide("t", [write("a", "d")])), group.seen("a")], ["MACHINE_FAULT", "ac"]);
+});
+
+test("a command needs memory unless it is refused, throws, shrinks the state, or its machine ignores full memory", () => {
+  const plain = fromReducer({ ...recorder, name: "plain" });
+  const { composite } = new Group({
+    machines: [plain, alarms, { ...alarms, name: "small", lockKeeper: undefined, ignoresFullMemory: true }],
+  });
+  for (const [machine, command, expected] of [
+    ["plain", "x", true],
+    ["plain", "overflow", true],
+    ["alarms@2", ["a", 1], true],
+    ["plain", "look", false],
+    ["plain", "boom", false],
+    ["alarms", "nonsense", false],
+    ["small", ["a", 1], false],
+    ["other", "x", false],
+  ] as const)
+    assert.equal(
+      composite.needsMemory({ session: 1, number: 1 }, machine, encodeCbor(command)),
+      expected,
+      `${machine} ${String(command)}`,
+    );
+});
+
+test("a machine that is audited often counts each change, also by transactions and moves, and is frozen alone", () => {
+  const [group, target] = [2, 3].map((id) => new Group({ group: id, auditedOften: ["rooms"] }));
+  const counts = (each: Group, change: () => unknown) => {
+    const before = each.composite.auditedChanges;
+    change();
+    return each.composite.auditedChanges > before;
+  };
+  assert.equal(
+    counts(group, () => group.send("notes", encodeCbor("x"))),
+    false,
+  );
+  assert.ok(counts(group, () => group.call("a", "x")));
+  group.run(reserve("t", [write("a", "x")]));
+  assert.ok(counts(group, () => group.run(resolve("t"))));
+  assert.ok(counts(target, () => assert.ok(counts(group, () => group.move(sliceOf("a"), target)))));
+  assert.deepEqual(
+    [group, new Group()].map(({ composite }) => restored(composite).auditedChanges),
+    [1, 0],
+  );
+  const frozen = (all: boolean) => group.composite.freezeMachines(all).map(({ name }) => name);
+  assert.deepEqual([frozen(false), frozen(true)], [["rooms"], ["quorate.ranges", "notes", "rooms", "session"]]);
+});
+
+test("the targets of a batch are its machines, with a key only for commands of rooms", () => {
+  const group = new Group({ machines: [rooms, alarms] });
+  const commands = [
+    ["rooms@1", ["a", "x"]],
+    ["rooms", [7, "x"]],
+    ["alarms", ["a", 1]],
+    ["other", ["a", 1]],
+  ];
+  const batch = group.batchOf(...commands.map(([machine, command]) => [machine, encodeCbor(command)]), [
+    "rooms",
+    new Uint8Array(0),
+  ]);
+  assert.deepEqual(
+    group.composite.findTargets(batch).map(({ machine, key }) => `${machine}:${key}`),
+    ["rooms:a", "rooms:", "alarms:", "other:", "rooms:"],
+  );
+});
+
+test("a fault names the room, if there is one", () => {
+  const group = new Group({ machines: [keyed(fromReducer({ ...recorder, query: () => assert.fail("broken") }))] });
+  group.call("a", "boom");
+  assert.throws(() => group.seen("b"), /broken/);
+  group.send("notes", encodeCbor("boom"));
+  assert.deepEqual(
+    group.faults.map((fault) => [fault.during, Object.hasOwn(fault, "key") && fault.key]),
+    [
+      ["apply", "a"],
+      ["query", "b"],
+      ["apply", false],
+    ],
+  );
+});
+
+test("a result of exactly the largest size is returned", () => {
+  const resultOf = (length: number) => new Group({ limits: { resultBytesMax: 20 } }).call("a", "x".repeat(length));
+  assert.deepEqual([resultOf(19), resultOf(20)], ["x".repeat(19), "TOO_LARGE"]);
+});
+
+test("a machine without queries or watches refuses them", () => {
+  const { composite } = new Group({ machines: [changed(alarms, (machine) => (machine.query = undefined))] });
+  assert.throws(() => composite.query("alarms", encodeCbor("a")), /answers no queries/);
+  assert.throws(() => composite.watch("alarms", encodeCbor(null), () => undefined), /cannot be watched/);
+  composite.watch("notes", encodeCbor(null), () => undefined).close();
+});
+
+test("a session may ask for no lifetime at all, but cannot open before the log has its sessions", () => {
+  assert.equal(logOf().open(0), 1);
+  const composite = compose([notes]);
+  const opening = {
+    request: { session: 0, number: 1 },
+    releasedTo: 0,
+    machine: SESSION_MACHINE,
+    command: sessionCommands.encodeOpen({ ttlMs: 1 }),
+  };
+  assert.equal(
+    repliesOf(composite, encodeBatch(0, [opening], [composite.activation("notes", 1)]))[0]!.error,
+    "UNKNOWN_MACHINE",
+  );
+});
+
+test("the input of an upgrade goes only to the last of several versions, and not to older logs", () => {
+  const inputsOf = (session: number, input: Uint8Array) => {
+    const inputs: unknown[] = [];
+    const machine = changed({ ...alarms, version: 3, versionMin: 1, versionFor: () => 1 }, (each) => {
+      each.upgradeInput = () => input;
+      each.upgrade = ({ version }, given) => void inputs.push([version, given?.length]);
+    });
+    new Group({ machines: [machine], versions: { session, alarms: 1 } }).activate({ alarms: 3 });
+    return inputs.join(" ");
+  };
+  assert.deepEqual(
+    [inputsOf(3, Uint8Array.of(7)), inputsOf(2, Uint8Array.of(7)), inputsOf(3, new Uint8Array(0))],
+    ["2, 3,1", "2, 3,", "2, 3,"],
+  );
 });

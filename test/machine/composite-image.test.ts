@@ -1,7 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compose, type Composite, encodeCbor, QuorateError } from "@quorate/machine";
+import {
+  compose,
+  type Composite,
+  encodeCbor,
+  encodeTuple,
+  QuorateError,
+  recordImage,
+  SESSION_LIMITS,
+} from "@quorate/machine";
 import { alarms, changed, imageBytes, LogOfMachines, notes, repliesOf, restored } from "./log-of-machines.ts";
+import { overflow } from "./keyed-group.ts";
 
 /** A log with two sessions, unreleased results of every kind, and a pending alarm. */
 function busyLog(composite: Composite = compose([notes, alarms])): LogOfMachines {
@@ -180,5 +189,72 @@ test("an image of a newer format is refused as such", () => {
   assert.throws(
     () => restored(composite, Buffer.concat([length, head])),
     refused("LOG_NEWER", /format 3, this node knows formats up to 2/),
+  );
+});
+
+/** Restores an image of the machine "session" alone, or of `machines`, from the tuples after its head. */
+function restoreTuples(sessionCount: number, tuples: readonly unknown[], machines = [["session", 3]]): Composite {
+  const head = [1, 9, 0, 0, Object.values(SESSION_LIMITS), sessionCount, machines];
+  return restored(
+    compose([notes]),
+    imageBytes(recordImage([head, ...tuples].map((tuple) => encodeTuple(tuple)).values())),
+  );
+}
+
+test("sessions and their results must be complete and in ascending order, and each machine there once", () => {
+  const session = (id: number, results = 0, releasedTo = 0) => [id, id, 100, 0, 0, releasedTo, results];
+  const result = (number: number) => [number, "", new Uint8Array(0), 1, 0];
+  restoreTuples(2, [session(1, 2), result(1), result(2), session(2, 1), result(1)]);
+  for (const [count, tuples, reason] of [
+    [2, [session(1), session(1)], /sessions are out of order/],
+    [1, [session(1, 2), result(1), result(1)], /settlements are out of order/],
+    [1, [session(1, 1, 3), result(3)], /settlements are out of order/],
+    [2, [session(1)], /incomplete/],
+    [1, [session(1, 1)], /incomplete/],
+  ])
+    assert.throws(() => restoreTuples(count, tuples), refused("LOG_CORRUPT", reason));
+  assert.throws(
+    () =>
+      restoreTuples(
+        0,
+        [],
+        [
+          ["session", 3],
+          ["notes", 1],
+          ["notes", 1],
+        ],
+      ),
+    /machine "notes" twice/,
+  );
+});
+
+test("what a machine throws at its image is damage, unless it is a refusal or a lack of stack", () => {
+  const image = imageBytes(busyLog().composite.image());
+  const foreign = { name: "QuorateError", code: "LOG_OLDER" };
+  const throwing = (thrown: unknown) => () => {
+    throw thrown;
+  };
+  for (const [end, code] of [
+    [overflow, "OUT_OF_RESOURCES"],
+    [throwing(Object.assign(new Error("of another copy"), foreign)), "LOG_OLDER"],
+    [throwing(foreign), "LOG_CORRUPT"],
+    [throwing(new Error("other")), "LOG_CORRUPT"],
+  ])
+    assert.throws(() => restored(compose([notes, { ...alarms, restore: () => ({ push() {}, end }) }]), image), {
+      code,
+    });
+});
+
+test("an empty chunk of a machine does not end its part of the image", () => {
+  const halting = changed(alarms, (machine) => {
+    const inner = machine.image.bind(machine);
+    machine.image = () => {
+      const [image, first] = [inner(), [new Uint8Array(0)]];
+      return { next: (bytesMax) => first.pop() ?? image.next(bytesMax), release: () => image.release() };
+    };
+  });
+  assert.deepEqual(
+    imageBytes(busyLog(compose([notes, halting])).composite.image()),
+    imageBytes(busyLog().composite.image()),
   );
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type At, compose, decodeCbor, encodeCbor, fromReducer } from "@quorate/machine";
+import { type At, compose, decodeCbor, encodeCbor, fromReducer, recordImage } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import { imageBytes, LogOfMachines, notes, restored } from "./log-of-machines.ts";
 
@@ -252,4 +252,13 @@ test("a Buffer in the state is a Uint8Array at once, as after a restart, so all 
   before.step(log.batches.at(-1)!, () => {});
   assert.equal(log.composite.digest, before.digest);
   assert.deepEqual(imageBytes(log.composite.image()), imageBytes(before.image()));
+});
+
+test("an image needs the state and its timer", () => {
+  const definition = fromReducer({ name: "m", version: 1, initial: 0, apply: (state: number) => [state, 0] });
+  for (const records of [[], [encodeCbor(0)]]) {
+    const restore = definition.restore({} as never, 1);
+    restore.push(imageBytes(recordImage(records.values())));
+    assert.throws(() => restore.end(), { code: "LOG_CORRUPT" });
+  }
 });

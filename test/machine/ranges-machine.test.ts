@@ -8,12 +8,15 @@ import {
   fromReducer,
   keyed,
   QuorateError,
+  RANGES_ADDRESS,
   RANGES_MACHINE,
+  rangesCommands,
   rangesMachine,
   settlementError,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, initialGroupMap, initialPositions, groupOf, positionOf, POSITIONS } from "@quorate/ranges";
 import { imageBytes, LogOfMachines, notes, repliesOf, restored } from "./log-of-machines.ts";
+import { ALL_ROOMS, decide, Group, reserve, rooms, write } from "./keyed-group.ts";
 
 const counter = keyed(
   fromReducer({ name: "counter", version: 1, initial: 0, apply: (sum: number, by: number) => [sum + by, sum + by] }),
@@ -110,4 +113,50 @@ test("the machine has no commands yet, and a damaged image of it is refused", ()
 test("a log has at most one machine that says which keys it owns", () => {
   const other = { ...rangesMachine([]), name: "other" };
   assert.throws(() => compose([rangesMachine([]), other]), { code: "BAD_OPTION" });
+});
+
+test("a group owns its first position, and not the one at its end", () => {
+  const position = positionOf("a");
+  const errorOf = (from: number, end: number) => {
+    const log = new LogOfMachines(compose([rangesMachine([{ from, end }]), counter]));
+    return log.call(log.open(5000), 1, "counter", increment("a")).error;
+  };
+  assert.deepEqual([errorOf(position, position + 1), errorOf(0, position)], ["", "WRONG_GROUP"]);
+});
+
+test("a machine with positions that cannot move is refused at the positions of other groups", () => {
+  const { sharding: _none, ...fixed } = rooms;
+  const [owner, other] = [2, 3].map((group) => new Group({ group, machines: [fixed] }));
+  assert.deepEqual([owner.call("a", "x"), owner.seen("a"), owner.watch("a").pull().length], ["x", "x", 1]);
+  assert.equal(other.call("a", "x"), "WRONG_GROUP");
+  refusesAsWrongGroup(() => other.seen("a"));
+  refusesAsWrongGroup(() => other.watch("a"));
+});
+
+test("with full memory, a part that the log will refuse needs none, but an import and a part that throws do", () => {
+  const group = new Group();
+  const needsMemory = (command) =>
+    group.composite.needsMemory({ session: 1, number: 1 }, RANGES_ADDRESS, rangesCommands.encode(command));
+  for (const [part, expected] of [
+    [write("a", "x", { address: "other" }), false],
+    [{ ...write("a", "x"), address: "notes", command: encodeCbor("x") }, false],
+    [write("a", "nonsense"), false],
+    [write("a", "look"), false],
+    [write("a", "boom"), true],
+  ])
+    assert.equal(needsMemory(reserve("t", [part])), expected);
+  assert.equal(needsMemory(group.export(ALL_ROOMS, group)), true);
+});
+
+test("the leader is told of unfinished attempts after each command that leaves some, and after a restore", () => {
+  for (const command of [reserve("t", [write("a", "x")]), decide("t", [])]) {
+    let count = 0;
+    const group = new Group({ onUnfinished: () => count++ });
+    group.run(decide("alone", [], { votes: [] }));
+    group.restart();
+    assert.equal(count, 0);
+    group.run(command);
+    group.restart();
+    assert.equal(count, 2);
+  }
 });

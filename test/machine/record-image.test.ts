@@ -72,3 +72,14 @@ test("two images that are read in turn may encode their records in the same buff
   other.next(6);
   assert.deepEqual(one.next(100), new Uint8Array(8).fill(1));
 });
+
+test("a record may have 1 GiB, and no more", () => {
+  const push = (length: number) =>
+    recordRestore(
+      () => undefined,
+      () => undefined,
+    ).push(new Uint8Array(Uint32Array.of(length).buffer));
+  push(2 ** 30);
+  assert.throws(() => push(2 ** 30 + 1), { code: "LOG_CORRUPT" });
+  assert.throws(() => recordImage([{ length: 2 ** 30 + 1 }].values()).next(9), /is above/);
+});

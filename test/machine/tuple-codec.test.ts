@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkInt, checkTuple, decodeTuple, encodeTuple, tupleCodec } from "@quorate/machine";
+import { checkInt, checkTuple, decodeTuple, encodeTuple, SizeExceeded, tupleCodec } from "@quorate/machine";
 import { Decoder, Encoder } from "cbor-x";
 import fc from "fast-check";
 
@@ -195,4 +195,34 @@ test("a codec returns only what its check returned", () => {
   const codec = tupleCodec(checkTuple(checkInt(1, 9), checkInt(0, 0)));
   assert.deepEqual(codec.decode(codec.encode([5, 0])), [5, 0]);
   assert.throws(() => codec.decode(encodeTuple([5, 1])), /an integer from 0 to 0, got 1/);
+});
+
+test("a tuple fits into exactly its length, and nothing after the limit is looked at", () => {
+  for (const value of [1_000, "", ["a", "é"], [new Uint8Array(0)], [new Uint8Array(30), null]]) {
+    const { length } = encodeTuple(value);
+    assert.equal(encodeTuple(value, length).length, length);
+    assert.throws(() => encodeTuple(value, length - 1), SizeExceeded);
+  }
+  assert.throws(() => encodeTuple(["long text", {}], 5), SizeExceeded);
+});
+
+test("the first character beyond ASCII takes two bytes, and its lone byte is no text", () => {
+  assert.equal(hex(encodeTuple("\u0080")), "62c280");
+  for (const bytes of ["6180", "6480000000"]) assert.throws(() => decodeTuple(Buffer.from(bytes, "hex")), TypeError);
+});
+
+test("each number at the edge of a size takes the shortest form", () => {
+  for (const [value, length] of [
+    [23, 1],
+    [24, 2],
+    [0xff, 2],
+    [0x100, 3],
+    [0xffff, 3],
+    [0x10000, 5],
+    [0xffffffff, 5],
+    [2 ** 32, 9],
+    [-Number.MAX_SAFE_INTEGER, 9],
+  ])
+    assert.deepEqual([encodeTuple(value).length, decodeTuple(encodeTuple(value))], [length, value]);
+  assert.throws(() => decodeTuple(Buffer.from("3b001fffffffffffff", "hex")), TypeError);
 });

@@ -19,3 +19,7 @@ for (const [limits, message] of impossible) {
     assert.throws(() => compose([], { limits }), message);
   });
 }
+
+test("a lower and an upper limit may be equal", () => {
+  compose([], { limits: { ttlMsMin: 5, ttlMsMax: 5, resultsMax: 1, settlementsMax: 1 } });
+});

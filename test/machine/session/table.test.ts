@@ -87,3 +87,32 @@ test("where all results together are too many bytes, those who hold more than th
     "at twice the bound everybody waits, or many small shares would be without bound",
   );
 });
+
+/** Returns a table whose sessions 1, 2, ... keep these numbers of bytes, overhead included. */
+function tableWith(sizes: readonly number[], limits): SessionTable {
+  const table = new SessionTable({ ...SESSION_LIMITS, ...limits });
+  for (const [index, size] of sizes.entries()) {
+    const session = table.open(index + 1, index + 1, 1_000, 0);
+    if (size > 0) table.storeSettlement(session, 1, settlement(size - 64));
+  }
+  return table;
+}
+
+for (const [sizes, limits, isOverloaded] of [
+  [[99], { unreleasedBytesMax: 100 }, false],
+  [[100], { unreleasedBytesMax: 100 }, true],
+  [[199, 0], { unreleasedBytesTotalMax: 200 }, false],
+  [[200, 0], { unreleasedBytesTotalMax: 200 }, true],
+  [[100, 299], { unreleasedBytesTotalMax: 200 }, false],
+  [[100, 300], { unreleasedBytesTotalMax: 200 }, true],
+] as const) {
+  test(`with ${JSON.stringify(limits)}, the first of sessions with ${sizes.join(" and ")} bytes ${isOverloaded ? "waits" : "goes on"}`, () => {
+    const table = tableWith(sizes, limits);
+    assert.equal(table.isOverloaded(table.getForUpdate(1)), isOverloaded);
+  });
+}
+
+test("at twice the limit of all results, the largest sessions end, the older one first, until the rest is below the limit", () => {
+  const endedOf = (...sizes: number[]) => tableWith(sizes, { unreleasedBytesTotalMax: 200 }).endLargest();
+  assert.deepEqual([endedOf(100, 299), endedOf(100, 300), endedOf(100, 100, 200)], [[], [2], [1, 3]]);
+});

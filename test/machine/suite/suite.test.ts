@@ -206,3 +206,25 @@ for (const [what, caughtBy, definition] of wrong) {
     assert.ok(failures(definition).includes(caughtBy), `"${caughtBy}" let it pass`);
   });
 }
+
+test("a due time that is no number, or that has no advance, is named", () => {
+  for (const [harm, message] of [
+    [{ dueMs: () => NaN }, /dueMs is not a number/],
+    [{ advance: undefined }, /has a dueMs, but no advance/],
+  ]) {
+    const checks = machineSuite(
+      planted((machine) => Object.assign(machine, harm)),
+      { command: () => ["text", 5], runs: 1, steps: 5 },
+    );
+    assert.throws(checks.find(({ name }) => name.includes("advance changes")).run, message);
+  }
+});
+
+test("a machine without any state passes, in as many runs and steps as the options say", () => {
+  let commands = 0;
+  const machine = { apply: () => true, image: () => recordImage([].values()) };
+  const definition = { ...alarms, create: () => machine, restore: () => ({ push() {}, end: () => machine }) };
+  const checks = machineSuite(definition, { command: () => (commands++, ["text", 5]), runs: 2, steps: 3 });
+  for (const { run } of checks) run();
+  assert.equal(commands, checks.length * 6);
+});

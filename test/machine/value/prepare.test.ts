@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeCbor, encodeCbor, SizeExceeded } from "@quorate/machine";
+import { checkState } from "../../../packages/machine/src/value/prepare.ts";
+
+const nested = (levels: number, inner: unknown = 0): unknown => (levels === 0 ? inner : [nested(levels - 1, inner)]);
+
+test("a value may have 64 levels, also if some of them were checked before", () => {
+  assert.deepEqual(decodeCbor(encodeCbor(nested(64))), nested(64));
+  assert.throws(() => encodeCbor(nested(65)), /more than 64 levels/);
+  const known = new WeakMap();
+  const [checked] = checkState([[nested(59), []], nested(63)], known);
+  checkState(nested(4, checked), known);
+  assert.throws(() => checkState(nested(5, checked), known), /more than 64 levels/);
+});
+
+test("a value fits into exactly its length", () => {
+  for (const value of [null, 1, "é", "text", { key: [1n, new Uint8Array(3)] }, new Date(1e12)]) {
+    const { length } = encodeCbor(value);
+    assert.equal(encodeCbor(value, length).length, length);
+    assert.throws(() => encodeCbor(value, length - 1), SizeExceeded);
+  }
+});
+
+test("symbols on arrays, maps and dates are refused", () => {
+  for (const value of [[], new Map(), new Date(0)])
+    assert.throws(() => encodeCbor(Object.assign(value, { [Symbol("s")]: 1 })), /properties of its own/);
+});
+
+test("under the old rules, a state has a Uint8Array for each Buffer, and keeps its other parts", () => {
+  const known = new WeakMap();
+  const [kept, date, bytes] = [checkState({ a: 1 }, known), new Date(5), Uint8Array.of(2)];
+  const stateWith = (part) => ({
+    list: [part, null, "text"],
+    set: new Set([part]),
+    map: new Map([[part, part]]),
+    kept,
+    date,
+    bytes,
+  });
+  const state = checkState(stateWith(Buffer.of(1)), known);
+  assert.deepEqual(state, stateWith(Uint8Array.of(1)));
+  assert.deepEqual([state.kept === kept, state.date === date, state.bytes === bytes], [true, true, true]);
+  assert.throws(() => state.map.clear(), /read-only/);
+});
