@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, type ClientFrame, createClient, groupMapAnswer } from "@quorate/client";
-import { QuorateError } from "@quorate/machine";
+import { crc32c, QuorateError } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
+import { endpointOf, NO_BYTES, scriptedClient, track } from "./scripted-nodes.ts";
 
 interface World {
   readonly clock: FakeClock;
@@ -85,5 +86,113 @@ test("if a connection breaks, only requests that may have changed something have
       return true;
     };
     assert.deepEqual(await failureOf(w, request(w.client), 1000), ["NO_REPLICA", outcome], kind);
+  }
+});
+
+const AT = endpointOf(1);
+const PLACE = { slot: 0, position: 3, minRevision: 0 };
+
+test("a request to a node ends with its answer or its refusal, and fails on any other frame", async () => {
+  const requests = {
+    activate: (client) => client.activateVersions(AT, true),
+    members: (client) => client.changeMembers(AT, { action: "remove", node: 2, force: false }),
+    "node-request": (client) => client.askNode(AT, "load", NO_BYTES),
+  };
+  for (const [kind, request] of Object.entries(requests)) {
+    for (const [answer, state] of [
+      [(node, frame) => node.reply(frame), "done"],
+      [(node, frame) => node.refuse(frame, "NO_LEADER"), "NO_LEADER not-applied"],
+      [(node, frame) => node.refuse(frame, "FROM_THE_FUTURE", { outcome: "unknown" }), "NO_REPLICA unknown"],
+      [(node, { id }) => node.tell({ kind: "status", id, status: {} }), "NO_REPLICA unknown"],
+    ]) {
+      const { clock, client, connect } = scriptedClient();
+      const node = await connect(1);
+      const result = track(request(client));
+      await clock.pass(200);
+      answer(node, node.last(kind));
+      await clock.settle();
+      assert.deepEqual([result.state, node.sent(kind).length], [state, 1], kind);
+      if (state !== "done") assert.deepEqual(result.error.detail, { endpoint: AT });
+    }
+  }
+});
+
+test("a part of a snapshot counts only at the requested position, and with the right checksum", async () => {
+  const bytes = Uint8Array.of(1, 2);
+  const part = { slot: 4, position: 3, bytesTotal: 5, bytes };
+  for (const change of [null, { position: 2 }, { checksum: 1 }, { kind: "reply" }]) {
+    const { clock, client, connect } = scriptedClient();
+    const node = await connect(1);
+    const result = track(client.snapshotPart(AT, PLACE));
+    await clock.settle();
+    node.tell({ kind: "snapshot", id: node.last("snapshot").id, ...part, checksum: crc32c(bytes), ...change });
+    await clock.settle();
+    assert.deepEqual(result.value ?? result.state, change === null ? part : "NO_REPLICA not-applied");
+  }
+});
+
+test("a request that was never sent is not applied, and its endpoint is dialled only once", async () => {
+  const { clock, client, nodes } = scriptedClient();
+  const result = track(client.activateVersions(AT, false));
+  await clock.pass(1000);
+  assert.equal(result.state, "pending");
+  nodes.at(1).end();
+  await clock.settle();
+  assert.deepEqual([result.state, nodes.dialled], ["NO_REPLICA not-applied", [1]]);
+});
+
+test("only a node request waits for the report that shows a new release, for hedgeMs at most", async () => {
+  const { clock, client, nodes } = scriptedClient();
+  const result = track(client.askNode(AT, "load", NO_BYTES));
+  track(client.snapshotPart(AT, PLACE));
+  await clock.pass(1000);
+  const node = nodes.at(1).open();
+  await clock.pass(249);
+  assert.deepEqual([result.state, node.sent("snapshot").length], ["pending", 1]);
+  await clock.pass(1);
+  assert.equal(result.state, "BAD_COMMAND not-applied");
+});
+
+test("after a request to any node has failed, the next one goes to another; a named node's failure changes nothing", async () => {
+  for (const [endpoint, counts] of [
+    [null, [1, 1]],
+    [AT, [2, 0]],
+  ]) {
+    const { clock, client, connect } = scriptedClient();
+    const both = [await connect(1), await connect(2)];
+    track(client.askNode(endpoint, "load", NO_BYTES, { timeoutMs: 5 }));
+    await clock.pass(5);
+    track(client.askNode(null, "load", NO_BYTES));
+    await clock.settle();
+    assert.deepEqual(
+      both.map((node) => node.sent("node-request").length),
+      counts,
+    );
+  }
+});
+
+test("of the requests at a silent node, only those that any node may answer and that change nothing move on", async () => {
+  const { clock, client, connect } = scriptedClient();
+  const silent = await connect(1, {});
+  await connect(2, {});
+  silent.answersPings = false;
+  const staying = [track(client.askNode(null, "order", NO_BYTES)), track(client.status(AT))];
+  track(client.groups.callersOf("rooms"));
+  await clock.pass(250);
+  assert.deepEqual([staying[0].state, staying[1].state], ["pending", "pending"]);
+  assert.deepEqual(silent.sent("cancel"), [{ kind: "cancel", id: silent.last("node-request").id }]);
+});
+
+test("a request to any node fails at once if all refuse the client, and at its deadline if none answers", async () => {
+  for (const [code, state] of [
+    ["DENIED", "DENIED not-applied"],
+    ["", "DEADLINE not-applied"],
+  ]) {
+    const { clock, client, nodes } = scriptedClient();
+    const result = track(client.askNode(null, "load", NO_BYTES, { timeoutMs: 100 }));
+    await clock.settle();
+    nodes.at(1).end(code);
+    await clock.pass(100);
+    assert.deepEqual([result.state, result.error.detail, nodes.dialled.length], [state, {}, code === "" ? 2 : 1]);
   }
 });

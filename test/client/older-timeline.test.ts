@@ -91,14 +91,26 @@ test("while a failover awaits its answer, the old primary's reply to an earlier 
 });
 
 test("the node that runs a failover gets requests again once it names the new timeline", async () => {
-  const { client, old, announce } = await duringFailover();
+  const { client, old, next, announce } = await duringFailover();
   track(client.read("kv", NO_BYTES, { level: "stale", at: 1 }));
   await announce(old);
-  assert.deepEqual([old.isClosed, old.sent("read").length], [false, 1]);
+  next.end();
+  track(client.call("kv", NO_BYTES));
+  assert.deepEqual([old.isClosed, old.sent("read").length, old.sent("call").length], [false, 1, 1]);
 });
 
 test("the client leaves the node of an older timeline once nobody waits for the failover's answer", async () => {
   const { clock, old, failover } = await duringFailover(500);
   await clock.pass(1500);
   assert.deepEqual([failover.state, old.isClosed], ["DEADLINE unknown", true]);
+});
+
+test("only a request that may change something at a named node keeps a connection to an older timeline", async () => {
+  for (const ask of [(client) => client.status(endpointOf(1)), (client) => client.askNode(null, "load", NO_BYTES)]) {
+    const { clock, client, old, next, announce } = await beforeFailover();
+    track(ask(client));
+    await clock.settle();
+    await announce(next);
+    assert.ok(old.isClosed);
+  }
 });

@@ -4,6 +4,7 @@ import { CLIENT_LIMITS, type ErrorFrame } from "@quorate/client";
 import { Refusals } from "../../packages/client/src/requests/refusals.ts";
 import { ReportedLeader } from "../../packages/client/src/routing/reported-leader.ts";
 import { TestTime } from "../log/test-time.ts";
+import { refusal, scriptedEndpoints } from "./scripted-endpoints.ts";
 
 /** Returns the times of the attempts of a client whose calls are refused for `outageMs`. */
 function findAttemptsMs(code: string, outageMs: number, seed: number): readonly number[] {
@@ -57,4 +58,30 @@ test("a client dials the leader that a refusal names, although no node has repor
   const calls = new ReportedLeader({ group: 2, clock, endpoints, refusals, hedgeMs: 100, staysAtOneNode: false });
   calls.handleRefusal(calls.choose()!, { code: "NO_LEADER", leader: 5 } as ErrorFrame);
   assert.deepEqual(dialled, [5]);
+});
+
+test("refusals of one batch count once, and a reply forgets them all", () => {
+  const { clock, refusals, link } = scriptedEndpoints();
+  const state = () => [refusals.count, refusals.lastedMs, refusals.lastCode, refusals.reasonOf(link(1))];
+  for (const ms of [0, CLIENT_LIMITS.retryMsMin]) {
+    clock.freeze(ms);
+    assert.equal(refusals.isPaused, false);
+    for (let copies = 0; copies < 2; copies++) refusals.pauseAt(link(1), refusal("OVERLOADED"));
+  }
+  assert.deepEqual(state(), [2, CLIENT_LIMITS.retryMsMin, "OVERLOADED", "busy"]);
+  refusals.end(link(1));
+  assert.deepEqual(state(), [0, 0, null, ""]);
+});
+
+test("the reason of a refusal names the leader, and is forgotten with its connection", () => {
+  const { clock, refusals, link, open } = scriptedEndpoints();
+  const connection = open(1);
+  const reasons = [0, 3].map((leader) => {
+    refusals.pauseAt(link(1), refusal("NO_LEADER", leader));
+    return refusals.reasonOf(link(1));
+  });
+  connection.end();
+  clock.freeze(1);
+  open(1);
+  assert.deepEqual([...reasons, refusals.reasonOf(link(1))], ["knows no leader", "says that node 3 leads", ""]);
 });

@@ -134,3 +134,30 @@ export function track(promise: Promise<unknown>): { state: string; value?; error
   );
   return seen;
 }
+
+/** A client that is connected to node 1, where it has session 7. */
+export async function clientWithSession(options: Partial<ClientOptions> = {}, clusterId = 0) {
+  const world = scriptedClient(options);
+  const { clock, client } = world;
+  const node = await world.connect(1);
+  if (clusterId !== 0) node.tell({ kind: "cluster", clusterId });
+  const opening = client.session();
+  node.grantSession();
+  await clock.settle();
+  const call = (callOptions = {}) => track(client.call("kv", NO_BYTES, callOptions));
+  const read = (readOptions = {}) => track(client.read("kv", NO_BYTES, readOptions));
+  /** Breaks the connection, and returns the next one. */
+  const reconnect = async (): Promise<ScriptedConnection> => {
+    node.end();
+    track(client.status(endpointOf(1)));
+    await clock.settle();
+    return Object.assign(world.nodes.at(1).open(), { answersPings: true });
+  };
+  return { ...world, node, session: await opening, call, read, reconnect };
+}
+
+/** The result of a settle command for a request that was applied, with this error or none. */
+export function settledAsApplied(error = ""): Uint8Array {
+  const settlement = { error, bytes: Uint8Array.of(65), revision: 3, logTimeMs: 0 };
+  return sessionResults.encodeSettled({ outcome: "applied", settlement });
+}
