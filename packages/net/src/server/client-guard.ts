@@ -208,7 +208,6 @@ class ClientGuard {
    * the reply to a request that opens a session.
    */
   #acceptId({ kind, id }: ClientFrame): boolean {
-    if (kind === "cancel") this.#openingRequests.delete(id);
     if (kind === "cancel" || kind === "more") return true;
     const rangeIndex = id < REPEATED_ID_MIN ? 0 : 1;
     if (id <= this.#lastIds[rangeIndex]) return false;
@@ -222,6 +221,8 @@ class ClientGuard {
    * belongs to this client.
    */
   #admit(frame: ClientFrame): boolean {
+    // A cancelled request gets no reply, so no call may wait for one.
+    if (frame.kind === "cancel" && this.#openingRequests.delete(frame.id)) this.#resumeCallsSoon();
     const refusal = this.#rights!.findRefusal(frame);
     if (refusal !== "") {
       this.#options.counters.add("refused-requests");
@@ -290,8 +291,11 @@ class ClientGuard {
       this.#sessions.set(nameSession({ group, session }), opened);
       this.#countSession(opened);
     }
-    // This code runs while the client port calls `send`. Pass the delayed requests to the client
-    // port only after `send` has returned.
+    this.#resumeCallsSoon();
+  }
+
+  /** The client port may be calling `send` now. It must get the delayed calls only after that has returned. */
+  #resumeCallsSoon(): void {
     if (this.#delayedCalls.length > 0) this.#options.endOfTurn(() => this.#resumeCalls());
   }
 
