@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ConnectionEnd, ServerFrame } from "@quorate/client";
 import { type ClientPort, type ClientPortOptions, createClientPort, dialInProcess } from "@quorate/net";
+import { createInProcessOpener } from "../../packages/net/src/in-process-sockets.ts";
+import { FakeClock } from "../client/fake-clock.ts";
+import { eventsInto, frameOf, scriptedPort } from "./scripted-socket.ts";
 import { clock, FakeReplica, until } from "./sockets.ts";
 
 function createPort(options: Partial<ClientPortOptions> = {}): ClientPort {
@@ -63,4 +66,52 @@ test("a port that accepts no more clients still serves its own process", async (
   await until(() => client.frames.length + client.ends.length > 0);
   assert.deepEqual(client.ends, []);
   client.close();
+});
+
+async function openPair() {
+  const [time, logs, sockets] = [new FakeClock(), [[], []], []];
+  sockets[0] = createInProcessOpener(time, (make) => (sockets[1] = make(eventsInto(logs[1]))))("", eventsInto(logs[0]));
+  await time.settle();
+  assert.deepEqual(
+    logs.map((log) => log.splice(0)),
+    [["opened"], []],
+  );
+  return { time, logs, sockets };
+}
+
+test("bytes count as queued until the other end has them, and then the sender is drained once", async () => {
+  const { time, logs, sockets } = await openPair();
+  for (const size of [1, 2, 2]) sockets[0].send(new Uint8Array(size));
+  assert.equal(sockets[0].queuedBytes, 5);
+  await time.settle();
+  assert.deepEqual([sockets[0].queuedBytes, logs], [0, [["drained"], ["message", "message", "message"]]]);
+});
+
+test("after its close, an end neither sends nor receives, and each end hears of the close once", async () => {
+  for (const closes of [[0], [0, 0], [0, 1]]) {
+    const { time, logs, sockets } = await openPair();
+    sockets[1].send(new Uint8Array(1));
+    for (const index of closes) sockets[index].terminate();
+    sockets[0].send(new Uint8Array(1));
+    assert.equal(sockets[0].queuedBytes, 0);
+    await time.settle();
+    sockets[1].close(1000, "");
+    await time.settle();
+    assert.deepEqual(
+      [logs[0], logs[1].filter((name) => name !== "drained"), sockets[0].queuedBytes],
+      [["closed"], ["closed"], 0],
+    );
+  }
+});
+
+test("a client in the process of a port learns no addresses of other nodes", async () => {
+  const endpoints = new Map([[2, "ws://two"]]);
+  const { clock: time, port } = scriptedPort({ endpoints });
+  const got = [];
+  const events = { opened: (hello) => got.push(hello.endpoints), received: ({ kind }) => got.push(kind) };
+  dialInProcess({ clock: time, cluster: "c", port })("self", events).send(frameOf("ping", 1));
+  await time.settle();
+  endpoints.set(3, "ws://three");
+  await time.pass(1000);
+  assert.deepEqual(got, [[], "leaders", "pong"]);
 });

@@ -112,3 +112,10 @@ test("frames that cannot be encoded are reported once, and nothing more is sent"
   assert.deepEqual(errors, [new TypeError("-1 is no frame")]);
   assert.deepEqual(sent, []);
 });
+
+test("a message may have exactly messageBytesMax bytes", () => {
+  const made = world();
+  for (const frame of [1, 2, 3, 4]) made.writer.write(frame);
+  made.endTurn();
+  assert.deepEqual(made.sent, [[1, 2, 3, 4]]);
+});

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { EventEmitter, once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { after, test } from "node:test";
 import type { ClientPort } from "@quorate/net";
 import { type NodeTls, formatOwnerUri } from "@quorate/net/node";
+import { createCounters } from "../../../packages/net/src/counters.ts";
+import { Admission } from "../../../packages/net/src/node/admission.ts";
 import { toCountedAddress } from "../../../packages/net/src/node/client-address.ts";
 import { makeAuthority, makeCertificate } from "../../../packages/cli/src/make-certificates.ts";
 import { closing, listening, rawSocket, until } from "../sockets.ts";
@@ -156,4 +158,24 @@ test("connections are counted by their IPv4 address, or by their IPv6 network", 
     ["fe80::1%eth0", "fe80:0:0:0::/64"],
   ];
   for (const [remoteAddress, expected] of counted) assert.equal(toCountedAddress({ remoteAddress }), expected);
+});
+
+test("only connections that are still in their handshake count towards the limits", (t) => {
+  const limits = { handshakesMax: 3, handshakesPerAddressMax: 2, clientHelloMs: 60_000 };
+  const admission = new Admission({ limits, hasDescriptors: () => true, counters: createCounters() });
+  const [made, destroyed] = [[], []];
+  t.after(() => made.map((socket) => admission.removeUpgraded(socket)));
+  const add = (host) => {
+    const remotePort = made.length;
+    const destroy = () => destroyed.push(remotePort);
+    made.push(Object.assign(new EventEmitter(), { remoteAddress: `192.0.2.${host}`, remotePort, destroy }));
+    admission.addConnection(made.at(-1));
+    return made.at(-1);
+  };
+  add(1).emit("close");
+  admission.removeUpgraded(add(1));
+  for (const host of [2, 1, 1]) add(host);
+  assert.deepEqual(destroyed, []);
+  for (const host of [1, 3]) add(host);
+  assert.deepEqual(destroyed, [3, 2]);
 });

@@ -34,3 +34,21 @@ test("a name counts as unresolved while the name server is silent or denies it, 
   answers[1]!(null);
   assert.deepEqual(names.explain(PEER), PEER);
 });
+
+test("a failed lookup explains only a link that is not open, and only for a minute after the last attempt", (t) => {
+  t.mock.method(dns, "lookup", (_host, _options, done) => done({ code: "ENOTFOUND" }));
+  const clock = new FakeClock();
+  const names = new NameLookups(clock);
+  const isUnresolved = (changes = {}) => names.explain({ ...PEER, ...changes }).isUnresolved === true;
+  for (const ms of [0, 30_000]) {
+    clock.freeze(ms);
+    names.lookup("two.invalid", {}, () => undefined);
+    assert.ok(isUnresolved());
+  }
+  for (const changes of [{ state: "open" }, { endpoint: "no url" }, { endpoint: "ws://three.invalid:1" }])
+    assert.ok(!isUnresolved(changes));
+  assert.deepEqual(
+    [59_999, 1].map((ms) => (clock.freeze(ms), isUnresolved())),
+    [true, false],
+  );
+});

@@ -52,3 +52,44 @@ test("an endpoint that cannot be one is never taken over", () => {
     assert.deepEqual(peer.merge([{ node: 2, version: 9, endpoint }]), []);
   }
 });
+
+test("only a higher version replaces another node's address, and only a contradiction raises the own one", () => {
+  for (const [node, version, port, expected] of [
+    [2, 4, 20, null],
+    [2, 5, 20, null],
+    [2, 5, 21, null],
+    [2, 6, 20, "6 20"],
+    [2, 6, 21, "6 21"],
+    [9, 1, 90, "1 90"],
+    [1, 4, 11, null],
+    [1, 5, 10, null],
+    [1, 5, 11, "6 10"],
+    [1, 7, 11, "8 10"],
+    [1, 7, 10, "7 10"],
+  ]) {
+    const saved = [1, 2].map((each) => ({ node: each, version: 5, endpoint: at(10 * each) }));
+    const addresses = new AddressBook({ node: 1, configured: new Map([[1, at(10)]]), saved });
+    const changed = addresses.merge([{ node, version, endpoint: at(port) }]);
+    const now = addresses.listConfirmed().find((each) => each.node === node);
+    const described = `${now.version} ${now.endpoint.split(":").at(-1)}`;
+    assert.deepEqual([changed, described], expected === null ? [[], `5 ${10 * node}`] : [[node], expected]);
+  }
+});
+
+test("a node without a configured address of its own keeps the saved one, or adopts what others say", () => {
+  const own = { node: 1, version: 3, endpoint: at(65_535) };
+  for (const saved of [[own], []]) {
+    const addresses = new AddressBook({ node: 1, configured: new Map(), saved });
+    if (saved.length === 0) addresses.merge([own, { node: 2, version: 1, endpoint: at(65_536) }]);
+    assert.deepEqual([addresses.listConfirmed(), addresses.listCandidates(1)], [[own], [own.endpoint]]);
+  }
+});
+
+test("a node can be taken off the list and put back, but not listed without an address", () => {
+  const addresses = new AddressBook({ node: 1, configured: new Map([[2, at(20)]]), saved: [] });
+  addresses.setListed(2, false);
+  addresses.setListed(3, true);
+  assert.equal(addresses.endpoints.size, 0);
+  addresses.setListed(2, true);
+  assert.deepEqual([...addresses.endpoints], [[2, at(20)]]);
+});

@@ -133,3 +133,62 @@ test("a process that was restarted ends the connections of the earlier one", asy
   await pair.deliverAll();
   assert.deepEqual(near.received, ["opened", "welcome", "closed: "]);
 });
+
+test("either end can end a connection, which both then report once, and on which nothing more is sent", async () => {
+  for (const [end, reason] of [
+    [(socket) => socket.close(1000, "bye"), "bye"],
+    [(socket) => socket.terminate(), ""],
+  ] as const) {
+    const pair = new Pair();
+    const [near, far] = await pair.open();
+    end(near.socket);
+    end(near.socket);
+    near.socket!.send(encode("late"));
+    assert.equal(pair.waiting.length, 1);
+    pair.waiting.push(pair.waiting[0]!);
+    await pair.deliverAll();
+    assert.deepEqual([near.received.slice(2), far.received.slice(1)], [[`closed: ${reason}`], [`closed: ${reason}`]]);
+  }
+});
+
+test("a connection that is closed in the turn of its opening never opens at either end", async () => {
+  const pair = new Pair();
+  const near = new End();
+  pair.one.open(2, near.events).terminate();
+  await pair.deliverAll();
+  assert.deepEqual([near.received, pair.accepted], [["closed: "], []]);
+});
+
+test("a message from another node or connection does not enter a connection, and its sender is told", async () => {
+  const pair = new Pair();
+  const [near, far] = await pair.open();
+  far.socket!.send(encode("news"));
+  const { message } = pair.waiting.pop()!;
+  pair.one.receive(3, message);
+  pair.one.receive(2, { ...message, from: 77 });
+  assert.deepEqual(near.received, ["opened", "welcome"]);
+  assert.deepEqual(
+    pair.waiting.map(({ to, message: { number } }) => `${to} ${number}`),
+    ["3 0", "2 0"],
+  );
+});
+
+test("a connection is drained once the link between the nodes is nearly empty, and never after its end", async () => {
+  const clock = new FakeClock();
+  let [queued, drains] = [64 * 1024 + 1, 0];
+  const carrier = () => ({ relay: () => undefined, queuedBytes: () => queued });
+  const events = { ...new End().events, drained: () => (drains += 1) };
+  const socket = new RelaySockets({ clock, seed: 1, carrier }).open(2, events);
+  const counts = [];
+  for (const act of [
+    () => [1, 2].map(() => socket.send(encode("a"))),
+    () => (queued -= 1),
+    () => socket.send(encode("b")),
+    () => (socket.send(encode("c")), socket.terminate()),
+  ]) {
+    act();
+    await clock.pass(30);
+    counts.push(drains);
+  }
+  assert.deepEqual(counts, [0, 1, 2, 2]);
+});

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/machine";
 import { RelayedWatch } from "../../../packages/net/src/server/relayed-watch.ts";
 import { ServedWatch } from "../../../packages/net/src/server/served-watch.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
@@ -43,4 +44,60 @@ test("relayed events keep their revisions, also if they have queued up", () => {
   for (const revision of [3, 0, 5, 6, 7])
     relayed.received({ kind: "event", id: 1, revision, bytes: new Uint8Array(30) });
   assert.deepEqual(revisionsOf(relayed), [3, 0, 5, 6]);
+});
+
+/** A watch with a window of 20 bytes. `log` gets the kinds of its frames, and its callbacks. */
+function startWatch() {
+  const log = [];
+  const watch = new ServedWatch({
+    id: 1,
+    group: 1,
+    windowBytes: 20,
+    pullBytes: 100,
+    clock: new FakeClock(),
+    revision: () => 9,
+    write: ({ kind }) => log.push(kind),
+    ready: () => log.push("ready"),
+    ended: () => log.push("ended"),
+  });
+  return { watch, take: () => log.splice(0).join(" "), close: () => log.push("closed") };
+}
+
+test("a watch pulls only with a watcher, after a wake-up, and while its window is open", () => {
+  const { watch, take } = startWatch();
+  const sizes = [9, 9, 9];
+  assert.equal(watch.pull(), 0);
+  watch.attachWatcher({ pull: () => sizes.splice(0, 1).map((size) => new Uint8Array(size)) });
+  assert.deepEqual([watch.pull(), watch.pull(), take()], [20, 0, "ready event event ready"]);
+  watch.extendWindow(100);
+  assert.deepEqual([watch.pull(), take()], [10, "ready event"]);
+  sizes.push(0);
+  assert.equal(watch.pull(), 0);
+  watch.wake();
+  assert.deepEqual([watch.pull(), take()], [1, "ready event"]);
+});
+
+test("a closed watch closes its watcher once, even one that arrives later, and pulls nothing more", () => {
+  for (const closesFirst of [false, true]) {
+    const { watch, take, close } = startWatch();
+    if (closesFirst) watch.close();
+    watch.attachWatcher({ ...watcherOf(1), close });
+    watch.close();
+    watch.close();
+    watch.wake();
+    assert.deepEqual([watch.pull(), take()], [0, closesFirst ? "closed" : "ready closed"]);
+  }
+});
+
+test("a watcher's own error goes to the client, and any other failure lets the client start again", () => {
+  for (const [error, kind] of [
+    [new QuorateError("COMPACTED", "not-applied", "gone"), "error"],
+    [new QuorateError("CLOSED", "not-applied", "replaced"), "watch-ended"],
+    [new TypeError("bug"), "watch-ended"],
+  ]) {
+    const { watch, take, close } = startWatch();
+    watch.attachWatcher({ pull: () => assert.fail(error), close });
+    watch.pull();
+    assert.equal(take(), `ready closed ${kind} ended`);
+  }
 });

@@ -1,0 +1,126 @@
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import http from "node:http";
+import https from "node:https";
+import { test } from "node:test";
+import { WebSocket, WebSocketServer } from "ws";
+import { nodeSocket, wrapNodeSocket } from "../../../packages/net/src/node/socket.ts";
+import { eventsInto, GARBAGE, ignore } from "../scripted-socket.ts";
+
+/** Wraps a fake of the `ws` socket. `calls` gets the names of its methods, and `written` the callbacks of `send`. */
+function wrap(readyState: number = WebSocket.OPEN) {
+  const [calls, written, log] = [[], [], []];
+  const methods = ["ping", "close", "terminate"].map((name) => [name, () => calls.push(name)]);
+  const send = (_message, done) => written.push(done);
+  const inner = Object.assign(new EventEmitter(), Object.fromEntries(methods), { readyState, send });
+  return { inner, calls, written, log, socket: wrapNodeSocket(inner, eventsInto(log)) };
+}
+
+test("only binary messages of an open socket are delivered, and any other closes it", () => {
+  const { inner, calls, log } = wrap();
+  inner.emit("message", GARBAGE, true);
+  inner.emit("message", GARBAGE, false);
+  inner.emit("message", [GARBAGE], true);
+  inner.readyState = WebSocket.CLOSING;
+  inner.emit("message", GARBAGE, true);
+  assert.deepEqual([log, calls, inner.binaryType], [["message"], ["close", "close"], "nodebuffer"]);
+});
+
+test("a socket sends and pings only while it is open, and is drained when its last message is written", () => {
+  const { inner, calls, written, log, socket } = wrap();
+  for (const readyState of [WebSocket.CONNECTING, WebSocket.OPEN, WebSocket.OPEN]) {
+    inner.readyState = readyState;
+    socket.send(GARBAGE);
+    socket.ping();
+  }
+  assert.deepEqual(
+    [written.map((done) => (done(), log.length)), calls],
+    [
+      [0, 1],
+      ["ping", "ping"],
+    ],
+  );
+  socket.send(GARBAGE);
+  socket.close(1000, "");
+  inner.readyState = WebSocket.CLOSING;
+  written.at(-1)();
+  assert.deepEqual([log, calls.at(-1)], [["drained"], "close"]);
+});
+
+test("a connection counts as refused only if every address has refused it, and its end names the first cause", () => {
+  const refused = { code: "ECONNREFUSED", message: "refused" };
+  const timedOut = { code: "ETIMEDOUT", message: "timed out" };
+  for (const [errors, closeReason, reason, isRefused] of [
+    [[], "", "", false],
+    [[refused, timedOut], "", "refused", true],
+    [[timedOut], "bye", "bye", false],
+    [[{ message: "", errors: [refused, refused] }], "", "refused; refused", true],
+    [[{ message: "", errors: [refused, timedOut] }], "", "refused; timed out", false],
+    [[{ message: "none", errors: [] }], "", "none", false],
+  ]) {
+    const { inner, log } = wrap();
+    for (const error of errors) inner.emit("error", error);
+    inner.emit("close", 1006, Buffer.from(closeReason));
+    assert.deepEqual(log.end, { code: 1006, reason, refused: isRefused });
+  }
+});
+
+const OPTIONS = { frameBytesMax: 1024, connectMs: 0, skipsMasking: false, tls: null, certificateProves: "address" };
+
+/** Returns the options of the HTTP request that would open the socket. Nothing is sent. */
+function requestOf(t, url: string, options = {}) {
+  let made;
+  const mocks = [http, https].map((module) =>
+    t.mock.method(module, "request", (given) => {
+      made = { ...given, usesTls: module === https };
+      return Object.assign(new EventEmitter(), { end: ignore });
+    }),
+  );
+  nodeSocket({ ...OPTIONS, ...options })(url, eventsInto([]));
+  for (const { mock } of mocks) mock.restore();
+  return made;
+}
+
+test("TLS is used for wss: or if certificates are given, and frames are masked only if a proxy could see them", (t) => {
+  for (const [url, options, usesTls, isMasked] of [
+    ["ws://node.invalid", {}, false, true],
+    ["ws://node.invalid", { skipsMasking: true }, false, false],
+    ["ws://127.0.0.1", {}, false, false],
+    ["wss://node.invalid", {}, true, false],
+    ["ws://node.invalid", { tls: () => ({}) }, true, false],
+  ]) {
+    const request = requestOf(t, url, options);
+    assert.deepEqual([request.usesTls, request.generateMask === undefined], [usesTls, isMasked]);
+  }
+  assert.equal(requestOf(t, "ws://node.invalid", { lookup: ignore }).lookup, ignore);
+});
+
+test("an address that is no URL is refused at once", () => {
+  assert.throws(() => nodeSocket(OPTIONS)("no url", eventsInto([])), SyntaxError);
+});
+
+test("the certificate of a peer must name a node, and that of a replica is checked by its address", (t) => {
+  const { checkServerIdentity } = requestOf(t, "wss://node.invalid", { certificateProves: "node" });
+  const names = ["URI:quorate://c/node/1", "URI:quorate://c/client/app", "DNS:node.invalid"];
+  assert.deepEqual(
+    names.map((subjectaltname) => checkServerIdentity("node.invalid", { subjectaltname }) === undefined),
+    [true, false, false],
+  );
+  assert.equal(requestOf(t, "wss://node.invalid").checkServerIdentity, undefined);
+});
+
+test("a peer that has shown no certificate is not heard", async (t) => {
+  const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+  t.after(() => server.close());
+  await once(server, "listening");
+  server.on("connection", (socket) => (socket.send(GARBAGE), socket.close()));
+  for (const [certificateProves, expected] of [
+    ["address", ["opened", "message"]],
+    ["node", ["opened"]],
+  ]) {
+    const log = [];
+    const open = nodeSocket({ ...OPTIONS, certificateProves });
+    await new Promise((closed) => open(`ws://127.0.0.1:${server.address().port}`, { ...eventsInto(log), closed }));
+    assert.deepEqual(log, expected);
+  }
+});

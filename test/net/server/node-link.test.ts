@@ -1,0 +1,49 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encodeServerFrames, encodeServerHello } from "@quorate/net/codec";
+import { NodeLink } from "../../../packages/net/src/server/node-link.ts";
+import { FakeClock } from "../../client/fake-clock.ts";
+import { ignore, openInto } from "../scripted-socket.ts";
+
+function setUp() {
+  const [clock, sockets, got] = [new FakeClock(), [], []];
+  const link = new NodeLink({ cluster: "c", node: 2, clock, seed: 1, sockets: { open: openInto(sockets) } });
+  const use = () => link.whenOpen((open) => got.push(open !== null));
+  const answer = () => sockets.at(-1).receive(encodeServerHello({ cluster: "c", node: 2, endpoints: [] }));
+  return { clock, sockets, got, link, use, answer };
+}
+
+test("requests share one attempt to connect, and are refused at once in the pause after it has failed", () => {
+  const { clock, sockets, got, use, answer } = setUp();
+  use();
+  use();
+  sockets[0].end();
+  use();
+  assert.deepEqual([got.splice(0), sockets.length], [[false, false, false], 1]);
+  clock.freeze(20);
+  use();
+  answer();
+  use();
+  assert.deepEqual([got, sockets.length, clock.timers], [[true, true], 2, 1]);
+});
+
+test("a connection to a silent node ends within about a second, and the next request dials at once", async () => {
+  const { clock, sockets, link, use, answer } = setUp();
+  use();
+  answer();
+  link.whenOpen((open) => open.ask((id) => ({ kind: "status", id }), { lost: use }));
+  await clock.pass(1500);
+  assert.deepEqual([sockets[0].ends.length, sockets.length], [1, 2]);
+});
+
+test("an unused connection is closed, and then no timer is left", async () => {
+  const { clock, sockets, use, answer } = setUp();
+  use();
+  const socket = answer();
+  socket.send = () => socket.receive(encodeServerFrames([{ kind: "pong", id: 1 }]));
+  socket.ping = ignore;
+  await clock.pass(29_000);
+  assert.deepEqual(socket.ends, []);
+  await clock.pass(1300);
+  assert.deepEqual([socket.ends.length, sockets.length, clock.timers], [1, 1, 0]);
+});
