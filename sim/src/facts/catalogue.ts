@@ -39,6 +39,7 @@ export const INVARIANTS = {
   G8: "A leader proposes only members of which a quorum has answered it recently and has caught up with the log.",
   G9: "A replica deletes its data only if it was removed from its group.",
   G10: "A group refuses a membership change that was planned on members that are no longer in force.",
+  G11: "A removed replica stops only after a quorum of the new voters has confirmed that it knows the change.",
   H1: "At most one node believes that it holds the lease, by its own clock.",
   H2: "A read shows every write and linearizable read that was answered before it began.",
   H3: "A leader answers no read before an entry that it proposed in its ballot is chosen.",

@@ -41,6 +41,7 @@ export const COVERAGE_EVENTS = [
   "node with a wiped disk serves again",
   "old copy of a disk put back",
   "read lease expired while reading",
+  "restart within a granted lease",
   "machines upgraded",
   "node stopped in an orderly way",
   "silent connection closed",

@@ -1,4 +1,5 @@
-import { decodeMembers, type Member, type Members, type Quorum, quorumOf } from "@quorate/paxos";
+import { decodeMembers, type Member, type Members } from "@quorate/paxos";
+import { type PlainQuorum, plainQuorumOf } from "./plain-quorum.ts";
 import { showValue, type Value } from "./value.ts";
 
 /** The durable votes for one value in one slot and ballot. */
@@ -14,7 +15,7 @@ export interface VoteTally {
 export interface GhostMembership {
   readonly slot: number;
   readonly members: Members;
-  readonly quorum: Quorum;
+  readonly quorum: PlainQuorum;
 }
 
 interface MutableVoteTally extends VoteTally {
@@ -50,7 +51,7 @@ export class GhostLog {
 
   /** Sets the initial membership. Further calls have no effect. */
   setInitialMembership(members: Members): void {
-    if (this.memberships.length === 0) this.memberships.push({ slot: 0, members, quorum: quorumOf(members) });
+    if (this.memberships.length === 0) this.memberships.push({ slot: 0, members, quorum: plainQuorumOf(members) });
   }
 
   /** Returns the value chosen in a slot; null above {@link chosenTo}. */
@@ -166,7 +167,7 @@ export class GhostLog {
     const members = decodeMembers(bytes);
     // If the change cannot be decoded, the check of G1 has already reported this when the leader
     // proposed it.
-    if (members !== null) this.memberships.push({ slot: this.chosenTo, members, quorum: quorumOf(members) });
+    if (members !== null) this.memberships.push({ slot: this.chosenTo, members, quorum: plainQuorumOf(members) });
   }
 }
 

@@ -1,5 +1,12 @@
 import type { FramePart, PeerMessage } from "@quorate/log";
-import { type Heartbeat, type Output, type Resign, showBallot, type Sender } from "@quorate/paxos";
+import {
+  type Heartbeat,
+  type HeartbeatAnswer,
+  type Output,
+  type Resign,
+  showBallot,
+  type Sender,
+} from "@quorate/paxos";
 import { diskKeyOf } from "../facts/disk-key.ts";
 import type { GhostNode } from "../ghost/ghost-node.ts";
 import { Checker } from "./checker.ts";
@@ -52,6 +59,8 @@ export class LeaseChecker extends Checker {
   readonly #leases = new Map<number, Lease>();
   /** By disk, as returned by `diskKeyOf`. */
   readonly #grants = new Map<string, Grant>();
+  /** By `DISK BALLOT`: the end of the grants whose answers have reached the leader. It cannot know later ones. */
+  readonly #deliveredUntilMs = new Map<string, number>();
   /**
    * When each heartbeat round first reached a node, on the node's clock, by node, ballot and round.
    */
@@ -71,6 +80,11 @@ export class LeaseChecker extends Checker {
     this.#leases.delete(process);
   }
 
+  override replicaRecovered({ id, member }: GhostNode): void {
+    const untilMs = this.#grants.get(diskKeyOf(id, member.incarnation))?.untilMs ?? -Infinity;
+    if (untilMs > this.ghost.run.clockMs(id)) this.coverage.hit("restart within a granted lease");
+  }
+
   override processDied(process: number): void {
     this.#leases.delete(process);
   }
@@ -82,8 +96,9 @@ export class LeaseChecker extends Checker {
   // ── lease grants, which are answers to heartbeats ──
 
   override frameDelivered(_frame: number, _from: number, to: number, parts: readonly FramePart[]): void {
-    for (const { message } of parts) {
+    for (const { sender, message } of parts) {
       if (message.kind === "heartbeat") this.#recordHeartbeat(to, message);
+      else if (message.kind === "heartbeat-answer") this.#recordDeliveredGrant(sender, message);
       else if (message.kind === "resign") this.#releaseGrant(to, message);
     }
   }
@@ -105,7 +120,7 @@ export class LeaseChecker extends Checker {
       if (grant.node === id && grant.ballot === ballot) this.#grants.delete(disk);
   }
 
-  override messageSentBy(node: GhostNode, { incarnation }: Sender, message: PeerMessage): void {
+  override messageSentBy(node: GhostNode, sender: Sender, message: PeerMessage): void {
     switch (message.kind) {
       case "prepare":
       case "promise":
@@ -113,21 +128,34 @@ export class LeaseChecker extends Checker {
         return this.#checkNoEarlierGrant(node, message.kind, message.ballot);
       case "heartbeat-answer":
         this.#checkNoEarlierGrant(node, message.kind, message.ballot);
-        if (message.grantedMs > 0)
-          this.#recordGrant(node, incarnation, message.ballot, message.round, message.grantedMs);
-        return;
+        return this.#recordGrant(sender, message);
       default:
         return;
     }
   }
 
-  #recordGrant({ id }: GhostNode, incarnation: number, ballot: number, round: number, forMs: number): void {
-    const fromMs = this.#heartbeatArrivalsMs.get(id)?.get(ballot)?.[round];
-    if (fromMs === undefined || this.#releasedGrants.has(`${id} ${ballot}`)) return;
-    const disk = diskKeyOf(id, incarnation);
+  #recordGrant({ node, incarnation }: Sender, answer: HeartbeatAnswer): void {
+    const untilMs = this.#grantedUntilMs(node, answer);
+    if (untilMs === null) return;
+    const { ballot } = answer;
+    const disk = diskKeyOf(node, incarnation);
     const previous = this.#grants.get(disk);
     const previousUntilMs = previous?.ballot === ballot ? previous.untilMs : -Infinity;
-    this.#grants.set(disk, { node: id, ballot, untilMs: Math.max(previousUntilMs, fromMs + forMs) });
+    this.#grants.set(disk, { node, ballot, untilMs: Math.max(previousUntilMs, untilMs) });
+  }
+
+  #recordDeliveredGrant({ node, incarnation }: Sender, answer: HeartbeatAnswer): void {
+    const untilMs = this.#grantedUntilMs(node, answer);
+    if (untilMs === null) return;
+    const key = `${diskKeyOf(node, incarnation)} ${answer.ballot}`;
+    this.#deliveredUntilMs.set(key, Math.max(this.#deliveredUntilMs.get(key) ?? -Infinity, untilMs));
+  }
+
+  /** Returns when the grant in an answer ends, on the clock of its node; null if it grants nothing. */
+  #grantedUntilMs(node: number, { ballot, round, grantedMs }: HeartbeatAnswer): number | null {
+    if (grantedMs === 0 || this.#releasedGrants.has(`${node} ${ballot}`)) return null;
+    const fromMs = this.#heartbeatArrivalsMs.get(node)?.get(ballot)?.[round];
+    return fromMs === undefined ? null : fromMs + grantedMs;
   }
 
   /** Checks H4: while a grant lasts, the node sends no message that supports a higher ballot. */
@@ -214,9 +242,11 @@ export class LeaseChecker extends Checker {
     const grants: string[] = [];
     for (const { node, incarnation } of quorum.voters) {
       if (node === id) continue;
-      const grant = this.#grants.get(diskKeyOf(node, incarnation));
+      const disk = diskKeyOf(node, incarnation);
+      const grant = this.#grants.get(disk);
+      const knownUntilMs = this.#deliveredUntilMs.get(`${disk} ${openBallot}`) ?? Infinity;
       const matches = grant !== undefined && grant.ballot === openBallot;
-      const grantMs = matches ? leftMs(node, grant.untilMs) : -Infinity;
+      const grantMs = matches ? leftMs(node, Math.min(grant.untilMs, knownUntilMs)) : -Infinity;
       if (!run.hasAlwaysKeptDriftBound(node) || grantMs >= leaseLeftMs - ROUNDING_MS)
         bits |= quorum.bit(node, incarnation);
       grants.push(matches ? `the grant of node ${node} lasts ${grantMs.toFixed(3)} ms` : `node ${node} granted none`);

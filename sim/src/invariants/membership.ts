@@ -7,7 +7,6 @@ import {
   type Member,
   type Members,
   type Output,
-  quorumOf,
   sameMembers,
   showBallot,
   type Sender,
@@ -16,6 +15,7 @@ import type { GhostBallot } from "../ghost/ghost-ballot.ts";
 import { diskKeyOf } from "../facts/disk-key.ts";
 import type { VoteTally } from "../ghost/ghost-log.ts";
 import type { GhostNode } from "../ghost/ghost-node.ts";
+import { plainQuorumOf } from "../ghost/plain-quorum.ts";
 import { showValue, type Value } from "../ghost/value.ts";
 import { Checker } from "./checker.ts";
 
@@ -39,7 +39,7 @@ const CATCH_UP_MS_MAX = 3000;
  * - in which ballots nodes may vote in the slots above a change,
  * - that a node whose disk was wiped never votes under its old incarnation, the number that
  *   identified the old disk,
- * - that a replica deletes its data only if it was removed (G9),
+ * - that a replica deletes its data only if it was removed (G9), and the new voters know that (G11),
  * - and that it returns with the newest members that it knew (P6).
  *
  * `ProposerChecker` checks G4: only the votes of current voters count.
@@ -58,12 +58,17 @@ export class MembershipChecker extends Checker {
   readonly #chosenMs: number[] = [];
   /** The highest `chosenTo` that each node has sent to any leader, by node id. */
   readonly #reportedChosenTo = new Map<number, number>();
+  /** By ballot: the nodes whose votes or heartbeat answers have reached its leader. */
+  readonly #answeringNodes = new Map<number, Set<number>>();
+  /** By `RECEIVER DISK`: the highest `chosenTo` in the pre-vote answers that a node has received from a disk. */
+  readonly #confirmedChosenTo = new Map<string, number>();
 
   /**
    * Checks that a node uses the chosen membership (G1) and has promised at least the lowest ballot
    * that this membership allows (G6).
    */
-  override outputProduced(node: GhostNode, { membership }: Output): void {
+  override outputProduced(node: GhostNode, { membership, events }: Output): void {
+    for (const event of events) if (event.kind === "removed") this.#checkRemovalIsKnown(node, event.slot);
     if (node.membership === membership) return;
     const { log } = this.ghost;
     const chosen = log.memberships.find(({ slot }) => slot === membership.slot);
@@ -78,6 +83,19 @@ export class MembershipChecker extends Checker {
       const floor = `the membership of slot ${membership.slot}, which allows no ballot below ${showBallot(membership.floor)}`;
       this.report("G6", `node ${node.id} knows ${floor}, but has promised only ${showBallot(promised)}`);
     }
+  }
+
+  /** Checks that a node considers itself removed only after a quorum has confirmed the change to it (G11, rule 13). */
+  #checkRemovalIsKnown({ id }: GhostNode, slot: number): void {
+    const { members, quorum } = this.ghost.log.membershipAt(slot + 1);
+    let bits = 0;
+    for (const { node, incarnation } of quorum.voters) {
+      const chosenTo = this.#confirmedChosenTo.get(`${id} ${diskKeyOf(node, incarnation)}`) ?? -1;
+      if (chosenTo >= slot) bits |= quorum.bit(node, incarnation);
+    }
+    if (quorum.isAcceptQuorum(bits)) return;
+    const why = `no quorum of ${showMembers(members)} has told it that it knows this change`;
+    this.report("G11", `node ${id} is ready to delete its data after its removal in slot ${slot}, but ${why}`);
   }
 
   override recordProduced(node: GhostNode, record: DurableRecord, value: Value | null): void {
@@ -149,11 +167,21 @@ export class MembershipChecker extends Checker {
         "G1",
         `node ${node.id} proposes ${showValue(value)} in slot ${slot}, which is not a valid membership`,
       );
-    } else this.#checkQuorumCanVote(node, slot, members);
+    } else this.#checkQuorumCanVote(node, ghostBallot, slot, members);
   }
 
   override frameDelivered(_frame: number, from: number, to: number, parts: readonly FramePart[]): void {
     if (parts.length > 0) this.#heardMs.set(`${to} ${from}`, this.ghost.run.clockMs(to));
+    for (const { sender, message } of parts) {
+      if (message.kind === "accepted" || message.kind === "heartbeat-answer") {
+        const nodes = this.#answeringNodes.get(message.ballot);
+        if (nodes === undefined) this.#answeringNodes.set(message.ballot, new Set([from]));
+        else nodes.add(from);
+      } else if (message.kind === "pre-vote-answer") {
+        const key = `${to} ${diskKeyOf(from, sender.incarnation)}`;
+        this.#confirmedChosenTo.set(key, Math.max(message.chosenTo, this.#confirmedChosenTo.get(key) ?? 0));
+      }
+    }
   }
 
   override chosen({ value: { slot } }: VoteTally, before: Value | null): void {
@@ -161,12 +189,12 @@ export class MembershipChecker extends Checker {
   }
 
   /**
-   * Checks that the leader has recently heard from a quorum of the members that it proposes, and
-   * that these members have caught up with the log (G8).
+   * Checks that the leader has heard from a quorum of the members that it proposes, recently and in its
+   * ballot, and that these members have caught up with the log (G8).
    */
-  #checkQuorumCanVote(leader: GhostNode, slot: number, members: Members): void {
+  #checkQuorumCanVote(leader: GhostNode, { ballot, promises }: GhostBallot, slot: number, members: Members): void {
     const nowMs = this.ghost.run.clockMs(leader.id);
-    const quorum = quorumOf(members);
+    const quorum = plainQuorumOf(members);
     const reasons: string[] = [];
     let readyVoterBits = 0;
     for (const voter of quorum.voters) {
@@ -176,6 +204,8 @@ export class MembershipChecker extends Checker {
         reasons.push(`it has not heard from node ${node} for ${SILENCE_MS_MAX} ms`);
       else if (!this.#hasCaughtUp(voter)) reasons.push(`node ${node} lacks entries that were chosen long ago`);
       else if (this.#lacksMembership(voter, slot)) reasons.push(`node ${node} has not confirmed the current members`);
+      else if (node !== leader.id && !promises.has(node) && this.#answeringNodes.get(ballot)?.has(node) !== true)
+        reasons.push(`node ${node} has never answered in ballot ${showBallot(ballot)}`);
       else readyVoterBits |= quorum.bit(node, incarnation);
     }
     if (quorum.isAcceptQuorum(readyVoterBits) && quorum.isPrepareQuorum(readyVoterBits)) return;

@@ -902,6 +902,21 @@ export const CASES: readonly Case[] = [
       /node 1 believes that it holds the lease in ballot 1\.1 for another 241\.000 ms of true time, but no quorum granted it for so long: the grant of node 2 lasts 240\.000 ms, node 3 granted none/,
   },
   {
+    id: "H5",
+    before: (scene) => {
+      leased(scene, 1, B1, 2, 1000);
+      scene.nowMs = 100;
+      scene.clocks.set(2, 1100);
+      scene.arrives(1, 2, heartbeatOf(B1, 2));
+      // This later grant is still on its way to the leader.
+      scene.says(2, answerTo(B1, 2, LEASE_MS));
+      scene.arrives(2, 1, answerTo(B1, 1, LEASE_MS));
+      scene.outputs(1, { openBallot: B1, leaseUntilMs: LEASE_MS });
+    },
+    broken: (scene) => scene.outputs(1, { openBallot: B1, leaseUntilMs: LEASE_MS + 1 }),
+    witness: /no quorum granted it for so long: the grant of node 2 lasts 200\.000 ms/,
+  },
+  {
     id: "H6",
     before: (scene) => {
       chosenNoop(scene);

@@ -45,6 +45,11 @@ function removed(scene: Scene): void {
   scene.chooses(1, change, 1, 2);
 }
 
+/** A voter tells node 3 which slots it knows to be chosen. */
+function confirms(scene: Scene, voter: number, chosenTo: number): void {
+  scene.arrives(voter, 3, { kind: "pre-vote-answer", ballot: 0, granted: false, promised: B1, chosenTo });
+}
+
 /** The replica of node 3 deletes its data after slot `base`. */
 function leaves(scene: Scene, base: number): void {
   scene.holds(3, { kind: "trim", base, membership: REMOVAL, hasLeft: true });
@@ -95,6 +100,26 @@ export const GROUP_CASES: readonly Case[] = [
     before: (scene) => removed(scene),
     broken: (scene) => leaves(scene, 1),
     witness: /node 3 has deleted its data after slot 1, but the members of slot 0 are \{1, 2, 3\}/,
+  },
+  {
+    id: "G11",
+    before: (scene) => {
+      removed(scene);
+      confirms(scene, 1, 2);
+      confirms(scene, 2, 1);
+    },
+    broken: (scene) => scene.outputs(3, { events: [{ kind: "removed", slot: 2 }] }),
+    witness: /node 3 is ready to delete its data after its removal in slot 2, but no quorum of \{1, 2\} has told it/,
+  },
+  {
+    id: "G8",
+    before: (scene) => {
+      scene.leads(1, B1, 2);
+      scene.chooses(1, entryOf(1, B1), 1, 2);
+      scene.outputs(1, { openBallot: B1, leader: 1, chosenTo: 1, chosen: [entryOf(1, B1)] });
+    },
+    broken: (scene) => scene.accepts(1, [entryOf(2, B1, { kind: "members", bytes: encodeMembers(membersOf(1, 3)) })]),
+    witness: /node 1 proposes the members \{1, 3\} in slot 2, but node 3 has never answered in ballot 1\.1/,
   },
   {
     id: "P6",

@@ -25,7 +25,7 @@ export const quorumTooSmall: readonly Mutant[] = [
         replacement: "countVotes(votes) * 2 >= voters",
       },
     ],
-    expects: ["B4", "C1"],
+    expects: ["B4", "G8", "C1"],
     revealedBy: "contention",
   },
   {

@@ -30,7 +30,7 @@ export const leftWhileNeeded: readonly Mutant[] = [
         replacement: "if (this.informedVoters >= 0) {",
       },
     ],
-    expects: ["C3", "K1"],
+    expects: ["G11", "C3", "K1"],
     revealedBy: MEMBERSHIP_CHANGES,
   },
 ];
