@@ -27,6 +27,7 @@ export const RESTARTS: readonly FaultKind[] = [
   ...POWER_LOSSES,
   ...SYNC_ERRORS,
   "kill",
+  "members-mistake",
   "reconfigure",
   ...DISK_REPLACEMENTS,
 ];
@@ -50,7 +51,15 @@ export const MEMBERSHIP_CHANGES: readonly FaultKind[] = [
 ];
 
 /** Faults that make a leader transfer its leadership or resign. */
-export const TRANSFERS: readonly FaultKind[] = ["transfer", "step-down", ...MEMBERSHIP_CHANGES];
+export const TRANSFERS: readonly FaultKind[] = [
+  "transfer",
+  "step-down",
+  "leader-duel",
+  "leader-overtaken",
+  "leader-reelected",
+  "members-mistake",
+  ...MEMBERSHIP_CHANGES,
+];
 
 /** Faults that interrupt the connection between two nodes. */
 export const CUT_LINKS: readonly FaultKind[] = [
@@ -60,6 +69,5 @@ export const CUT_LINKS: readonly FaultKind[] = [
   "split",
   "flap",
   "leader-cut-off",
-  "leader-duel",
   "at-moment",
 ];

@@ -69,6 +69,9 @@ export const FAULT_KINDS = [
   "reconfigure",
   "leader-duel",
   "newcomer-removed",
+  "leader-overtaken",
+  "leader-reelected",
+  "old-frames",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

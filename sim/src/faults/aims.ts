@@ -4,6 +4,7 @@ import { evenDraws } from "./draws.ts";
 
 /** What makes a rare moment likely. A run that aims at it replaces these parts of its configuration. */
 export interface Aim extends Partial<RunConfig> {
+  /** A kind that is listed twice strikes twice as often. */
   readonly kinds: readonly FaultKind[];
   /** How often runs have this aim, relative to the others. The default is 1. With 0, only steered runs do. */
   readonly weight?: number;
@@ -63,6 +64,7 @@ const RELAYING = { oneNodeClients: true, kvClients: 3 } as const;
 const KEYED = { groups: 2, keyedClients: 3, nodes: 3 } as const;
 /** Nothing else keeps the cluster from serving when the faults begin. */
 const SERVING = { electionTimeoutMs: 90, faultsFromMs: 400 } as const;
+const THREE_VOTERS = { ...SERVING, nodes: 3, spares: 0, groups: 1, quorum: "majority" } as const;
 
 /**
  * The moments that runs aim at. Production code names a moment by `clock.reached`, or by a counter. The fault
@@ -111,17 +113,36 @@ export const MOMENTS: Readonly<Record<string, Aim>> = {
 const EVENTS: Readonly<Record<string, Aim>> = {
   "promises of two values for one slot": {
     ...BUSY,
-    kinds: ["leader-duel"],
-    quorum: "majority",
-    electionTimeoutMs: 90,
-    leaseMs: 0,
-    groups: 1,
-    nodes: 3,
-    spares: 0,
+    ...THREE_VOTERS,
+    kinds: ["leader-duel", "leader-duel", "leader-overtaken", "leader-reelected", "old-frames", "old-frames"],
+    // Only a trimmed log answers an old request for entries with a snapshot.
+    checkpointEntries: 15,
+    lowLimits: LAGGING.lowLimits,
+    snapshotBytesPerSecond: 1024 * 1024,
+    chunkBytes: 4096,
+    historyRevisionsMax: 20,
     wire: false,
-    gapMs: 800,
-    seconds: 5,
-    weight: 4,
+    gapMs: 50,
+    seconds: 2,
+    weight: 3,
+  },
+  "members changed": {
+    ...BUSY,
+    ...THREE_VOTERS,
+    kinds: ["members-mistake", "members-many", "members-many"],
+    spares: 2,
+    gapMs: 150,
+    seconds: 2,
+  },
+  "removed replica returned": {
+    ...THREE_VOTERS,
+    kinds: ["candidate-removed", "members-return"],
+    groups: 2,
+    leaseMs: 0,
+    thinkMs: 150,
+    valueBytes: 0,
+    gapMs: 200,
+    seconds: 3,
   },
   "torn end of a log discarded": { ...WRITING, ...SERVING, kinds: ["power-loss"], gapMs: 300, seconds: 4 },
   "power lost while a file was created": {
@@ -176,15 +197,23 @@ const EVENTS: Readonly<Record<string, Aim>> = {
 
   "read lease expired while reading": {
     ...BUSY,
-    kinds: ["pause"],
-    electionTimeoutMs: 90,
+    ...THREE_VOTERS,
+    kinds: ["pause", "pause", "pause", "transfer"],
     leaseMs: 100,
     readClients: 3,
-    groups: 1,
-    nodes: 3,
-    spares: 0,
-    gapMs: 250,
-    weight: 4,
+    gapMs: 150,
+    seconds: 3,
+    weight: 2,
+  },
+  "restart within a granted lease": {
+    ...BUSY,
+    ...THREE_VOTERS,
+    kinds: ["blackout", "transfer", "transfer", "transfer"],
+    leaseMs: 400,
+    readClients: 3,
+    gapMs: 150,
+    seconds: 3,
+    weight: 2,
   },
 };
 

@@ -79,57 +79,6 @@ export const leaderStorm: FaultDefinition = {
     `each leader that sends accepts is cut off from a majority, until shortly after the next leader is, ${describeDuration({ forMs: stormMs(fault) })}`,
 };
 
-/** Two duels at once would each keep a leader isolated while they wait for the next one, which then never comes. */
-const DUELLING_GROUPS = new WeakSet<SimulatedGroup>();
-
-/**
- * Isolates two leaders in a row when they send accept messages, so that each has its own value in a slot. Then it
- * reconnects both, and isolates as many other nodes as a majority can spare. So the next leader needs the promises of
- * both. The duel starts again when that leader sends accept messages.
- */
-export const leaderDuel: FaultDefinition = {
-  strike: ({ world, group }) => {
-    if (DUELLING_GROUPS.has(group)) return DO_NOTHING;
-    DUELLING_GROUPS.add(group);
-    let rivals: SimulatedNode[] = [];
-    let heals: Undo[] = [];
-    let disarm = DO_NOTHING;
-    const isolate = ({ id }: SimulatedNode): Undo[] =>
-      world.nodes.flatMap((other) =>
-        other.id === id ? [] : [world.network.cut(id, other.id), world.network.cut(other.id, id)],
-      );
-    const armForNextLeader = (): void => {
-      disarm = world.whenAccepts(group.id, (leader) => {
-        armForNextLeader();
-        if (rivals.includes(leader)) return;
-        if (rivals.length === 0) undoAll(...heals.splice(0))();
-        // Until a leader is open, it may propose the same no-op as its successor.
-        if (rivals.length === 2 || (rivals.length === 0 && leader.openBallotIn(group.id) === 0)) return;
-        rivals.push(leader);
-        heals.push(...isolate(leader));
-        if (rivals.length === 2) world.time.after(2 * world.config.electionTimeoutMs, joinRivals);
-      });
-    };
-    const joinRivals = (): void => {
-      if (heals.length === 0) return;
-      const voters = group.operator.targetVoterIds().map((id) => world.nodes[id - 1]!);
-      const others = voters.filter((node) => !rivals.includes(node));
-      undoAll(...heals)();
-      heals = others.slice(0, Math.floor((voters.length - 1) / 2)).flatMap(isolate);
-      rivals = [];
-    };
-    armForNextLeader();
-    return () => undoAll(disarm, () => void DUELLING_GROUPS.delete(group), ...heals.splice(0))();
-  },
-  durationMs: duelMs,
-  describe: (_names, fault) =>
-    `two leaders in a row are isolated when they send accepts, and then both must promise, ${describeDuration({ forMs: duelMs(fault) })}`,
-};
-
-function duelMs({ forMs }: Pick<Fault, "forMs">): number {
-  return 2 * STORM_MS_MIN + 2 * forMs;
-}
-
 /** Returns a duration that is long enough for a few elections. */
 function stormMs({ forMs }: Pick<Fault, "forMs">): number {
   return STORM_MS_MIN + 2 * forMs;

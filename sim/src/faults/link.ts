@@ -1,5 +1,5 @@
 import type { Noise } from "../world/network.ts";
-import { undoAll, type FaultDefinition, describeDuration, strengthOf } from "./strike.ts";
+import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, strengthOf } from "./strike.ts";
 
 const NO_NOISE: Noise = {
   loss: 0,
@@ -84,21 +84,25 @@ function slowMs(strength: number): number {
   return SLOW_MS_MAX * strength ** 2;
 }
 
-const repeatedFrames = createNoiseFault("repeat frames", (strength) => ({ duplication: strength }));
+/** Duplicates frames. */
+export const duplicate: FaultDefinition = createNoiseFault("repeat frames", (strength) => ({ duplication: strength }));
 /**
- * Duplicates frames. A node's request for the first entries also reaches its peers again, so they offer snapshots
- * that it no longer needs.
+ * Repeats frames long after they were sent. For example, a node's request for entries reaches its peer again, which then
+ * offers a snapshot that the node no longer needs.
  */
-export const duplicate: FaultDefinition = {
-  ...repeatedFrames,
-  strike: (hit) => {
-    const { world, node, group } = hit;
-    const request = world.strayFrames.createFetchRequest(node.id, group.id);
-    for (const { id, process } of world.nodes)
-      if (id !== node.id && !world.config.wire) process?.enter(() => world.peers.inject(node.id, id, request));
-    return repeatedFrames.strike(hit);
+export const oldFrames: FaultDefinition = {
+  strike: ({ world, fault: { randomBits } }) => {
+    world.strayFrames.repeat(repeatedAge(randomBits));
+    return DO_NOTHING;
   },
+  describe: (_names, { randomBits }) =>
+    `all links between nodes repeat their ${repeatedAge(randomBits)} message of each kind`,
 };
+
+function repeatedAge(randomBits: number): "first" | "latest" {
+  return randomBits % 2 === 0 ? "first" : "latest";
+}
+
 /** Makes frames overtake each other. */
 export const reorder: FaultDefinition = createNoiseFault("let frames overtake each other", (strength) => ({
   reorderMs: REORDER_MS_MAX * strength,

@@ -1,6 +1,7 @@
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
 import { cutOff } from "./leader.ts";
+import { scripted } from "./script.ts";
 import type { Fault } from "../facts/fault.ts";
 import {
   undoAll,
@@ -51,19 +52,43 @@ export const membersReplace: FaultDefinition = {
   describe: ({ ofGroup }) => `the operator replaces a voter${ofGroup} by another machine`,
 };
 
-/** Gives every machine a random role in a single change. */
-export const changeAllRoles: FaultDefinition = {
-  strike: ({ world: { nodes }, group: { operator }, fault: { randomBits } }) => {
-    const first = nodes[randomBits % nodes.length]!;
-    for (const { id } of nodes) {
-      const bits = (randomBits >>> (2 * (id % 14))) & 3;
-      operator.setRole(id, id === first.id || bits > 1 ? "voter" : bits === 1 ? "non-voter" : "absent");
-    }
+/**
+ * Gives every machine a random role in a single change. Or replaces as many followers as there are other machines, so
+ * that the leader may have no promises from a quorum of the new voters.
+ */
+export const changeManyRoles: FaultDefinition = {
+  strike: (hit) => {
+    if (replacesFollowers(hit.fault)) replaceFollowers(hit);
+    else drawRoles(hit);
     return DO_NOTHING;
   },
-  describe: ({ ofGroup }) =>
-    `the operator gives every machine a new role${ofGroup === "" ? "" : ` as a member${ofGroup}`}`,
+  describe: ({ ofGroup }, fault) =>
+    replacesFollowers(fault)
+      ? `the operator replaces as many followers${ofGroup} as there are other machines`
+      : `the operator gives every machine a new role${ofGroup === "" ? "" : ` as a member${ofGroup}`}`,
 };
+
+function replacesFollowers({ peer }: Fault): boolean {
+  return peer % 2 === 1;
+}
+
+function replaceFollowers({ world, group: { operator } }: FaultTargets): void {
+  const followers = operator.targetVoterIds().filter((id) => id !== operator.leader()?.id);
+  const outside = world.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
+  for (const [index, { id }] of outside.slice(0, followers.length).entries()) {
+    operator.setRole(followers[index]!, "absent");
+    operator.setRole(id, "voter");
+  }
+  operator.requestChanges();
+}
+
+function drawRoles({ world: { nodes }, group: { operator }, fault: { randomBits } }: FaultTargets): void {
+  const first = nodes[randomBits % nodes.length]!;
+  for (const { id } of nodes) {
+    const bits = (randomBits >>> (2 * (id % 14))) & 3;
+    operator.setRole(id, id === first.id || bits > 1 ? "voter" : bits === 1 ? "non-voter" : "absent");
+  }
+}
 
 /** Removes the leader from the cluster. */
 export const leaderRemoved: FaultDefinition = {
@@ -134,30 +159,47 @@ function cutOffOnChange({ world, group, fault }: FaultTargets): Undo {
  */
 const DEATHS_NOTICED_MS = 4000;
 
+/** If the other voters elect no leader in this many milliseconds, the dead ones restart. */
+const ELECTION_MS_MAX = 1000;
+/** Time in milliseconds in which a leader proposes a change that it has agreed to. */
+const PROPOSAL_MS = 50;
+
 /**
- * Kills a minority of the voters, and waits until the leader has noticed this. The operator then
- * asks the leader to remove all other running voters. The leader must refuse: only the leader
- * itself and the dead voters would remain, and the running ones among them are no quorum.
+ * Kills a minority of the voters. The operator then asks the leader to remove all other running
+ * voters. The leader must refuse: only the leader itself and the dead voters would remain, and the
+ * running ones among them are no quorum.
+ *
+ * Usually the request goes to a new leader, which has never heard the dead voters. In long runs, it
+ * may instead wait until the same leader has noticed their death.
  */
 export const removeVotersByMistake: FaultDefinition = {
-  strike: ({ world, group: { operator }, fault: { randomBits } }) => {
-    const { nodes } = world;
-    const leader = operator.leader()?.id ?? 0;
-    const others = operator.targetVoterIds().filter((id) => id !== leader);
+  strike: scripted((script, { world: { nodes, config }, group: { id: group, operator }, fault: { randomBits } }) => {
+    const leader = operator.leader();
+    const { voters = [] } = leader?.replicaOf(group)!.state().membership.members ?? {};
+    const others = voters.map(({ node }) => node).filter((id) => id !== leader!.id);
     const first = randomBits % Math.max(1, others.length);
     const deadVoters = [...others.slice(first), ...others.slice(0, first)].slice(0, Math.floor(others.length / 2));
-    for (const id of deadVoters) nodes[id - 1]!.kill();
-    let isOver = false;
-    world.time.after(DEATHS_NOTICED_MS, () => {
-      const currentLeaderId = operator.leader()?.id ?? 0;
-      if (!isOver && deadVoters.length > 0) operator.keepOnly([currentLeaderId, ...deadVoters]);
-    });
-    return () => {
-      isOver = true;
-      for (const id of deadVoters) nodes[id - 1]!.start();
+    if (leader === null || deadVoters.length === 0) return script.end();
+    for (const id of deadVoters) {
+      nodes[id - 1]!.kill();
+      script.untilEnd(() => nodes[id - 1]!.start());
+    }
+    const makeMistake = (): void => {
+      operator.keepOnly([operator.leader()?.id ?? 0, ...deadVoters]);
+      script.after(PROPOSAL_MS, script.end);
     };
-  },
-  durationMs: ({ forMs }) => DEATHS_NOTICED_MS + 500 + forMs,
+    if (config.seconds * 1000 > 2 * DEATHS_NOTICED_MS && (randomBits >>> 8) % 2 === 0)
+      return script.after(DEATHS_NOTICED_MS, makeMistake);
+    const oldBallot = leader.openBallotIn(group);
+    script.stepDown(leader, 0);
+    script.whenSent(
+      "heartbeat",
+      (_heartbeat, sender) => sender.openBallotIn(group) > oldBallot,
+      () => script.after(0, makeMistake),
+    );
+    script.after(ELECTION_MS_MAX, script.end);
+  }),
+  durationMs: () => DEATHS_NOTICED_MS + 2 * PROPOSAL_MS,
   describe: ({ ofGroup }) =>
     `some voters${ofGroup} die, and the operator then removes all others but the leader by mistake`,
 };
@@ -251,11 +293,12 @@ function removeUnheard({ world, group: { id: group, operator } }: FaultTargets, 
 
 /** Asks the leader to transfer its leadership to another node. */
 export const transfer: FaultDefinition = {
-  strike: ({ group: { operator }, node }) => {
-    operator.transferTo(node.id);
+  strike: ({ world: { nodes }, group: { operator }, node }) => {
+    operator.transferTo(node === operator.leader() ? (node.id % nodes.length) + 1 : node.id);
     return DO_NOTHING;
   },
-  describe: ({ node, ofGroup }) => `the operator transfers leadership${ofGroup} to ${node}`,
+  describe: ({ node, ofGroup }) =>
+    `the operator transfers leadership${ofGroup} to ${node} or, if that leads, to the next node`,
 };
 
 /** Asks the leader to step down. */

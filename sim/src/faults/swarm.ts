@@ -77,7 +77,16 @@ const THEMES: readonly Theme[] = [
   // three leaders that propose in the same slot.
   {
     probability: 0.08,
-    kinds: ["leader-storm", "leader-duel", "leader-cut-off", "leader-crash", "partial", "isolate", "flap"],
+    kinds: [
+      "leader-storm",
+      "leader-duel",
+      "leader-overtaken",
+      "leader-cut-off",
+      "leader-crash",
+      "partial",
+      "isolate",
+      "flap",
+    ],
     otherKindsProbability: 0.1,
     gapsMs: [150, 250, 400],
   },
@@ -85,7 +94,16 @@ const THEMES: readonly Theme[] = [
   // leader.
   {
     probability: 0.07,
-    kinds: ["leader-storm", "leader-cut-off", "step-down", "slow-link", "one-way", "disk-stall"],
+    kinds: [
+      "leader-storm",
+      "leader-reelected",
+      "old-frames",
+      "leader-cut-off",
+      "step-down",
+      "slow-link",
+      "one-way",
+      "disk-stall",
+    ],
     otherKindsProbability: 0.05,
     gapsMs: [150, 250, 400],
     sizes: { readClients: [1, 2] },
@@ -123,6 +141,7 @@ const THEMES: readonly Theme[] = [
       "kill",
       "pause",
       "duplicate",
+      "old-frames",
       "reorder",
       "transfer",
       "leader-crash",
@@ -142,6 +161,7 @@ const THEMES: readonly Theme[] = [
       "members-add",
       "members-remove",
       "members-replace",
+      "members-many",
       "members-crash",
       "members-mistake",
       "members-return",

@@ -1,6 +1,7 @@
 import { nameNodes } from "@quorate/machine";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { World } from "../world/world.ts";
+import * as ballots from "./ballots.ts";
 import * as client from "./client.ts";
 import * as clock from "./clock.ts";
 import * as crash from "./crash.ts";
@@ -67,7 +68,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "members-add": members.addMember,
   "members-remove": members.membersRemove,
   "members-replace": members.membersReplace,
-  "members-many": members.changeAllRoles,
+  "members-many": members.changeManyRoles,
   "leader-removed": members.leaderRemoved,
   "members-crash": members.disturbedMemberChange,
   "members-mistake": members.removeVotersByMistake,
@@ -84,7 +85,10 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "impure-machine": machine.impureMachine,
   "at-moment": moment.atMoment,
   reconfigure: restart.reconfigure,
-  "leader-duel": leader.leaderDuel,
+  "leader-duel": ballots.leaderDuel,
+  "leader-overtaken": ballots.leaderOvertaken,
+  "leader-reelected": ballots.leaderReelected,
+  "old-frames": link.oldFrames,
 };
 
 /** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */

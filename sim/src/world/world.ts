@@ -162,8 +162,10 @@ export class World {
       };
       const stray = (): void => arrive(true, INTACT);
       if (config.kinds.includes("leader-outrun")) this.strayFrames.sent(from, to, parts, stray);
+      const send = (): void => this.network.sendFrame(from, to, bytes, arrive);
+      if (config.kinds.includes("old-frames")) this.strayFrames.remember(from, to, parts, send);
       if (this.strayFrames.passes(from, to, parts)) this.time.after(1, stray);
-      else this.network.sendFrame(from, to, bytes, arrive);
+      else this.strayFrames.sendUnlessWithheld(from, to, parts, send);
     });
     this.nodes = Array.from({ length: nodeCount }, (_, index) => new SimulatedNode(this, index + 1));
     this.dataLossGuard = new DataLossGuard(this);
@@ -225,12 +227,17 @@ export class World {
    * Calls `run` once, when a node sends a matching message of a group, unless the returned function
    * is called first.
    */
-  whenSends(group: number, isSuch: (message: PeerMessage) => boolean, run: (node: SimulatedNode) => void): () => void {
+  whenSends(
+    group: number,
+    isSuch: (message: PeerMessage, node: SimulatedNode) => boolean,
+    run: (node: SimulatedNode, message: PeerMessage) => void,
+  ): () => void {
     const reportHit = this.#hitReporter();
     return this.#framesTrigger.arm(({ sender, parts }) => {
-      if (!parts.some((part) => part.group === group && isSuch(part.message))) return false;
+      const found = parts.find((part) => part.group === group && isSuch(part.message, sender));
+      if (found === undefined) return false;
       reportHit(sender);
-      run(sender);
+      run(sender, found.message);
       return true;
     });
   }

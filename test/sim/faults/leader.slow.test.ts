@@ -41,3 +41,13 @@ test("a leader that is outrun is given a snapshot while it is open, and breaks n
   }
   assert.ok(installed > 0, "no snapshot was installed into an open leader");
 });
+
+test("each duel ends with promises of two values for one slot, also while old frames are repeated", async () => {
+  const duel: Fault = { kind: "leader-duel", gapMs: 600, forMs: 0, node: 0, peer: 0, randomBits: 0 };
+  const repeat: Fault = { ...duel, kind: "old-frames", gapMs: 30, randomBits: 1 };
+  const schedule = [duel, repeat, { ...duel, randomBits: 1 }, repeat];
+  const sizes = { kinds: ["old-frames"], groups: 1, thinkMs: 20, seconds: 2 } as const;
+  const { violation, coverage } = await runOnce({ ...config, ...sizes }, 1, schedule);
+  assert.equal(violation, null, violation?.witness);
+  assert.equal(coverage["promises of two values for one slot"], 2);
+});
