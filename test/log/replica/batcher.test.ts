@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LOG_LIMITS } from "@quorate/log";
-import { decodeBatch } from "@quorate/machine";
+import { decodeBatch, findNote } from "@quorate/machine";
 import type { ProposeResult } from "@quorate/paxos";
-import { Batcher } from "../../../packages/log/src/replica/batcher.ts";
+import { batchBytesAtMost, Batcher, type BatchNotes } from "../../../packages/log/src/replica/batcher.ts";
 import type { PendingRequest } from "../../../packages/log/src/replica/pending-requests.ts";
 
 const LIMITS = { ...LOG_LIMITS, batchCommandsMax: 3, batchBytesMax: 10, batchesUndecidedMax: 4 };
@@ -218,4 +218,139 @@ describe("batcher", () => {
     batcher.startLeading(7, 0, 0, true);
     assert.throws(() => batcher.batchApplied(true), /did not propose/);
   });
+});
+
+const ACTIVATIONS = [{ machine: "m", version: 2, image: new Uint8Array(0) }];
+
+/** A batcher that leads from time 0 on, with commands of these sizes. */
+function leading(sizes: readonly number[] = [], limits = {}, notes?: BatchNotes) {
+  const batcher = new Batcher({ ...LIMITS, ...limits }, notes);
+  const taker = new Taker();
+  batcher.startLeading(7, 0, 0, true);
+  for (const [index, bytes] of sizes.entries()) batcher.add(pending(index + 1, bytes));
+  const propose = (nowMs = 0, dueMs = NEVER, isWriting = false) =>
+    batcher.propose(taker.propose, nowMs, dueMs, isWriting);
+  return { batcher, taker, propose, batches: () => taker.taken.map(({ numbers }) => numbers.join("")) };
+}
+
+describe("the size of batches", () => {
+  it("A batch is full at either limit, and only full ones follow another in the same turn.", () => {
+    assert.deepEqual(
+      [[1, 1], [1, 1, 1], [9], [10]].map((sizes) => leading(sizes).batcher.isBatchFull),
+      [false, true, false, true],
+    );
+    const { batcher, propose, batches } = leading([5, 5, 10, 1]);
+    propose();
+    assert.deepEqual([batches(), batcher.commandBatchCount, batcher.waitingBytes], [["12", "3"], 2, 1]);
+  });
+
+  it("A batch of several commands fits the smallest log, and a single command is always taken.", () => {
+    const firstOf = (entryBytesMax: number) => {
+      const { batcher, propose, batches } = leading([1, 1]);
+      batcher.entryBytesMax = entryBytesMax;
+      propose();
+      return batches()[0];
+    };
+    assert.deepEqual([batchBytesAtMost(2, 2), batchBytesAtMost(2, 2) - 1, 1].map(firstOf), ["12", "1", "1"]);
+  });
+
+  it("A long queue is proposed in order, each command once.", () => {
+    const { taker, propose } = leading(Array(6_000).fill(0), { batchCommandsMax: 1_000, batchesUndecidedMax: 9 });
+    propose();
+    assert.deepEqual(
+      taker.taken.map(({ numbers }) => [numbers[0], numbers.length]),
+      [1, 1_001, 2_001, 3_001, 4_001, 5_001].map((first) => [first, 1_000]),
+    );
+  });
+});
+
+describe("the queue of a batcher", () => {
+  it("Commands of a void batch count as waiting again, before those that were left.", () => {
+    const { batcher, propose } = leading([1, 1, 1, 2]);
+    propose();
+    batcher.batchApplied(false);
+    assert.equal(batcher.waitingBytes, 5);
+    assert.deepEqual(
+      batcher.removeWaiting().map(({ request }) => request.number),
+      [1, 2, 3, 4],
+    );
+  });
+
+  it("Only commands that are in no batch are removed, and then none waits.", () => {
+    const { batcher, propose } = leading([1, 1, 1, 2]);
+    propose();
+    assert.deepEqual([batcher.removeWaiting().length, batcher.waitingCount, batcher.waitingBytes], [1, 0, 0]);
+  });
+
+  it("The end of a leadership, and a new one, forget batches, activations and the last clock step.", () => {
+    for (const change of ["stop", "start"]) {
+      const { batcher, propose } = leading();
+      propose(50, 50);
+      batcher.activate(ACTIVATIONS);
+      if (change === "stop") batcher.stopLeading();
+      else batcher.startLeading(9, 0, 0, true);
+      assert.deepEqual([batcher.undecidedCount, batcher.isDue(0, NEVER)], [0, false]);
+      assert.equal(batcher.nextDueMs(0, 20), change === "stop" ? Infinity : 20);
+    }
+  });
+
+  it("Commands and clock steps wait for the first activation.", () => {
+    const { batcher, propose, batches } = leading();
+    batcher.startLeading(9, 0, 0, false);
+    assert.equal(batcher.nextDueMs(0, 20), Infinity);
+    batcher.add(pending(1));
+    assert.deepEqual([batcher.isDue(0, NEVER), propose()], [false, false]);
+    batcher.activate(ACTIVATIONS);
+    assert.deepEqual([batcher.isDue(0, NEVER), propose()], [true, true]);
+    batcher.batchApplied(true);
+    assert.deepEqual([batcher.isDue(0, NEVER), propose(), batches()], [true, true, ["", "1"]]);
+  });
+
+  it("Commands and activations are due at once.", () => {
+    const { batcher } = leading();
+    assert.deepEqual([batcher.nextDueMs(5, NEVER), leading([1]).batcher.nextDueMs(5, NEVER)], [Infinity, 5]);
+    batcher.activate(ACTIVATIONS);
+    assert.equal(batcher.nextDueMs(5, NEVER), 5);
+  });
+});
+
+describe("empty batches", () => {
+  it("A clock step is needed unless a command waits, or an undecided batch has reached its time.", () => {
+    const { batcher, propose } = leading([1]);
+    assert.equal(propose(10, 10, true), false);
+    propose(10);
+    assert.deepEqual([batcher.isDue(20, 10), batcher.isDue(20, 11)], [false, true]);
+  });
+
+  it("A clock step that the engine refuses stays due.", () => {
+    const { batcher, taker, propose } = leading();
+    taker.answer = "barrier";
+    assert.deepEqual([propose(10, 10), batcher.undecidedCount, batcher.isDue(10, 10)], [false, 0, true]);
+  });
+
+  it("A note goes with the next commands, or alone once it is due.", () => {
+    const proposedMs: number[] = [];
+    const notes = { dueMs: 50, peek: () => Uint8Array.of(9), proposed: (nowMs: number) => proposedMs.push(nowMs) };
+    const { batcher, taker, propose } = leading([], {}, notes);
+    assert.deepEqual(
+      [batcher.nextDueMs(0, NEVER), batcher.isDue(49, NEVER), batcher.isDue(50, NEVER)],
+      [50, false, true],
+    );
+    assert.deepEqual([propose(49), propose(50)], [false, true]);
+    batcher.add(pending(1));
+    assert.equal(propose(51, NEVER, true), false);
+    const carried: unknown[] = [];
+    const takeOne = (_ballot: number, batch: Uint8Array) =>
+      carried.push(findNote(batch)?.[0]) > 1 ? "overloaded" : "taken";
+    assert.deepEqual([batcher.propose(takeOne, 52, NEVER, false), carried[0], proposedMs], [true, 9, [50, 52]]);
+    batcher.stopLeading();
+    assert.deepEqual([batcher.isDue(60, NEVER), taker.taken.length], [false, 1]);
+  });
+});
+
+it("commands that were all settled meanwhile need no batch", () => {
+  const { batcher, propose, batches } = leading();
+  batcher.add({ ...pending(1), isSettled: true });
+  propose();
+  assert.deepEqual([batches(), batcher.waitingCount], [[], 0]);
 });

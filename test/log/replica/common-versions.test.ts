@@ -35,3 +35,20 @@ test("nodes of two releases begin a log with the version of sessions that both s
   const log = { versions: new Map(), onlyIfPresent: [], machines: release(3) };
   assert.deepEqual(findCommonVersions(log, [release(3), release(2)]), [["session", 2]]);
 });
+
+test("a machine in force rises to the newest common version, but a new one begins only with this program's newest", () => {
+  const release = (versionMin: number, versionMax: number) => [{ name: "jobs", versionMin, versionMax }];
+  const commonOf = (inForce: number, ...others: ReturnType<typeof release>[]) => {
+    const log = {
+      versions: new Map(inForce > 0 ? [["jobs", inForce]] : []),
+      onlyIfPresent: [],
+      machines: release(1, 3),
+    };
+    return findCommonVersions(log, others)[0]?.[1];
+  };
+  assert.deepEqual(
+    [commonOf(1, release(1, 2)), commonOf(2, release(1, 2)), commonOf(1, release(1, 2), release(3, 3))],
+    [2, undefined, undefined],
+  );
+  assert.deepEqual([commonOf(0, release(1, 2)), commonOf(0, release(3, 4))], [undefined, 3]);
+});

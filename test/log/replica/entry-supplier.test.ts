@@ -18,6 +18,7 @@ class Bench {
   readonly given: [number, number][] = [];
   readonly reads: { readonly slotFrom: number; readonly slotTo: number; readonly done: Done<readonly Entry[]> }[] = [];
   queuedBytes = 0;
+  wakes = 0;
   readonly entrySupplier: EntrySupplier;
 
   constructor(slotFirst: number = 1, restoredTo: number = 0) {
@@ -40,7 +41,7 @@ class Bench {
       onUnreadable: (slot) => this.unreadable.push(slot),
       retainLogFor: (to, slotFrom) => this.given.push([to, slotFrom]),
       offerSnapshot: (to) => this.offered.push(to),
-      wake: () => undefined,
+      wake: () => this.wakes++,
     });
   }
 }
@@ -99,4 +100,33 @@ describe("entry supplier", () => {
     bench.reads[0]!.done(new QuorateError("LOG_CORRUPT", "not-applied", "the record of slot 6 is damaged"), []);
     assert.deepEqual([bench.unreadable, bench.offered, bench.sent], [[6], [2], []]);
   });
+});
+
+it("entries are read up to the last applied one, sent once in a turn that is asked for, and then the peer may ask again", () => {
+  const bench = new Bench();
+  const { entrySupplier, reads, sent } = bench;
+  bench.queuedBytes = LOG_LIMITS.supplyQueuedBytesMax;
+  for (const slotFrom of [21, 20]) entrySupplier.supply({ to: 2, slotFrom, slotTo: 99 });
+  assert.deepEqual(
+    reads.map(({ slotFrom }) => slotFrom),
+    [20],
+  );
+  reads.pop()!.done(null, [entry(20)]);
+  entrySupplier.send();
+  entrySupplier.send();
+  assert.deepEqual([bench.wakes, sent.length, entrySupplier.entriesSupplied], [1, 1, 1]);
+  entrySupplier.supply({ to: 2, slotFrom: 20, slotTo: 99 });
+  // The log was trimmed during the read.
+  reads.pop()!.done(null, []);
+  assert.deepEqual([bench.offered, entrySupplier.snapshotsOffered], [[2], 1]);
+});
+
+it("a closed supplier sends nothing", () => {
+  const { entrySupplier, reads, sent } = new Bench();
+  for (const to of [2, 3]) entrySupplier.supply({ to, slotFrom: 6, slotTo: 9 });
+  reads[0]!.done(null, [entry(6)]);
+  entrySupplier.close();
+  reads[1]!.done(null, [entry(6)]);
+  entrySupplier.send();
+  assert.deepEqual(sent, []);
 });

@@ -5,6 +5,7 @@ import { initialMembers } from "@quorate/log";
 import { FullDiskPolicy } from "../../../packages/log/src/replica/full-disk.ts";
 import { PeerDirectory } from "../../../packages/log/src/replica/peer-directory.ts";
 import { type ClusterOptions, MemoryCluster } from "../memory-cluster.ts";
+import { announcementOf, assertCases, Calls, membersOf, senderOf } from "./fakes.ts";
 
 const KIB = 1024;
 
@@ -131,4 +132,73 @@ test("a write that comes before the leader could hand over is sent to another no
   assert.equal(fullDisk.findRefusal(members, request)?.code, "NO_LEADER");
   for (let second = 1; second <= 3; second++) fullDisk.turn(second * 1_000, true, members);
   assert.equal(fullDisk.findRefusal(members, request)?.code, "DISK_FULL", "nobody takes over");
+});
+
+/** The policy of node 1, one of three voters. */
+function startPolicy(fullNodes: number[]) {
+  const calls = new Calls();
+  const world = { isFull: fullNodes.includes(1), isRefused: false };
+  const directory = new PeerDirectory(1);
+  for (const node of [2, 3]) directory.receive(senderOf(node), announcementOf({ diskFull: fullNodes.includes(node) }));
+  const engine = {
+    avoidLeading: (avoids: boolean) => calls.of(avoids ? "avoids" : "may lead")(),
+    transferTo: (node: number) => (world.isRefused ? { why: "it lags" } : (calls.of("to")(node), null)),
+  };
+  const policy = new FullDiskPolicy({ group: 1, node: 1, engine, directory, isDiskFull: () => world.isFull });
+  const members = membersOf([1, 2, 3]);
+  const turn = (nowMs: number, isLeader = true) => (
+    policy.turn(nowMs, isLeader, members),
+    [calls.take().join(), policy.dueMs]
+  );
+  return { world, turn, refusal: () => policy.findRefusal(members, { session: 1, number: 1 }) };
+}
+
+test("a node avoids leading while its disk is full, and as leader tries to hand over each second", () => {
+  const { world, turn } = startPolicy([]);
+  assert.deepEqual(turn(0), ["", Infinity]);
+  world.isFull = true;
+  assert.deepEqual(turn(0, false), ["avoids", Infinity]);
+  assert.deepEqual(
+    [turn(10), turn(1_009), turn(1_010), turn(2_010)],
+    [
+      ["to 2", 1_010],
+      ["", 1_010],
+      ["to 3", 2_010],
+      ["to 2", 3_010],
+    ],
+  );
+  world.isFull = false;
+  assert.deepEqual(turn(2_020), ["may lead", Infinity]);
+  world.isFull = true;
+  assert.deepEqual(turn(2_030), ["avoids,to 2", 3_030]);
+});
+
+test("failed attempts to hand over are forgotten once the disk has had space", () => {
+  const { world, turn, refusal } = startPolicy([1]);
+  world.isRefused = true;
+  for (const nowMs of [0, 1_000, 2_000]) turn(nowMs);
+  for (const isFull of [false, true]) {
+    world.isFull = isFull;
+    turn(2_001);
+  }
+  assert.equal(refusal()?.code, "NO_LEADER");
+});
+
+test("writes go on as long as a quorum has space, and go to a voter that has", () => {
+  const refusalOf = (fullNodes: number[]) => {
+    const { turn, refusal } = startPolicy(fullNodes);
+    return [turn(0)[0], refusal()?.code];
+  };
+  assertCases(refusalOf, [
+    [[2], ["", undefined]],
+    [
+      [2, 3],
+      ["", "DISK_FULL"],
+    ],
+    [[1], ["avoids,to 2", "NO_LEADER"]],
+    [
+      [1, 2],
+      ["avoids,to 3", "DISK_FULL"],
+    ],
+  ]);
 });

@@ -106,3 +106,42 @@ describe("the log time of a new leader", () => {
     assert.equal(startMs(), 60_700);
   });
 });
+
+it("only a leader claims a membership, and its log time advances until it stops", () => {
+  const { logClock, applier, startMs } = follower({ origin: 20, logTimeMs: 700 });
+  const reachedAt = (nowMs: number): number => Math.floor(logClock.measure(applier, MEMBERS, nowMs).reachedMs);
+  logClock.useMembership(3);
+  assert.equal(logClock.claim.membersSlot, 0);
+  startMs();
+  logClock.useMembership(3);
+  const { claim } = logClock;
+  logClock.useMembership(3);
+  assert.equal(logClock.claim, claim, "an unchanged claim is not announced again");
+  assert.deepEqual([claim.membersSlot, reachedAt(100)], [3, 800]);
+  logClock.stopLeading(200);
+  logClock.stopLeading(5_000);
+  assert.equal(reachedAt(5_000), 900);
+});
+
+it("a late report of an earlier leader is ignored, and so is one whose slots a later ballot has replaced", () => {
+  const { logClock, startMs } = follower({ origin: 20, logTimeMs: 700 });
+  logClock.hear(diskOf(3), claimOf(30, 5, 1_000), 0);
+  logClock.hear(diskOf(2), claimOf(20, 3, 9_000), 0);
+  assert.equal(startMs(), 1_000);
+  for (const [ballot, expectedMs] of [
+    [19, 700],
+    [20, 9_000],
+  ] as const) {
+    const other = follower({ origin: 20, logTimeMs: 700 });
+    other.logClock.hear(diskOf(2), claimOf(ballot, 5, 9_000), 0);
+    assert.equal(other.startMs(), expectedMs);
+  }
+});
+
+it("an idle time counts only for the same revision and the same last batch", () => {
+  const { logClock, applier } = follower({ origin: 20, logTimeMs: 700 });
+  const idleTime = { ...logClock.measure(applier, MEMBERS, 0), reachedMs: 9_000 };
+  const reachedWith = (fields: object): number =>
+    new LogClock(1, diskOf(1), new Map([[1, { ...idleTime, ...fields }]])).measure(applier, MEMBERS, 0).reachedMs;
+  assert.deepEqual([{}, { revision: 99 }, { batchMs: 600 }].map(reachedWith), [9_000, 700, 700]);
+});

@@ -151,3 +151,29 @@ describe("the log that is held back for peers", () => {
     assert.deepEqual(bench.cuts, [50, 60]);
   });
 });
+
+it("a timer runs only while entries are kept for a peer", () => {
+  const { held } = new Bench();
+  assert.equal(held.dueMs, Infinity);
+  held.keepAbove(2, 10);
+  assert.equal(held.dueMs, 100);
+  held.turn(heldForMs + 1);
+  assert.equal(held.dueMs, Infinity);
+});
+
+it("a peer that was given up is counted once", () => {
+  const bench = new Bench();
+  bench.held.keepAbove(2, 10);
+  bench.diskFull = true;
+  for (const slot of [20, 30]) bench.checkpoint(slot);
+  assert.equal(bench.held.earlyTrimCount, 1);
+});
+
+it("a checkpoint from before a snapshot from a peer cuts nothing afterwards", () => {
+  const bench = new Bench();
+  bench.held.keepAbove(2, 10);
+  bench.checkpoint(20);
+  bench.held.snapshotInstalled(50, FORMED);
+  bench.held.turn(1);
+  assert.deepEqual(bench.cuts, [50]);
+});

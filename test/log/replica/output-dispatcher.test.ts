@@ -5,6 +5,7 @@ import { type DurableRecord, type MembershipEpoch, type Message, type Output, SL
 import { OutputDispatcher } from "../../../packages/log/src/replica/output-dispatcher.ts";
 import { MembershipHistory } from "../../../packages/log/src/replica/membership-history.ts";
 import type { GroupLog } from "../../../packages/log/src/wal/group-log.ts";
+import { entryOf, nothing } from "./fakes.ts";
 
 const SENDER = { node: 1, incarnation: 2, life: 3, unit: 4, unitAtStart: 2 };
 const FORMED: MembershipEpoch = { members: initialMembers([1]), slot: 0, floor: 0 };
@@ -80,4 +81,16 @@ describe("carry-out", () => {
     assert.deepEqual(sent, [[SENDER, [2, 3], message]]);
     assert.deepEqual(membershipHistory.membershipAt(7), membership);
   });
+});
+
+it("the highest slot of the votes counts as durable only once they are, and records and messages are counted", () => {
+  const writes: ((unit: number) => void)[] = [];
+  const log = { append: (_records: unknown, done: (unit: number) => void) => writes.push(done) };
+  const dispatcher = new OutputDispatcher(log as never, new MembershipHistory([FORMED]), nothing, nothing);
+  const votes = [7, 6].map((slot) => ({ kind: "accepted", entry: entryOf(slot) }) as const);
+  dispatcher.dispatch(output(1, votes, { kind: "fetch", slotFrom: 1 }));
+  dispatcher.dispatch(output(2, [{ kind: "chosen", slot: 9 }]));
+  assert.deepEqual([dispatcher.durableSlot, dispatcher.recordsAppended, dispatcher.messagesSent], [0, 3, 1]);
+  for (const done of writes) done(1);
+  assert.equal(dispatcher.durableSlot, 7);
 });

@@ -90,3 +90,12 @@ describe("replies", () => {
     assert.equal(replies.add({ session: 3, number: 3 }, 1, "m", BYTES, tell("")).releasedTo, 1);
   });
 });
+
+it("a request that has its result is not refused afterwards", () => {
+  const { answers, replies, told, tell } = made();
+  const pending = replies.add({ session: 3, number: 1 }, 0, "m", BYTES, tell("once"));
+  replies.settle(pending.request, settlement());
+  replies.refuse(pending, new QuorateError("NO_LEADER", "unknown", ""));
+  answers.flush();
+  assert.deepEqual([told, replies.count], [["once"], 0]);
+});

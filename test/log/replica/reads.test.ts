@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LOG_LIMITS } from "@quorate/log";
-import { compose, encodeCbor, type ReadLevel } from "@quorate/machine";
+import { compose, encodeCbor, KEY_RESERVED, type ReadLevel } from "@quorate/machine";
 import type { Engine } from "@quorate/paxos";
 import { CallbackQueue } from "../../../packages/log/src/replica/callback-queue.ts";
 import { Reads } from "../../../packages/log/src/replica/reads.ts";
 import { begun } from "../../machine/begun.ts";
 import { words } from "../memory-cluster.ts";
+import { callbacks, errorOf } from "./fakes.ts";
 
 /** The reads of a replica, with an engine, clock and state that the test controls. */
 class Bench {
@@ -149,4 +150,58 @@ describe("reads", () => {
     for (let index = 0; index < 6; index++) bench.add(`${index}`, "linearizable");
     assert.deepEqual(bench.turn(), ["5 OVERLOADED"]);
   });
+});
+
+it("a replica that stops refuses each waiting read once, whatever it waits for", () => {
+  const bench = new Bench();
+  const { reads, answers, told } = bench;
+  bench.add("confirmed", "linearizable");
+  bench.add("requested", "lease");
+  bench.turn();
+  reads.handleReadIndex({ token: 1, bound: 12, validUntilMs: Infinity });
+  for (const levels of [["linearizable", "lease"], ["stale", "session"], []] as const) {
+    for (const level of levels) bench.add(level, level);
+    reads.refuseAll(errorOf("CLOSED"));
+  }
+  answers.flush();
+  assert.deepEqual(
+    [told.sort(), reads.count],
+    [["confirmed", "lease", "linearizable", "requested", "session", "stale"].map((name) => `${name} CLOSED`), 0],
+  );
+});
+
+it("the read index of an empty log is no refusal, and a late one is ignored while other reads wait", () => {
+  const bench = new Bench();
+  bench.add("late", "linearizable");
+  bench.turn();
+  bench.nowMs = 100;
+  bench.add("first", "linearizable");
+  assert.deepEqual(bench.turn(), ["late NO_LEADER"]);
+  for (const token of [1, 2]) bench.reads.handleReadIndex({ token, bound: 0, validUntilMs: Infinity });
+  assert.deepEqual(bench.turn(), ["first"]);
+});
+
+it("a read of a reserved key waits only for the transactions that it first met, and not for ever; a stale read for none", () => {
+  const [tries, told] = [[] as number[], [] as string[]];
+  const composite = {
+    revision: 5,
+    query: (_machine: string, _query: unknown, waitsUpTo: number) => {
+      tries.push(waitsUpTo);
+      if (waitsUpTo > 0) throw KEY_RESERVED;
+      return new Uint8Array(0);
+    },
+  };
+  const reads = new Reads({
+    limits: { ...LOG_LIMITS, readWaitMs: 100 },
+    callbacks,
+    composite: () => composite,
+  } as never);
+  for (const level of ["stale", "session"] as const)
+    reads.add(level, 0, "words", new Uint8Array(0), 0, (error) => told.push(error?.code ?? level));
+  reads.answerReady(0);
+  composite.revision = 6;
+  for (const nowMs of [1, 99]) reads.answerReady(nowMs);
+  assert.deepEqual([tries, told], [[0, Infinity, 5], ["stale"]]);
+  reads.answerReady(100);
+  assert.deepEqual([told, reads.count], [["stale", KEY_RESERVED.code], 0]);
 });

@@ -64,3 +64,18 @@ describe("starting point", () => {
     assert.throws(() => findStartingPoint(1, durable({ base: 3 }), null, FORMED), { code: "LOG_CORRUPT" });
   });
 });
+
+it("damage in the last slot of the snapshot is forgotten, and so are members of an earlier timeline", () => {
+  const inTimeline = (slot: number, timeline: number) => ({
+    ...changed(slot, 1),
+    members: { ...FORMED.members, timeline },
+  });
+  const recovered = durable({ faulty: [3], memberships: [inTimeline(4, 1), inTimeline(5, 2)] });
+  const start = findStartingPoint(1, recovered, head(3, inTimeline(3, 2)), FORMED);
+  assert.deepEqual([start.faulty, start.memberships.map(({ slot }) => slot)], [[], [3, 5]]);
+});
+
+it("members that the snapshot has, or has replaced, are not repeated", () => {
+  const recovered = durable({ memberships: [changed(2, 1), changed(3, 1)] });
+  assert.deepEqual(findStartingPoint(1, recovered, head(3, changed(3, 1)), FORMED).memberships, [changed(3, 1)]);
+});

@@ -15,6 +15,7 @@ import { CallbackQueue } from "../../../packages/log/src/replica/callback-queue.
 import { Watches } from "../../../packages/log/src/replica/watches.ts";
 import { begun } from "../../machine/begun.ts";
 import { words } from "../memory-cluster.ts";
+import { callbacks, Calls, errorOf, nothing } from "./fakes.ts";
 
 class Bench {
   readonly answers = new CallbackQueue(() => undefined);
@@ -109,4 +110,59 @@ describe("watches", () => {
     bench.turn();
     assert.ok(!(fourth[0] instanceof QuorateError));
   });
+});
+
+/** One open watch on a machine that signals events when the test says so. */
+function startWatch() {
+  const calls = new Calls();
+  const machine = { signal: nothing, watcher: null as Watcher<Uint8Array> | null };
+  const composite = {
+    revision: 0,
+    watch: (_machine, _request, signal) => ((machine.signal = signal), { close: calls.of("closed") }),
+  };
+  const watches = new Watches(1, LOG_LIMITS, callbacks);
+  const add = (minRevision: number): void =>
+    watches.add(minRevision, "words", encodeCbor(null), calls.of("woken"), 0, (error, watcher) => {
+      if (error === null) machine.watcher = watcher;
+      else calls.of(error.code)();
+    });
+  const turn = (appliedTo = 0): string[] => (watches.endTurn(composite as never, appliedTo, 0), calls.take());
+  add(0);
+  turn();
+  return { watches, machine, add, turn };
+}
+
+it("an owner is woken once in each turn with events, and not after it has closed its watcher", () => {
+  const { machine, turn } = startWatch();
+  for (let count = 0; count < 2; count++) {
+    machine.signal();
+    machine.signal();
+    assert.deepEqual([turn(), turn()], [["woken"], []]);
+  }
+  machine.watcher!.close();
+  machine.signal();
+  assert.deepEqual(turn(), ["closed"]);
+});
+
+it("closing all watches wakes each owner once, and those that wait are refused once", () => {
+  const { watches, machine, add, turn } = startWatch();
+  add(9);
+  machine.signal();
+  watches.closeAll();
+  watches.refuseAll(errorOf("CLOSED"));
+  assert.deepEqual([turn(), watches.hasPending], [["closed", "woken", "CLOSED"], false]);
+});
+
+it("a replica that has lacked the same entry for two seconds serves no watches, until it has the entry", () => {
+  const { watches, add, turn } = startWatch();
+  add(9);
+  for (const [slot, nowMs] of [
+    [4, 0],
+    [5, 1_000],
+    [5, 2_999],
+  ] as const)
+    watches.noteMissingSlot(slot, nowMs);
+  assert.deepEqual(turn(4), []);
+  watches.noteMissingSlot(5, 3_000);
+  assert.deepEqual([turn(5), turn(4)], [[], ["TOO_STALE", "closed", "woken"]]);
 });

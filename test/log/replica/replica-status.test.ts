@@ -1,0 +1,38 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { assertCases, membersOf } from "./fakes.ts";
+import { startReplica } from "./scripted-replica.ts";
+
+test("the role is that of this node with this disk", () => {
+  const roleOf = ({ members, leader = 0 }): string => {
+    const { replica, turn } = startReplica({ members });
+    turn({ leader });
+    return replica.state().role;
+  };
+  assertCases(roleOf, [
+    [{ members: membersOf([1, 2]) }, "follower"],
+    [{ members: membersOf([1, 2]), leader: 1 }, "leader"],
+    [{ members: membersOf([2], [1]) }, "non-voter"],
+    [{ members: membersOf([2], [3]) }, "removed"],
+    [{ members: { ...membersOf([]), voters: [{ node: 1, incarnation: 8, zone: 0 }] } }, "removed"],
+  ]);
+});
+
+test("only a leader reports for how long it leads, and how far its voters lag", () => {
+  const { replica, world, turn, lead } = startReplica();
+  const figuresAt = (nowMs: number): number[] => (
+    (world.nowMs = nowMs),
+    [replica.state().leadingMs, replica.state().voterLag]
+  );
+  turn({ leader: 2 });
+  assert.deepEqual(figuresAt(100), [0, 0]);
+  lead();
+  assert.deepEqual(figuresAt(130), [30, 4]);
+});
+
+test("damage can still be read by the names of the first release", () => {
+  const { replica, turn } = startReplica();
+  turn();
+  const { damage } = replica.state();
+  assert.deepEqual([damage.cured, damage.mute, Object.keys(damage)], [2, true, ["faulty", "repaired", "abstains"]]);
+});
