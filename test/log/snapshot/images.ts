@@ -1,7 +1,8 @@
 import type { Image } from "@quorate/machine";
 import type { SnapshotHead } from "../../../packages/log/src/wal/group-log.ts";
+import { snapshotParts } from "../../../packages/log/src/snapshot/snapshot-file.ts";
 import type { SnapshotLimits } from "../../../packages/log/src/snapshot/limits.ts";
-import { FORMED } from "../wal/logs.ts";
+import { CLUSTER, FORMED } from "../wal/logs.ts";
 
 export const LIMITS: SnapshotLimits = {
   chunkBytes: 1_000,
@@ -47,4 +48,10 @@ export class TextImage implements Image {
 
 export function imageBytes(slot: number, bytes: number): Uint8Array {
   return Uint8Array.from({ length: bytes }, (_, index) => (index * 7 + slot) % 256);
+}
+
+/** Returns the file of a snapshot whose image has `bytes` bytes. */
+export function fileOf(slot: number, bytes: number, group = 1): Uint8Array {
+  const parts = snapshotParts(CLUSTER, head(slot, group), new TextImage(slot, bytes), LIMITS.chunkBytes);
+  return new Uint8Array(Buffer.concat([...parts].flat()));
 }

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeSavedNote, readSavedNotes } from "../../../packages/log/src/snapshot/saved-snapshot.ts";
+import {
+  encodeSavedNote,
+  readSavedNotes,
+  readSavedSnapshot,
+} from "../../../packages/log/src/snapshot/saved-snapshot.ts";
+import { crc32c } from "@quorate/machine";
+import { errorOf, nothing } from "../replica/fakes.ts";
 
 const NOTE = { cluster: "shop", node: 1, savedAt: "2026-06-01T00:00:00Z", bytes: 10, chosenTo: 0, part: 1, parts: 1 };
 
@@ -42,4 +48,23 @@ test("a file must have all its snapshots in order, and its end", () => {
   ])
     assert.match(read(...parts), /^LOG_CORRUPT.*others are missing/);
   assert.match(read(snapshotOf().subarray(0, -1)), /^LOG_CORRUPT.*cut short/);
+});
+
+test("a note that is damaged, or of a newer format, is refused", () => {
+  assert.match(read(Buffer.from(snapshotOf().toString().replace("shop", "shoe"))), /^LOG_CORRUPT.*its note is damaged/);
+  const body = "quorate snapshot 3\n{}\n";
+  const lastLine = [body.length, crc32c(Buffer.from(body))].map((value) => value.toString(16).padStart(8, "0"));
+  assert.match(read(Buffer.from(`${body}${lastLine.join(" ")}\n`)), /^LOG_NEWER/);
+});
+
+test("an error of the disk is passed on, and damage names the snapshot if the file has several", () => {
+  const messages: string[] = [];
+  const note = (error: Error | null) => messages.push(error?.message ?? "");
+  readSavedNotes({ bytes: 99, read: (_at, _length, done) => done(errorOf("LOG_FAILED")) } as never, note);
+  const file = { path: "backup", read: (_at, length, done) => done(null, new Uint8Array(length)) };
+  for (const parts of [1, 2]) readSavedSnapshot(file as never, { note: { ...NOTE, parts }, offset: 0 }, nothing, note);
+  assert.deepEqual(
+    [messages[0], ...messages.slice(1).map((text) => text.includes("snapshot 1 of 2 in backup"))],
+    ["an injected LOG_FAILED", false, true],
+  );
 });

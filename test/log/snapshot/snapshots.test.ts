@@ -8,7 +8,9 @@ import type { SnapshotHead } from "../../../packages/log/src/wal/group-log.ts";
 import { openWal, type OpenedWal } from "../../../packages/log/src/wal/wal.ts";
 import { Turns } from "../turns.ts";
 import { accepted, CLUSTER, SMALL } from "../wal/logs.ts";
-import { head, imageBytes, LIMITS, TextImage } from "./images.ts";
+import { fileOf, head, imageBytes, LIMITS, TextImage } from "./images.ts";
+import { errorOf, nothing } from "../replica/fakes.ts";
+import { Folder } from "./folder.ts";
 
 interface Opened {
   readonly turns: Turns;
@@ -214,4 +216,108 @@ test("a checkpoint is due by entries or by bytes, never for nothing", () => {
   assert.equal(isCheckpointDue(1, 1_000, 0, limits), true);
   assert.equal(isCheckpointDue(1, 1_000, 1_001, limits), false);
   assert.equal(isCheckpointDue(1, 1_001, 1_001, limits), true);
+});
+
+test("a folder or file that cannot be read now does not count as empty or damaged", () => {
+  const folder = new Folder();
+  folder.write(5);
+  for (const operation of ["list", "open"] as const) {
+    folder.fail(operation, "shortage");
+    assert.throws(() => folder.open(), { code: "OVERLOADED" });
+  }
+  folder.fail("open", "error");
+  assert.deepEqual(
+    [folder.open().latest(1), folder.snapshots.faults.length, [...folder.snapshots.groups]],
+    [null, 1, [1]],
+  );
+});
+
+test("only one snapshot of a group is written at a time", () => {
+  const { snapshots } = new Folder();
+  snapshots.write(head(5), new TextImage(5, 1), nothing);
+  assert.throws(() => snapshots.write(head(6), new TextImage(6, 1), nothing), /being written already/);
+});
+
+test("a snapshot that is written twice is not removed as the older one", () => {
+  const folder = new Folder();
+  for (const slot of [5, 5]) folder.write(slot);
+  assert.equal(folder.names, "1-5.snap 1.space");
+});
+
+test("an older snapshot stays until its last reader has ended, however that ends", () => {
+  const folder = new Folder();
+  const { snapshots, turns } = folder;
+  folder.write(5);
+  const reads = [(done) => snapshots.read(1, nothing, done), (done) => snapshots.readBytes(1, 5, 0, 10, done)];
+  for (const begin of reads) {
+    folder.fail("open", "shortage");
+    assert.throws(() => turns.finish(begin), { code: "OVERLOADED" });
+    const operations: string[] = [];
+    folder.disk.fault = ({ kind }) => (operations.push(kind), null);
+    turns.finish(begin);
+    assert.equal(operations.at(-1), "close");
+  }
+  const [first, second] = [snapshots.retain(1, 5), snapshots.retain(1, 5)];
+  first();
+  first();
+  folder.write(6);
+  assert.equal(folder.names, "1-5.snap 1-6.snap 1.space");
+  second();
+  folder.write(7);
+  assert.equal(folder.names, "1-7.snap 1.space");
+});
+
+test("a damaged file is kept until an intact snapshot covers it, and the disk has removed it", () => {
+  const folder = new Folder();
+  const { snapshots } = folder;
+  folder.write(5);
+  snapshots.reportDamaged(head(5), errorOf("LOG_CORRUPT"));
+  assert.equal(snapshots.latest(1), null);
+  folder.write(4);
+  assert.equal(folder.names, "1-4.snap 1-5.snap 1.space");
+  folder.fail("remove", "shortage", "5.snap");
+  folder.write(6);
+  assert.equal(folder.names, "1-5.snap 1-6.snap 1.space");
+  folder.fail(null);
+  folder.write(7);
+  assert.equal(folder.names, "1-7.snap 1.space");
+  folder.turns.finish<void>((done) => snapshots.remove(1, done));
+  assert.deepEqual([...snapshots.groups], []);
+});
+
+test("an intact snapshot that replaces a damaged one of its slot is not removed as damaged", () => {
+  const folder = new Folder();
+  folder.write(5);
+  folder.snapshots.reportDamaged(head(5), errorOf("LOG_CORRUPT"));
+  folder.write(5);
+  folder.snapshots.retain(1, 5);
+  folder.write(6);
+  assert.equal(folder.names, "1-5.snap 1-6.snap 1.space");
+});
+
+test("removing a group deletes and forgets all its files, damaged or not, and no others", () => {
+  const folder = new Folder();
+  for (const group of [1, 12]) folder.write(5, group);
+  folder.create(snapshotPath(13, 5).split("/")[1]!, new Uint8Array(1));
+  const snapshots = folder.open();
+  const remove = (group: number): void => folder.turns.finish<void>((done) => snapshots.remove(group, done));
+  assert.deepEqual([...snapshots.groups], [1, 12, 13]);
+  for (const group of [1, 13]) remove(group);
+  assert.deepEqual([folder.names, [...snapshots.groups]], ["12-5.snap 12.space", [12]]);
+  folder.fail("list", "shortage");
+  assert.throws(() => remove(12), { code: "OVERLOADED" });
+});
+
+test("a received file is adopted only if it is the expected snapshot, and durable", () => {
+  for (const [slot, group, fault, code] of [
+    [6, 1, null, "LOG_CORRUPT"],
+    [5, 2, null, "LOG_CORRUPT"],
+    [5, 1, "sync", "LOG_FAILED"],
+  ] as const) {
+    const folder = new Folder();
+    const file = folder.create("1-5.part", fileOf(slot, 10, group));
+    folder.fail(fault);
+    assert.throws(() => folder.turns.finish((done) => folder.snapshots.adopt(file, 1, 5, done)), { code });
+    assert.equal(folder.snapshots.latest(group), null);
+  }
 });
