@@ -115,6 +115,10 @@ it("entries are read up to the last applied one, sent once in a turn that is ask
   entrySupplier.send();
   entrySupplier.send();
   assert.deepEqual([bench.wakes, sent.length, entrySupplier.entriesSupplied], [1, 1, 1]);
+  entrySupplier.supply({ to: 2, slotFrom: 19, slotTo: 99 });
+  reads.pop()!.done(null, [entry(19), entry(20)]);
+  entrySupplier.send();
+  assert.equal(sent.length, 2, "a full message is not followed by an empty one");
   entrySupplier.supply({ to: 2, slotFrom: 20, slotTo: 99 });
   // The log was trimmed during the read.
   reads.pop()!.done(null, []);

@@ -464,16 +464,17 @@ test("a halted replica is due when its next request for a snapshot is", () => {
 });
 
 test("entries are run in place of other members only if these are lost and no peer has a snapshot", () => {
-  const callsOf = ({ areLost = true, appliedTo = 5 }): string[] => {
-    const { parts, turn, hear } = start({ obstacle: "unconfirmed", isMember: false, isSkipping: true, voters: [1] });
+  const callsOf = ({ areLost = true, voters = [1], ...report }): string[] => {
+    const { parts, turn, hear } = start({ obstacle: "unconfirmed", isMember: false, isSkipping: true, voters });
     parts.queue.areMembersLostAt = () => areLost;
     turn(0);
-    hear(2, { appliedTo });
+    hear(2, { appliedTo: 5, ...report });
     return [...turn(1_000), ...turn(1_001)].filter((call) => !call.startsWith("ask"));
   };
   assertCases(callsOf, [
     [{}, ["wake"]],
     [{ areLost: false }, []],
+    [{ voters: [1, 2], appliedTo: 6, divergedAt: 6 }, []],
     [{ appliedTo: 6 }, ["snapshot-wanted 2 6"]],
   ]);
 });
