@@ -19,3 +19,20 @@ test("a move takes large slices without a rest, unless clients write or slices a
   assert.deepEqual(slice(4, 2_000, 900), [1_000, 100], "a saturated source gives more");
   assert.deepEqual(slice(4, 90_000, 900), [4_096, 100]);
 });
+
+test("a move counts as alone up to 8 commands. Its slices then grow below 100 ms, and shrink above 200 ms", () => {
+  for (const [commands, tookMs, expected] of [
+    [8, 99, [1_024, 0]],
+    [8, 100, [512, 0]],
+    [8, 200, [512, 0]],
+    [8, 201, [256, 0]],
+    [9, 20, [256, 10]],
+  ] as const) {
+    const pace = new MovePace(50);
+    for (const count of [0, 0]) pace.noteLoad(count, count);
+    pace.endSlice(0);
+    pace.noteLoad(commands, 0);
+    const restMs = pace.endSlice(tookMs);
+    assert.deepEqual([pace.sliceBytes >> 10, restMs], expected);
+  }
+});

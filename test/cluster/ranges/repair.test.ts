@@ -6,6 +6,8 @@ import { routerOf } from "@quorate/client";
 import { RANGES_ADDRESS, rangesCommands } from "@quorate/machine";
 import { spanOfKey } from "@quorate/ranges";
 import { storeHalves } from "../../../packages/cluster/src/ranges/repair-report.ts";
+import { repairGroups } from "../../../packages/cluster/src/ranges/repair.ts";
+import { catalogOf, fakeCluster, inTurn } from "../fakes.ts";
 import { names, ORDERS, startRanges } from "./range-cluster.ts";
 
 test("a repair leaves a span with two owners to the newer copy, and reports it until it is cleared", async (t) => {
@@ -50,4 +52,38 @@ test("a repair can store its half transactions if the nodes limit the size of co
   const { page } = await queryGroup(quorate, 2, { kind: "halves", offset: 0 }, limit);
   const covering = [{ group: 3, spans: [{ machine: "m", span: { from: "key-0000", end: "key-0499\0" } }] }];
   assert.deepEqual(page, [...small, { ...large, lost: covering }]);
+});
+
+/** The groups 2 and 3 were closed at these revisions. Returns the commands of one step of the repair. */
+async function step(closedAt: Record<number, number>, repair: object | null, on: object = {}): Promise<string> {
+  const cluster = fakeCluster();
+  const closingOf = (at?: number) =>
+    at ? { at, lastRevision: 1, mayLackEntries: false, mayLackReceipts: false } : null;
+  cluster.on = {
+    catalog: catalogOf(2, { repair, changedAt: 4 }),
+    status: ({ at }) => ({ closing: closingOf(closedAt[at]) }),
+    close: ({ at }) => void (closedAt[at] = 50),
+    ...on,
+  };
+  await repairGroups(cluster.quorate);
+  return cluster
+    .trace()
+    .replaceAll(/(?:catalog|status|unfinished|receipts)\S* ?/g, "")
+    .trim();
+}
+
+const PLAN = { groups: [2, 3].map((group) => ({ group, closedAt: 10 * group, commits: [], assignments: [] })) };
+
+test("a repair closes all groups and stores a plan, and carries out only a plan for these closings (rule 44)", async () => {
+  assert.equal(await step({}, null), "");
+  assert.equal(await step({ 2: 20 }, null), "close@3 begin-repair");
+  assert.equal(await step({ 2: 20, 3: 30 }, PLAN), "repair@2 repair@3 end-repair");
+  assert.equal(await step({ 3: 30 }, PLAN), "repair@3 end-repair");
+  assert.equal(await step({ 2: 21, 3: 30 }, PLAN), "begin-repair");
+});
+
+test("no plan is stored if another node has repaired meanwhile", async () => {
+  const catalog = inTurn(catalogOf(2, { changedAt: 4 }), catalogOf(2, { changedAt: 9 }));
+  assert.equal(await step({ 2: 20 }, null, { catalog }), "close@3");
+  await assert.rejects(step({ 2: 20 }, null, { close: {} }), { code: "TOO_STALE" });
 });

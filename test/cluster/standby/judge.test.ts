@@ -1,59 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PARTICIPANTS_MAX } from "@quorate/catalog";
-import { MAJORITY, type Members, VOTERS_MAX } from "@quorate/paxos";
+import { type Members, VOTERS_MAX } from "@quorate/paxos";
 import { standbyCommands } from "../../../packages/catalog/src/standby.ts";
 import { withMarks } from "../../../packages/cluster/src/standby/arbiter.ts";
 import { judge, limitParticipants } from "../../../packages/cluster/src/standby/judge.ts";
-import type {
-  Decision,
-  GroupHoldings,
-  GroupMark,
-  NodeHoldings,
-} from "../../../packages/cluster/src/standby/messages.ts";
+import type { Decision, GroupHoldings, NodeHoldings } from "../../../packages/cluster/src/standby/messages.ts";
 import { canContinue } from "../../../packages/cluster/src/standby/participant.ts";
-
-const disk = (node: number) => ({ node, incarnation: 100 + node });
-
-function membersOf(voters: number[], standby: number[], terms: Partial<NonNullable<Members["standby"]>> = {}): Members {
-  return {
-    voters: voters.map((node) => ({ ...disk(node), zone: 0 })),
-    nonVoters: standby.map((node) => ({ ...disk(node), zone: 0, isStandby: true })),
-    quorum: MAJORITY,
-    leaseMs: 0,
-    standby: { mode: "availability", arbiter: "a", ...terms },
-  };
-}
-
-const USUAL = membersOf([1, 2, 3], [4, 5, 6]);
-const FIRST = { number: 0, id: 0 };
-const MARK: GroupMark = { group: 1, ballot: 2_049, membersSlot: 10, number: 2, isInSync: true };
-const DECISION: Decision = {
-  number: 1,
-  base: FIRST,
-  site: "west",
-  participants: [4, 5].map(disk),
-  arbiter: "a",
-  marks: [MARK],
-  isConfirmed: false,
-  isRetry: false,
-  lockPauseMs: null,
-  acceptsLoss: false,
-  revision: 0,
-};
-
-function holdingsOf(node: number, members = USUAL, more: Partial<GroupHoldings> = {}): NodeHoldings {
-  const group = {
-    group: 1,
-    chosen: { members, slot: 10, floor: 0 },
-    undecided: [],
-    tail: { chosenTo: 20, promised: 2_049, runs: [{ slotTo: 22, ballot: 2_049 }] },
-    revision: node,
-    isProvisional: false,
-    silentMs: null,
-  };
-  return { ...disk(node), groupCount: 1, groups: [{ ...group, ...more }], left: [] };
-}
+import { diskOf } from "../fakes.ts";
+import { DECISION, FIRST, holdingsOf, MARK, membersOf, USUAL } from "./fake-sites.ts";
 
 const both = (members = USUAL, more: Partial<GroupHoldings> = {}) => [
   holdingsOf(4, members),
@@ -171,7 +126,7 @@ test("a site with more nodes than a group has voters is refused, and fails over 
   const nodes = Array.from({ length: 34 }, (_, index) => holdingsOf(4 + index));
   const refusalOf = (count: number) => {
     const all = Array.from({ length: 1 + count }, (_, index) => ({
-      ...disk(1 + index),
+      ...diskOf(1 + index),
       site: index === 0 ? "east" : "west",
       state: "up",
     }));

@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DATE_MACHINE } from "@quorate/machine";
+import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
+import { DATE_STEP_TOPIC, groupCodec } from "../../../packages/cluster/src/dates/group-date.ts";
+import { NodeDates } from "../../../packages/cluster/src/dates/node-dates.ts";
+import { callback, failure, fakeReplica, NO_BYTES, nothing } from "../fakes.ts";
+import { startClocks } from "./clocks.ts";
+
+const MACHINES = [{ name: "plain" }, { name: "dated", reducer: { dates: true, query: nothing } }];
+
+function start({ machines = MACHINES, aheadMs = { 2: 0, 3: 0 }, main = fakeReplica({ group: 1 }) } = {}) {
+  const run = startClocks(aheadMs);
+  const dates = new NodeDates({ ...run.context, seed: 1, machines, mainReplica: () => main } as never);
+  const open = (group = 2, dateAheadMs = 0) => {
+    const replica = fakeReplica({ group, versions: new Map([[DATE_MACHINE, 1]]) });
+    replica.on.date = ({ date: [earliestMs] }) => [earliestMs, earliestMs + dateAheadMs];
+    return Object.assign(replica, { served: dates.serve(replica as never, replica as never) });
+  };
+  return { ...run, dates, open };
+}
+
+test("an application without dates pays nothing for them", () => {
+  const { clock, open } = start({ machines: MACHINES.slice(0, 1) });
+  const replica = open();
+  assert.deepEqual([replica.served === (replica as never), clock.timers], [true, 0]);
+});
+
+test("only commands that may use the date wait until it is set", async () => {
+  const { clock, open } = start();
+  const [replica, done] = [open(), callback()];
+  const submit = (machine: string) => replica.served.submit({ session: 1, number: 1 }, 0, machine, NO_BYTES, done);
+  for (const machine of ["dated@2", "plain"]) submit(machine);
+  await clock.pass();
+  assert.equal(replica.trace(), "plain date dated@2");
+  submit("dated");
+  await clock.pass();
+  assert.deepEqual([replica.trace(), done.codes], ["dated", ["ok", "ok", "ok"]]);
+});
+
+test("a command whose date cannot be set is not applied, whatever has become of the date", async () => {
+  const { clock, open } = start();
+  const [replica, done] = [open(), callback()];
+  replica.on.date = failure("NO_LEADER", "unknown");
+  replica.served.submit({ session: 1, number: 1 }, 0, "dated", NO_BYTES, done);
+  await clock.pass();
+  assert.deepEqual([replica.trace(), done.codes, done.value.outcome], ["date", ["NO_LEADER"], "not-applied"]);
+});
+
+test("only fresh reads of a machine with dated queries need a recent step", async () => {
+  for (const [level, machine, afterMs, trace, code] of [
+    ["linearizable", "dated", 500, "dated", "ok"],
+    ["linearizable", "dated", 501, "date dated", "ok"],
+    ["lease", "dated", 501, "date", "NO_LEADER"],
+    ["linearizable", "plain", 501, "plain", "ok"],
+    ["stale", "dated", 501, "dated", "ok"],
+    ["session", "dated", 501, "dated", "ok"],
+  ] as const) {
+    const { clock, open } = start();
+    const [replica, done] = [open(), callback()];
+    await clock.pass(afterMs);
+    replica.take();
+    if (code !== "ok") replica.on.date = failure("OVERLOADED");
+    replica.served.read(level, 0, machine, NO_BYTES, done);
+    await clock.pass();
+    assert.deepEqual([replica.trace(), done.codes], [trace, [code]]);
+  }
+});
+
+test("a node notices a jump of its clock within a second, and compares the clocks every 5 s", async () => {
+  const { clock, cluster, dates, open } = start();
+  const [replica] = [open(), open(3)];
+  await clock.pass();
+  clock.wallAheadMs += 60_000;
+  await clock.pass(1_000);
+  assert.equal(replica.trace(), "date date");
+  cluster.take();
+  await clock.pass(3_999);
+  assert.equal(cluster.trace(), "");
+  await clock.pass(1);
+  assert.equal(cluster.trace(), "wall-clock@2 wall-clock@3");
+  dates.close();
+  assert.equal(clock.timers, 0);
+});
+
+test("a step for a follower is refused for a group that this node lacks, or whose replica has stopped", async () => {
+  const { clock, dates, open } = start();
+  const step = async (group: number) => dates.topics[DATE_STEP_TOPIC]!(groupCodec.encode(group));
+  const replica = open();
+  await clock.pass(1_000);
+  await step(2);
+  await assert.rejects(step(3), { code: "NO_LEADER" });
+  replica.set({ error: failure("CLOSED") });
+  await clock.pass(1_000);
+  await assert.rejects(step(2), { code: "NO_LEADER" });
+});
+
+test("a client gets the date of the main group's majority, but not from a node that starts", async () => {
+  const ask = async (setup: object) => dateCodec.decode(await start(setup).dates.topics[DATE_TOPIC]!(NO_BYTES));
+  assert.equal(await ask({ aheadMs: { 2: 700, 3: 900 } }), 1_000_700);
+  await assert.rejects(ask({ main: null }), { code: "NO_LEADER" });
+});
+
+test("the status shows wrong clocks and the first date that stands still, as long as this node leads", async () => {
+  const { clock, dates, open } = start({ aheadMs: { 2: 0, 3: 9_000 } });
+  assert.deepEqual(dates.status(), {});
+  const replicas = [open(2), open(3, 5_000), open(4, 5_000)];
+  await clock.pass(1_000);
+  assert.match(`${dates.status()["clockProblems"]}`, /^the clock of node 3 .*\nthe date of group 3 .*$/);
+  for (const replica of replicas) replica.set({ leader: 2 });
+  await clock.pass(1_000);
+  assert.deepEqual(dates.status(), {});
+});

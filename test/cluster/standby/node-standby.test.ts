@@ -1,0 +1,225 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { standbyReportCodec, TOPICS } from "@quorate/placement";
+import {
+  addressesCodec,
+  arbiterIdCodec,
+  detachedCodec,
+  forceCodec,
+  STANDBY_TOPICS,
+  timelineOf,
+} from "../../../packages/cluster/src/standby/messages.ts";
+import { NodeStandby } from "../../../packages/cluster/src/standby/node-standby.ts";
+import {
+  diskOf,
+  failure,
+  fakeCluster,
+  fakeReplica,
+  gate,
+  membershipOf,
+  NO_BYTES,
+  nothing,
+  TestClock,
+} from "../fakes.ts";
+import { DECISION, fakeArbiterCluster, fakeHost, holdingsOf, membersOf, sitesCatalog } from "./fake-sites.ts";
+
+const standbyOf = (mode: string) => ({ membership: { members: membersOf([4], [1], { mode, arbiter: "" } as never) } });
+const progressOf = (state: string, lagSlots = 0, lagMs = 0) => ({
+  standby: { state, lagSlots, lagMs, mark: { ballot: 5, membersSlot: 1, number: 1, isInSync: false } },
+});
+
+/** Node 4, which leads the main group. */
+function start({ state = {}, timeline = {}, options = {}, serves = true } = {}) {
+  const [clock, cluster, store, host] = [new TestClock(), fakeCluster(), fakeArbiterCluster(), fakeHost(4, timeline)];
+  const main = fakeReplica({ group: 1, leader: 4, membership: membershipOf([4]), ...state });
+  const [replicas, opened] = [[main], [] as number[]];
+  main.on.catalog = sitesCatalog();
+  const standby = new NodeStandby({
+    ...{
+      node: 4,
+      cluster: "shop",
+      clock,
+      hasSite: false,
+      connectArbiter: store.connect,
+      ask: cluster.ask,
+      warn: nothing,
+    },
+    ...{ endpoints: () => ["node:4"], replicas: () => replicas, connect: cluster.connect },
+    openGroup: (group: number) => opened.push(group),
+    ...options,
+  } as never);
+  if (serves) standby.start(host as never, main as never);
+  const ask = async (topic: string, content: Uint8Array = NO_BYTES) => standby.topics[topic]!(content);
+  const report = async () => standbyReportCodec.decode(await ask(TOPICS.standby));
+  const tryArbiter = () => ask(STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses: "arbiter:7401" }));
+  return { clock, cluster, store, host, main, replicas, opened, standby, ask, report, tryArbiter };
+}
+
+test("a node has a timer only with a site, a standby or a failover, and tells of timelines only with the last two", async () => {
+  for (const [setup, timers, number] of [
+    [{}, 0, undefined],
+    [{ options: { hasSite: true } }, 1, undefined],
+    [{ state: standbyOf("performance") }, 1, 0],
+    [{ timeline: { number: 2 } }, 1, 2],
+  ] as const) {
+    const { clock, standby } = start(setup);
+    await clock.pass(500);
+    assert.deepEqual([clock.timers, standby.status()["timeline"]], [timers, number]);
+    assert.deepEqual(standby.timelineForClients(), number === undefined ? null : { clusterId: 255, number });
+    await standby.close();
+    assert.equal(clock.timers, 0);
+  }
+});
+
+test("a node that does not serve yet, or has stopped, does nothing", async () => {
+  const { clock, standby, report } = start({ serves: false });
+  standby.wake();
+  assert.deepEqual([standby.status(), standby.timelineForClients(), clock.timers], [{}, null, 0]);
+  await assert.rejects(report(), { code: "NOT_FORMED" });
+  const stopped = start();
+  await stopped.standby.close();
+  stopped.standby.wake();
+  assert.equal(stopped.clock.timers, 0);
+  await assert.rejects(stopped.tryArbiter(), { code: "CLOSED" });
+});
+
+test("the status has the greatest lag, the sum of the entries, and the groups that are out of sync", () => {
+  const { replicas, standby } = start({ state: { ...standbyOf("protection"), ...progressOf("in-sync", 1, 30) } });
+  for (const state of ["asynchronous", "waiting", "catching-up", "fallen-back"])
+    replicas.push(fakeReplica({ ...standbyOf("protection"), ...progressOf(state, 2, 20) }));
+  const expected = { timeline: 0, standbyLagMs: 30, standbyLagEntries: 9, groupsOutOfSync: 3, standbyProblem: "" };
+  assert.deepEqual(standby.status(), expected);
+});
+
+test("the requests of one turn cause one run, and none runs after the node has stopped", async () => {
+  const { clock, main, standby } = start();
+  main.set({ ...standbyOf("availability"), ...progressOf("waiting") });
+  for (let count = 0; count < 2; count++) {
+    standby.wake();
+    standby.wake();
+    await clock.pass();
+    assert.equal(main.trace(), "fallBack");
+  }
+  standby.wake();
+  await standby.close();
+  await clock.pass();
+  assert.equal(main.trace(), "");
+});
+
+test("an operator's permit lets a waiting leader continue, and ends even if the standby is removed", async () => {
+  const { clock, main, ask, report } = start({ state: { ...standbyOf("protection"), ...progressOf("waiting") } });
+  await clock.pass();
+  assert.deepEqual([main.trace(), (await report()).mayFallBack], ["", false]);
+  await ask(STANDBY_TOPICS.fallBack, forceCodec.encode({ isForced: true }));
+  await clock.pass();
+  const { mayFallBack, isForced } = await report();
+  assert.deepEqual([main.trace(), mayFallBack, isForced], ["fallBack", true, true]);
+  main.set({ membership: membershipOf([4]), standby: null });
+  await clock.pass(500);
+  assert.equal((await report()).mayFallBack, false);
+});
+
+test("groups that wait are served at each tick, also after the main group has lost its standby", async () => {
+  for (const mainHasStandby of [true, false]) {
+    const { clock, replicas, tryArbiter } = start({
+      state: mainHasStandby ? standbyOf("performance") : {},
+      options: { hasSite: true },
+    });
+    if (!mainHasStandby) await tryArbiter();
+    await clock.pass();
+    replicas.push(fakeReplica({ ...standbyOf("availability"), ...progressOf("waiting") }));
+    await clock.pass(500);
+    assert.equal(replicas[1]!.trace(), "fallBack");
+  }
+});
+
+test("a node keeps one connection to an arbiter, until it is unused for 30 s or the node stops", async () => {
+  const { clock, store, standby, tryArbiter } = start({ options: { hasSite: true } });
+  const { id } = arbiterIdCodec.decode(await tryArbiter());
+  await clock.pass(1_000);
+  assert.deepEqual(arbiterIdCodec.decode(await tryArbiter()), { id });
+  await clock.pass(29_999);
+  assert.deepEqual([store.connections, store.open], [1, 1]);
+  await clock.pass(1);
+  assert.equal(store.open, 0);
+  await tryArbiter();
+  await standby.close();
+  await standby.close();
+  assert.deepEqual([store.connections, store.open], [2, 0]);
+});
+
+test("a node of the same cluster is no arbiter, and a program may be unable to use one", async () => {
+  await assert.rejects(start({ options: { endpoints: () => ["arbiter:7401"] } }).tryArbiter(), /node of this cluster/);
+  await assert.rejects(start({ options: { connectArbiter: undefined } }).tryArbiter(), /cannot connect to an arbiter/);
+});
+
+const NOTES = Buffer.from(detachedCodec.encode({ decision: DECISION, holdings: null })).toString("hex");
+
+function afterFailover(groups: object[] = [], more: object = {}) {
+  const takeover = { start: { isLossy: true }, participants: DECISION.participants, groups };
+  return start({ timeline: { number: 1, id: 7, notes: NOTES, takeover, ...more } });
+}
+
+test("a node that restarts during a failover continues it, and serves no timeline to clients", async () => {
+  const { clock, cluster, host, standby, report } = afterFailover([], {
+    ...timelineOf(DECISION),
+    isOpen: false,
+    takeover: null,
+  });
+  cluster.on[STANDBY_TOPICS.detach] = failure("NO_REPLICA");
+  await clock.pass(1_000);
+  const { isPaused, problem } = await report();
+  assert.deepEqual(
+    [isPaused, problem, standby.timelineForClients()],
+    [true, "the failover waits, because failed with NO_REPLICA", null],
+  );
+  cluster.on[STANDBY_TOPICS.detach] = detachedCodec.encode({ decision: DECISION, holdings: holdingsOf(5) });
+  await clock.pass(1_000);
+  assert.deepEqual([host.timelines.current.isOpen, cluster.take("fail-over").length > 0], [true, true]);
+});
+
+test("the leader of the new timeline frees the controller's lock and records the failover, until the catalog has it", async () => {
+  const { clock, cluster, main, report } = afterFailover();
+  main.set({ openBallot: 0 });
+  await clock.pass(500);
+  assert.equal(cluster.trace(), "");
+  main.set({ openBallot: 5 });
+  const recorded = (cluster.on["fail-over"] = gate());
+  await clock.pass(2_000);
+  const timeline = { number: 1, id: 7, isLossy: true };
+  assert.deepEqual(cluster.sent[1], { kind: "fail-over", to: "west", participants: DECISION.participants, timeline });
+  assert.equal(cluster.trace(), "forceRelease fail-over");
+  recorded.open(failure("DEADLINE"));
+  await clock.pass();
+  assert.equal((await report()).problem, "the catalog has not recorded the failover: failed with DEADLINE");
+  main.on.catalog = sitesCatalog({ timeline: { ...timeline, number: 0 } });
+  await clock.pass(500);
+  assert.deepEqual([cluster.trace(), cluster.open], ["forceRelease fail-over", 0]);
+  main.on.catalog = sitesCatalog({ timeline });
+  main.take();
+  await clock.pass(2_000);
+  assert.deepEqual([main.trace(), cluster.trace(), (await report()).problem], ["catalog", "", ""]);
+});
+
+test("a node that has joined after a failover has nothing to finish", async () => {
+  for (const joined of [{ takeover: null }, { notes: "" }]) {
+    const { clock, main, report } = afterFailover([], joined);
+    await clock.pass(1_000);
+    assert.deepEqual([main.trace(), (await report()).problem], ["", ""]);
+  }
+});
+
+test("a voter opens the groups of which no replica has survived, until it has them", async () => {
+  const { clock, host, main, opened } = afterFailover([
+    { group: 4, voters: [diskOf(5)] },
+    ...[5, 6].map((group) => ({ group, emptyAt: 31 })),
+  ]);
+  const catalog = sitesCatalog({ timeline: { number: 1, id: 7 } }, 6);
+  // Group 2 is missing, 3 is stored, 4 has another voter, 5 and 6 were left, and 7 began after the failover.
+  Object.assign(catalog.groups[5]!, { timeline: 1 });
+  main.on.catalog = catalog;
+  host.stored = [1, 3, 5, 6];
+  host.left = [30, 31].map((slot, index) => ({ group: 5 + index, slot }));
+  await clock.pass(1_000);
+  assert.deepEqual(opened, [2, 5, 2, 5]);
+});
