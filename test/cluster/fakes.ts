@@ -155,10 +155,7 @@ const QUERIES = {
     (answer) => effectsAnswers.encode({ pending: 0, failed: 0, sources: [], effects: [], ids: [], ...answer }),
   ],
   [KEYSPACE_MACHINE]: [kv.query.decode, (page) => kv.answer.encode({ kind: "range", count: 0, next: "", ...page })],
-  [catalogMachine.name]: [
-    () => ({ kind: "catalog" }),
-    ({ revision: _, ...state }) => catalogMachine.codecs.answer.encode(state as never),
-  ],
+  [catalogMachine.name]: [() => ({ kind: "catalog" }), catalogMachine.codecs.answer.encode],
 };
 
 /**

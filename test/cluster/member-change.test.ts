@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Members } from "@quorate/paxos";
 import { changeMembers } from "../../packages/cluster/src/member-change.ts";
+import { callback, fakeReplica, membershipOf } from "./fakes.ts";
 
 const DOWN = { state: "idle" };
 const NEW_DISK = { incarnation: 8 };
@@ -45,4 +46,20 @@ test("a change of members begins only if a majority of the new voters answers, t
   ] as const)
     assert.match(order(words, peers), expected, `${words}, with ${JSON.stringify(peers)}`);
   assert.match(order("add 4", {}, "follower"), /^NO_LEADER: ask node 2/);
+});
+
+test("a non-voter can be removed, any node passes a transfer on, and a node that starts refuses", () => {
+  const [done, calls] = [callback(), [] as unknown[]];
+  const replica = Object.assign(
+    fakeReplica({ membership: membershipOf([1], { nonVoters: [{ node: 4 }, { node: 5 }] }) }),
+    {
+      changeMembers: ({ nonVoters }: Members) => calls.push(nonVoters),
+      transferTo: (node: number) => calls.push(node),
+    },
+  );
+  changeMembers(1, replica as never, [], { action: "remove", node: 4, force: false }, done);
+  replica.set({ role: "follower" });
+  changeMembers(1, replica as never, [], { action: "transfer", node: 2, force: false }, done);
+  changeMembers(1, null, [], { action: "transfer", node: 2, force: false }, done);
+  assert.deepEqual([calls, done.codes], [[[{ node: 5 }], 2], ["NOT_FORMED"]]);
 });

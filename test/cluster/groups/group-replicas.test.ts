@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GroupReplicas } from "../../../packages/cluster/src/groups/group-replicas.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
+import { catalogOf, diskOf, failure, fakeReplica, type Message, TestClock, track } from "../fakes.ts";
 
 type Done = (error: { code: string } | null) => void;
 
@@ -63,5 +64,104 @@ test("a replica catches up before it serves a new snapshot, but not for the late
     const { served, done, trace } = serve([...answers]);
     served.snapshot(slot, 0, 3, done);
     assert.equal(trace.join(" "), expected);
+  }
+});
+
+/** Node 1 opens the groups 2 and 3. The test ends each opening by `opened`. */
+function start(known: object = catalogOf(2)) {
+  const clock = new TestClock();
+  const [openings, reported] = [[] as Message[], [] as string[]];
+  const replicas = new GroupReplicas({
+    ...{ node: 1, clock, machines: { composeKeyedGroup: () => null }, report: ({ code }) => reported.push(code) },
+    ...{ beforeOpen: (options: unknown) => options, observe: (replica: unknown) => replica },
+  } as never);
+  const host = { open: (options: object, done: unknown) => openings.push({ ...options, done }) };
+  const open = (group: number) => replicas.open(host as never, group, known as never);
+  const opened = (group: number, leader: number) => {
+    const replica = fakeReplica({ group, leader });
+    openings.findLast((each) => each.group === group).done(null, replica);
+    return replica;
+  };
+  for (const group of [2, 3]) open(group);
+  return { clock, replicas, openings, reported, open, opened };
+}
+
+test("a known group is opened once, with its first members, standby, timeline and priority, and again after it has left", () => {
+  const standby = { mode: "protection", arbiter: "a" };
+  const groups = [
+    catalogOf(1).groups[0],
+    { firstMembers: [diskOf(2)], standby: { ...standby, replicas: [diskOf(1)] }, timeline: 4 },
+  ];
+  const { openings, open } = start({ groups });
+  for (const group of [2, 4]) open(group);
+  assert.deepEqual(
+    openings.map(({ priority, members }) => [
+      priority,
+      members.voters.length,
+      members.nonVoters,
+      members.standby,
+      members.timeline,
+    ]),
+    [
+      [7, 3, [], undefined, undefined],
+      [0, 1, [{ ...diskOf(1), zone: 0, isStandby: true }], standby, 4],
+    ],
+  );
+  openings[0].onLeft();
+  open(2);
+  assert.equal(openings.length, 3);
+});
+
+test("the counts follow the openings and the leaders", () => {
+  const { replicas, opened } = start();
+  assert.deepEqual(replicas.counts, { open: 0, led: 0, withoutLeader: 2 });
+  const replica = opened(2, 1);
+  assert.deepEqual([replicas.all, replicas.groupsWithoutLeader], [[replica], [3]]);
+  opened(3, 0).set({ leader: 1 });
+  assert.deepEqual(replicas.counts, { open: 2, led: 2, withoutLeader: 0 });
+});
+
+test("a replica that stops no longer serves, and its error comes before that of a halted one", () => {
+  const { replicas, reported, opened } = start();
+  const [second, third] = [opened(2, 1), opened(3, 1)];
+  assert.equal(replicas.error, null);
+  second.set({ halt: failure("DIVERGED") });
+  assert.equal(replicas.error!.code, "DIVERGED");
+  third.set({ leader: 0, error: failure("LOG_CORRUPT") });
+  assert.deepEqual([replicas.error!.code, replicas.find(3), reported], ["LOG_CORRUPT", null, ["LOG_CORRUPT"]]);
+});
+
+test("each stop is reported once, each code at most every 10 s, and the end of the node not at all", async () => {
+  for (const [code, pauseMs, count] of [
+    ["LOG_CORRUPT", 9_999, 1],
+    ["LOG_CORRUPT", 10_000, 2],
+    ["CLOSED", 10_000, 0],
+  ] as const) {
+    const { clock, replicas, openings, reported, opened } = start();
+    openings[0].done(failure(code));
+    await clock.pass(pauseMs);
+    opened(3, 0).set({ error: failure(code) });
+    replicas.findStopped();
+    await clock.pass(60_000);
+    replicas.findStopped();
+    assert.deepEqual([replicas.errors.length, reported.length], [2, count]);
+  }
+});
+
+test("the start waits until each replica has a leader, has stopped or fetches, but only a second once all are open", async () => {
+  for (const [third, endsMs] of [
+    ["led", 2_000],
+    ["stopped", 2_000],
+    ["fetching", 0],
+    ["leaderless", 3_000],
+  ] as const) {
+    const { clock, replicas, openings, opened } = start();
+    opened(2, 1);
+    const served = track(replicas.untilServed(1_000, (group) => group === 3 && third === "fetching").then(clock.nowMs));
+    await clock.pass(1_999);
+    if (third === "stopped") openings[1].done(failure("LOG_CORRUPT"));
+    else opened(3, third === "led" ? 2 : 0);
+    await clock.pass(2_000);
+    assert.equal(served.outcome, endsMs);
   }
 });

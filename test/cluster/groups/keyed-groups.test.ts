@@ -1,74 +1,296 @@
 import assert from "node:assert/strict";
-import { test, type TestContext } from "node:test";
-import { setImmediate } from "node:timers/promises";
-import { catalogMachine, type CatalogState } from "@quorate/catalog";
-import { MemoryDisk } from "@quorate/log";
+import { test } from "node:test";
+import { catalogMachine } from "@quorate/catalog";
+import { QuorateError } from "@quorate/machine";
+import { GroupsFile } from "../../../packages/cluster/src/groups/groups-file.ts";
 import { KeyedGroups } from "../../../packages/cluster/src/groups/keyed-groups.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";
+import {
+  catalogOf,
+  diskOf,
+  failure,
+  fakeCluster,
+  fakeReplica,
+  gate,
+  membershipOf,
+  type Message,
+  nodeOf,
+  nothing,
+  TestClock,
+} from "../fakes.ts";
+import { fakeDisk } from "./fake-disk.ts";
 
-type Done = (error: null, value: unknown) => void;
+const registered = (...keyed: string[][]) => ({
+  nodes: keyed.map((names, index) => nodeOf(index + 1, { keyed: names })),
+});
+const READY = registered(["rooms"], ["rooms"]);
+const catalogVersion = (version: number) => ({ versions: new Map([[catalogMachine.name, version]]) });
+const LEADER = { role: "leader", openBallot: 5 };
 
-interface Setup {
-  /** The keyed machines that the voters 1 and 2 have registered. */
-  readonly registered: readonly (readonly string[])[];
-  readonly keyedNames?: readonly string[];
-  readonly hasGroup?: boolean;
-}
-
-/** Runs node 1, a follower with manual upgrades, for a minute. Returns its problem, and its last pause. */
-async function settle(t: TestContext, { registered, keyedNames = ["rooms"], hasGroup = false }: Setup) {
-  const clock = new FakeClock();
-  const after = t.mock.method(clock, "after");
-  const voters = [1, 2].map((node) => ({ node, incarnation: 7 }));
-  const catalog: CatalogState = {
-    nodes: registered.map((keyed, index) => ({ ...voters[index]!, life: 1, zone: "", keyed, state: "up" })),
-    groups: hasGroup ? [{ firstMembers: voters.slice(1) }] : [],
-    inMainGroup: [],
-  };
-  const reply = { bytes: catalogMachine.codecs.answer.encode(catalog), revision: 5 };
-  const main = {
-    state: () => ({ role: "follower", openBallot: 0, membership: { members: { voters } }, versions: new Map() }),
-    followLeader: () => undefined,
-    watch: (...all: unknown[]) => (all.at(-1) as Done)(null, { close: () => undefined }),
-    read: (...all: unknown[]) => (all.at(-1) as Done)(null, reply),
+/**
+ * Node 1, which follows in a main group of two voters, and has the keyed machine "rooms". Its copy of the catalog
+ * is at revision 5. `saved` is the content of its file.
+ */
+async function begin(catalog: object, setup: Message = {}) {
+  const {
+    state = {},
+    context = {},
+    keyedNames = ["rooms"],
+    saved = null,
+    stored = [],
+    host: hostState = {},
+    replica = {},
+  } = setup;
+  const [clock, cluster, { disk, faults }] = [new TestClock(), fakeCluster(), fakeDisk()];
+  const file = new GroupsFile(disk, clock);
+  if (saved !== null) await file.write({ incarnation: 101, machines: [], ...saved });
+  const main = fakeReplica({
+    group: 1,
+    role: "follower",
+    openBallot: 0,
+    membership: membershipOf([1, 2]),
+    ...catalogVersion(2),
+    ...state,
+  });
+  const node = { opened: [] as Message[], warnings: [] as string[], watchers: 0, changes: 0, wake: nothing };
+  main.on = {
+    watch: ({ wake }) => (Object.assign(node, { wake }).watchers++, { close: () => node.watchers-- }),
+    catalog: Object.assign(catalog, { revision: 5 }),
   };
   const groups = new KeyedGroups({
-    node: 1,
-    clock,
-    disk: new MemoryDisk({ runLater: queueMicrotask }),
-    zone: "",
-    groupCount: null,
-    machines: { keyedNames },
-    upgradesAutomatically: false,
-    connect: () => assert.fail("the catalog needs no command"),
+    ...{ node: 1, clock, disk, zone: "", groupCount: null, upgradesAutomatically: true, connect: cluster.connect },
+    ...{ machines: { keyedNames, composeKeyedGroup: nothing }, warn: (what: string) => node.warnings.push(what) },
+    ...{ beforeOpen: (options: unknown) => options, observe: (opened: unknown) => opened, report: nothing },
+    ...context,
   } as never);
-  const status = { state: "formed", incarnation: 7, life: 1, fetching: [] };
-  groups.begin({ status: () => status, storedGroups: () => [] } as never);
-  await groups.start(main as never);
-  for (let seconds = 0; seconds < 60; seconds++) await clock.pass(1_000).then(() => setImmediate());
-  const outcome = { problem: groups.problem, pauseMs: after.mock.calls.at(-1)!.arguments[0] };
-  await groups.close();
-  assert.equal(clock.timers, 0);
-  return outcome;
+  const status = { state: "formed", incarnation: 101, life: 1, fetching: [], ...hostState };
+  const open = (options: Message, done) => {
+    node.opened.push(Object.assign(fakeReplica({ group: options.group, ...replica }), { leave: options.onLeft }));
+    done(replica.error ?? null, node.opened.at(-1));
+  };
+  groups.onCatalog = () => node.changes++;
+  groups.begin({ status: () => status, storedGroups: () => stored, open } as never);
+  await clock.pass();
+  return {
+    ...{ clock, cluster, faults, main, node, status, groups },
+    opened: (): number[] => node.opened.map(({ group }) => group),
+    readFile: () => file.read(101),
+    serve: () => clock.finish(groups.start(main as never)).then(() => clock.pass(20)),
+    async change(next: object, revision: number) {
+      main.on.catalog = { ...next, revision };
+      node.wake();
+      await clock.pass();
+    },
+  };
 }
 
-test("a node says why the keyed groups do not exist yet, and checks every second", async (t) => {
-  for (const [registered, expected] of [
-    [[], /^the leader of the main group has not registered/],
-    [[[], []], /run: quorate upgrade activate$/],
-    [[["rooms"]], /^node 2 must run this release first$/],
-    [[["rooms"], ["carts"]], /^node 1 has the keyed machines "rooms", and node 2 has "carts"/],
+async function start(...setup: Parameters<typeof begin>) {
+  const run = await begin(...setup);
+  await run.serve();
+  return run;
+}
+
+test("a node says why the keyed groups do not exist yet", async () => {
+  for (const [nodes, expected] of [
+    [registered(), /^the leader of the main group has not registered/],
+    [registered([], []), /run: quorate upgrade activate$/],
+    [registered(["rooms"]), /^node 2 must run this release first$/],
+    [registered(["rooms"], ["carts"]), /^node 1 has the keyed machines "rooms", and node 2 has "carts"/],
   ] as const) {
-    const { problem, pauseMs } = await settle(t, { registered });
-    assert.match(problem, expected);
-    assert.equal(pauseMs, 1_000);
+    const { cluster, groups, serve } = await begin(catalogOf(0, {}, nodes), {
+      context: { upgradesAutomatically: false },
+    });
+    assert.equal(groups.problem, "the catalog of the cluster cannot be read yet");
+    await serve();
+    assert.match(groups.problem, expected);
+    assert.equal(cluster.trace(), "");
   }
 });
 
-test("a node that knows the keyed groups, or needs none, has no problem and rarely wakes", async (t) => {
-  for (const setup of [
-    { registered: [["rooms"], ["rooms"]], hasGroup: true },
-    { registered: [[], []], keyedNames: [] },
-  ])
-    assert.deepEqual(await settle(t, setup), { problem: "", pauseMs: 10_000 });
+test("a node checks every second while it waits for something, and otherwise every 10 s, until it stops", async (t) => {
+  for (const [catalog, keyedNames, answer, pauseMs] of [
+    [catalogOf(0, {}, READY), ["rooms"], {}, 1_000],
+    [catalogOf(1, {}, READY), ["rooms"], {}, 10_000],
+    [catalogOf(0, {}, registered([], [])), [], {}, 10_000],
+    [catalogOf(1, {}, registered()), ["rooms"], failure("NO_LEADER"), 1_000],
+    [catalogOf(1, {}, registered()), ["rooms"], { revision: 9 }, 1_000],
+  ] as const) {
+    const { clock, cluster, node, groups, serve } = await begin(catalog, { keyedNames });
+    const after = t.mock.method(clock, "after");
+    cluster.on.register = answer;
+    await serve();
+    await clock.pass(6_000);
+    assert.deepEqual([after.mock.calls.at(-1)!.arguments[0], groups.problem], [pauseMs, ""]);
+    await groups.close();
+    assert.deepEqual([clock.timers, node.watchers, node.changes], [0, 0, 1]);
+  }
+});
+
+test("a node registers once and waits for its copy of the catalog, with a site only under version 2", async () => {
+  for (const [site, version, expected] of [
+    ["east", 2, { site: "east" }],
+    ["east", 1, {}],
+    [undefined, 2, {}],
+  ] as const) {
+    const { clock, cluster, serve } = await begin(catalogOf(0, {}, registered()), {
+      context: { site },
+      state: catalogVersion(version),
+    });
+    cluster.on.register = { revision: 6 };
+    await serve();
+    await clock.pass(100);
+    const entry = { ...diskOf(1), life: 1, zone: "", keyed: ["rooms"], ...expected };
+    assert.deepEqual([cluster.take().map(({ node }) => node), cluster.open], [[entry], 0]);
+  }
+  assert.equal((await start(catalogOf(0, {}, registered()), { state: { role: "removed" } })).cluster.trace(), "");
+});
+
+test("a command that fails is shown and repeated, and after a success the catalog is checked often again", async () => {
+  const { clock, cluster, groups, serve } = await begin(catalogOf(0, {}, READY), { state: LEADER });
+  cluster.on["create-groups"] = failure("DISK_FULL");
+  await serve();
+  await clock.pass(5_980);
+  assert.deepEqual([groups.problem, cluster.take().length], ["failed with DISK_FULL", 251]);
+  cluster.on["create-groups"] = {};
+  await clock.pass(1_020);
+  assert.deepEqual([groups.problem, cluster.trace()], ["", "create-groups@1 create-groups@1"]);
+});
+
+test("the leader creates one group for each voter, 64 under version 1, or as many as its option says", async () => {
+  for (const [version, groupCount, expected] of [
+    [2, null, 2],
+    [1, null, 64],
+    [2, 5, 5],
+  ] as const) {
+    const { cluster } = await start(catalogOf(0, {}, READY), {
+      state: { ...LEADER, ...catalogVersion(version) },
+      context: { groupCount },
+    });
+    assert.equal(cluster.take("create-groups")[0].count, expected);
+  }
+});
+
+test("a keyspace lets any node create the groups, but only under version 2", async () => {
+  for (const [state, isAccepted, creates] of [
+    [catalogVersion(2), true, true],
+    [catalogVersion(1), false, false],
+    [{ versions: new Map() }, true, false],
+  ] as const) {
+    const { clock, cluster, groups } = await start(catalogOf(0, {}, registered([], [])), { state, keyedNames: [] });
+    assert.equal(groups.requestGroups(), isAccepted);
+    await clock.pass();
+    assert.equal(cluster.take("create-groups").length > 0, creates);
+  }
+  const { groups } = await begin(catalogOf(0), { keyedNames: [] });
+  assert.deepEqual([groups.problem, groups.requestGroups(), groups.problem !== ""], ["", true, true]);
+});
+
+test("a node that expects groups refuses to give a map, but not one whose machines wait for an activation", async () => {
+  const { clock, cluster, groups, serve } = await begin(catalogOf(0, {}, registered([], [])), {
+    context: { upgradesAutomatically: false },
+  });
+  assert.throws(() => groups.encodeMap(), { code: "NOT_FORMED" });
+  await serve();
+  assert.equal(groups.encodeMap().length, 0);
+  groups.activateMachines();
+  await clock.pass();
+  assert.deepEqual(cluster.take("register")[0].node.keyed, ["rooms"]);
+  assert.throws(() => groups.encodeMap(), { code: "NOT_FORMED" });
+});
+
+test("a node opens the groups that it has stored, or in which its disk is a first member, unless it has left", async () => {
+  const [own, other] = [{ firstMembers: [diskOf(1)] }, { firstMembers: [{ node: 1, incarnation: 9 }, diskOf(2)] }];
+  const catalog = {
+    ...catalogOf(5, {}, READY),
+    groups: [own, other, other, own, { ...other, standby: { replicas: [diskOf(1)] } }],
+  };
+  const stored = [4, 5].map((group) => ({ group, hasLeft: group === 5 }));
+  const { groups, opened } = await start(catalog, { stored });
+  assert.deepEqual(opened(), [2, 4, 6]);
+  groups.openUnknown(3);
+  await groups.close();
+  groups.openUnknown(5);
+  assert.deepEqual(opened(), [2, 4, 6, 3]);
+});
+
+test("an added group is opened and saved, but not one that has left since the start", async () => {
+  const { node, opened, readFile, change } = await start(catalogOf(1, {}, READY), { context: { groupCount: 4 } });
+  node.opened[0].leave();
+  await change(catalogOf(2, { initialCount: 1 }, READY), 6);
+  assert.deepEqual([opened(), (await readFile())!.groups.length, node.warnings.length], [[2, 3], 2, 1]);
+  assert.match(node.warnings[0]!, /groups=4, which has no effect: the cluster has 1 initial groups/);
+  assert.deepEqual((await start(catalogOf(1, {}, READY), { context: { groupCount: 1 } })).node.warnings, []);
+});
+
+test("a change during a check is followed at once, but not after the host has failed", async () => {
+  for (const [state, count] of [
+    ["formed", 2],
+    ["failed", 1],
+  ] as const) {
+    const { clock, cluster, status, groups, change, serve } = await begin(catalogOf(1, {}, registered()));
+    const registration = (cluster.on.register = gate());
+    await serve();
+    await change(catalogOf(2, {}, READY), 6);
+    status.state = state;
+    registration.open();
+    await clock.pass();
+    await clock.pass(state === "formed" ? 0 : 100);
+    assert.equal(groups.known!.groups.length, count);
+  }
+});
+
+test("the saved groups open before the main group does, and only a newer catalog with other ranges replaces them", async () => {
+  const saved = knownGroupsOf(catalogOf(2) as never, 8)!;
+  const { groups, opened, change, serve } = await begin(catalogOf(1, {}, READY), { saved });
+  assert.deepEqual(opened(), [2, 3]);
+  await serve();
+  for (const [catalog, revision, version] of [
+    [catalogOf(1, {}, READY), 8, 8],
+    [catalogOf(2, { changedAt: 8 }, READY), 9, 8],
+    [catalogOf(2, { changedAt: 9 }, READY), 10, 10],
+  ] as const) {
+    await change(catalog, revision);
+    assert.equal(groups.known!.map.version, version);
+  }
+});
+
+test("the file is written only when the groups change or their logs get a machine, and again after a failure", async () => {
+  const { clock, faults, node, groups, readFile } = await start(catalogOf(1, {}, READY));
+  const attemptsIn = async (ms: number) => ((faults.attempts = 0), await clock.pass(ms), faults.attempts);
+  assert.deepEqual(
+    [(await readFile())!.machines, await attemptsIn(10_000), groups.status()["groups-not-saved"]],
+    [[], 0, undefined],
+  );
+  node.opened[0].set({ versions: new Map([["rooms", 1]]) });
+  faults.error = failure("DISK_FULL");
+  assert.deepEqual([await attemptsIn(10_000), groups.status()["groups-not-saved"]], [1, 1]);
+  faults.error = null;
+  assert.deepEqual([await attemptsIn(30_000), (await readFile())!.machines], [1, ["rooms"]]);
+});
+
+test("a program that lacks a machine of the saved groups opens none, and does not start", async () => {
+  const saved = { ...knownGroupsOf(catalogOf(1) as never, 5), machines: ["carts"] };
+  const { opened, serve } = await begin(catalogOf(1, {}, READY), { saved });
+  await assert.rejects(serve(), { code: "UNKNOWN_MACHINE", message: /"carts"/ });
+  assert.deepEqual(opened(), []);
+});
+
+test("of the errors of keyed groups, only a lost upgrade of rooms prevents the start", async () => {
+  for (const [code, detail, starts] of [
+    ["LOG_OLDER", { keys: 1 }, false],
+    ["LOG_OLDER", {}, true],
+    ["LOG_CORRUPT", { keys: 1 }, true],
+  ] as const) {
+    const error = new QuorateError(code, "not-applied", "the replica has stopped", detail);
+    const { groups, serve } = await begin(catalogOf(1, {}, READY), { replica: { error } });
+    const outcome = await serve().catch((thrown) => thrown);
+    assert.deepEqual([outcome, groups.problem], [starts ? undefined : error, error.message]);
+  }
+});
+
+test("a node serves only while all its groups have a leader, even if it has only keyspaces", async () => {
+  const { node, groups } = await start(catalogOf(2, {}, registered([], [])), { keyedNames: [] });
+  assert.equal(groups.isServing, true);
+  node.opened[1].set({ leader: 0 });
+  assert.deepEqual([groups.isServing, groups.problem], [false, "group 3 has no leader"]);
 });

@@ -3,9 +3,11 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { type RangeCommand, rangesOf } from "@quorate/catalog";
 import { type GroupRanges, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs } from "@quorate/placement";
-import { ALL_KEYS, positionBound } from "@quorate/ranges";
+import { ALL_KEYS, KEYSPACE_MACHINE, positionBound } from "@quorate/ranges";
 import { RangeController } from "../../../packages/cluster/src/ranges/range-controller.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
+import { catalogOf, gate, TestClock } from "../fakes.ts";
+import { addMetaTable, fakeRanges, groupOf, keyspace, rooms, segmentsOf } from "./fake-ranges.ts";
 
 const limits = { ...RANGE_LIMITS, splitBytes: 1_000, mergeBytes: 100, rangeRoundMs: 2_000, moveRetryMs: 10_000 };
 const SEGMENTS = Array.from({ length: 120 }, (_, index) => ({
@@ -143,4 +145,109 @@ test("rounds go on after a failure, ask nobody on a follower, and end with the n
   stop.abort();
   controller.wake();
   assert.equal(clock.timers, 0);
+});
+
+/** Like `start`, but with a meta table, and with groups that answer a repair. */
+function startWithTables(groups: readonly object[], ranges: object = {}, moreLimits: object = {}) {
+  const [clock, { cluster, world }] = [new TestClock(), fakeRanges(groups, ranges)];
+  const rows = addMetaTable(cluster);
+  const controller = new RangeController({
+    ...{ clock, limits: { ...limits, ...moreLimits }, client: cluster.ownClient, ask: cluster.ask },
+    ...{ catalogIfLeading: () => world.catalog, signal: new AbortController().signal },
+  } as never);
+  controller.wake();
+  /** Returns the kinds of the requests in this time, with "round" for the reports. */
+  const pass = async (ms: number): Promise<string> => {
+    await clock.pass(ms);
+    const sent = cluster.take().filter(({ kind, at }) => kind !== RANGE_TOPICS.report || at === 1);
+    return sent.map(({ kind }) => (kind === RANGE_TOPICS.report ? "round" : kind)).join(" ");
+  };
+  return { cluster, world, rows, controller, pass };
+}
+
+const HALVES = [groupOf(2, [rooms("", "8000/", 1, 200)]), groupOf(3, [rooms("8000/", "~", 1, 200)])];
+
+test("a cluster without keyed groups has no rounds, and no problem", async () => {
+  const { world, controller, pass } = startWithTables([]);
+  assert.equal(await pass(200), "");
+  world.catalog = null as never;
+  assert.deepEqual([await pass(2_000), controller.problem], ["", ""]);
+});
+
+test("a wake during a round starts no second one, but the next follows soon", async () => {
+  const { cluster, controller, pass } = startWithTables(HALVES);
+  const [reported, usual] = [gate(), cluster.on[RANGE_TOPICS.report]];
+  cluster.on[RANGE_TOPICS.report] = (request) => reported.then(() => usual(request));
+  await pass(200);
+  controller.wake();
+  assert.equal(await pass(1_000), "");
+  reported.open();
+  assert.equal(await pass(1_000), "round");
+});
+
+test("while a group is closed or a plan is stored, rounds come every 200 ms and only repair", async () => {
+  for (const run of [
+    startWithTables([groupOf(2, [rooms("", "~", 9, 9_000)], { isClosed: true })]),
+    startWithTables([groupOf(2)], { repair: { groups: [] } }),
+  ])
+    assert.match(await run.pass(400), /^(?:round catalog status ?(?:end-repair ?)?){2}$/);
+});
+
+test("quiet groups are merged, even if an earlier move of theirs has ended well", async () => {
+  const small = [groupOf(2, [rooms("", "8000/", 1, 1)]), groupOf(3, [rooms("8000/", "~", 1, 1)])];
+  const ended = [2, 3].map((from) => ({ id: from, from, problem: "" }));
+  assert.equal(
+    await startWithTables(small, { groupsMin: 1, ended }, { mergeAfterMs: 0 }).pass(200),
+    "round order-move",
+  );
+});
+
+test("after a split by load, a node must be busy for `splitAfterMs` anew", async () => {
+  const { world, pass } = startWithTables([groupOf(2), groupOf(3)], {}, { splitAfterMs: 2_000 });
+  world.segments.load = segmentsOf("1000/", "2000/");
+  const splits: boolean[] = [];
+  for (let round = 0; round < 6; round++) {
+    world.busyMs = { 1: 2_000 * round };
+    world.groups = [groupOf(2, [rooms("", "~", 9, 200)], { commands: 2_000 * round }), groupOf(3)];
+    splits.push((await pass(round === 0 ? 200 : 2_000)).includes("order-move"));
+  }
+  assert.deepEqual(splits, [false, false, true, false, false, true]);
+});
+
+test("rounds slow down as soon as the group that a split has added has a leader", async () => {
+  const { world, controller, pass } = startWithTables([groupOf(2, [rooms("", "~", 9, 1_200)])]);
+  world.segments.size = segmentsOf("1000/", "2000/");
+  assert.match(await pass(200), /add-groups$/);
+  Object.assign(world, { groups: HALVES, catalog: catalogOf(2) });
+  controller.wake();
+  assert.equal(await pass(1_000), "round");
+});
+
+test("the root table lists a machine only once it has left its initial ranges, and never with a gap", async () => {
+  const listed = (machine: string, group: number) => ({
+    machine,
+    ranges: [{ from: "", end: "~", group, revision: 1 }],
+  });
+  const whole = [groupOf(2, [rooms("", "~", 1, 200)]), groupOf(3)];
+  for (const [groups, root, expected] of [
+    [HALVES, [], "round"],
+    [HALVES, [listed("m", 2)], "round set-ranges"],
+    [whole, [listed("a", 3), listed("m", 2)], "round"],
+    [[groupOf(2, [rooms("", "7000/", 1, 200)]), HALVES[1]!], [], "round"],
+  ] as const)
+    assert.equal(await startWithTables(groups, { root, changedAt: 5 }).pass(200), expected);
+});
+
+test("the ranges of keyspaces go to the meta table when they change, and again after a repair", async () => {
+  const cutAt = (key: string) => [groupOf(2, [keyspace("", key, 1, 200)]), groupOf(3, [keyspace(key, "~", 1, 200)])];
+  const root = [{ machine: KEYSPACE_MACHINE, ranges: [{ from: "", end: "4000/", group: 2, revision: 1 }] }];
+  const { world, rows, pass } = startWithTables(cutAt("4000/"), { root, changedAt: 5 });
+  assert.deepEqual([await pass(200), await pass(2_000)], ["round range put put", "round"]);
+  world.groups = [groupOf(2, [], { isClosed: true })];
+  await pass(2_000);
+  world.groups = cutAt("4000/");
+  assert.equal(await pass(200), "round range");
+  world.groups = cutAt("5000/");
+  assert.equal(await pass(2_000), "round set-ranges range put put delete");
+  assert.deepEqual([...rows.keys()].sort(), ["!5000/", "!~"]);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PARTICIPANTS_MAX } from "@quorate/catalog";
-import { type Members, VOTERS_MAX } from "@quorate/paxos";
+import { VOTERS_MAX } from "@quorate/paxos";
 import { standbyCommands } from "../../../packages/catalog/src/standby.ts";
 import { withMarks } from "../../../packages/cluster/src/standby/arbiter.ts";
 import { judge, limitParticipants } from "../../../packages/cluster/src/standby/judge.ts";
@@ -138,4 +138,16 @@ test("a site with more nodes than a group has voters is refused, and fails over 
   const chosen = limitParticipants(DECISION, nodes, 7);
   assert.deepEqual([chosen.length, chosen.slice(0, 3).map(({ node }) => node)], [31, [5, 6, 7]]);
   assert.equal(judge(DECISION, chosen)[0]!.why, "");
+});
+
+test("an incomplete group lacks the standby only without a majority of its replicas, or after an unfinished failover", () => {
+  const asynchronous = (voters: number[], standby: number[]) =>
+    both(membersOf(voters, standby, { mode: "performance" }));
+  for (const [decision, nodes, expected] of [
+    [{ marks: [] }, both(), false],
+    [{ isRetry: true }, both(), true],
+    [{}, both(membersOf([1], [4, 5, 6, 7])), true],
+    [{ arbiter: "" }, asynchronous([4, 5, 6], [1]), false],
+  ] as const)
+    assert.equal(judge({ ...DECISION, ...decision }, nodes)[0]!.lacksStandby, expected);
 });

@@ -160,7 +160,7 @@ test("a silent arbiter is asked at each tick, and reported once, until no mark n
   await tick();
   assert.deepEqual(warnings, []);
   arbiter.answer = failure("DEADLINE");
-  assert.deepEqual([await tick(5_000), await tick(), keeper.problem], [1, 1, warnings[0]]);
+  assert.deepEqual([await tick(5_000), warnings.length, await tick(), keeper.problem], [1, 1, 1, warnings[0]]);
   assert.deepEqual(warnings, ["the arbiter a cannot store marks: failed with DEADLINE"]);
   main.set({ standby: null });
   assert.deepEqual([await tick(), keeper.problem], [0, ""]);

@@ -223,3 +223,15 @@ test("a voter opens the groups of which no replica has survived, until it has th
   await clock.pass(1_000);
   assert.deepEqual(opened, [2, 5, 2, 5]);
 });
+
+test("the status names the problem with the marks, or else that of the automatic failover", async () => {
+  const withArbiter = { membership: { members: membersOf([4], [1]) } };
+  for (const [progress, expected] of [
+    [progressOf("waiting"), /^the arbiter a cannot store marks/],
+    [{}, /^this program cannot connect to an arbiter/],
+  ] as const) {
+    const { clock, report } = start({ state: { ...withArbiter, ...progress }, options: { connectArbiter: undefined } });
+    await clock.pass(500);
+    assert.match((await report()).problem, expected);
+  }
+});

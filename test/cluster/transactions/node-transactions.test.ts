@@ -116,9 +116,9 @@ test("claims and calls to other machines go straight to the log", async () => {
 test("only commits of the same line wait for each other", async () => {
   const { clock, replica, commit } = start();
   const decided = (replica.on.decide = gate());
-  for (const line of [7, 7, 8, undefined, undefined]) commit([2], { line });
+  for (const line of [7, 7, 8, undefined, undefined, undefined]) commit([2], { line });
   await clock.pass();
-  assert.equal(replica.take().length, 4);
+  assert.equal(replica.take().length, 5);
   decided.open(aborting("changed"));
   await clock.pass();
   assert.equal(replica.take().length, 1);
