@@ -37,27 +37,22 @@ test("a node that has stopped leaves no timer, and calls no hook without a reaso
   const machines = [fromReducer({ name: "dated", version: 1, initial: 0, dates: true, apply: () => [0, 0] } as never)];
   const { clock, heard, node, stop } = assemble({ machines, leaseMs: 100, site: "east" });
   assert.equal(await clock.finish(node.start()), node.replica);
-  await clock.pass(1_100);
   await stop();
   await clock.pass(100);
   assert.deepEqual([node.replica, heard, clock.timers], [null, [], 0]);
 });
 
-test("a restart changes the lease only if the option is set", async () => {
+test("a node that restarts with another lease changes that of its cluster", async () => {
   const first = assemble({ leaseMs: 100 });
   await first.clock.finish(first.node.start());
-  await first.clock.pass(500);
+  await first.clock.pass(50);
   await first.stop();
-  for (const [options, leaseMs] of [
-    [{ leaseMs: 50 }, 50],
-    [{}, 50],
-  ] as const) {
-    const { clock, node, stop } = assemble(options, first.storage);
-    const replica = await clock.finish(node.start());
-    await clock.pass(1_100);
-    assert.equal(replica.state().membership.members.leaseMs, leaseMs);
-    await stop();
-  }
+  const { clock, node, stop } = assemble({ leaseMs: 50 }, first.storage);
+  const replica = await clock.finish(node.start());
+  assert.equal(replica.state().membership.members.leaseMs, 100);
+  await clock.pass(1_100);
+  assert.equal(replica.state().membership.members.leaseMs, 50);
+  await stop();
 });
 
 test("an error during the start rejects it, is not reported as a later failure, and leaves nothing running", async () => {

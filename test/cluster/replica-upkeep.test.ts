@@ -11,7 +11,7 @@ test("only a leader whose group has another lease changes it, planned for the me
   ] as const) {
     const [clock, changes] = [new TestClock(), [] as unknown[]];
     const changeMembers = (members, _done, options) => changes.push([members.leaseMs, options]);
-    adjustLease(clock, { ...fakeReplica({ role }), changeMembers } as never, leaseMs);
+    adjustLease(clock, Object.assign(fakeReplica({ role }), { changeMembers }) as never, leaseMs);
     await clock.pass(1_000);
     assert.deepEqual(changes, expected);
   }

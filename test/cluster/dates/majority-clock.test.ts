@@ -73,3 +73,17 @@ test("a wrong clock causes one warning each time that it goes wrong", async () =
     assert.deepEqual([majority.problems.size, warnings.length], [problems, count]);
   }
 });
+
+test("while no majority agrees, a clock that was found wrong is not cleared", async () => {
+  for (const [ms, expected] of [
+    [2_001, [3, 0]],
+    [2_000, []],
+  ] as const) {
+    const { aheadMs, majority, measure } = start({ 2: 0, 3: 9_000 });
+    await measure();
+    delete aheadMs[2];
+    aheadMs[3] = ms;
+    await measure();
+    assert.deepEqual([...majority.problems.keys()], expected);
+  }
+});

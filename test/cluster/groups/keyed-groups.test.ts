@@ -294,3 +294,14 @@ test("a node serves only while all its groups have a leader, even if it has only
   node.opened[1].set({ leader: 0 });
   assert.deepEqual([groups.isServing, groups.problem], [false, "group 3 has no leader"]);
 });
+
+test("a node whose log has no catalog yet waits for it", async () => {
+  const { clock, cluster, main, groups, serve } = await begin(catalogOf(0));
+  const catalog = main.on.catalog;
+  main.on.catalog = failure("UNKNOWN_MACHINE");
+  await serve();
+  assert.deepEqual([groups.problem, cluster.trace()], ["the catalog of the cluster cannot be read yet", ""]);
+  main.on.catalog = catalog;
+  await clock.pass(20);
+  assert.equal(cluster.trace(), "register@1");
+});

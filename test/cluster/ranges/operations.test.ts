@@ -200,3 +200,10 @@ test("moves can be allowed only for a machine that a node has", async () => {
   await operator.clearReport();
   assert.deepEqual(commands(), [{ kind: "allow-moves", machine: "m" }, { kind: "clear-report" }]);
 });
+
+test("the time limit begins when the earlier moves have ended", async () => {
+  const { clock, world, operator } = start(HALVES, { moves: [{ id: 9 }] });
+  clock.after(1_450, () => Object.assign(world, { catalog: catalogOf(2), groups: [] }));
+  await assert.rejects(clock.finish(operator.merge(ROOMS)), { code: "NO_LEADER" });
+  assert.equal(clock.nowMs(), 1_400 + 1_000);
+});

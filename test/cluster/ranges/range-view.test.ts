@@ -39,6 +39,9 @@ test("a list of ranges shows a moving slice once, whenever its two groups have a
   // The first slice has stayed at the source.
   assert.equal(list(["ac", "fz"], ["cd"]), "ac:2:1 cf:3:1 fz:2:1");
   assert.equal(list([], ["bd"]), "bd:3:1");
+  // The target has other ranges too.
+  assert.equal(list(["fm"], ["Aa", "bd"]), "Aa:3:1 bf:3:1 fm:2:1");
+  assert.equal(list(["gz"], ["bd", "ef"]), "be:3:1 ef:3:1 fg:3:0 gz:2:1");
 });
 
 test("a view has the newest report of each group, in order, from the present nodes that answer", async () => {

@@ -58,6 +58,8 @@ test("a node takes part only with its own disk, and in one failover for each num
   cut();
   const otherDisk = { ...DECISION, participants: [{ node: 4, incarnation: 9 }] };
   await assert.rejects(four.detach(otherDisk), /node 4 is no participant/);
+  const otherNode = { ...DECISION, participants: [{ ...diskOf(4), node: 6 }] };
+  await assert.rejects(four.detach(otherNode), /node 4 is no participant/);
   const [first, rival] = await Promise.allSettled([four.detach(DECISION), four.detach({ ...DECISION, site: "north" })]);
   assert.deepEqual([first.status, rival.status], ["fulfilled", "rejected"]);
   assert.deepEqual((await four.survey()).pausedFor, DECISION);
