@@ -82,6 +82,10 @@ test("a refusal describes each kind of value", () => {
     assert.throws(() => checkBytes(Infinity)(value), { message: `expected bytes, got ${words}` });
 });
 
+test("a tuple of an unknown kind is refused with the known ones", () => {
+  assert.throws(() => checkKinds({ 1: checkNull, 2: checkNull })([3]), /begins with one of 1, 2/);
+});
+
 test("a tuple is copied if a check returns another item", () => {
   const tuple = [1, 2];
   assert.deepEqual(

@@ -59,3 +59,12 @@ test("a timer of Infinity never fires and keeps nothing waiting", () => {
   createAfter(platform.start)(Infinity, () => assert.fail("it fired"))();
   assert.equal(platform.count, 0);
 });
+
+test("the longest delay of the platform takes one of its timers, and Infinity takes none", () => {
+  const delaysFor = (ms: number) => {
+    const delays: number[] = [];
+    createAfter((each) => (delays.push(each), () => undefined))(ms, () => undefined);
+    return delays;
+  };
+  assert.deepEqual([PLATFORM_MS_MAX, Infinity].map(delaysFor), [[PLATFORM_MS_MAX], []]);
+});

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import {
   compose,
   type Composite,
+  DATE_MACHINE,
   decodeCbor,
   encodeBatch,
   encodeCbor,
@@ -11,6 +12,7 @@ import {
   type MachineDefinition,
   type MachineFault,
   QuorateError,
+  RANGES_MACHINE,
   SESSION_LIMITS,
   SESSION_MACHINE,
   sessionCommands,
@@ -20,6 +22,7 @@ import {
   settlementError,
 } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
+import { digestReply, digestStep } from "../../packages/machine/src/digest.ts";
 import { begun } from "./begun.ts";
 import {
   alarms,
@@ -752,6 +755,11 @@ test("a machine that is audited often counts each change, also by transactions a
     false,
   );
   assert.ok(counts(group, () => group.call("a", "x")));
+  const unaudited = new Group();
+  assert.equal(
+    counts(unaudited, () => unaudited.run(decide("t", [write("a", "x")]))),
+    false,
+  );
   group.run(reserve("t", [write("a", "x")]));
   assert.ok(counts(group, () => group.run(resolve("t"))));
   assert.ok(counts(target, () => assert.ok(counts(group, () => group.move(sliceOf("a"), target)))));
@@ -837,4 +845,45 @@ test("the input of an upgrade goes only to the last of several versions, and not
     [inputsOf(3, Uint8Array.of(7)), inputsOf(2, Uint8Array.of(7)), inputsOf(3, new Uint8Array(0))],
     ["2, 3,1", "2, 3,", "2, 3,"],
   );
+});
+
+test("steps without a request change the digest too", () => {
+  const digestAfter = (run: (group: Group) => unknown) => {
+    const group = new Group();
+    group.call("a", 5);
+    run(group);
+    return group.composite.digest;
+  };
+  const steps = [() => undefined, (group) => group.log.pass(5), (group) => group.failOver(1, { isLossy: false })];
+  assert.equal(new Set(steps.map((run) => digestAfter(run))).size, 3);
+  const group = new Group();
+  const digests: number[] = [];
+  const batch = group.batchOf(["rooms", encodeCbor(["a", 0])], ["rooms", encodeCbor(["a", "x"])]);
+  group.composite.step(batch, (request, settlement) => {
+    if (digests.length > 0) digests.push(digestReply(digestStep(digests[0], 3), request, settlement));
+    else digests.push(group.composite.digest);
+  });
+  assert.equal(group.composite.digest, digests[1], "a timer has fired between the two commands");
+});
+
+test("a command that is refused for its session's results takes no revision", () => {
+  const log = logOf({ resultsMax: 1 });
+  const session = log.open(5000);
+  log.note(session, 1, "a");
+  assert.deepEqual([log.note(session, 2, "b").error, log.composite.revision], ["OVERLOADED", 2]);
+});
+
+test("a machine is asked for its need of memory as at the next step", () => {
+  let seen;
+  const asking = changed(alarms, (machine) => (machine.needsMemory = (_command, at) => ((seen = at), false)));
+  new Group({ machines: [asking] }).composite.needsMemory({ session: 1, number: 1 }, "alarms", encodeCbor(["a", 1]));
+  assert.deepEqual(seen, { revision: 2, logTimeMs: 0, session: 1, version: 2 });
+});
+
+test("a machine of an application may have the name or the methods of a built-in one", () => {
+  const named = (name: string) => fromReducer({ ...recorder, name });
+  const joining = changed(alarms, (machine) => Object.assign(machine, { join: () => assert.fail("it was joined") }));
+  const log = new LogOfMachines(compose([named(RANGES_MACHINE), joining]));
+  assert.equal(log.call(log.open(5000), 1, RANGES_MACHINE, encodeCbor("x")).error, "");
+  assert.equal(log.call(0, 1, DATE_MACHINE, encodeCbor(null)).error, "BAD_COMMAND");
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  decodeCbor,
   EFFECTS_MACHINE,
   effectsCommands,
   effectsMachine,
@@ -295,4 +296,35 @@ test("an image without its head is refused", () => {
         .end(),
     { code: "LOG_CORRUPT" },
   );
+});
+
+test("a failed effect is offered again when its pause is over", () => {
+  const { group, delivery } = groupWith();
+  group.effect(fail(delivery.id));
+  group.log.pass(50);
+  assert.equal(group.effects({ kind: "next", busy: [], limit: 0, retryLimit: 1 }).effects.length, 1);
+});
+
+test("rule 47: after a restart, no id is used again, also if one step has sent many effects", () => {
+  const group = new MailGroup();
+  group.run(decide("t", Array(5).fill(write("a", HELLO))));
+  const last = group.deliveries().at(-1).id;
+  group.restart();
+  group.call("a", HELLO);
+  assert.equal(group.deliveries().at(-1).id, last + 1);
+});
+
+test("an answer ends as soon as it has 256 KiB", () => {
+  const size = (128 << 10) - channelOf(["m", "sender", "m", "a"]).length;
+  assert.deepEqual(
+    [size, size - 1].map((each) => next(machineOf("abc", each), 9, 9).length),
+    [2, 3],
+  );
+});
+
+test("only the built-in machine takes a command for a delivery", () => {
+  const { delivery } = groupWith();
+  const imitation = fromReducer({ name: "imitation", version: 1, initial: 0, apply: (state) => [state, "own"] });
+  const other = new MailGroup({ machines: [imitation] });
+  assert.equal(decodeCbor(other.send("imitation", encodeCbor(delivery)).bytes), "own");
 });

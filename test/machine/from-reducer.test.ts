@@ -262,3 +262,30 @@ test("an image needs the state and its timer", () => {
     assert.throws(() => restore.end(), { code: "LOG_CORRUPT" });
   }
 });
+
+test("undo takes back only the last command of a batch", () => {
+  const machine = fromReducer({
+    name: "m",
+    version: 1,
+    initial: 0,
+    apply: (sum: number, add: number) => [sum + add, 0],
+  }).create({} as never);
+  for (const add of [1, 2]) machine.apply(add, { version: 1 } as At);
+  machine.undo!();
+  assert.equal(machine.query!(null, {} as At), 1);
+});
+
+test("the end of a session does not restart the failed timer of a reducer that ignores sessions", () => {
+  const timer = { dueMs: () => 0, fire: () => assert.fail("broken") };
+  const machine = fromReducer({
+    name: "m",
+    version: 1,
+    initial: 0,
+    apply: (state: number) => [state, 0],
+    timer,
+  }).create({} as never);
+  const at = { revision: 1, logTimeMs: 0, session: 0, version: 1 };
+  assert.throws(() => machine.advance!(at), /broken/);
+  machine.sessionEnded!(1, at);
+  assert.equal(machine.dueMs!(), Infinity);
+});

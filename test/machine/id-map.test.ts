@@ -63,3 +63,10 @@ test("changes of a copy do not affect the original", () => {
   copy.delete(1);
   assert.deepEqual([map.entries(), copy.entries()], [[[1, 10]], [[2, 20]]]);
 });
+
+test("a value that is set again counts once, and a copy of a grown map finds all entries", () => {
+  const map = new IdMap<number>();
+  for (let id = 0; id < 40; id++) map.set(id % 20, id);
+  const copy = map.copy();
+  assert.deepEqual([copy.size, map.entries().map(([id]) => copy.get(id))], [20, map.values()]);
+});

@@ -39,3 +39,15 @@ test("the short cut for plain heads accepts and refuses what the general decoder
     for (const variant of variants) assert.deepEqual(outcome(decodeKeyHead, variant), outcome(decodeAnyHead, variant));
   }
 });
+
+test("a head has only the items that it needs, so that releases without revisions can read it", () => {
+  const hexOf = (fields) => Buffer.from(encodeKeyHead({ ...plain, ...fields })).toString("hex");
+  assert.deepEqual([hexOf({ revision: 0 }), hexOf({})], ["84616101f680", "85616101f68001"]);
+  assert.equal(hexOf({ extras: { clockOffsetMs: null, ended: [[2, true]] } }), "87616101f68001f6818202f5");
+});
+
+test("what only resembles a plain head is refused", () => {
+  const fill = (count: number) => "61".repeat(count);
+  for (const hex of ["84616101f68001", "855f01f68001", "85f6f68001", `8579${fill(25)}01f68001`, "85616100f68001"])
+    assert.throws(() => decodeKeyHead(Buffer.from(hex, "hex")), TypeError, hex);
+});

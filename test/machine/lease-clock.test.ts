@@ -179,3 +179,51 @@ test("short sleeps add up and are found before they are longer than the bound in
 test("the leases of leaders allow for what the lease clock can miss", () => {
   assert.ok(CLOCK_PAUSE_MS_MAX > CLOCK_LAG_MS_MAX);
 });
+
+/** A lease clock whose three clocks the test moves one by one. `step` returns whether the uptime was read. */
+function createSteppedClock() {
+  const time = { nowMs: 0, wallMs: 0, uptimeMs: 0, readingMs: 0 };
+  let readings = 0;
+  const clock = new LeaseClock({
+    nowMs: () => time.nowMs,
+    wallMs: () => time.wallMs,
+    uptimeMs: () => (readings++, (time.nowMs += time.readingMs), (time.wallMs += time.readingMs), time.uptimeMs),
+  });
+  const step = (nowMs: number, wallMs = nowMs, uptimeMs = nowMs) => {
+    const before = readings;
+    Object.assign(time, {
+      nowMs: time.nowMs + nowMs,
+      wallMs: time.wallMs + wallMs,
+      uptimeMs: time.uptimeMs + uptimeMs,
+    });
+    clock.read();
+    return readings > before;
+  };
+  step(0);
+  return { time, clock, step };
+}
+
+test("the uptime is read every 10 ms, and at once if the wall clock is ahead, or more than 4 ms behind", () => {
+  const { step } = createSteppedClock();
+  assert.deepEqual(
+    [step(9), step(1), step(0), step(0, -4), step(0, -1), step(0, 5)],
+    [false, true, false, false, true, true],
+  );
+});
+
+test("after a reading that took more than 1 ms, the uptime is read again", () => {
+  const readsAgain = (readingMs: number) => {
+    const { time, step } = createSteppedClock();
+    time.readingMs = readingMs;
+    step(10);
+    return step(0);
+  };
+  assert.deepEqual([1, 2].map(readsAgain), [false, true]);
+});
+
+test("a pause that only the wall clock counts is noticed, even after that clock was set back", () => {
+  const { clock, step } = createSteppedClock();
+  step(0, -60_000);
+  step(0, 1_004);
+  assert.deepEqual(clock.read(), { nowMs: 0, elapsedMsMin: 0, elapsedMsMax: 1_000 });
+});

@@ -9,9 +9,11 @@ import {
   keyed,
   type MachineCall,
   nameStep,
+  RANGES_ADDRESS,
+  rangesCommands,
   sessionCommands,
 } from "@quorate/machine";
-import { Group, overflow, recorder, rooms } from "./keyed-group.ts";
+import { decide, Group, overflow, recorder, rooms, write } from "./keyed-group.ts";
 import { alarms, changed, imageBytes, restored } from "./log-of-machines.ts";
 
 const call = (key: string, command: unknown) => ["rooms", encodeCbor([key, command])];
@@ -226,4 +228,58 @@ test("a skipped upgrade leaves the older version in force", () => {
     skipped: [1],
   });
   assert.deepEqual([group.composite.versions.get("rooms"), group.faults.map(({ during }) => during)], [1, ["upgrade"]]);
+});
+
+test("rule 28: a command that fails after a transaction is settled as a command", () => {
+  const group = new Group();
+  const transaction = (command: string) => [RANGES_ADDRESS, rangesCommands.encode(decide("t", [write("a", command)]))];
+  const batch = group.batchOf(transaction("x"), call("b", "overflow"), transaction("overflow"), call("b", "overflow"));
+  assert.deepEqual(resumeAndSkip(group, batch).errors, ["", "MACHINE_FAULT", "REFUSED", "MACHINE_FAULT"]);
+});
+
+test("rule 28: a skipped command takes one revision, whichever of its calls failed", () => {
+  for (const command of ["deep", "overflow"]) {
+    const group = new Group();
+    resumeAndSkip(group, group.batchOf(call("a", command)));
+    assert.equal(group.revision, 2);
+  }
+});
+
+test("rule 28: a step that resumes also skips the later calls that the replicas have agreed on", () => {
+  const group = new Group();
+  const errors: string[] = [];
+  const batch = group.batchOf(call("a", "overflow"), call("b", "x"));
+  const failure = failureOf(() => group.composite.step(batch, (_, { error }) => errors.push(error)));
+  failure.resume([failure.call.index, failure.call.index + 1]);
+  assert.deepEqual([errors, group.isStored("b")], [["MACHINE_FAULT", "MACHINE_FAULT"], false]);
+});
+
+test("rule 28: a result that exhausts the stack stops a machine without undo, and names the failed call", () => {
+  const group = new Group({ machines: [{ ...alarms, codecs: { ...alarms.codecs, result: { encode: overflow } } }] });
+  const { code, call: failed, resume } = failureOf(() => group.send("alarms", encodeCbor(["a", 1])));
+  assert.deepEqual([code, failed.during, resume], ["OUT_OF_RESOURCES", "apply", null]);
+});
+
+test("a result that cannot be encoded is a fault, and its command is taken back once", () => {
+  let undos = 0;
+  const counting = changed(rooms, (machine) => (machine.undo = () => void undos++));
+  const group = new Group({
+    machines: [{ ...counting, codecs: { ...rooms.codecs, result: { encode: () => assert.fail("broken") } } }],
+  });
+  assert.deepEqual([group.call("a", "x"), undos], ["MACHINE_FAULT", 1]);
+});
+
+test("a machine without timers takes no call for them, so that all releases number the calls alike", () => {
+  const trace: string[] = [];
+  const tracer = { enter: ({ machine, during }) => machine === "alarms" && trace.push(during), leave() {} };
+  const withTimers = (dueMs) => {
+    trace.length = 0;
+    const machine = changed(alarms, (each) => (each.dueMs = dueMs));
+    new Group({ machines: [machine], tracer }).send("alarms", encodeCbor(["a", 1]));
+    return trace.slice(-3).join(" ");
+  };
+  assert.deepEqual(
+    [withTimers(undefined), withTimers(() => Infinity)],
+    ["checkCommand apply", "dueMs checkCommand apply"],
+  );
 });

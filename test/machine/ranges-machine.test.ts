@@ -145,6 +145,7 @@ test("with full memory, a part that the log will refuse needs none, but an impor
     [write("a", "boom"), true],
   ])
     assert.equal(needsMemory(reserve("t", [part])), expected);
+  assert.equal(needsMemory(reserve("t", [write("a", "x", { address: "other" }), write("a", "x")])), true);
   assert.equal(needsMemory(group.export(ALL_ROOMS, group)), true);
 });
 
@@ -159,4 +160,11 @@ test("the leader is told of unfinished attempts after each command that leaves s
     group.restart();
     assert.equal(count, 2);
   }
+});
+
+test("a machine that has spans but no positions is refused outside of the group's keys", () => {
+  const { positions: _none, ...spanned } = rooms;
+  const group = new Group({ group: 3, machines: [spanned] });
+  assert.equal(group.call("a", "x"), "WRONG_GROUP");
+  refusesAsWrongGroup(() => group.seen("a"));
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError, recordImage, recordRestore } from "@quorate/machine";
+import { QuorateError, readWholeImage, recordImage, recordRestore } from "@quorate/machine";
 import fc from "fast-check";
 import { imageBytes } from "./log-of-machines.ts";
 
@@ -82,4 +82,23 @@ test("a record may have 1 GiB, and no more", () => {
   push(2 ** 30);
   assert.throws(() => push(2 ** 30 + 1), { code: "LOG_CORRUPT" });
   assert.throws(() => recordImage([{ length: 2 ** 30 + 1 }].values()).next(9), /is above/);
+});
+
+test("an image that is read to its end releases its state, and so does reading a whole image", () => {
+  let releases = 0;
+  const image = recordImage([Uint8Array.of(1)].values(), () => releases++);
+  image.next(99);
+  readWholeImage({ next: () => null, release: () => releases++ });
+  assert.equal(releases, 2);
+});
+
+test("each record that is cut by a chunk is kept, although its producer reuses the buffer", () => {
+  const buffer = new Uint8Array(4);
+  const image = recordImage({ next: () => ({ done: false, value: buffer.fill(7) }) });
+  const chunks = [6, 8, 2].map((bytesMax) => {
+    const chunk = [...image.next(bytesMax)];
+    buffer.fill(0xee);
+    return chunk;
+  });
+  assert.deepEqual(chunks.flat(), [4, 0, 0, 0, 7, 7, 7, 7, 4, 0, 0, 0, 7, 7, 7, 7]);
 });

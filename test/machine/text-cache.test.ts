@@ -30,3 +30,11 @@ test("texts and bytes are what the platform's coders make of them, whatever came
 test("what is no UTF-8 is refused", () => {
   assert.throws(() => new TextCache(4, 8).textOf(Uint8Array.of(0xff), 0, 1), TypeError);
 });
+
+test("the first texts up to the limits are encoded once, and all others each time", () => {
+  const cache = new TextCache(2, 3);
+  const isKept = (text: string) => cache.bytesOf(text) === cache.bytesOf(text);
+  assert.deepEqual(["long", "\uD83E", "one"].map(isKept), [false, false, true]);
+  assert.equal(cache.textOf(encoder.encode("one"), 0, 3), "one");
+  assert.deepEqual(["two", "ten"].map(isKept), [true, false]);
+});

@@ -226,3 +226,14 @@ test("each number at the edge of a size takes the shortest form", () => {
     assert.deepEqual([encodeTuple(value).length, decodeTuple(encodeTuple(value))], [length, value]);
   assert.throws(() => decodeTuple(Buffer.from("3b001fffffffffffff", "hex")), TypeError);
 });
+
+test("a refusal says whether the bytes end too early, are nested too deeply, or have no length", () => {
+  decodeTuple(Buffer.from(`${"81".repeat(64)}00`, "hex"));
+  for (const [bytes, reason] of [
+    [`${"81".repeat(65)}00`, /more than 64 levels/],
+    ["4201", /ends too early/],
+    ["8201", /ends too early/],
+    ["9f", /indefinite length/],
+  ])
+    assert.throws(() => decodeTuple(Buffer.from(bytes, "hex")), reason);
+});

@@ -80,3 +80,10 @@ function bySteps(bytes: Uint8Array): number {
   hash = cut((hash ^ (hash >> 13n)) * primes[2]);
   return Number(hash ^ (hash >> 16n));
 }
+
+test("each byte of an input that ends with a whole stripe counts", () => {
+  for (const length of [16, 32, 400]) {
+    const hashes = [0, length - 1].map((index) => xxh32(new Uint8Array(length).with(index, 1)));
+    assert.equal(new Set([...hashes, xxh32(new Uint8Array(length))]).size, 3);
+  }
+});

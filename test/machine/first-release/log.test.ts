@@ -184,3 +184,12 @@ test("a snapshot of the first release opens, unless the program lacks its machin
   assert.throws(() => restore("echo", 2), { code: "LOG_NEWER" });
   assert.throws(() => restore("other", 1), { code: "UNKNOWN_MACHINE" });
 });
+
+test("an old log has neither the built-in machines nor those that must not be added", () => {
+  const log = createOldLog();
+  log.composite = compose([echo, notes, { ...echo, name: "quorate.echo" }], { onlyIfPresent: ["notes"] });
+  log.open(1);
+  log.composite = restored(log.composite);
+  assert.equal(log.handOver(), "session echo");
+  assert.deepEqual([...restored(log.composite).versions.keys()], ["session", "echo"]);
+});

@@ -29,6 +29,5 @@ test("keys are sorted by the length of their UTF-8 and then by its bytes, at eve
   const bare = Object.assign(Object.create(null), { b: null, a: "text" });
   const sorted = withSortedKeys({ é: 1, ba: 2, ab: 3, aa: 4, z: [bare] });
   assert.equal(JSON.stringify(sorted), '{"z":[{"a":"text","b":null}],"aa":4,"ab":3,"ba":2,"é":1}');
-  const bytes = Uint8Array.of(1);
-  assert.equal(withSortedKeys(bytes), bytes);
+  for (const value of [Uint8Array.of(1), undefined]) assert.equal(withSortedKeys(value), value);
 });

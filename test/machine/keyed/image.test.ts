@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor, readWholeImage, recordImage } from "@quorate/machine";
+import { keyedParts } from "../../../packages/machine/src/keyed/image.ts";
 import { Group, rooms } from "../keyed-group.ts";
 
 /** Restores an image that says that it has `count` keys. */
@@ -35,4 +36,12 @@ test("the parts of two replicas differ only for the rooms that differ, as they w
   const [one, other] = [partsOf("x"), partsOf("y")];
   assert.deepEqual([one.map(([key]) => key), one[0]], [["a", "b"], other[0]]);
   assert.notDeepEqual(one[1], other[1]);
+});
+
+test("the parts of a machine free their frozen rooms at their end, or when the reader stops before it", () => {
+  let releases = 0;
+  const partsOf = () => keyedParts({ keys: () => [].values(), release: () => releases++ });
+  assert.deepEqual([...partsOf()], []);
+  partsOf().return();
+  assert.equal(releases, 2);
 });

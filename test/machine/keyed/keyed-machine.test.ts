@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compose, encodeCbor, fromReducer, keyed } from "@quorate/machine";
+import { compose, encodeCbor, fromReducer, keyed, machineAddress } from "@quorate/machine";
 import { MailGroup, mailer } from "../effects/mail.ts";
 import { Group, overflow, recorder, reserve, resolve, socialRooms, write } from "../keyed-group.ts";
 import { restored } from "../log-of-machines.ts";
@@ -200,4 +200,36 @@ test("new rooms begin with the leader's initial state if it has one for that ver
     return group.seen("a");
   };
   assert.deepEqual([upgradedTo(2), upgradedTo(3), upgradedTo(3, 2)], ["<2>", "new", "<2><3>"]);
+});
+
+test("a new room needs memory even if its state is no larger than the initial one", () => {
+  const { composite } = new Group();
+  assert.equal(composite.needsMemory({ session: 1, number: 1 }, "rooms", encodeCbor(["a", 5])), true);
+});
+
+test("rule 28: a timer that exhausts the stack is not hidden behind the error of another room", () => {
+  const fire = (_state, _at, { key }) => (key === "a" ? assert.fail("broken") : overflow());
+  const machine = release(1, { timer: { ...recorder.timer, fire } }).create({ resultBytesMax: 1_000 });
+  const at = { revision: 1, logTimeMs: 0, session: 0, version: 1 };
+  for (const key of ["a", "b"]) machine.apply([key, 0], at);
+  assert.throws(() => machine.advance(at), RangeError);
+});
+
+test("a command needs the version that its reducer names, and a conversion only the first", () => {
+  const rooms = release(3, { versionFor: () => 2 });
+  assert.deepEqual(
+    [machineAddress(rooms, ["a", "x"]), machineAddress(rooms, ["", { convert: [] }])],
+    ["rooms@2", "rooms"],
+  );
+});
+
+test("a room whose last watch has closed need not stay decoded", () => {
+  const rooms = release(1);
+  const group = new Group({ machines: [rooms] });
+  const watch = group.watch("a");
+  group.call("a", "x".repeat(10_000));
+  const bytesAfterRest = (nowMs: number) => (rooms.keyMemory.sweep(nowMs, Infinity), group.status().sizes[0].bytes);
+  const watched = bytesAfterRest(60_000);
+  watch.close();
+  assert.ok(bytesAfterRest(120_000) < watched - 10_000);
 });

@@ -171,3 +171,12 @@ test("a reader that is more than 50,000 rooms behind gets all rooms again", () =
   for (const key of ["a", "b"]) feed.noteChange(key, false);
   assert.equal(show(watcher.pull(1)), "reset .");
 });
+
+test("when some rooms are sent anew, the others that the watch has had are not", () => {
+  const [group, other] = [groupWith("a", "b"), new Group({ group: 3 })];
+  const feed = feedOf(group, 0, { marks: ["b", "a"].map((key) => markOf(key, -1)) });
+  feed.pull();
+  group.move(sliceOf("a"), other);
+  other.move(sliceOf("a"), group, "back");
+  assert.equal(feed.next(), "reset +a=x .");
+});

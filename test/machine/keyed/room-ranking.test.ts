@@ -47,6 +47,7 @@ test("changes whose samples were dropped are estimated from the others", () => {
 test("sampling stops after 200,000 changes without a query", () => {
   const ranking = new RoomRanking();
   const query = () => ranking.read(statesOf(0), { after: "", afterRevision: 0 }, 0);
+  assert.equal(ranking.isSampling, false);
   ranking.noteChange("a", 1);
   assert.deepEqual([ranking.isSampling, query().busiest], [false, []]);
   for (let count = 1; count < 200_000; count++) ranking.noteChange("a", 1);

@@ -30,8 +30,7 @@ const sessionOf = ({ session, id }: Group) => 2 ** 52 + session * 2_048 + id;
 
 test("a transaction that only looks at rooms neither stores nor changes them", () => {
   const group = new Group();
-  commit(group, "look");
-  assert.equal(group.isStored("a"), false);
+  assert.deepEqual([commit(group, "look").kind, group.isStored("a")], ["committed", false]);
   group.call("a", "x");
   const { revision } = group;
   commit(group, "look");
@@ -219,4 +218,36 @@ test("a session that ends while its room is reserved is told after the commit", 
   group.run(resolve("t"));
   group.log.pass(0);
   assert.equal(group.seen("a"), `xxy<ended ${sessions[0]}><ended ${sessions[1]}>`);
+});
+
+test("as with commands, a room that returns to the initial state stays stored unless it was deleted", () => {
+  const numbers = keyed(fromReducer({ name: "rooms", version: 1, initial: 0, apply: (_state, next) => [next, null] }));
+  const group = new Group({ machines: [numbers] });
+  group.call("a", 1);
+  commit(group, 0);
+  assert.equal(group.isStored("a"), true);
+  commit(group, undefined, 0);
+  assert.equal(group.isStored("a"), false);
+});
+
+test("rule 42: a session pins a room only if the machine handles its end, and an effect never does", () => {
+  const pinned = (group: Group) => measure(group).pinned !== null;
+  const plain = new Group();
+  plain.call("a", "x");
+  const machines = [keyed(fromReducer({ ...mailer, sessionEnded: (state) => state }))];
+  const [sender, target] = [new MailGroup({ machines }), new MailGroup({ machines })];
+  sender.call("a", { to: "b", say: "x" });
+  target.effect(sender.deliveries()[0]);
+  assert.deepEqual([pinned(plain), pinned(sender), pinned(target), target.seen("b")], [false, true, false, "x"]);
+});
+
+test("the offset of a room's clock is rounded up to whole milliseconds", () => {
+  const exportAfter = (logTimeMs: number) => {
+    const [source, target] = [new Group(), new Group({ group: 3 })];
+    source.call("a", "x");
+    target.log.pass(logTimeMs);
+    source.move(sliceOf("a"), target);
+    return [...target.composite.freezeMachines(true).find(({ name }) => name === "rooms").parts];
+  };
+  assert.deepEqual(exportAfter(0.5), exportAfter(0));
 });

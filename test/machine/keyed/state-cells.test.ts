@@ -46,6 +46,28 @@ test("a key stays decoded once it is used twice within 10 s, and is encoded once
   assert.deepEqual([read("a"), read("a"), read("a"), work()], ["three", "three", "three", [1, 2]]);
 });
 
+test("a key that was encoded no longer counts as decoded, and one that was read does not rest at once", () => {
+  const { cells, busyKeys, add, read } = createCells();
+  add("a", "one");
+  const { bytes } = cells;
+  busyKeys.sweep(9_000, Infinity);
+  read("a");
+  busyKeys.sweep(18_000, Infinity);
+  assert.equal(cells.bytes, bytes + 3);
+  busyKeys.sweep(19_000, Infinity);
+  assert.equal(cells.bytes, bytes);
+});
+
+test("a key that was looked up before it was copied for a frozen view is written as it is now", () => {
+  const { cells, add, write, read } = createCells();
+  add("a", "first", { sessions: [1] });
+  const stored = cells.get("a");
+  cells.freeze();
+  write("a", "second", { sessions: [1] });
+  cells.write(stored, { ...FACTS, sessions: [2], state: "second" }, true);
+  assert.deepEqual([read("a"), cells.get("a").sessions], ["second", [2]]);
+});
+
 test("a key that is read between sweeps stays decoded although the memory is short", () => {
   const { busyKeys, add, read, work } = createCells();
   for (const key of ["a", "b"]) add(key, key.repeat(10));

@@ -120,3 +120,10 @@ test("proofs move with the rooms that need them", () => {
   for (const key of ["1", "2"]) source.move(sliceOf(key), target, key);
   assert.deepEqual([target.state("1"), start(target, release(2, 3))], [11, "LOG_OLDER 1 2"]);
 });
+
+test("a later version adds its proof to those of the earlier ones", () => {
+  const group = upgradedGroup();
+  group.activate({ rooms: 3 });
+  const onlyFirstStep = (state: number, version: number) => (version === 2 ? addTen(state) : state);
+  assert.equal(start(group, release(3, 3, onlyFirstStep)), "LOG_OLDER 2 2");
+});

@@ -405,6 +405,7 @@ test("rule 44: a repair drops the rooms that it assigns to another group, and ke
 
 for (const [what, assignments, seen, keys] of [
   ["takes back a kept slice that it gets", [assign(sliceOf("a"), 2)], "xy", 1],
+  ["discards a kept slice that nobody gets", [assign(sliceOf("b"), 2)], "WRONG_GROUP", 0],
   [
     "discards a kept slice that another group gets",
     [assign(sliceOf("a"), 3), assign(sliceOf("b"), 2)],

@@ -6,6 +6,7 @@ import {
   encodeCbor,
   fromReducer,
   keyed,
+  RANGES_ADDRESS,
   rangesCommands,
   READ_KEYS_MAX,
 } from "@quorate/machine";
@@ -119,7 +120,7 @@ test("a timer that is due fires before a part runs, and does not block an attemp
   const { revision } = group;
   const batch = group.batchOf(
     ["rooms", encodeCbor(["a", 0])],
-    ["quorate.ranges@2", rangesCommands.encode(decide("t", [write("a", "x")]))],
+    [RANGES_ADDRESS, rangesCommands.encode(decide("t", [write("a", "x")]))],
   );
   group.composite.step(batch, () => undefined);
   assert.deepEqual([group.seen("a"), group.revision], ["<fired>x", revision + 3]);
@@ -143,3 +144,22 @@ for (const [command, during] of [
     );
   });
 }
+
+test("rule 28: a skipped call of a part aborts at that part, and leaves even the claim as it was", () => {
+  const claimant = { id: "c", sinceMs: 1 };
+  const command = decide("t", numbered(write("a", "x"), write("b", "x")), { claimant });
+  const stepWith = (skipped: number[]) => {
+    const calls = [];
+    const group = new Group({ tracer: { enter: (call) => calls.push({ ...call }), leave() {} } });
+    group.run({ kind: "claim", claimant, spans: writesOf(2, "a").spans });
+    let reply = "";
+    const batch = group.batchOf([RANGES_ADDRESS, rangesCommands.encode(command)]);
+    group.composite.step(batch, (_, { bytes }) => (reply = Buffer.from(bytes).toString()), { slot: 1, skipped });
+    return { calls, outcome: [reply, group.status().claims] };
+  };
+  const { calls } = stepWith([]);
+  for (const kind of ["checkCommand", "apply"]) {
+    const { index } = calls.findLast(({ machine, during }) => machine === "rooms" && during === kind);
+    assert.deepEqual(stepWith([index]).outcome, ["MACHINE_FAULT 1 ", 1]);
+  }
+});

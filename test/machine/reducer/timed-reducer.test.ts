@@ -135,3 +135,18 @@ test("the end of a session changes the state only from the version on that handl
     ["open", "ended"],
   );
 });
+
+test("a timer that returns the state that it got is not fired again", () => {
+  let firings = 0;
+  assert.throws(() => reducerOf(timerOf((state) => (firings++, state))).fire(5, AT), /still due/);
+  assert.equal(firings, 1);
+});
+
+test("in logs of version 2, a timer that is no longer due has fired, and a command may be a promise", () => {
+  const reducer = reducerOf(
+    timerOf(() => 2_000),
+    { logVersion: 2 },
+  );
+  assert.deepEqual([reducer.fire(5, AT).state, reducer.apply(0, Promise.resolve(), AT)[1]], [2_000, "applied"]);
+  assert.throws(() => reducerOf({}).apply(0, Promise.resolve(), AT), /"checkCommand" returned a promise/);
+});

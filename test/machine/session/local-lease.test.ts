@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLOCK_LAG_MS_MAX, localLeaseMs } from "@quorate/machine";
+import { CLOCK_LAG_MS_MAX, LocalLease, localLeaseMs } from "@quorate/machine";
 import fc from "fast-check";
 
 test("without drift the local lease lasts the whole lifetime, less what the lease clock may have missed", () => {
@@ -31,5 +31,13 @@ test("the local lease has ended before the log may expire the session, whatever 
       },
     ),
     { seed: 1 },
+  );
+});
+
+test("a lease is longer than another only if it ends later", () => {
+  const leaseFrom = (elapsedMsMax: number) => new LocalLease(null, { elapsedMsMax }, 1_000);
+  assert.deepEqual(
+    [4, 5, 6].map((sentMs) => leaseFrom(sentMs).isLongerThan(leaseFrom(5))),
+    [false, false, true],
   );
 });

@@ -51,3 +51,10 @@ test("a copy goes its own way", () => {
   copy.release(1);
   assert.deepEqual([requests.count, copy.count, requests.releasedTo, copy.releasedTo], [2, 0, 0, 1]);
 });
+
+test("a far release includes its own number, and a copy has the same bytes", () => {
+  const requests = new SessionRequests();
+  for (const number of [100, 101]) requests.storeSettlement(number, settlement(1));
+  requests.release(100);
+  assert.deepEqual([requests.count, requests.copy().bytesKept], [1, 1 + SETTLEMENT_OVERHEAD_BYTES]);
+});

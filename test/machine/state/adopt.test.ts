@@ -55,3 +55,7 @@ test("the weight, on which results depend, counts 32 for an object, 8 for a valu
     [8, 11, 32, 51, 77],
   );
 });
+
+test("a state that is adopted again stays the same object, also if it is empty", () => {
+  for (const state of [{}, [{ a: 1 }]].map((each) => adopt(each))) assert.equal(adopt(state), state);
+});

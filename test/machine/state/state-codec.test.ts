@@ -10,6 +10,8 @@ test("a repeated reference is stored as a link to the first one", () => {
     Buffer.from(encodeSealed(adopt([shared, shared]))).toString("hex"),
     "ff00000001000000020000000182810780",
   );
+  const [one, other] = decodeSealed(encodeSealed(adopt([shared, shared])));
+  assert.deepEqual([one, one === other], [shared, true]);
 });
 
 test("−0, NaN and dates come back as they were", () => {

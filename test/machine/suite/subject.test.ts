@@ -77,12 +77,13 @@ test("a change of a frozen state fails the check, and any other error is a resul
     );
 });
 
-test("an image with an empty chunk, or with more than 100,000, fails the check", () => {
+test("an image with an empty or too long a chunk, or with more than 100,000, fails the check", () => {
   const imageOf = (count: number, chunk = Uint8Array.of(1)) => ({
     next: () => (count-- > 0 ? chunk : null),
     release() {},
   });
   assert.throws(() => chunksOf(imageOf(1, new Uint8Array(0)), 9), /a chunk has 0 bytes/);
+  assert.throws(() => chunksOf(imageOf(1, new Uint8Array(10)), 9), /a chunk has 10 bytes/);
   assert.throws(() => chunksOf(imageOf(100_001), 1), /does not end/);
 });
 

@@ -228,3 +228,31 @@ test("a machine without any state passes, in as many runs and steps as the optio
   for (const { run } of checks) run();
   assert.equal(commands, checks.length * 6);
 });
+
+test("the suite releases every image, closes every watch, and ends a session before it tells the machine", () => {
+  const open = new Set<object>();
+  const tracked = (resource, method: string) => {
+    const own = { ...resource, [method]: () => open.delete(own) };
+    open.add(own);
+    return own;
+  };
+  const create = (context) => ({
+    apply: () => true,
+    image: () => tracked({ next: () => null }, "release"),
+    watch: () => tracked({ pull: () => [] }, "close"),
+    sessionEnded: (session: number) => assert.equal(context.sessionLives(session), false),
+  });
+  const definition = { ...alarms, create, restore: (context) => ({ push() {}, end: () => create(context) }) };
+  for (const { run } of machineSuite(definition, { command: () => ["text", 5], watch: () => null, runs: 1, steps: 3 }))
+    run();
+  assert.equal(open.size, 0);
+});
+
+test("a timer that is due at once may fire at once, but must fire", () => {
+  const check = (harm) => {
+    const checks = machineSuite(planted(harm), { command: () => ["text", 0], runs: 1, steps: 8 });
+    checks.find(({ name }) => name.includes("advance changes")).run();
+  };
+  check(() => undefined);
+  assert.throws(() => check((machine) => (machine.advance = () => undefined)), /changed nothing/);
+});

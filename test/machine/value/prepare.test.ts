@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor, SizeExceeded } from "@quorate/machine";
+import { encodeSealed } from "../../../packages/machine/src/state/state-codec.ts";
+import { weighState } from "../../../packages/machine/src/state/state-rules.ts";
 import { checkState } from "../../../packages/machine/src/value/prepare.ts";
 
 const nested = (levels: number, inner: unknown = 0): unknown => (levels === 0 ? inner : [nested(levels - 1, inner)]);
@@ -31,7 +33,7 @@ test("under the old rules, a state has a Uint8Array for each Buffer, and keeps i
   const known = new WeakMap();
   const [kept, date, bytes] = [checkState({ a: 1 }, known), new Date(5), Uint8Array.of(2)];
   const stateWith = (part) => ({
-    list: [part, null, "text"],
+    list: [part, null, undefined, "text"],
     set: new Set([part]),
     map: new Map([[part, part]]),
     kept,
@@ -42,4 +44,15 @@ test("under the old rules, a state has a Uint8Array for each Buffer, and keeps i
   assert.deepEqual(state, stateWith(Uint8Array.of(1)));
   assert.deepEqual([state.kept === kept, state.date === date, state.bytes === bytes], [true, true, true]);
   assert.throws(() => state.map.clear(), /read-only/);
+});
+
+test("every NaN has the same bytes, in values and in states", () => {
+  const odd = new Float64Array(BigUint64Array.of(0xfff8_0000_0000_0001n).buffer)[0];
+  for (const encode of [encodeCbor, encodeSealed]) assert.equal(Buffer.from(encode(odd)).toString("hex"), "d907d1f5");
+});
+
+test("a state of the old rules weighs as much as its encoding, and may be frozen twice", () => {
+  const state = { date: new Date(5), text: "x".repeat(100) };
+  for (let count = 0; count < 2; count++) checkState(state, new WeakMap());
+  assert.equal(weighState(state), encodeCbor(state).length);
 });
