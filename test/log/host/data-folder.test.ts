@@ -102,3 +102,22 @@ test("the snapshot of a group that was left is deleted at the start, unless it i
     [undefined, 6, 5],
   );
 });
+
+test("an unreadable log is read again only until the folder is closed or taken over", () => {
+  for (const interruption of ["none", "close", "takeover"]) {
+    const first = createFolder();
+    first.open();
+    first.close();
+    const { clock, disk, calls, folder } = createFolder(first.clock, first.disk);
+    const claim = disk.claim.bind(disk);
+    let lose;
+    disk.claim = (done, lost?) => ((lose = lost), claim(done));
+    breakDisk(disk, "read", "wal/");
+    folder.open(calls.to("ended"));
+    clock.run();
+    if (interruption === "close") folder.close(calls.to("ended"));
+    if (interruption === "takeover") lose(errorOf("FOLDER_IN_USE"));
+    clock.advance(3_000);
+    assert.equal(calls.take().includes("ended"), interruption !== "none", interruption);
+  }
+});

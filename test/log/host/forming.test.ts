@@ -203,3 +203,36 @@ describe("forming", () => {
     assert.ok(wipedRuns > 20, `${wipedRuns} of 200 runs refused a wiped folder`);
   });
 });
+
+describe("the agreement of a peer", () => {
+  const members = SET.map(([node, incarnation]) => ({ node, incarnation }));
+
+  it("Counts only for exactly the same set, and from the disk that the set names.", () => {
+    for (const message of [
+      says(2, "new", SET),
+      { ...says(2, "agreed", SET), incarnation: 201 },
+      says(2, "agreed", SET.slice(0, 2)),
+      says(2, "agreed", [SET[0], SET[1], [4, 300]]),
+    ]) {
+      const one = state({ ...fresh(1), state: "agreed", members });
+      one.receive(2, message);
+      one.receive(3, says(3, "agreed", SET));
+      assert.deepEqual([one.step().nextIdentity, one.findMissingNodes()], [null, [2]]);
+    }
+  });
+
+  it("Is not missed by a node that is formed.", () => {
+    assert.deepEqual(state({ ...fresh(1), state: "formed", members }).findMissingNodes(), []);
+  });
+
+  it("Tells an old copy of a folder from an empty one.", () => {
+    for (const [incarnation, why] of [
+      [100, /it is an old copy/],
+      [101, /this one is empty/],
+    ] as const) {
+      const one = state(fresh(1, incarnation));
+      one.receive(2, says(2, "formed", SET));
+      assert.match(one.step().error!.message, why);
+    }
+  });
+});

@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { FIRST_TIMELINE, initialMembers, type MemoryDisk, type Replica } from "@quorate/log";
+import { FIRST_TIMELINE, type HostOptions, initialMembers, type MemoryDisk, type Replica } from "@quorate/log";
 import { compose, encodeCbor, type QuorateError, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
-import { ballotOf, encodeMembers } from "@quorate/paxos";
+import { ballotOf, encodeMembers, ENGINE_DEFAULTS } from "@quorate/paxos";
+import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
+import { entryBytesMax } from "../../../packages/log/src/wal/limits.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
-import { breakDisk, mendDisk, senderOf } from "./fakes.ts";
+import { Turns } from "../turns.ts";
+import { breakDisk, errorOf, mendDisk, senderOf } from "./fakes.ts";
 import { count, GroupClient } from "./group-client.ts";
-import { LoneHost } from "./lone-host.ts";
+import { LoneHost, optionsOf } from "./lone-host.ts";
 
 const NODES = [1, 2, 3];
 const GROUPS = 60;
@@ -185,6 +188,22 @@ describe("opening a group", () => {
     }
   });
 
+  it("Needs another member if its log has lost records.", () => {
+    for (const members of [initialMembers([]), pair]) {
+      const first = new LoneHost();
+      first.open(2, { members });
+      first.clock.advance(300);
+      first.disk.kill();
+      const segment = first.disk.paths().find((path) => path.startsWith("wal/"))!;
+      first.disk.flipBit(segment, 1_600, 1);
+      const clock = new Turns();
+      const node = new LoneHost({ seed: 2 }, clock, first.disk.copy(clock.later));
+      const [outcome] = node.tryOpen(2, { members });
+      assert.notDeepEqual(node.host.status().faults, []);
+      assert.equal((outcome as QuorateError).code, members === pair ? undefined : "LOG_CORRUPT");
+    }
+  });
+
   it("Can be repeated with the machine that was missing.", () => {
     const { node } = restartWithCheckpoint();
     assert.throws(() => node.open(2, { machine: compose([count]) }));
@@ -230,8 +249,8 @@ describe("a replica that is removed", () => {
   const members = { ...others, nonVoters: initialMembers([1]).voters };
 
   /** Opens group 2, and lets its only voter confirm that it has removed this node in slot 1. */
-  function remove(leavesWhenRemoved: boolean) {
-    const node = new LoneHost();
+  function remove(leavesWhenRemoved: boolean, own: Partial<HostOptions> = {}, waitMs = 700) {
+    const node = new LoneHost(own);
     const left: number[] = [];
     const options = { members, leavesWhenRemoved, onLeft: () => left.push(2) };
     const replica = node.open(2, options);
@@ -245,8 +264,8 @@ describe("a replica that is removed", () => {
     } as const;
     node.hear(senderOf(2), 2, { kind: "learn", entries: [change], floors: [ballot], chosenTo: 1 });
     node.hear(senderOf(2), 2, { kind: "pre-vote-answer", ballot: 0, granted: false, promised: ballot, chosenTo: 1 });
-    node.clock.advance(700);
-    return { node, replica, left, options };
+    node.clock.advance(waitMs);
+    return { node, replica, left, options, change };
   }
 
   it("Keeps running by default.", () => {
@@ -276,4 +295,58 @@ describe("a replica that is removed", () => {
       [2],
     );
   });
+
+  it("Stays if it becomes a member again in the turn in which it would leave.", () => {
+    const { node, replica, left, change } = remove(
+      true,
+      { protocol: { ...ENGINE_DEFAULTS, electionTimeoutMs: 305 } },
+      306,
+    );
+    const nonVoters = [{ node: 1, incarnation: node.host.status().incarnation, zone: 0 }];
+    const entries = [{ ...change, slot: 2, bytes: encodeMembers({ ...others, nonVoters }) }];
+    node.hear(senderOf(2), 2, { kind: "learn", entries, floors: [ballot], chosenTo: 2 });
+    assert.deepEqual([replica.state().error, node.host.status().groups, left], [null, [2], []]);
+  });
+
+  it("Leaves only once its peers no longer need it, and neither during a failover nor after it has failed.", () => {
+    for (const meanwhile of ["nothing", "failover", "failure"]) {
+      const { node, replica, left } = remove(true, {}, 0);
+      let mayLeave = false;
+      Object.defineProperty(replica, "mayLeave", { get: () => mayLeave });
+      node.clock.advance(700);
+      assert.deepEqual(left, []);
+      if (meanwhile === "failover")
+        node.clock.finish((done) => node.host.timelines!.enter({ ...FIRST_TIMELINE, number: 1, isOpen: false }, done));
+      if (meanwhile === "failure") (replica as GroupReplica).end(errorOf("LOG_CORRUPT"));
+      mayLeave = true;
+      node.clock.advance(20);
+      assert.deepEqual(left, meanwhile === "nothing" ? [2] : [], meanwhile);
+    }
+  });
+
+  it("Is reported as an unknown group once it has left, if a leader addresses it again.", () => {
+    const reported: number[] = [];
+    const { node } = remove(true, { onUnknownGroup: (group) => reported.push(group) });
+    node.hear(senderOf(2), 2, { kind: "prepare", ballot, slotFrom: 3, chosenTo: 2 });
+    assert.deepEqual(reported, [2]);
+  });
+});
+
+it("A group whose log has records but no snapshot has not left, and starts only if its entries fit the limits.", () => {
+  const ballot = ballotOf(1, 2);
+  const members = { ...initialMembers([1]), voters: [{ node: 2, incarnation: 200, zone: 0 }] };
+  const { walLimits } = optionsOf();
+  const lower = { ...walLimits, unitBytesMax: walLimits.unitBytesMax / 2 };
+  const restartWith = (bytes: number): LoneHost => {
+    const node = new LoneHost();
+    node.open(2, { members });
+    const entries = [
+      { slot: 1, ballot, origin: ballot, anchored: true, kind: "batch", bytes: new Uint8Array(bytes) },
+    ] as const;
+    node.hear(senderOf(2), 2, { kind: "accept", ballot, startSlot: 1, entries, ackFrom: 1, ackTo: 0 });
+    assert.deepEqual(node.host.storedGroups(), [{ group: 2, hasLeft: false }]);
+    return node.restart(undefined, { walLimits: lower });
+  };
+  restartWith(entryBytesMax(lower)).open(2, { members });
+  assert.throws(() => restartWith(entryBytesMax(lower) + 1).open(2, { members }), { code: "BAD_OPTION" });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Relay } from "@quorate/log";
+import { FIRST_TIMELINE, type Relay } from "@quorate/log";
 import { compose, fromReducer, type QuorateError } from "@quorate/machine";
 import { InvariantError } from "@quorate/paxos";
 import { MemoryCluster, words, wordsDefinition } from "../memory-cluster.ts";
@@ -417,5 +417,59 @@ describe("a host whose peers the test plays", () => {
       return node.host.status().groupVisits - before;
     };
     assert.deepEqual([visitsOfRefusal(), visitsOfRefusal()], [1, 0]);
+  });
+
+  it("Begins to form, and announces a new timeline, without waiting for the next tick.", () => {
+    const node = new LoneHost({ initialNodes: [1, 2] });
+    node.clock.run();
+    assert.equal(node.take("forming").length, 1);
+    const { turns } = node.host.status();
+    node.clock.finish((done) => node.host.timelines!.enter({ ...FIRST_TIMELINE, number: 1 }, done));
+    node.clock.run();
+    assert.equal(node.host.status().turns, turns + 1);
+  });
+
+  it("Announces a full disk, and its end.", () => {
+    const node = new LoneHost();
+    const replica = node.open(1);
+    node.sent.length = 0;
+    breakDisk(node.disk, "write", "wal/", "full");
+    replica.stepDown();
+    node.clock.advance(1_000);
+    mendDisk(node.disk);
+    node.clock.advance(1_000);
+    assert.deepEqual(
+      node.take("announcement").map(({ diskFull }) => diskFull),
+      [true, false],
+    );
+  });
+
+  it("Saves the log time of an idle group when it closes, and opens no group before it has read that file.", () => {
+    const first = new LoneHost();
+    first.checkpoint(first.open(1));
+    first.clock.advance(500);
+    const node = first.restart((disk) => breakDisk(disk, "open", "idle-times", "stall"));
+    assert.deepEqual([node.tryOpen(1), node.host.status().state], [[], "formed"]);
+  });
+
+  it("Reports only its first failure.", () => {
+    const node = new LoneHost();
+    const claim = node.disk.claim.bind(node.disk);
+    let lose;
+    node.disk.claim = (done, lost?) => ((lose = lost), claim(done));
+    const next = node.restart();
+    next.open(1);
+    for (const code of ["FOLDER_IN_USE", "LOG_FAILED"] as const) lose(errorOf(code));
+    assert.deepEqual(next.failureCodes, ["FOLDER_IN_USE"]);
+  });
+
+  it("Sends no more of a snapshot once it is closed.", () => {
+    const node = new LoneHost();
+    const slot = node.checkpoint(node.open(1));
+    node.receive(senderOf(2), 1, { kind: "snapshot-wanted", slot, position: 0 });
+    node.sent.length = 0;
+    node.close();
+    node.clock.advance(1_000);
+    assert.deepEqual(node.take("snapshot-chunk"), []);
   });
 });

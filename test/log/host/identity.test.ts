@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import { LOSE_ALL, MemoryDisk } from "@quorate/log";
+import { FIRST_TIMELINE, incarnationOf, LOSE_ALL, MemoryDisk } from "@quorate/log";
 import { crc32c, type QuorateError } from "@quorate/machine";
 import {
   decodeIdentity,
@@ -9,6 +9,7 @@ import {
   readIdentity,
   writeIdentity,
 } from "../../../packages/log/src/host/identity.ts";
+import { breakDisk } from "./fakes.ts";
 
 const IDENTITY: Identity = {
   cluster: "orders",
@@ -20,6 +21,14 @@ const IDENTITY: Identity = {
     { node: 2, incarnation: 281_474_976_710_655 },
   ],
 };
+
+/** Returns a file with these two lines and their checksum. */
+function fileOf(firstLine: string, fields: string, rest: string = "\n"): Uint8Array {
+  const body = `${firstLine}\n${fields}\n`;
+  return Buffer.from(body + crc32c(Buffer.from(body)).toString(16).padStart(8, "0") + rest);
+}
+
+const [, FIELDS = ""] = new TextDecoder().decode(encodeIdentity(IDENTITY)).split("\n");
 
 describe("identity", () => {
   let later: (() => void)[] = [];
@@ -119,8 +128,14 @@ describe("identity", () => {
   });
 
   it("A later format is refused as newer, not as damaged.", () => {
-    const text = new TextDecoder().decode(encodeIdentity(IDENTITY)).split("\n");
-    assert.equal(text[0], "quorate identity 1");
+    for (const path of ["identity", "identity.copy"]) {
+      assert.ok(write(IDENTITY));
+      disk.overwrite(path, 0, fileOf("quorate identity 3", FIELDS));
+      assert.equal(codeOf(read()), "LOG_NEWER", path);
+    }
+  });
+
+  it("A folder with two damaged files is refused.", () => {
     assert.ok(write(IDENTITY));
     for (const path of disk.paths()) disk.flipBit(path, 0, 3);
     assert.equal(codeOf(read()), "LOG_CORRUPT");
@@ -137,11 +152,14 @@ describe("identity", () => {
       [{ ...valid, state: "lost" }, /the state is unknown/],
       [{ ...valid, members: {} }, /the members are missing/],
       [{ ...valid, members: [[1]] }, /a member is not a pair/],
+      [{ ...valid, members: [["1", 7]] }, /a member is not a pair/],
+      [{ ...valid, members: [{ 0: 1, 1: 7 }] }, /a member is not a pair/],
       [{ ...valid, timeline: null }, /the timeline is invalid/],
     ] as const) {
-      const body = `quorate identity 1\n${JSON.stringify(fields)}\n`;
-      const checksum = crc32c(Buffer.from(body)).toString(16).padStart(8, "0");
-      assert.throws(() => decodeIdentity(Buffer.from(`${body}${checksum}\n`)), { code: "LOG_CORRUPT", message });
+      assert.throws(() => decodeIdentity(fileOf("quorate identity 1", JSON.stringify(fields))), {
+        code: "LOG_CORRUPT",
+        message,
+      });
     }
   });
 
@@ -156,6 +174,59 @@ describe("identity", () => {
       "wal/000001",
       512,
       (_position, length) => new Uint8Array(length),
+      () => undefined,
+    );
+    run();
+    assert.equal(codeOf(read()), "WIPED");
+  });
+
+  it("Only a folder that knows of a failover gets the format that older releases refuse.", () => {
+    for (const [change, version] of [
+      [{}, 1],
+      [{ state: "superseded" }, 2],
+      [{ timeline: FIRST_TIMELINE }, 2],
+    ] as const) {
+      const bytes = encodeIdentity({ ...IDENTITY, ...change });
+      assert.ok(new TextDecoder().decode(bytes).startsWith(`quorate identity ${version}\n`));
+      assert.deepEqual(decodeIdentity(bytes), { ...IDENTITY, ...change });
+    }
+  });
+
+  it("Other text is refused as damaged, although the checksum matches.", () => {
+    for (const [bytes, message] of [
+      [fileOf("another program: 1", FIELDS), /does not begin like an identity/],
+      [Buffer.from("quorate identity 1\n{}"), /does not begin like an identity/],
+      [fileOf("quorate identity 1", FIELDS, "\nmore"), /checksum/],
+      [fileOf("quorate identity 1", FIELDS, "\n\n"), /checksum/],
+    ] as const) {
+      assert.throws(() => decodeIdentity(bytes), { code: "LOG_CORRUPT", message });
+      assert.equal(incarnationOf(bytes), null);
+    }
+  });
+
+  it("A missing file is made anew, and two whole ones are not written.", () => {
+    assert.ok(write(IDENTITY));
+    for (const path of disk.paths()) {
+      disk.deleteDurably(path);
+      assert.deepEqual([read(), disk.paths().length], [IDENTITY, 2]);
+    }
+    breakDisk(disk, "create");
+    assert.deepEqual(read(), IDENTITY);
+  });
+
+  it("An error of the disk is reported as such.", () => {
+    assert.ok(write(IDENTITY));
+    for (const operation of ["list", "open"] as const) {
+      breakDisk(disk, operation, "", "shortage");
+      assert.equal(codeOf(read()), "OVERLOADED");
+    }
+  });
+
+  it("Snapshots without an identity are refused: a restore has not ended.", () => {
+    disk.create(
+      "snapshot/1",
+      1,
+      () => new Uint8Array(1),
       () => undefined,
     );
     run();

@@ -15,6 +15,7 @@ class Watcher {
   /** By group: the last log time that was reported to its replica because a claim ended. */
   readonly endedMs = new Map<number, number>();
   readonly watch: NodeWatch;
+  greetings = 0;
 
   constructor(time: TestTime, node: number, life: number) {
     this.sender = { node, incarnation: node, life, unit: 0, unitAtStart: 0 };
@@ -33,7 +34,7 @@ class Watcher {
       }),
       directory: { nodes: [3 - node] },
       sender: () => this.sender,
-      greet: () => undefined,
+      greet: () => void this.greetings++,
       wakeGroup: (group) => this.#woken.add(group),
       wakeAll: () => this.#woken.add(0),
     });
@@ -252,4 +253,62 @@ it("the leader of a group is the node that leads it in the highest ballot", () =
       [3, 2],
     ],
   );
+});
+
+describe("a watch of one other node", () => {
+  function createPair() {
+    const time = new TestTime();
+    return { time, one: new Watcher(time, 1, 101), other: new Watcher(time, 2, 102) };
+  }
+
+  it("Sends one heartbeat per interval.", () => {
+    const { one } = createPair();
+    assert.deepEqual(
+      [0, 49, 50].map((nowMs) => (one.watch.send(nowMs), one.sent.length)),
+      [1, 1, 2],
+    );
+  });
+
+  it("Greets a process until it has confirmed a heartbeat.", () => {
+    const { time, one, other } = createPair();
+    for (let beat = 0; beat < 2; beat++) one.watch.receive(other.sender, other.beat(time));
+    for (let round = 0; round < 5; round++) exchange(time, other, one);
+    assert.equal(one.greetings, 3);
+  });
+
+  it("Takes no claims from a heartbeat that is old, repeated, or lacks earlier changes.", () => {
+    const { time, one, other } = createPair();
+    const [older, newer] = [5, 6].map((ballot) => (other.lead(1, ballot), other.beat(time)));
+    one.watch.receive(other.sender, newer!);
+    one.takeWoken();
+    for (const message of [older!, newer!, { ...older!, base: 3, version: 4 }])
+      one.watch.receive(other.sender, message);
+    assert.deepEqual([one.heard.get(1), one.takeWoken()], [6, []]);
+  });
+
+  it("Has a new version after a heartbeat, a suspicion, or a stall of more than an election timeout.", () => {
+    const { time, one, other } = createPair();
+    const { watch } = one;
+    const changes = (act: () => unknown): boolean => {
+      const { version } = watch;
+      act();
+      return watch.version !== version;
+    };
+    assert.deepEqual(
+      [0, 300, 601].map((nowMs) => changes(() => watch.begin(nowMs))),
+      [false, false, true],
+    );
+    assert.ok(changes(() => watch.receive(other.sender, other.beat(time))));
+    assert.ok(changes(() => watch.suspect(2)));
+  });
+
+  it("Names no leader for a claim that has ended, and this node for its higher ballot.", () => {
+    const { time, one, other } = createPair();
+    one.lead(1, 6);
+    other.lead(1, 5);
+    one.lead(2, 6);
+    one.lead(2, 0);
+    exchange(time, one, other);
+    assert.deepEqual([...one.watch.leaders()], [[1, 1]]);
+  });
 });

@@ -100,4 +100,66 @@ describe("memory transport", () => {
     run();
     assert.equal(one.queuedBytes(2), 0);
   });
+
+  it("Each frame counts only its own bytes.", () => {
+    send();
+    const bytes = one.queuedBytes(2);
+    send();
+    assert.equal(one.queuedBytes(2), 2 * bytes);
+  });
+
+  it("A node sends nothing to itself.", () => {
+    one.send(1, SENDER, [1], MESSAGE);
+    one.endTurn();
+    assert.equal(later.length, 0);
+  });
+
+  it("An announcement is not repeated with each frame.", () => {
+    one.announce(SENDER, { kind: "announcement" } as never);
+    send();
+    send();
+    run();
+    assert.deepEqual(
+      received.map(({ kind }) => kind),
+      ["announcement", "digest", "digest"],
+    );
+  });
+
+  it("A transport that was closed or replaced sends nothing more, and hears of no refusal.", () => {
+    one.send(1, SENDER, [2], MESSAGE);
+    network.transport(1);
+    send();
+    assert.equal(later.length, 0);
+    network.transport(1).open(
+      () => undefined,
+      (node) => refused.push(node),
+    );
+    network.refuse(1, 2);
+    const closed = network.transport(1);
+    closed.open(assert.fail as never, assert.fail as never);
+    closed.close();
+    network.refuse(1, 3);
+    assert.deepEqual(refused, [2]);
+  });
+
+  it("A refusal is lost on a cut link, and dropped if the node has started meanwhile.", () => {
+    const restarted = network.transport(2);
+    network.cut(2, 1);
+    send();
+    run();
+    network.healAll();
+    send();
+    later.shift()!();
+    restarted.open(
+      () => undefined,
+      () => undefined,
+    );
+    run();
+    assert.deepEqual(refused, []);
+  });
+
+  it("An injected frame arrives at once.", () => {
+    network.inject(1, 2, [{ group: 1, sender: SENDER, message: MESSAGE }]);
+    assert.deepEqual(received, [MESSAGE]);
+  });
 });
