@@ -115,3 +115,13 @@ test("a value once chosen is the only one ever asked for, whoever proposes, in w
   assert.ok(contended > 200, `three ballots that asked for a value: ${contended} runs of 2,000`);
   assert.ok(changedHands > 100, `a chosen value asked for again in a later ballot: ${changedHands} runs of 2,000`);
 });
+
+test("a proposer counts only promises of voters for its own ballot, and no vote before it has proposed", () => {
+  const [low, ballot] = [ballotOf(1, 2), ballotOf(2, 1)];
+  const lone = proposer(2, 1, "own", quorumOf(majorityOf(1)));
+  const disk = incarnationOf(1);
+  assert.equal(lone.accepted(1, disk, ballot), false);
+  assert.equal(lone.promised(1, disk, { ballot: low, vote: null }), null);
+  assert.equal(lone.promised(9, disk, { ballot, vote: { ballot: low, value: "foreign" } }), null);
+  assert.deepEqual(lone.promised(1, disk, { ballot, vote: null }), { ballot, value: "own" });
+});
