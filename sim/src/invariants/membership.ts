@@ -72,7 +72,9 @@ export class MembershipChecker extends Checker {
     if (node.membership === membership) return;
     const { log } = this.ghost;
     const chosen = log.memberships.find(({ slot }) => slot === membership.slot);
-    if (chosen === undefined || !sameMembers(chosen.members, membership.members)) {
+    // Slot 0 is not in the log. It has the lease length of a node's own settings, or of the sender of its snapshot.
+    const { leaseMs } = (chosen?.slot === 0 ? chosen : membership).members;
+    if (chosen === undefined || !sameMembers(chosen.members, { ...membership.members, leaseMs })) {
       const there =
         chosen === undefined ? "no membership was chosen there" : `chosen there was ${showMembers(chosen.members)}`;
       const reportedMembership = `node ${node.id} reports the membership ${showMembers(membership.members)} of slot ${membership.slot}`;

@@ -102,6 +102,15 @@ export const GROUP_CASES: readonly Case[] = [
     witness: /node 3 has deleted its data after slot 1, but the members of slot 0 are \{1, 2, 3\}/,
   },
   {
+    id: "G1",
+    before: (scene) => {
+      scene.outputs(2, { membership: { members: { ...membersOf(1, 2, 3), leaseMs: 0 }, slot: 0, floor: 0 } });
+      removed(scene);
+    },
+    broken: (scene) => scene.outputs(1, { membership: { ...REMOVAL, members: { ...REMOVAL.members, leaseMs: 0 } } }),
+    witness: /node 1 reports the membership \{1, 2\} of slot 2, but chosen there was/,
+  },
+  {
     id: "G11",
     before: (scene) => {
       removed(scene);
