@@ -1,3 +1,4 @@
+/** The ways in which the machines of an application go wrong, each with its remedy. */
 import { GroupMachines } from "@quorate/cluster";
 import { openSalvage, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
 import { decodeCbor, encodeCbor, SESSION_MACHINE, sessionCommands } from "@quorate/machine";

@@ -1,3 +1,4 @@
+/** Machines whose bugs can be switched on for single words and nodes. */
 import { fromReducer, keyed, type MachineDefinition, type Room, type Shape } from "@quorate/machine";
 import { journal } from "../journal.ts";
 

@@ -1,3 +1,4 @@
+/** The application's machine, whose commands and states both releases encode. */
 import { fromReducer, type ReducerMachineDefinition } from "@quorate/machine";
 
 export const LEDGER = "ledger";

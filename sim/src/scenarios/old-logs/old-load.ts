@@ -1,3 +1,4 @@
+/** The load that the first release writes to its log. */
 import { KV_NAME, kvMachine, type KvShape } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import type { Replica } from "@quorate/log";

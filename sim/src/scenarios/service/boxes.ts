@@ -1,3 +1,4 @@
+/** Rooms that hold awkward values, and the client that checks them. */
 import {
   type Clock,
   encodeCbor,

@@ -1,3 +1,4 @@
+/** Jobs that use a client wrongly. */
 import { election, Fence } from "@quorate/lock";
 import { codeOf, insist, PATIENT } from "../patience.ts";
 import { BOXES, boxes } from "./boxes.ts";

@@ -1,3 +1,4 @@
+/** Jobs that inspect, damage, restore and replace disks. */
 import { findNode, groupsOn, readClusterView } from "@quorate/cluster";
 import { type FolderReport, inspectFolder, MemoryDisk, type UnitReport } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";

@@ -1,3 +1,4 @@
+/** Jobs that split, merge and survey the ranges of a keyspace. */
 import { routerOf } from "@quorate/client";
 import { createAskNode, listRanges, type OwnedRange, RangeOperator, rangesByMachine } from "@quorate/cluster";
 import { RANGE_TOPICS, rangeCodecs } from "@quorate/placement";

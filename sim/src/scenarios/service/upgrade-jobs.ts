@@ -1,3 +1,4 @@
+/** Jobs that bring a new version of a machine into force. */
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
 import { decodeCbor, encodeCbor, type KeyedOutdatedAnswer } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
