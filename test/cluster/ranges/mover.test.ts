@@ -28,10 +28,8 @@ function start(moves: ReturnType<typeof moveOf>[], results: unknown[] = [], rang
   cluster.on.places = ({ at }) => ({ places: [placeOf("", "~", at)] });
   cluster.on["end-move"] = ({ id, problem }) => {
     world.ended.push([id, problem]);
-    // The local catalog lags behind the last end.
-    const remove = () => (world.moves = world.moves.filter((move) => move.id !== id));
-    if (world.moves.length > 1) remove();
-    else clock.after(50, remove);
+    // The local catalog lags behind.
+    clock.after(50, () => (world.moves = world.moves.filter((move) => move.id !== id)));
   };
   const mover = new Mover({
     ...{ clock, client: cluster.ownClient, signal: stop.signal, limits: { ...RANGE_LIMITS, moveRetryMs: 1_000 } },
@@ -71,6 +69,13 @@ test("a node runs the moves whose target it leads, and finishes one before it be
     world.slices.map(({ to, span }) => `${to}${span.from}`),
     ["5b", "5d", "6b"],
   );
+});
+
+test("moves that the local catalog still lists after their end do not run again", async () => {
+  const { clock, cluster, world } = start([moveOf(7), moveOf(8, { from: 4, to: 5 })]);
+  cluster.on["end-move"] = ({ id }) => void world.ended.push(id);
+  await clock.pass(500);
+  assert.deepEqual([world.ended, world.slices.length], [[7, 8], 2]);
 });
 
 test("a move is left at once if the node stops, or if another node has ended it", async () => {

@@ -71,8 +71,8 @@ export class Mover {
   readonly #context: MoverContext;
   #isActive = false;
   #run: Run | null = null;
-  /** The local catalog may still list a move that this node has ended. */
-  #lastEnded = 0;
+  /** The moves that this node has ended, and that the local catalog may still list. */
+  #ended: number[] = [];
   /** The slices and bytes that this node has moved since it started. */
   readonly totals = { slices: 0, bytes: 0 };
 
@@ -94,7 +94,9 @@ export class Mover {
     const { clock, client, catalog, leads, signal, limits } = this.#context;
     this.#isActive = true;
     while (!signal.aborted && (catalog()?.ranges?.moves.length ?? 0) > 0) {
-      const own = runnableMoves(rangesOf(catalog()!)).filter(({ id, to }) => id !== this.#lastEnded && leads(to));
+      const ranges = rangesOf(catalog()!);
+      this.#ended = this.#ended.filter((id) => ranges.moves.some((move) => move.id === id));
+      const own = runnableMoves(ranges).filter(({ id, to }) => !this.#ended.includes(id) && leads(to));
       if (!own.some(({ id }) => id === this.#run?.move.id))
         this.#run = own[0] === undefined ? null : begin(own[0], clock, limits);
       const run = this.#run;
@@ -127,7 +129,7 @@ export class Mover {
       .slice(0, MOVE_TEXT_LENGTH_MAX)
       .replace(/[\uD800-\uDFFF]$/u, "");
     await changeRanges(quorate, { kind: "end-move", id: run.move.id, problem }, LIMIT);
-    this.#lastEnded = run.move.id;
+    this.#ended.push(run.move.id);
   }
 
   async #moveNext(quorate: Quorate, run: Run): Promise<typeof PAUSED | void> {
