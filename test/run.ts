@@ -11,7 +11,7 @@
  * success.
  */
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
@@ -54,7 +54,7 @@ if (files.length === 0) fail(2, "no test file found");
 process.env["REGISTRY_CA_CERTS"] = process.env["NODE_EXTRA_CA_CERTS"] ?? "";
 delete process.env["NODE_EXTRA_CA_CERTS"];
 
-const needsBuild = !files.every(isUnitTest);
+const needsBuild = files.some((file) => !isUnitTest(file) || /from "quorate\b/u.test(readFileSync(file, "utf8")));
 if (names.length === 0 && !flags.slow) runScript("check");
 else if (needsBuild) runScript("dist");
 
