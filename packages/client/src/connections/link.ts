@@ -203,7 +203,8 @@ export class Link {
 
   /** Whether the endpoint was dialled less than `ms` milliseconds ago, and may still answer. */
   isDialledWithin(ms: number): boolean {
-    return this.state === "dialling" && this.#options.clock.nowMs() - this.dialledAtMs < ms;
+    // `Endpoints.nextWakeMs` uses the same sum. A difference could round to "not yet" when it plans no further run.
+    return this.state === "dialling" && this.#options.clock.nowMs() < this.dialledAtMs + ms;
   }
 
   /** Whether the endpoint can be dialled now. False if it is connected, or has just failed. */
