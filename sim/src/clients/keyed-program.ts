@@ -70,6 +70,8 @@ export const keyedProgram: Program = async (world, client, number) => {
   const command = commandCodec.encode([key, { kind: "add", amount: 1 }]);
   const add = (): Promise<unknown> => callerOfKey(world, client, key).call(TALLY_MACHINE, command);
   await repeatUntilAnswered(world, client, add, groupOfKey(world, key));
+  // Few sessions expire within a short run. The final reads show whether each key has noticed these ends.
+  await client.closeGroups();
 };
 
 function commandOf(choice: number, bits: number): TallyCommand {

@@ -1,7 +1,7 @@
 import type { LockTurn } from "./lock-turn.ts";
 import type { LockOperation } from "../facts/operations.ts";
 import { compare, KvError, kv, operation } from "@quorate/kv";
-import { type AcquireOptions, election, type HeldLock, type Want } from "@quorate/lock";
+import { type AcquireOptions, election, type HeldLock, lock as lockClientOf, type Want } from "@quorate/lock";
 import { QuorateError, type ReadLevel, type ReadOptions } from "@quorate/machine";
 import { workUnderLock } from "./work-under-lock.ts";
 
@@ -18,6 +18,8 @@ const ELECTION = "election-0";
 const LOCK_TIMEOUT_MS = 6000;
 /** Maximum time after which the operation `give-up` stops waiting for a lock. */
 const GIVE_UP_MS_MAX = 600;
+/** Maximum time after which the operation `abandon` closes its session. */
+const ABANDON_MS_MAX = 200;
 /** Maximum time for which a client observes an election. */
 const OBSERVATION_MS_MAX = 2500;
 /** Maximum delay of a write to an external resource. */
@@ -115,6 +117,22 @@ async function holdForLong(turn: LockTurn): Promise<void> {
     await workUnderLock(turn, wants, held, async () => undefined);
   }
   await held.release();
+}
+
+/**
+ * Claims a lock twice in a new session, and closes the session. So at least one claim waits when it ends, and the other
+ * one may hold the lock. Few sessions expire within a short run.
+ */
+async function abandon({ world, client, randomBits }: LockTurn): Promise<void> {
+  const guest = client.createGuest();
+  const locks = lockClientOf(guest, client.process.clock);
+  const options = { timeoutMs: LOCK_TIMEOUT_MS, delayMs: randomBits(18) % ABANDON_MS_MAX };
+  const claim = (): Promise<unknown> =>
+    locks.acquire(`lock-${randomBits(12) % LOCK_COUNT}`, options).catch((error: unknown) => {
+      if (!(error instanceof QuorateError)) throw error;
+      world.failed(client, error, `abandon by client ${client.id}`);
+    });
+  await Promise.all([claim(), claim(), client.sleep(randomBits(16) % ABANDON_MS_MAX).then(() => guest.close())]);
 }
 
 /**
@@ -222,4 +240,5 @@ export const LOCK_IMPLEMENTATIONS: Readonly<Record<LockOperation, (turn: LockTur
   campaign,
   observe,
   look: queryLocks,
+  abandon,
 };

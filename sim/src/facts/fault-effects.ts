@@ -57,6 +57,7 @@ export const TRANSFERS: readonly FaultKind[] = [
   "leader-duel",
   "leader-overtaken",
   "leader-reelected",
+  "leader-outrun",
   "members-mistake",
   ...MEMBERSHIP_CHANGES,
 ];
@@ -69,5 +70,6 @@ export const CUT_LINKS: readonly FaultKind[] = [
   "split",
   "flap",
   "leader-cut-off",
+  "relay-deaf",
   "at-moment",
 ];

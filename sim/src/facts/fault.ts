@@ -72,6 +72,7 @@ export const FAULT_KINDS = [
   "leader-overtaken",
   "leader-reelected",
   "old-frames",
+  "relay-deaf",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */

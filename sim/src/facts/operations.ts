@@ -15,6 +15,7 @@ export const LOCK_OPERATIONS = [
   "campaign",
   "observe",
   "look",
+  "abandon",
 ] as const;
 
 /** One of the {@link LOCK_OPERATIONS}. */

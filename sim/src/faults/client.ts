@@ -1,6 +1,6 @@
 import type { Fault } from "../facts/fault.ts";
 import type { World } from "../world/world.ts";
-import { starveProcess, pauseProcess } from "./crash.ts";
+import { isLogWrite, starveProcess, pauseProcess } from "./crash.ts";
 import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, type Undo } from "./strike.ts";
 
 /** Stops a client process for a while. */
@@ -35,6 +35,23 @@ export const clientCut: FaultDefinition = {
   strike: ({ world, client, node }) =>
     undoAll(world.network.cut(client.id, node.id), world.network.cut(node.id, client.id)),
   describe: ({ client, node }, fault) => `${client} and ${node} are cut off from each other ${describeDuration(fault)}`,
+};
+
+/**
+ * Waits until a node passes a client's request on to the leader, and then cuts all links from other nodes to it. So the
+ * request is applied, and the node never learns that.
+ */
+export const relayDeaf: FaultDefinition = {
+  strike: ({ world }) => {
+    let heal = DO_NOTHING;
+    const disarm = world.whenReached("requests-passed-on", (relay) => {
+      const others = world.nodes.filter((node) => node !== relay);
+      heal = undoAll(...others.map(({ id }) => world.network.cut(id, relay.id)));
+    });
+    return undoAll(disarm, () => heal());
+  },
+  describe: (_names, fault) =>
+    `the next node that passes a request on to the leader hears no other node ${describeDuration(fault)}`,
 };
 
 /** Cuts all links to a client, but no link from it. So replies pile up at the nodes. */
@@ -73,16 +90,22 @@ export const clientReset: FaultDefinition = {
 
 /**
  * Makes nodes refuse all clients, as after a wrong tokens file was copied to them. Half of the time
- * these are all nodes, otherwise one or two.
+ * these are all nodes, otherwise one or two. The fault waits for their next write to the log: replies and
+ * events are then due, while a client that sends first would lose its connection before there are any.
  */
 export const clientDenied: FaultDefinition = {
   strike: ({ world, node, peer, fault }) => {
     const nodes = deniesEverywhere(fault) ? world.nodes : [node, peer];
-    return undoAll(...nodes.flatMap(({ tokensFile }) => tokensFile?.deny() ?? []));
+    let restore = DO_NOTHING;
+    const disarm = world.whenDiskOperates(
+      (writer, operation) => nodes.includes(writer) && isLogWrite(operation),
+      () => (restore = undoAll(...nodes.flatMap(({ tokensFile }) => tokensFile?.deny() ?? []))),
+    );
+    return undoAll(disarm, () => restore());
   },
   describe: ({ node, peer }, fault) => {
     const nodes = deniesEverywhere(fault) ? "all nodes" : node === peer ? node : `${node} and ${peer}`;
-    return `the tokens file of ${nodes} is wrong ${describeDuration(fault)}, so that clients are refused`;
+    return `the tokens file of ${nodes} is wrong from the next write to the log on, ${describeDuration(fault)}, so that clients are refused`;
   },
 };
 

@@ -125,15 +125,19 @@ export const powerLoss: FaultDefinition = {
     }
     // Most writes have only one sector, which is seldom torn.
     const bytesMin = world.config.valueBytes > 0 && randomBits % 4 !== 1 ? world.config.valueBytes : 0;
-    const isLogWrite = (writer: SimulatedNode, { kind, path, bytes }: DiskOperation): boolean =>
-      writer === node && kind === "write" && path.startsWith(LOG_FOLDER) && bytes >= bytesMin;
-    return losePowerDuring(world, isLogWrite, UNIT_WRITE_MS, randomBits);
+    const isSuchWrite = (writer: SimulatedNode, operation: DiskOperation): boolean =>
+      writer === node && isLogWrite(operation) && operation.bytes >= bytesMin;
+    return losePowerDuring(world, isSuchWrite, UNIT_WRITE_MS, randomBits);
   },
   describe: ({ node }, fault) =>
     isDuringWrite(fault.randomBits)
       ? `${node} loses power while it writes its log, and restarts ${describeDuration(fault).replace("for", "after")}`
       : `${node} loses power ${describeDuration(fault)}`,
 };
+
+export function isLogWrite({ kind, path }: DiskOperation): boolean {
+  return kind === "write" && path.startsWith(LOG_FOLDER);
+}
 
 function isDuringWrite(randomBits: number): boolean {
   return randomBits % 4 !== 0;

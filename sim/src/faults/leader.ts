@@ -1,4 +1,5 @@
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
+import type { Operator } from "../world/operator.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
 import type { World } from "../world/world.ts";
@@ -113,48 +114,73 @@ export const leaderCrash: FaultDefinition = {
  * leader does not resign.
  */
 const OUTRUN_CHECK_MS = 10;
+/** A leader hands over only to a node that has answered it recently. */
+const HAND_BACK_ATTEMPTS = 5;
+/** The operators of the groups whose leader is being outrun. A second fault would cut off the successor too. */
+const OUTRUN_GROUPS = new WeakSet<Operator>();
 
 /**
  * Keeps a cut-off leader leading while the others elect a new one and overtake it.
  *
  * The next leader that sends accept messages is cut off. The fault delivers old heartbeat answers
- * to it again, so it believes that it still has followers. The fault also reports to the other
- * nodes that the leader's process refuses connections. So they consider this process dead, and
- * elect another leader.
+ * to it again, so it believes that it still has followers. After an election timeout, the fault also
+ * reports to the other nodes that the leader's process refuses connections. So they consider this
+ * process dead, and elect another leader. Half of the clients then lose their connections, and find that one.
  *
  * Once another node has applied newer entries and taken a checkpoint, the fault sends it a `fetch`
  * message in the name of the cut-off leader. The node answers with a snapshot of the newer state.
  * Snapshot messages can pass the cut links.
+ *
+ * When the leader has resigned, its links heal, and the operator hands the leadership back to it. Its log time
+ * is ahead of its successor's, which stood still during the election.
  */
 export const leaderOutrun: FaultDefinition = {
-  strike: ({ world, group: { id: group } }) => {
+  strike: ({ world, group: { id: group, operator } }) => {
+    if (OUTRUN_GROUPS.has(operator)) return DO_NOTHING;
+    OUTRUN_GROUPS.add(operator);
     let isOver = false;
     let heal = DO_NOTHING;
+    const finish = once(() => void OUTRUN_GROUPS.delete(operator));
     const disarm = world.whenAccepts(group, (leader) => {
       const { id, process } = leader;
       const others = world.nodes.filter((node) => node !== leader);
       const links = others.flatMap((node) => [world.network.cut(id, node.id), world.network.cut(node.id, id)]);
-      heal = undoAll(...links, world.strayFrames.letSnapshotsPass(id));
+      heal = once(undoAll(...links, world.strayFrames.letSnapshotsPass(id)));
+      const handBack = (attempts: number): void => {
+        if (isOver || attempts === 0 || operator.leader() === leader) return finish();
+        operator.transferTo(id);
+        world.time.after(OUTRUN_CHECK_MS, () => handBack(attempts - 1));
+      };
+      const electsFromMs = world.time.nowMs + world.config.electionTimeoutMs;
+      const moveClients = once(() => {
+        for (const client of world.clients) if (client.id % 2 === 0) client.breakConnections();
+      });
       const checkNodes = (): void => {
-        if (isOver || leader.process !== process || leader.openBallotIn(group) === 0) return;
-        helpOthersOvertake(world, group, leader, others);
+        if (isOver || leader.process !== process) return;
+        if (leader.openBallotIn(group) === 0) {
+          heal();
+          return handBack(HAND_BACK_ATTEMPTS);
+        }
+        for (const other of others)
+          if (other.replicaOf(group) !== null) world.strayFrames.repeatLastAnswer(group, other.id, id);
+        if (world.time.nowMs >= electsFromMs) helpOthersOvertake(world, group, leader, others);
+        if (operator.leader() !== leader) moveClients();
         world.time.after(OUTRUN_CHECK_MS, checkNodes);
       };
       world.time.after(OUTRUN_CHECK_MS, checkNodes);
     });
     return () => {
       isOver = true;
-      disarm();
-      heal();
+      undoAll(disarm, heal, finish)();
     };
   },
+  durationMs: stormMs,
   describe: (_names, fault) =>
-    `the next leader that sends accepts is cut off but still believes that it leads, and receives a snapshot of newer state, ${describeDuration(fault)}`,
+    `the next leader that sends accepts is cut off but still believes that it leads, receives a snapshot of newer state, and leads again, ${describeDuration({ forMs: stormMs(fault) })}`,
 };
 
 /**
- * One step of {@link leaderOutrun}: lets the cut-off leader believe that it has followers, and
- * makes the other nodes elect a leader, take a checkpoint and send it.
+ * One step of {@link leaderOutrun}: makes the other nodes elect a leader, take a checkpoint and send it.
  */
 function helpOthersOvertake(
   { peers, strayFrames }: World,
@@ -171,7 +197,6 @@ function helpOthersOvertake(
     const { id, process } = other;
     const replica = other.replicaOf(group);
     if (process === null || replica === null) continue;
-    strayFrames.repeatLastAnswer(group, id, leader.id);
     const state = replica.state();
     process.enter(() => {
       if (!isLed) peers.refuse(id, leader.id);

@@ -32,15 +32,17 @@ export const impureMachine: FaultDefinition = {
     for (const { id, impurity } of world.groups.slice(1)) {
       const voters = node.replicaOf(id)?.state().membership.members.voters.length ?? 0;
       // A snapshot can spread the wrong state, and two equal halves would halt the group.
-      if (voters >= 3 && voters % 2 === 1) impurity.arm(node.id, deviationOf(fault));
+      if (voters >= 3 && voters % 2 === 1) impurity.arm(node.id, deviationOf(fault, id));
     }
     return DO_NOTHING;
   },
-  describe: ({ node }, fault) => `the keyed machine of ${node} computes a wrong ${deviationOf(fault)} once`,
+  describe: ({ node }, fault) =>
+    `the keyed machine of ${node} computes a wrong ${deviationOf(fault, 2)} once in group 2, and a wrong ${deviationOf(fault, 3)} in group 3`,
 };
 
-function deviationOf({ randomBits }: Fault): Deviation {
-  return (["state", "result", "second key", "second key"] as const)[randomBits % 4]!;
+/** One of two groups gets a second key, which only an audit of the whole state can find. */
+function deviationOf({ randomBits }: Fault, group: number): Deviation {
+  return (["second key", "state", "second key", "result"] as const)[(randomBits + group) % 4]!;
 }
 
 /** Most faults are too short to meet a command of the keyed machine. */

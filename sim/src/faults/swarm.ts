@@ -233,6 +233,7 @@ const THEMES: readonly Theme[] = [
       "client-large",
       "strangers",
       "client-death",
+      "relay-deaf",
     ],
     otherKindsProbability: 0.08,
     gapsMs: [300, 600, 1200],

@@ -50,6 +50,7 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "client-stop": client.clientStop,
   "client-death": client.clientDeath,
   "client-cut": client.clientCut,
+  "relay-deaf": client.relayDeaf,
   transfer: members.transfer,
   "step-down": members.stepDown,
   "one-way": partition.oneWay,

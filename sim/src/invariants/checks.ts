@@ -13,6 +13,7 @@ import { consensusCheckers } from "./consensus.ts";
 import { KeyedChecker } from "./keyed.ts";
 import { LivenessChecker } from "./liveness.ts";
 import { LockChecker } from "./lock.ts";
+import { RefusalChecker } from "./refusals.ts";
 import { SessionChecker } from "./session.ts";
 import { StoreChecker } from "./store.ts";
 
@@ -30,6 +31,7 @@ export interface CheckedMachines {
 export class Checks {
   readonly ghost: Ghost;
   readonly sessions: SessionChecker;
+  readonly refusals: RefusalChecker;
   readonly store: StoreChecker;
   readonly locks: LockChecker;
   readonly liveness: LivenessChecker;
@@ -43,6 +45,7 @@ export class Checks {
   constructor(ghost: Ghost, machines: CheckedMachines, report: Report, coverage: Coverage) {
     this.ghost = ghost;
     this.sessions = new SessionChecker(ghost, report, coverage);
+    this.refusals = new RefusalChecker(ghost, report, coverage);
     this.store = new StoreChecker(this.sessions.sessions, ghost, report, coverage);
     this.locks = new LockChecker(this.sessions.sessions, ghost, report, coverage);
     this.liveness = new LivenessChecker(ghost, report, coverage);
@@ -51,6 +54,7 @@ export class Checks {
     const checkers: Checker[] = [
       ...consensusCheckers(ghost, report, coverage),
       this.sessions,
+      this.refusals,
       this.liveness,
       this.calm,
       new ClientViewChecker(ghost, report, coverage),

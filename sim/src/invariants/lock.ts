@@ -61,6 +61,7 @@ export class LockChecker extends Checker {
         grants.set(grantKey, { lock: lock.name, token: holder.token });
         if (!this.#grants.has(grantKey)) this.#checkGrant(where, lock, holder);
       }
+      this.#checkWaitersLive(where, lock);
     }
     for (const lock of locks) this.#checkFreeLocksAreGranted(`after slot ${entry.slot}, at node ${node}`, lock, locks);
     for (const [grant, { lock, token }] of this.#grants) if (!grants.has(grant)) this.onGrantEnded(lock, token);
@@ -143,6 +144,14 @@ export class LockChecker extends Checker {
       this.report("I3", `${where} is granted to ${nameOf(holder)}, ${why}`);
     }
     this.#checkGrantOrder(where, nameOf(holder), this.#queues.get(name) ?? [], waiters.map(nameOf));
+  }
+
+  /** Checks I3: the end of a session takes its claims out of all queues. */
+  #checkWaitersLive(where: string, { waiters }: DescribedLock): void {
+    const dead = waiters.find(({ session }) => !this.#sessions.isAlive(session));
+    if (dead === undefined) return;
+    const why = `whose session is over: ${this.#sessions.whyEnded(dead.session)}`;
+    this.report("I3", `${where} is awaited by ${nameOf(dead)}, ${why}`);
   }
 
   /** Checks I4: no claim that has waited longer is still waiting. */

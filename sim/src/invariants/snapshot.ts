@@ -14,10 +14,10 @@ import { Checker } from "./checker.ts";
  */
 export class SnapshotChecker extends Checker {
   /**
-   * For each node that has just installed a snapshot: the slot of the snapshot, and the ballot that
-   * the node had promised before. Both are compared with the next output of the node's engine.
+   * For each node that has just installed a snapshot: the slot of the snapshot, and the ballots that
+   * the node had promised and led in before. All are compared with the next output of the node's engine.
    */
-  readonly #installed = new Map<number, { readonly slot: number; readonly promised: number }>();
+  readonly #installed = new Map<number, { readonly slot: number } & Pick<GhostNode, "promised" | "openBallot">>();
   /** The slot that each node must apply next, after it installed a snapshot. */
   readonly #nextSlots = new Map<number, number>();
   /** For each node, the slot up to which its log was trimmed when the node last started. */
@@ -57,7 +57,7 @@ export class SnapshotChecker extends Checker {
 
   override snapshotInstalled(id: number, head: SnapshotHead, composite: Composite): void {
     const node = this.ghost.node(id);
-    this.#installed.set(id, { slot: head.slot, promised: node.promised });
+    this.#installed.set(id, { slot: head.slot, promised: node.promised, openBallot: node.openBallot });
     this.#nextSlots.set(id, head.slot + 1);
     if (node.highestVotedSlot > head.slot && node.votesWritten(node.highestVotedSlot).length > 0) {
       this.coverage.hit("snapshot installed below votes");
@@ -120,7 +120,8 @@ export class SnapshotChecker extends Checker {
 
   /**
    * Checks right after a snapshot install that the node knows that all slots of the snapshot are
-   * chosen (E3). Also checks that its promised ballot is not lower than before (E4).
+   * chosen, and that it has resigned if it was an open leader (E3). Also checks that its promised
+   * ballot is not lower than before (E4).
    */
   override outputProduced(node: GhostNode, output: Output): void {
     const installed = this.#installed.get(node.id);
@@ -130,6 +131,13 @@ export class SnapshotChecker extends Checker {
       this.report(
         "E3",
         `node ${node.id} installed a snapshot of slot ${installed.slot}, but considers only the slots up to ${output.chosenTo} chosen`,
+      );
+    }
+    if (output.openBallot !== 0 && output.openBallot === installed.openBallot) {
+      const ballot = showBallot(output.openBallot);
+      this.report(
+        "E3",
+        `node ${node.id} installed a snapshot of slot ${installed.slot}, but still leads in ballot ${ballot}`,
       );
     }
     if (output.promised < installed.promised) {

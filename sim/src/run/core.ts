@@ -16,6 +16,8 @@ export function chooseCore(world: World): readonly SimulatedNode[] {
   const bits = keyedBits(seed, Purpose.core, 0);
   // A cluster needs all of its initial nodes until it has formed, and has created its keyed groups.
   if (config.kinds.length === 0 || bits % 2 === 0 || !world.isFormed || !world.haveAllLogsBegun) return nodes;
+  // A leader with a full disk can hand over only if the cluster can spare it (K7).
+  if (config.kinds.includes("disk-full") && (bits >>> 8) % 2 === 0) return nodes;
   // Without the other voters, the replicas that differ may find no majority.
   if (groups.some(({ impurity }) => impurity.node !== 0)) return nodes;
   // Only all members together, or an operator, can skip a failed step (rule 28).

@@ -5,9 +5,10 @@ const WAL_FILE = /^wal\/\d+\.seg$/u;
 const NEAR_END_BYTES = 4096;
 /** Number of recent log writes whose positions are remembered. */
 const PLACES_KEPT = 16;
+const UNIT_HEADER_BYTES = 32;
 
 /** The position where a write begins. */
-interface Place {
+export interface Place {
   readonly path: string;
   readonly position: number;
 }
@@ -47,13 +48,16 @@ export class DiskDamage {
    */
   readonly #writtenAtSyncBegin = new Map<string, number[]>();
   /** Positions of the latest log writes. */
-  readonly #places: Place[] = [];
+  readonly #places: (Place & { readonly bytes: number })[] = [];
   #badWrite: BadWrite | null = null;
   /**
    * The log write that followed the last bad write. It shows a node that something before it is
    * missing. If a fault damaged this write too, the node could not notice the loss.
    */
   #revealingWrite: WrittenRange | null = null;
+  /** Where bad writes are missing: those of the running process, and those of earlier ones. */
+  #newGaps: Place[] = [];
+  #gaps: Place[] = [];
   /** Caches for each written path whether it is a log file. */
   readonly #isLogByPath = new Map<string, boolean>();
 
@@ -74,6 +78,8 @@ export class DiskDamage {
     this.#places.length = 0;
     this.#badWrite = null;
     this.#revealingWrite = null;
+    this.#newGaps = [];
+    this.#gaps = [];
   }
 
   /**
@@ -83,6 +89,12 @@ export class DiskDamage {
   processEnded(): void {
     this.#writtenAtSyncBegin.clear();
     this.#badWrite = null;
+    this.#gaps.push(...this.#newGaps.splice(0));
+  }
+
+  /** Returns a place in the log that lacks a synced write of an earlier process. Recovery must have noticed this. */
+  findGap(): Place | undefined {
+    return this.#gaps.find(({ path }) => this.#disk().paths().includes(path));
   }
 
   /** Called before each disk operation. */
@@ -90,7 +102,7 @@ export class DiskDamage {
     if (kind === "sync" && this.#writtenTo.has(path)) this.#syncBegins(path);
     if (kind !== "write" || !this.#isLog(path)) return;
     this.#writtenTo.set(path, Math.max(this.#writtenTo.get(path) ?? 0, position + bytes));
-    if (this.#places.push({ path, position }) > PLACES_KEPT) this.#places.shift();
+    if (this.#places.push({ path, position, bytes }) > PLACES_KEPT) this.#places.shift();
     const bad = this.#badWrite;
     if (bad === null || bad.nextWrite !== null) return;
     if (bad.captured !== null) bad.nextWrite = { path, position, end: position + bytes };
@@ -189,15 +201,18 @@ export class DiskDamage {
     return pick(logs);
   }
 
-  #applyBadWrite({ kind, randomBits, captured }: BadWrite): void {
+  #applyBadWrite({ kind, randomBits, captured, nextWrite }: BadWrite): void {
     const { path, position, before } = captured!;
     const disk = this.#disk();
     // The log may have deleted the segment in the meantime.
     if (!disk.paths().includes(path)) return;
     const intendedBytes = disk.bytes(path).slice(position, position + before.length);
     this.#put(path, position, before);
+    // Recovery writes the last unit again, and a write that has failed is repeated. Neither leaves a gap.
+    const isRepeated = nextWrite!.path === path && nextWrite!.position === position;
+    if (!isRepeated && isOtherUnit(intendedBytes, before)) this.#newGaps.push({ path, position });
     if (kind === "lost") return;
-    const { path: other, at } = this.#pickWrongPlace(randomBits, captured!);
+    const { path: other, at } = this.#pickWrongPlace(randomBits, captured!, before.length);
     const hitsUnsynced =
       at < (this.#writtenTo.get(other) ?? 0) && at + intendedBytes.length > (this.#syncedTo.get(other) ?? 0);
     if (!hitsUnsynced) this.#put(other, at, intendedBytes);
@@ -205,17 +220,21 @@ export class DiskDamage {
 
   /**
    * Picks where a misdirected write lands: at the position of another recent write, or anywhere.
+   * A write of the same length is preferred, because no remains of it are left.
    * Half of the arbitrary positions are in the used part of the log, because most of its space is
    * preallocated and empty.
    */
-  #pickWrongPlace(randomBits: number, intended: Place): { readonly path: string; readonly at: number } {
+  #pickWrongPlace(randomBits: number, intended: Place, length: number): { readonly path: string; readonly at: number } {
     const disk = this.#disk();
     const logs = disk.paths().filter((each) => WAL_FILE.test(each));
     const places = this.#places.filter(
       ({ path, position }) => logs.includes(path) && (path !== intended.path || position !== intended.position),
     );
-    if ((randomBits >>> 3) % 4 > 0 && places.length > 0) {
-      const { path, position } = places[(randomBits >>> 6) % places.length]!;
+    const equals = places.filter(({ bytes }) => bytes === length);
+    const choice = (randomBits >>> 2) % 8;
+    const candidates = choice > 1 && equals.length > 0 ? equals : places;
+    if (choice > 0 && candidates.length > 0) {
+      const { path, position } = candidates[(randomBits >>> 6) % candidates.length]!;
       return { path, at: position };
     }
     const used = logs.filter((each) => (this.#syncedTo.get(each) ?? 0) > 0);
@@ -234,4 +253,10 @@ export class DiskDamage {
       for (let bit = 0; bit < 8; bit++) if (((differing >>> bit) & 1) === 1) disk.flipBit(path, position + index, bit);
     }
   }
+}
+
+/** Whether `written` begins with the header of a write unit that was not there `before`. */
+function isOtherUnit(written: Uint8Array, before: Uint8Array): boolean {
+  const header = written.subarray(0, UNIT_HEADER_BYTES);
+  return String.fromCharCode(...header).startsWith("UNIT") && header.some((byte, index) => byte !== before[index]);
 }

@@ -1,4 +1,4 @@
-import type { ClientFrame, Dial } from "@quorate/client";
+import type { CallFrame, ClientFrame, Dial, ErrorFrame } from "@quorate/client";
 import type { Observer } from "../facts/observer.ts";
 
 /**
@@ -12,6 +12,28 @@ export function observedDial(dial: Dial, observer: Pick<Observer, "requestSent">
     const { session, number, machine, command, group } = frame;
     observer.requestSent(client, session, number, machine, command, group);
   });
+}
+
+/** Wraps a dialler so that `observe` is called with each copy of a call that a node refuses without asking the log. */
+export function withRefusalObserver(dial: Dial, observe: (call: CallFrame, refusal: ErrorFrame) => void): Dial {
+  return (endpoint, events) => {
+    const calls = new Map<number, CallFrame>();
+    const noteCall = (frame: ClientFrame): void => {
+      if (frame.kind === "call") calls.set(frame.id, frame);
+    };
+    return withFrameObserver(dial, noteCall)(endpoint, {
+      opened: (hello) => events.opened(hello),
+      received: (frame) => {
+        const call = frame.kind === "reply" || frame.kind === "error" ? calls.get(frame.id) : undefined;
+        if (call !== undefined) {
+          calls.delete(call.id);
+          if (frame.kind === "error" && frame.outcome === "not-applied" && !frame.settled) observe(call, frame);
+        }
+        events.received(frame);
+      },
+      closed: (end) => events.closed(end),
+    });
+  };
 }
 
 /** Wraps a dialler so that `observe` is called with each frame before it is sent. */

@@ -14,7 +14,10 @@ const FAILING_SLOTS = 3;
 export class ShortStacks {
   readonly #report: Report;
   readonly #coverage: Coverage;
-  /** For each fault in progress: its nodes. */
+  /**
+   * For each fault in progress: its nodes. Only the latest one counts, because overlapping faults together nearly always
+   * cover all nodes.
+   */
   readonly #faults = new Set<readonly number[]>();
   /** The steps that have failed somewhere. The maps name a node that has applied or skipped a step. */
   readonly #failed = new Set<string>();
@@ -42,7 +45,7 @@ export class ShortStacks {
     if (slot % FAILING_SLOTS !== 0) return;
     hookNextApply((command, apply) => {
       const step = nameOf(group, slot);
-      if ([...this.#faults].some((nodes) => nodes.includes(node)) && decodeBatch(batch).commands.length === 1) {
+      if ([...this.#faults].at(-1)?.includes(node) === true && decodeBatch(batch).commands.length === 1) {
         this.#failed.add(step);
         this.#check(step);
         throw new RangeError("Maximum call stack size exceeded");

@@ -9,7 +9,7 @@ import { keyedBits, keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { limitsOfPart } from "../facts/low-limits.ts";
 import { type CallLedger, OmittedCall } from "./call-ledger.ts";
 import { ObservedCaller } from "./observed-caller.ts";
-import { observedDial } from "./observed-dial.ts";
+import { observedDial, withRefusalObserver } from "./observed-dial.ts";
 import { Process } from "./process.ts";
 import { clocksOf, type MachineClocks } from "./machine-clocks.ts";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
@@ -31,9 +31,15 @@ const OMITTED_MS = 5;
 /** In a run with clients that reach only one node, every third client is one of them. */
 const ONE_NODE_CLIENT_EVERY = 3;
 
+/** The lower indexes belong to the main client, the keyed client and `connect`. */
+const GUEST_INDEX_FROM = 3;
+
 /** The parts of the simulated world that a client uses. */
 interface ClientWorld extends DialledWorld {
-  readonly config: Pick<RunConfig, "nodes" | "kinds" | "oneNodeClients" | "keyedSessionTtlMs" | "lowLimits">;
+  readonly config: Pick<
+    RunConfig,
+    "nodes" | "kinds" | "oneNodeClients" | "sessionTtlMs" | "keyedSessionTtlMs" | "lowLimits"
+  >;
   readonly areFaultsActive: boolean;
   /** The nodes that must work after healing. */
   readonly calmCore: readonly { readonly id: number }[];
@@ -77,6 +83,7 @@ export class SimulatedClient {
   readonly #number: number;
   readonly #token: Token;
   #keyedClient: Client | null = null;
+  #guestCount = 0;
 
   /** @param number - the number of this client among all clients of the run, from 1. */
   constructor(world: ClientWorld, number: number, sessionTtlMs: number, token: Token = "admin") {
@@ -100,6 +107,16 @@ export class SimulatedClient {
   get groups(): Client["groups"] {
     this.#keyedClient ??= this.#createClient(1, this.#world.config.keyedSessionTtlMs);
     return this.#keyedClient.groups;
+  }
+
+  /** Ends the sessions of {@link groups} that end with their client. It must not be used afterwards. */
+  async closeGroups(): Promise<void> {
+    await this.#keyedClient?.close();
+  }
+
+  /** Returns one more client of this process, with a session of its own. The observers do not see its calls. */
+  createGuest(): Client {
+    return this.#createClient(GUEST_INDEX_FROM + this.#guestCount++, this.#world.config.sessionTtlMs);
   }
 
   /** The addresses of the nodes to which this client can connect. */
@@ -196,12 +213,15 @@ export class SimulatedClient {
     });
   }
 
-  /** Returns the production dialler, wrapped so that observers see each request. */
+  /** Returns the production dialler, wrapped so that the checks see each request and each refusal. */
   #createDialler(): Dial {
     const world = this.#world;
     const openSocket = createSocketOpener(world, this);
     const credential = usesTokens(world.config) ? this.#token : "";
     const dial = dialOver({ clock: this.process.clock, cluster: CLUSTER, credential, openSocket });
-    return observedDial(credential === "" ? dial : createProvingDial(dial), world.observer, this.id);
+    const observed = observedDial(credential === "" ? dial : createProvingDial(dial), world.observer, this.id);
+    return withRefusalObserver(observed, (call, { message }) =>
+      world.groups[call.group - MAIN_GROUP]?.checks?.refusals.copyRefused(call, message),
+    );
   }
 }

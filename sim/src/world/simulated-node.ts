@@ -157,6 +157,15 @@ export class SimulatedNode {
     this.#servesFromMs = time.nowMs;
     if (this.#joins && this.id <= config.nodes) coverage.hit("node with a wiped disk serves again");
     this.#condition.isWiped = false;
+    this.#checkGapIsReported();
+  }
+
+  /** Checks M2 for whole write units. Most hold only chosen entries, whose loss other safeguards hide. */
+  #checkGapIsReported(): void {
+    const gap = this.#disk.damage.findGap();
+    if (gap === undefined || this.running!.host!.status().faults.some(({ file }) => file.startsWith("wal/"))) return;
+    const what = `a synced write is missing in ${gap.path} at byte ${gap.position}`;
+    this.#world.report("M2", `node ${this.id} has recovered its log and reports no damage, but ${what}`);
   }
 
   /**
@@ -381,13 +390,15 @@ export class SimulatedNode {
   #handleDamage(): void {
     const condition = this.#condition;
     const { coverage, dataLossGuard, time, placement } = this.#world;
-    if (!condition.hasFoundDamage(this.startCount) || time.nowMs - this.#servesFromMs < DAMAGE_REPORTED_MS) return;
+    if (!condition.hasFoundDamage(this.startCount)) return;
     const damages = this.replicas.map((replica) => replica.state().damage);
+    if (damages.some(({ repaired, faulty }) => repaired > 0 && faulty === 0))
+      coverage.hit("corruption in the middle of a log repaired");
+    if (time.nowMs - this.#servesFromMs < DAMAGE_REPORTED_MS) return;
     if (damages.some(({ abstains }) => abstains) || (placement === null && this.hasLostPromises)) return this.rejoin();
     // A replica whose snapshot was damaged does not serve before it has another snapshot. An old
     // copy is never trusted again, even if it is readable.
     if (!this.areAllServing || damages.some(({ faulty }) => faulty > 0) || condition.isOldCopy) return;
-    if (damages.some(({ repaired }) => repaired > 0)) coverage.hit("corruption in the middle of a log repaired");
     // The block stays unreadable. It may contain a vote, which the next process could not read. So
     // the operator replaces the disk.
     if (condition.hasBadBlock) return this.rejoin();

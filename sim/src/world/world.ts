@@ -12,6 +12,7 @@ import { ClientHistory } from "../ghost/history.ts";
 import { SegmentReader } from "../ghost/disk-reader.ts";
 import { CatalogChecker } from "../invariants/catalog.ts";
 import type { Checks } from "../invariants/checks.ts";
+import { checkFinalName } from "../invariants/final-names.ts";
 import { Trigger } from "./trigger.ts";
 import { refusalOfPeerFrame } from "./corrupt-frames.ts";
 import type { ActiveMemberships } from "./active-memberships.ts";
@@ -289,6 +290,7 @@ export class World {
 
   /** Reports that the disk of a node begins an operation. */
   diskOperates(node: SimulatedNode, operation: DiskOperation): void {
+    checkFinalName(node.id, operation, this.report);
     if (this.#operationsTrigger.isArmed) this.#operationsTrigger.fire({ node, operation });
   }
 

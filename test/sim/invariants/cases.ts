@@ -612,6 +612,18 @@ export const CASES: readonly Case[] = [
     witness: /node 3 installed a snapshot of slot 1, but considers only the slots up to 0 chosen/,
   },
   {
+    id: "E3",
+    before: (scene) => {
+      chosenBatch(scene);
+      scene.applies(1, entryOf(1, B1), stateOf(0));
+      scene.ghost.node(3).disk.snapshotTo = 1;
+      scene.ghost.node(3).openBallot = B3;
+      scene.tell.snapshotInstalled(3, head(1, 0), stateOf(0), GROUP);
+    },
+    broken: (scene) => scene.outputs(3, { chosenTo: 1 }),
+    witness: /node 3 installed a snapshot of slot 1, but still leads in ballot 2\.3/,
+  },
+  {
     id: "E4",
     before: (scene) => {
       chosenNoop(scene);
@@ -1048,6 +1060,13 @@ export const CASES: readonly Case[] = [
     witness: /door is granted to claim 1 of session 99, whose session is over: nobody opened it/,
   },
   {
+    id: "I3",
+    machines: ["lock"],
+    before: withSessions,
+    broken: (scene) => lockSteps(scene, locked(8, [{}], [{ session: 99, state: "queued", token: 0 }])),
+    witness: /door is awaited by claim 1 of session 99, whose session is over/,
+  },
+  {
     id: "I4",
     machines: ["lock"],
     before: (scene) => {
@@ -1111,6 +1130,20 @@ export const CASES: readonly Case[] = [
         "put of key-1",
       ),
     witness: /request 7:1 was applied at revision 9, but put of key-1 failed with DEADLINE, outcome not-applied/,
+  },
+  {
+    id: "J3",
+    before: (scene) => {
+      withSessions(scene);
+      // A later copy may take effect after a refusal, and so may one that was never answered.
+      scene.tell.requestSent(1025, 7, 1, "kv", NO_BYTES, GROUP);
+      scene.checks.refusals.copyRefused({ session: 7, number: 1 }, "no leader");
+      put(scene);
+      scene.tell.requestSent(1025, 7, 1, "kv", NO_BYTES, GROUP);
+      scene.checks.refusals.copyRefused({ session: 7, number: 1 }, "no leader");
+    },
+    broken: (scene) => scene.checks.refusals.copyRefused({ session: 7, number: 1 }, "link lost"),
+    witness: /request 7:1 was applied in slot 3, but all copies .* were refused as not applied: link lost/,
   },
   {
     id: "J4",

@@ -18,6 +18,7 @@ const ELSEWHERE = [
   "J9",
   "K7",
   "L1",
+  "M5",
   "N1",
   "N2",
   "N3",

@@ -26,6 +26,8 @@ test("D8 is found if one node skips a command that another one applies", () => {
     stacks.batchBegins(node, 2, 3, batch);
     machine.apply(["room", { kind: "add", amount: 1 }], { revision: 1, logTimeMs: 0, session: 1, version: 1 });
   };
+  // Only the latest fault counts.
+  stacks.strike([1, 2]);
   stacks.strike([1]);
   assert.throws(() => applyOn(1), RangeError);
   assert.ok(stacks.isSkip(1, 2, 3));

@@ -1,5 +1,4 @@
 import type { Mutant } from "../mutant.ts";
-import { RESTARTS } from "../../facts/fault-effects.ts";
 
 export const renamedUnsynced: readonly Mutant[] = [
   {
@@ -23,8 +22,8 @@ export const renamedUnsynced: readonly Mutant[] = [
         replacement: "const unfinishedPath = segmentPath(number);",
       },
     ],
-    expects: ["M1", "M4", "X2"],
-    revealedBy: RESTARTS,
+    expects: ["M5"],
+    revealedBy: "contention",
   },
   {
     id: "23b",

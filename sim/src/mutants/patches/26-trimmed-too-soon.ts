@@ -1,5 +1,4 @@
 import type { Mutant } from "../mutant.ts";
-import { RESTARTS } from "../../facts/fault-effects.ts";
 
 export const trimmedTooSoon: readonly Mutant[] = [
   {
@@ -26,7 +25,7 @@ export const trimmedTooSoon: readonly Mutant[] = [
         replacement: "const unfinishedPath = path;",
       },
     ],
-    expects: ["M4", "X2"],
-    revealedBy: RESTARTS,
+    expects: ["M5"],
+    revealedBy: "contention",
   },
 ];

@@ -24,7 +24,7 @@ export const keysOfOthers: readonly Mutant[] = [
         replacement: "!this.#reducer.handlesSessionEnd(at.version) || sessions.length > 0;",
       },
     ],
-    expects: ["D6"],
+    expects: ["D6", "J6"],
     revealedBy: "contention",
   },
 ];
