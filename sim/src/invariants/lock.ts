@@ -13,7 +13,7 @@ const LOCKS_MAX = 100;
 const LIST_QUERY = queryCodec.encode({ kind: "list", prefix: "", after: "", limit: LOCKS_MAX });
 
 /**
- * Checks the locks in the log after each step (I1 to I5): who holds each lock, who waits, and in
+ * Checks the locks in the log after each step (I1 to I5, I7): who holds each lock, who waits, and in
  * which order. It also checks the answers to clients' queries (J7). `LockClaims` checks the locks
  * that clients believe they hold.
  */
@@ -146,12 +146,12 @@ export class LockChecker extends Checker {
     this.#checkGrantOrder(where, nameOf(holder), this.#queues.get(name) ?? [], waiters.map(nameOf));
   }
 
-  /** Checks I3: the end of a session takes its claims out of all queues. */
+  /** Checks I7: the end of a session takes its claims out of all queues. */
   #checkWaitersLive(where: string, { waiters }: DescribedLock): void {
     const dead = waiters.find(({ session }) => !this.#sessions.isAlive(session));
     if (dead === undefined) return;
     const why = `whose session is over: ${this.#sessions.whyEnded(dead.session)}`;
-    this.report("I3", `${where} is awaited by ${nameOf(dead)}, ${why}`);
+    this.report("I7", `${where} is awaited by ${nameOf(dead)}, ${why}`);
   }
 
   /** Checks I4: no claim that has waited longer is still waiting. */

@@ -9,6 +9,7 @@ import { Checker } from "./checker.ts";
  * - A log is trimmed only up to a durable snapshot (E2).
  * - After a replica has installed a snapshot, it continues with the next slot (E3).
  * - Installing a snapshot or trimming the log loses no promise, and no vote for a later slot (E4).
+ * - An open leader that installs a snapshot resigns (E5).
  *
  * `ApplyChecker` checks the content of snapshots (E1).
  */
@@ -120,7 +121,7 @@ export class SnapshotChecker extends Checker {
 
   /**
    * Checks right after a snapshot install that the node knows that all slots of the snapshot are
-   * chosen, and that it has resigned if it was an open leader (E3). Also checks that its promised
+   * chosen (E3), and has resigned if it was an open leader (E5). Also checks that its promised
    * ballot is not lower than before (E4).
    */
   override outputProduced(node: GhostNode, output: Output): void {
@@ -136,7 +137,7 @@ export class SnapshotChecker extends Checker {
     if (output.openBallot !== 0 && output.openBallot === installed.openBallot) {
       const ballot = showBallot(output.openBallot);
       this.report(
-        "E3",
+        "E5",
         `node ${node.id} installed a snapshot of slot ${installed.slot}, but still leads in ballot ${ballot}`,
       );
     }

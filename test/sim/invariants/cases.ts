@@ -612,7 +612,7 @@ export const CASES: readonly Case[] = [
     witness: /node 3 installed a snapshot of slot 1, but considers only the slots up to 0 chosen/,
   },
   {
-    id: "E3",
+    id: "E5",
     before: (scene) => {
       chosenBatch(scene);
       scene.applies(1, entryOf(1, B1), stateOf(0));
@@ -1060,7 +1060,7 @@ export const CASES: readonly Case[] = [
     witness: /door is granted to claim 1 of session 99, whose session is over: nobody opened it/,
   },
   {
-    id: "I3",
+    id: "I7",
     machines: ["lock"],
     before: withSessions,
     broken: (scene) => lockSteps(scene, locked(8, [{}], [{ session: 99, state: "queued", token: 0 }])),

@@ -17,7 +17,7 @@ export const grantToTheDead: readonly Mutant[] = [
         replacement: "    }\n    grantWaiting(this.#table, changedLocks, this.#context, at);\n  }\n\n  query(",
       },
     ],
-    expects: ["I3", "I5"],
+    expects: ["I7", "I3", "I5"],
     revealedBy: "contention",
   },
 ];

@@ -40,7 +40,7 @@ export const openOnAnotherState: readonly Mutant[] = [
         replacement: "",
       },
     ],
-    expects: ["E3", "O2", "I1"],
+    expects: ["E5", "O2", "I1"],
     revealedBy: ["leader-outrun"],
   },
 ];
