@@ -91,3 +91,24 @@ test("a load is repeated only after a compaction, and at most five times in all"
     assert.equal(attempts, expected, error.message);
   }
 });
+
+test("the revision of a map also advances with other keys, and onChange is never called without changes", async () => {
+  const log = new LogOfOne({ progressIntervalRevisions: 2 });
+  log.put("other", "1");
+  let calls = 0;
+  const map = await kv(log.caller()).follow("a", { onChange: () => calls++ });
+  assert.equal(map.revision, 2);
+  log.put("other", "2");
+  await turn();
+  assert.deepEqual([map.revision, map.ended.aborted, calls], [3, false, 0]);
+  await map.close();
+});
+
+test("a map that cannot be loaded leaves nothing behind in the signal of its caller", async () => {
+  const { signal } = new AbortController();
+  await assert.rejects(
+    follow(() => Promise.reject(new TypeError("a bad range")), { signal }),
+    TypeError,
+  );
+  assert.equal(getEventListeners(signal, "abort").length, 0);
+});

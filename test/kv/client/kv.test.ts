@@ -225,3 +225,32 @@ test("whoever puts an ephemeral key is told when its session ends, and the key w
   assert.equal(bound.sessionEnded.aborted, true);
   assert.equal(await store.get("a"), null);
 });
+
+test("touch and compareAndSet also return the end of the session, if they make a key ephemeral", async () => {
+  const store = kv(new LogOfOne().caller());
+  await store.put("a", "1");
+  for (const ephemeral of [true, false]) {
+    assert.equal("sessionEnded" in (await store.touch("a", { ephemeral })), ephemeral);
+    assert.equal("sessionEnded" in (await store.compareAndSet("a", "1", "1", { ephemeral })), ephemeral);
+  }
+});
+
+test("a scan with the limit 0 reads all pages", async () => {
+  const store = kv(new LogOfOne({ pageKeysMax: 1 }).caller());
+  for (const key of "abc") await store.put(key, "");
+  let keys = "";
+  for await (const { key } of store.scan({ prefix: "" }, { limit: 0 })) keys += key;
+  assert.equal(keys, "abc");
+});
+
+test("a range must be an object with a key, a prefix or a start", async () => {
+  const store = kv(new LogOfOne().caller());
+  for (const range of [null, "a", [], {}])
+    await assert.rejects(store.range(range), { code: "BAD_OPTION", message: /a range/ });
+});
+
+test("an error quotes the key whose value is too large, but not a key that is too large itself", async () => {
+  const store = kv(new LogOfOne({ keyBytesMax: 3, valueBytesMax: 3 }).caller());
+  await assert.rejects(store.put("a", "1234"), /The key "a" has 4 bytes/);
+  await assert.rejects(store.put("abcd", ""), /The key has 4 bytes/);
+});

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { kv, type KvWatch, type KvWatchEvent, operation } from "@quorate/kv";
+import { kv, kvMachine, type KvWatch, type KvWatchEvent, operation } from "@quorate/kv";
 import { LogOfOne } from "../log-of-one.ts";
 
 /** Returns the next `count` change events of a watch as short texts, then closes the watch. */
@@ -92,4 +92,43 @@ test("a watch whose past is forgotten says so and ends", async () => {
   const events: KvWatchEvent[] = [];
   for await (const event of store.watch({ key: "a" }, { fromRevision: 2 })) events.push(event);
   assert.deepEqual(events, [{ kind: "compacted", revision: 3 }]);
+});
+
+/** Reads a watch from revision 2 on, whose connection delivers these events. */
+async function scripted(events, options) {
+  const { codecs } = kvMachine();
+  let given;
+  const caller = {
+    async *watch(_machine, _request, callOptions) {
+      given = callOptions;
+      for (const event of events) yield { bytes: codecs.event.encode(event) };
+    },
+  };
+  const watch = kv(caller).watch({ prefix: "" }, { fromRevision: 2, ...options });
+  const seen = [];
+  for await (const { kind, revision } of watch) seen.push(`${kind} ${revision}`);
+  return { seen, revision: watch.revision, given };
+}
+
+test("a revision that arrives twice is reported once, and progress only on request", async () => {
+  const changes = { kind: "changes", revision: 3, changes: [], fragment: 0, last: true };
+  const events = [changes, changes, { kind: "progress", revision: 2 }, { kind: "progress", revision: 5 }];
+  assert.deepEqual(await scripted(events, {}), { seen: ["changes 3"], revision: 5, given: {} });
+  assert.deepEqual(await scripted(events, { progress: true, timeoutMs: 9 }), {
+    seen: ["changes 3", "progress 5"],
+    revision: 5,
+    given: { timeoutMs: 9 },
+  });
+});
+
+test("a change has the previous entry only on request", async () => {
+  const store = kv(new LogOfOne().caller());
+  for (const value of "12") await store.put("a", value);
+  for (const [previous, text] of [
+    [true, "1"],
+    [false, undefined],
+  ]) {
+    const event = await store.watch({ key: "a" }, { fromRevision: 3, previous })[Symbol.asyncIterator]().next();
+    assert.equal(event.value.changes[0].previous?.text, text);
+  }
 });

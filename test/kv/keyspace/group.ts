@@ -20,6 +20,8 @@ export class Group {
   readonly definition;
   machine: StateMachine<KeyspaceShape>;
   reserved: Span[] = [];
+  /** Returns the part of a page query that this group serves. */
+  clip = (span: Span, _descending: boolean): Span => span;
   revision = 1;
   logTimeMs: number;
   readonly #context: MachineContext;
@@ -29,7 +31,8 @@ export class Group {
     this.logTimeMs = id * 1_000_000;
     this.definition = keyspaceMachine(limits);
     const isReserved = (_: string, key: string) => this.reserved.some((span) => hasKey(span, key));
-    const ranges = { hasReserved: true, isReserved, clipToReadable: (_: string, span: Span) => span };
+    const clipToReadable = (_: string, span: Span, descending: boolean) => this.clip(span, descending);
+    const ranges = { hasReserved: true, isReserved, clipToReadable };
     this.#context = {
       resultBytesMax: 4 << 20,
       holdsLock: () => false,

@@ -279,3 +279,90 @@ test("a routing key needs the position of its tenant", () => {
   assert.deepEqual(parseRoutingKey(`${tenantPrefix("mail", "")}a/b`), { name: "mail", tenant: "", key: "a/b" });
   assert.equal(parseRoutingKey("0000/mail/ann/a"), null);
 });
+
+test("a commit applies staged creations, changes and deletes at its own revision, and wakes their watchers", () => {
+  const group = new Group(2);
+  for (const key of "ab") group.apply(put(key, "old"));
+  let wakes = 0;
+  group.machine.watch!({ range: { kind: "key", from: "b", end: "" }, afterRevision: 3, flags: 0 }, () => wakes++);
+  const staged = group.stage([put("a", "new"), remove("b", "c"), put("c", "new")]);
+  group.revision = 9;
+  group.shardable.commit(staged, group.step());
+  assert.deepEqual(group.entries(), [
+    ["a", bytes("new"), 2, 10, 2, 0, 0],
+    ["c", bytes("new"), 10, 10, 1, 0, 0],
+  ]);
+  assert.equal(wakes, 1);
+});
+
+test("a key is overdue from the very time at which it expires", () => {
+  const group = new Group(2);
+  group.apply(put("a", "1", 10));
+  assert.deepEqual(
+    [9, 10].map((ms) => group.shardable.isOverdue(ALL_KEYS, group.logTimeMs + ms)),
+    [false, true],
+  );
+});
+
+test("measure stops at its limit of keys, but not before the first key", () => {
+  const group = new Group(2);
+  for (const key of KEYS) group.apply(put(key, ""));
+  assert.deepEqual(
+    [0, 1, 2].map((keysMax) => group.shardable.measure(ALL_KEYS, keysMax, 1e9).end),
+    ["b", "b", "c"],
+  );
+});
+
+test("a moved key keeps the time that it had left, or stays without an expiry", () => {
+  const [source, target] = [new Group(2), new Group(3)];
+  source.apply(put("a", "1"));
+  source.apply(put("b", "1", 50));
+  source.wait(20);
+  source.moveTo(target, ALL_KEYS);
+  assert.deepEqual(
+    target.entries().map((tuple) => tuple[6]),
+    [0, target.logTimeMs + 30],
+  );
+});
+
+test("an import takes neither deleted keys, nor keys of its own revision", () => {
+  const [source, target] = [new Group(2), new Group(3)];
+  source.apply(put("a", "1"));
+  const exported = source.shardable.exportSpan(ALL_KEYS, source.step());
+  assert.throws(() => target.shardable.importSpan(ALL_KEYS, exported, target.step()), TypeError);
+  const deleted = source.stage([remove("a", "b")]);
+  target.revision = 100;
+  assert.throws(() => target.shardable.importSpan(ALL_KEYS, deleted, target.step()), TypeError);
+});
+
+test("a group that imports have filled beyond its limit still takes writes that do not make it larger", () => {
+  const [source, target] = [new Group(2), new Group(3, { storeBytesMax: 100 })];
+  source.apply(put("a", "123"));
+  source.moveTo(target, ALL_KEYS);
+  assert.deepEqual(
+    ["1234", "abc", "a"].map((value) => target.apply(put("a", value)).kind),
+    ["refused", "put", "put"],
+  );
+});
+
+test("the short retention applies only above heavyBytes, which counts replaced values", () => {
+  const retentionMs = (heavyBytes) => {
+    const group = new Group(2, { heavyBytes, retentionMs: 1_000, heavyRetentionMs: 10 });
+    group.apply(put("a", "x".repeat(100)));
+    group.apply(put("a", ""));
+    return (group.machine.dueMs!() - group.logTimeMs) / 1.5;
+  };
+  const heldBytes = 230 + 130 + 100;
+  assert.deepEqual([heldBytes, heldBytes - 1].map(retentionMs), [1_000, 10]);
+});
+
+test("a quiet watch gets progress about twice per length of the history, not for each dropped revision", () => {
+  const group = new Group(2, { historyRevisionsMax: 20 });
+  const watcher = watch(group, group.revision, spanAt(0));
+  let events = 0;
+  for (let number = 0; number < 120; number++) {
+    group.apply(put("z", ""));
+    events += pullAll(watcher).length;
+  }
+  assert.ok(events >= 8 && events <= 12, String(events));
+});

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/machine";
 import { KV_VERSION, kvMachine } from "@quorate/kv";
+import { ByteWriter } from "../../../packages/kv/src/machine/bytes.ts";
+import { ItemImage } from "../../../packages/kv/src/machine/image.ts";
 import { bytes, imageBytes, LogOfOne } from "../log-of-one.ts";
 
 function filled(): LogOfOne {
@@ -104,3 +106,64 @@ test("a released image gives nothing more", () => {
   image.release();
   assert.equal(image.next(10), null);
 });
+
+test("a large image is encoded as it is read, and no further once it is released", () => {
+  let items = 0;
+  const image = new ItemImage(function* (writer) {
+    for (; items < 100; items++) yield writer.writeBytes(new Uint8Array(10_000));
+  });
+  image.next(10);
+  image.release();
+  assert.equal(image.next(10), null);
+  assert.ok(items < 10, String(items));
+});
+
+/** The fields of the items of an image, as the comment of the format lists them. */
+const TIME = 0.5;
+const BOUNDS = [1, 0, 9];
+const state = (at) => ["value", at, at, 1, 0, TIME];
+const KEY = [2, "a", ...state(2)];
+const revision = (at, changes = 1) => [3, at, TIME, changes];
+const [ABSENT, KNOWN, INLINE] = [0, 1, 2];
+const change = (...references) => [4, "a", 0, ...references];
+const end = (keys, revisions) => [5, keys, revisions];
+
+function restoreItems(items, trailing = []) {
+  const writer = new ByteWriter();
+  for (const field of items.flat()) {
+    if (typeof field === "string") writer.writeText(field);
+    else if (field === TIME) writer.writeFloat(field);
+    else writer.writeInteger(field);
+  }
+  const restore = kvMachine().restore(new LogOfOne().context(), KV_VERSION);
+  restore.push(Uint8Array.of(...writer.getWritten(), ...trailing));
+  return restore.end();
+}
+
+test("an image in the documented format is read, unless it has half an item or an unreadable one behind it", () => {
+  const items = [BOUNDS, KEY, revision(2), change(ABSENT, KNOWN), end(1, 1)];
+  assert.equal(restoreItems(items).query({ kind: "get", key: "a", atRevision: 2 }).entry[3], 2);
+  assert.throws(() => restoreItems(items, [0x80]), { code: "LOG_CORRUPT", message: /ends within an item/ });
+  assert.throws(() => restoreItems(items, Array(9).fill(0xff)), { code: "LOG_CORRUPT", message: /cannot be read/ });
+});
+
+const DELETED = [BOUNDS, revision(2), change(INLINE, ...state(1), ABSENT)];
+
+for (const [what, items, message] of [
+  ["no bounds", [KEY, end(1, 0)], /stands where none may/],
+  ["bounds twice", [BOUNDS, BOUNDS, end(0, 0)], /stands where none may/],
+  ["a key behind its end", [BOUNDS, end(0, 0), KEY], /stands where none may/],
+  ["a missing change", [BOUNDS, revision(2), end(0, 0)], /stands where none may/],
+  ["a revision without changes", [BOUNDS, revision(2, 0), end(0, 0)], /out of order or empty/],
+  ["a revision twice", [...DELETED, revision(2)], /out of order or empty/],
+  ["an unknown cause", [BOUNDS, revision(2), [4, "a", 3, ABSENT, ABSENT]], /no cause 3/],
+  ["a state of another revision", [BOUNDS, KEY, revision(3), change(ABSENT, KNOWN)], /another revision/],
+  ["an unknown kind of reference", [BOUNDS, KEY, revision(2), change(ABSENT, 3)], /was not told/],
+  ["a reference to a missing key", [BOUNDS, revision(2), change(ABSENT, KNOWN)], /was not told/],
+  ["a reference to a deleted key", [...DELETED, revision(3), change(KNOWN, ABSENT)], /was not told/],
+  ["a wrong count of keys", [BOUNDS, KEY, end(2, 0)], /counts 2 keys/],
+  ["a wrong count of revisions", [BOUNDS, KEY, end(1, 1)], /and 1 revisions/],
+] as const)
+  test(`an image with ${what} is refused, and the error says why`, () => {
+    assert.throws(() => restoreItems(items), { code: "LOG_CORRUPT", message });
+  });

@@ -328,3 +328,27 @@ test("an image of a newer version is refused in words", () => {
     (error) => error instanceof QuorateError && error.code === "LOG_NEWER" && /version 3/.test(error.message),
   );
 });
+
+test("images of version 1 are still read, and there is no version 0", () => {
+  const log = new LogOfOne();
+  const restore = kvMachine().restore(log.context(), 1);
+  restore.push(imageBytes(log.machine.image()));
+  assert.equal(restore.end().dueMs!(), Infinity);
+  assert.throws(() => kvMachine().restore(log.context(), 0), QuorateError);
+});
+
+test("a store is created only if a result can hold a key with two of its largest values", () => {
+  const definition = kvMachine({ keyBytesMax: 10, valueBytesMax: 100, pageBytesMax: 100 });
+  const create = (resultBytesMax) => definition.create({ ...new LogOfOne().context(), resultBytesMax });
+  create(1_244);
+  assert.throws(() => create(1_243), { code: "BAD_OPTION" });
+});
+
+test("a delete of an absent key leaves the store and its history as they were", () => {
+  const log = new LogOfOne({ historyAgeMs: 10 });
+  log.put("a", "");
+  const before = imageBytes(log.machine.image());
+  log.logTimeMs += 100;
+  log.apply({ kind: "delete", range: { kind: "key", from: "b", end: "" }, limit: 0, flags: 0 });
+  assert.deepEqual(imageBytes(log.machine.image()), before);
+});

@@ -36,3 +36,20 @@ test("a command needs memory if it may add a key, lengthen a value, or put much 
   for (const [command, needs] of cases)
     assert.equal(log.machine.needsMemory!(command, at), needs, JSON.stringify(command));
 });
+
+test("changes that add no data need memory only above 1 KiB of history, which deletes never add", () => {
+  const log = new LogOfOne();
+  log.put("a", "x".repeat(1_000));
+  const touch = { kind: "put", key: "a", value: null, flags: 4, ttlMs: 1 };
+  const swapAway = { kind: "compareAndSet", key: "a", expected: { kind: "absent" }, value: null, flags: 0, ttlMs: 0 };
+  const commands = [
+    put("a", "x".repeat(924)),
+    put("a", "x".repeat(925)),
+    either(Array(11).fill(touch)),
+    either(Array(11).fill(swapAway)),
+  ];
+  assert.deepEqual(
+    commands.map((command) => log.machine.needsMemory!(command)),
+    [false, true, true, false],
+  );
+});

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type KvShape, kvMachine } from "@quorate/kv";
 import { compose } from "@quorate/machine";
 import { LogOfMachines } from "../../machine/log-of-machines.ts";
-import { dueMsOfCommand } from "../../../packages/kv/src/machine/overdue.ts";
+import { dueMsOfCommand, listOverdueKeys } from "../../../packages/kv/src/machine/overdue.ts";
 import { Store } from "../../../packages/kv/src/machine/store.ts";
 import { bytes } from "../log-of-one.ts";
 
@@ -100,4 +100,17 @@ test("the expiry of very many keys of one command is found", () => {
     return { kind: "increment", key: String(index), by: 1 } as const;
   });
   assert.equal(dueMsOfCommand(store, { kind: "transaction", when: [], operations, otherwise: [] }), TTL_MS);
+});
+
+test("a command waits only for its own keys to expire, unless its ranges have more than 1,000 keys", () => {
+  const store = new Store();
+  store.put({ ...EXPIRING_STATE, key: "other" });
+  const read = { kind: "range", range: { kind: "prefix", from: "k", end: "" } };
+  const increments = Array(1_001).fill({ kind: "increment", key: "k0", by: 1 });
+  const overdue = (command) => [dueMsOfCommand(store, command), listOverdueKeys(store, command, TTL_MS)];
+  for (let number = 0; number < 1_000; number++) store.put({ ...EXPIRING_STATE, key: `k${number}`, expiresAtMs: 0 });
+  assert.deepEqual(overdue(read), [Infinity, []]);
+  assert.deepEqual(overdue({ kind: "transaction", when: [], operations: increments, otherwise: [] }), [Infinity, []]);
+  store.put({ ...EXPIRING_STATE, key: "k", expiresAtMs: 0 });
+  assert.deepEqual(overdue(read), [TTL_MS, ["other"]]);
 });

@@ -66,3 +66,28 @@ test("pages of any size, in either direction, join to the whole range", () => {
     }
   }
 });
+
+function readKeys(log, { after = "", flags = 0 } = {}) {
+  const range = { kind: "span", from: "c", end: "f" };
+  const { entries } = log.query({ kind: "range", range, after, limit: 0, flags, atRevision: 0 });
+  return entries.map(([key]) => key).join("");
+}
+
+test("a cursor outside of a range does not widen it", () => {
+  const log = new LogOfOne();
+  for (const key of "abcdefgh") log.put(key, "");
+  assert.equal(readKeys(log, { after: "a" }), "cde");
+  assert.equal(readKeys(log, { after: "h", flags: 16 }), "edc");
+});
+
+test("a page has at most pageBytesMax, but at least one key", () => {
+  for (const [pageBytesMax, keys] of [
+    [260, "cd"],
+    [259, "c"],
+    [1, "c"],
+  ]) {
+    const log = new LogOfOne({ pageBytesMax });
+    for (const key of "cde") log.put(key, "");
+    assert.equal(readKeys(log), keys);
+  }
+});

@@ -295,3 +295,41 @@ test("a command whose result would be larger than results may be is refused befo
     { kind: "delete", count: 12, previous: [], more: false },
   );
 });
+
+test("conditions count against operationsMax, in commands and in transactions that only read", () => {
+  const log = new LogOfOne({ operationsMax: 3 });
+  const withConditions = (count) => transaction(Array(count).fill({ kind: "sessionLives", session: 1 }));
+  assert.deepEqual(
+    [2, 3].map((count) => log.apply(withConditions(count)).code),
+    [undefined, "TOO_MANY"],
+  );
+  assert.deepEqual(
+    [3, 4].map((count) => log.query(withConditions(count)).code),
+    [undefined, "TOO_MANY"],
+  );
+});
+
+test("a transaction that only reads is refused if its conditions alone read too many keys", () => {
+  const log = new LogOfOne({ rangeKeysMax: 1 });
+  for (const key of "ab") log.put(key, "");
+  const exist = { kind: "version", range: { kind: "prefix", from: "", end: "" }, operator: ">", operand: 0 };
+  assert.equal(log.query(transaction([exist])).code, "TOO_MANY");
+});
+
+test("an append may fill a value up to valueBytesMax", () => {
+  const log = new LogOfOne({ valueBytesMax: 4 });
+  log.put("a", "12");
+  assert.deepEqual(log.apply({ kind: "append", key: "a", tail: bytes("34") }), { kind: "append", bytes: 4 });
+});
+
+test("the lowest safe integer can be incremented", () => {
+  const log = new LogOfOne();
+  log.put("n", String(Number.MIN_SAFE_INTEGER));
+  assert.equal(log.apply({ kind: "increment", key: "n", by: 1 }).value, Number.MIN_SAFE_INTEGER + 1);
+});
+
+test("a long value is no number, however long it is", () => {
+  const log = new LogOfOne();
+  log.put("n", "1".repeat(1 << 20));
+  assert.equal(log.apply({ kind: "increment", key: "n", by: 1 }).code, "NOT_A_NUMBER");
+});

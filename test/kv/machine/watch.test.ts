@@ -253,3 +253,44 @@ test("a watch from above the present tells only what comes above", () => {
   for (let index = 0; index < 4; index += 1) log.put("k", "x");
   assert.deepEqual(revisionsOf(drain(watcher)), [5]);
 });
+
+const ofKey = (from, afterRevision = 1) => ({ range: { kind: "key", from, end: "" }, afterRevision, flags: 0 });
+
+test("closing one watcher of a key leaves the other one open", () => {
+  const log = new LogOfOne();
+  const [closed, open] = [watch(log, ofKey("a")), watch(log, ofKey("a"))];
+  closed.close();
+  log.put("a", "");
+  assert.deepEqual([revisionsOf(drain(closed)), revisionsOf(drain(open))], [[], [2]]);
+});
+
+test("progress comes once per interval", () => {
+  const log = new LogOfOne({ progressIntervalRevisions: 3 });
+  const watcher = watch(log, ofKey("quiet"));
+  drain(watcher);
+  const progress = Array.from({ length: 7 }).flatMap(() => {
+    log.put("loud", "");
+    return drain(watcher).map(({ revision }) => revision);
+  });
+  assert.deepEqual(progress, [4, 7]);
+});
+
+test("a watcher that has reported its changes is not ended when the history drops later ones of other keys", () => {
+  const log = new LogOfOne({ historyRevisionsMax: 1 });
+  const watcher = watch(log, ofKey("a"));
+  log.put("a", "");
+  drain(watcher);
+  for (const key of "bcd") log.put(key, "");
+  assert.deepEqual(drain(watcher), []);
+});
+
+test("a failover that has lost entries wakes all watchers, and ends them with compacted", () => {
+  const log = new LogOfOne();
+  let wakes = 0;
+  const watchers = [ofKey("a"), { range: ALL, afterRevision: 1, flags: 0 }].map((request) =>
+    watch(log, request, () => wakes++),
+  );
+  log.machine.entriesLost!({ revision: 50 });
+  assert.equal(wakes, 2);
+  for (const watcher of watchers) assert.deepEqual(drain(watcher), [{ kind: "compacted", revision: 50 }]);
+});

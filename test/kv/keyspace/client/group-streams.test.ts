@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
+import { test } from "node:test";
+import { GroupStreams } from "@quorate/kv";
+
+/** Opens a stream whose replies are 1, 2, 3 and so on. */
+function open(streams, group, signal?) {
+  const stream = { group, pulls: 0, stopped: null };
+  streams.open(stream, signal, (stopped) => {
+    stream.stopped = stopped;
+    return { [Symbol.asyncIterator]: () => ({ next: async () => ({ value: ++stream.pulls }) }) };
+  });
+  return stream;
+}
+
+test("only one loop at a time may read, and the next one may begin after its end", () => {
+  const streams = new GroupStreams();
+  streams.begin("watch");
+  assert.throws(() => streams.begin("watch"), { code: "BAD_OPTION" });
+  streams.end();
+  streams.begin("watch");
+});
+
+test("the end of the loop stops all streams, and leaves no listener in the caller's signal", () => {
+  const streams = new GroupStreams();
+  const { signal } = new AbortController();
+  const opened = [open(streams, 2, signal), open(streams, 3, signal)];
+  streams.end();
+  assert.deepEqual(
+    opened.map(({ stopped }) => stopped.aborted),
+    [true, true],
+  );
+  assert.deepEqual([streams.all, getEventListeners(signal, "abort")], [[], []]);
+});
+
+test("a stream that was replaced is neither pulled nor reported", async () => {
+  const streams = new GroupStreams();
+  const old = open(streams, 2);
+  streams.close(2);
+  const fresh = open(streams, 2);
+  streams.pull(old);
+  assert.deepEqual([old.pulls, fresh.pulls], [1, 1]);
+  assert.equal((await streams.next())[0], fresh);
+});

@@ -1,0 +1,160 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { keyspaceCodecs, operation } from "@quorate/kv";
+import { fourGroups, Groups, PREFIX, toArray, turn } from "./groups.ts";
+
+const ALL = { prefix: "" };
+
+const inWords = ({ kind, changes }) => changes?.map(({ key, entry }) => `${key}=${entry.text}`).join() ?? kind;
+
+/** Reads a watch in the background. The result returns the events since its last call. */
+async function read(watch) {
+  const seen = [];
+  void (async () => {
+    for await (const event of watch) seen.push(inWords(event));
+    seen.push("end");
+  })().catch((error) => seen.push(error.code ?? error));
+  await turn();
+  return async () => {
+    await turn();
+    return seen.splice(0);
+  };
+}
+
+const watchedGroups = (groups) => Array.from(groups.watches, ({ group }) => group).sort((a, b) => a - b);
+
+/** Returns a watch of group 2 from revision 1 on, whose stream sends these events and then ends. */
+async function scripted(events, options = {}) {
+  const groups = new Groups();
+  const watch = groups.keyspace.watch(ALL, options);
+  await watch.started();
+  const askedAfter = [];
+  groups.callerOf = () => ({
+    async *watch(_, request) {
+      for (const event of events) {
+        yield { bytes: keyspaceCodecs.event.encode(event) };
+        askedAfter.push(keyspaceCodecs.watch.decode(request()).afterRevision);
+      }
+    },
+  });
+  return { seen: (await toArray(watch)).map(inWords), askedAfter };
+}
+
+const moved = (revision, importRevision) => ({
+  kind: "moved",
+  revision,
+  from: "!a",
+  end: "!b",
+  group: 3,
+  importRevision,
+});
+
+test("a watch reports each change after its start, in all of its groups", async () => {
+  const groups = fourGroups();
+  const watch = groups.keyspace.watch({ from: "b", end: "f" });
+  assert.equal(watch.cursor, "");
+  assert.equal(await watch.started(), watch.cursor);
+  groups.put("b", "1");
+  const next = await read(watch);
+  for (const key of "aeg") groups.put(key, "2");
+  assert.deepEqual(await next(), ["b=1", "e=2"]);
+  assert.deepEqual(watchedGroups(groups), [2, 3]);
+});
+
+test("a cursor resumes a watch after the last event that was yielded", async () => {
+  const groups = fourGroups();
+  const watch = groups.keyspace.watch(ALL);
+  await watch.started();
+  for (const value of "12") groups.put("d", value);
+  for await (const _ of watch) break;
+  assert.deepEqual(watchedGroups(groups), []);
+  const next = await read(groups.keyspace.watch(ALL, { cursor: watch.cursor }));
+  assert.deepEqual(await next(), ["d=2"]);
+});
+
+test("the fragments of a large revision are yielded as one event", async () => {
+  const groups = new Groups();
+  groups.eventBytesMax = 1;
+  const next = await read(groups.keyspace.watch(ALL));
+  await groups.keyspace.transaction().do(operation.put("a", "1"), operation.put("b", "2")).commit();
+  assert.deepEqual(await next(), ["a=1,b=2"]);
+});
+
+test("a watch follows its keys to another group, and stops watching the group that has none left", async () => {
+  const groups = fourGroups();
+  const next = await read(groups.keyspace.watch({ prefix: "d" }));
+  groups.put("d", "1");
+  groups.move("c", "f", 2);
+  groups.put("d", "2");
+  assert.deepEqual(await next(), ["d=1", "d=2"]);
+  assert.deepEqual(watchedGroups(groups), [2]);
+});
+
+test("changes in the new group of a key wait for those in its old group, and none is repeated", async () => {
+  const groups = fourGroups();
+  const next = await read(groups.keyspace.watch(ALL));
+  const untouched = [...groups.watches].find(({ group }) => group === 5);
+  groups.paused.add(3);
+  groups.put("d", "1");
+  groups.move("d", "e", 2);
+  groups.put("d", "2");
+  groups.put("a", "3");
+  assert.deepEqual(await next(), ["a=3"]);
+  groups.resume();
+  assert.deepEqual(await next(), ["d=1", "d=2"]);
+  assert.ok(groups.watches.has(untouched));
+});
+
+test("progress and moves are yielded only on request, and once each", async () => {
+  const events = [
+    { kind: "progress", revision: 5 },
+    { kind: "progress", revision: 5 },
+    moved(7, 1),
+    moved(7, 1),
+    { kind: "progress", revision: 6 },
+  ];
+  assert.deepEqual(await scripted(events), { seen: [], askedAfter: [5, 5, 7, 7, 7] });
+  assert.deepEqual((await scripted(events, { progress: true })).seen, ["progress", "progress"]);
+});
+
+test("a watch ends with compacted if a group has dropped changes, or does not know where its keys went on", async () => {
+  const later = { kind: "progress", revision: 9 };
+  for (const event of [
+    { kind: "compacted", revision: 5 },
+    { ...moved(5, 0), from: PREFIX, end: `${PREFIX}b` },
+  ])
+    assert.deepEqual((await scripted([event, later], { progress: true })).seen, ["compacted"]);
+});
+
+test("the time limit covers the whole watch, so a stream that is opened later gets the rest", async () => {
+  for (const [options, expected] of [
+    [{}, [0, 0]],
+    [{ timeoutMs: 1_000 }, [1_000, 700]],
+  ]) {
+    const groups = fourGroups();
+    const next = await read(groups.keyspace.watch({ from: "c", end: "f" }, options));
+    groups.timeMs += 300;
+    groups.move("d", "e", 2);
+    await next();
+    assert.deepEqual(
+      Array.from(groups.watches, (watch) => watch.options.timeoutMs),
+      expected,
+    );
+  }
+});
+
+test("the start of a watch uses its time limit and signal, and the signal also ends it", async () => {
+  const groups = new Groups();
+  const controller = new AbortController();
+  const options = { timeoutMs: 50, signal: controller.signal };
+  const given = [];
+  groups.onRequest = (_, each) => given.push(each);
+  const next = await read(groups.keyspace.watch(ALL, options));
+  assert.deepEqual(given, [options]);
+  controller.abort();
+  assert.deepEqual(await next(), ["ABORTED"]);
+});
+
+test("an empty range cannot be watched", () => {
+  assert.throws(() => new Groups().keyspace.watch({ from: "b", end: "a" }), { code: "BAD_OPTION", message: /empty/ });
+});
