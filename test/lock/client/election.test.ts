@@ -45,3 +45,8 @@ test("a proclamation by a leader that the log has replaced is refused by the log
   log.apply(4, { kind: "force", lock: "boss", token: 0, now: true, reason: "test" });
   await assert.rejects(term.proclaim(bytes("late")), { code: "LOCK_LOST" });
 });
+
+test("the name of an election has 1 to 256 characters", () => {
+  for (const length of [1, 256]) election("x".repeat(length), null, null);
+  for (const length of [0, 257]) assert.throws(() => election("x".repeat(length), null, null), { code: "BAD_OPTION" });
+});

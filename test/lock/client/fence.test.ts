@@ -85,3 +85,10 @@ test("what is no token is refused", async () => {
   );
   assert.throws(() => new Fence({ highestToken: -1 }), { code: "BAD_OPTION" });
 });
+
+test("a token that is no safe integer is refused, so that it cannot disable the fence", async () => {
+  for (const token of [Number.NaN, 1.5, 2 ** 53]) {
+    await assert.rejects(new Fence().run(token, assert.fail), { code: "BAD_OPTION" });
+    assert.throws(() => new Fence({ highestToken: token }), { code: "BAD_OPTION" });
+  }
+});

@@ -247,3 +247,49 @@ test("a confirmation that fails is asked again while the local lease lasts", asy
   // would count from the acquisition 650 ms ago.
   assert.equal(Math.round(held.remainingMs()), Math.round(SPAN_MS - 450));
 });
+
+test("a status with another token, or without a grant, ends the lock at once although its local lease lasts", async () => {
+  for (const [state, laterBy] of [
+    ["held", 1],
+    ["queued", 0],
+  ]) {
+    const { caller, held } = await hold();
+    held.handleStatus({ claim: held.claim, state, token: held.token + laterBy, untilMs: 0 }, caller.lease.clock.read());
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST", message: /not held any more/ });
+  }
+});
+
+test("a released lock has no time left, and a late status does not make it lost", async () => {
+  const { caller, held, told } = await hold();
+  held.assertHeldUntilRelease();
+  await held.release();
+  held.handleStatus({ claim: held.claim, state: "none", token: 0, untilMs: 0 }, caller.lease.clock.read());
+  assert.deepEqual([held.remainingMs(), told], [0, ["released"]]);
+});
+
+test("a release succeeds if the session ends first, because that frees the lock, too", async () => {
+  const { caller, held } = await hold();
+  caller.heldBack.add("release");
+  const released = held.release();
+  caller.end();
+  await assert.doesNotReject(released);
+});
+
+test("a lock in doubt asks the log once, however often its state is read", async () => {
+  const { clock, caller, held } = await hold();
+  caller.heldBack.add("confirm");
+  clock.step(20_000);
+  assert.deepEqual([held.state, held.state], ["jeopardy", "jeopardy"]);
+  caller.letGo();
+  await settled();
+  assert.deepEqual(caller.commands, ["acquire", "confirm"]);
+});
+
+test("reading the state sets no new timer, unless a sleep has made the next check due earlier", async (t) => {
+  const { clock, held } = await hold();
+  const timers = clock.timersSet;
+  const after = t.mock.method(clock, "after");
+  assert.deepEqual([held.state, held.state, after.mock.callCount()], ["held", "held", 0]);
+  clock.sleep(100);
+  assert.deepEqual([held.state, after.mock.callCount(), clock.timersSet], ["held", 1, timers]);
+});

@@ -339,3 +339,23 @@ test("the signal and the time limit of an acquisition that has ended do not end 
   await assert.rejects(lock(first, clock).acquire("a", { signal: controller.signal }), { code: "ABORTED" });
   assert.equal((await lock(first, clock).acquire("b")).state, "held");
 });
+
+test("a number that no grant can have is no valid token, and the lowest one can be", async () => {
+  const { log, clock, first } = setUp();
+  log.revision = 0;
+  const locks = lock(first, clock);
+  await locks.acquire("a");
+  const tokens = [1, 0, -1, 1.5, Number.NaN];
+  assert.deepEqual(await Promise.all(tokens.map((token) => locks.validate("a", token))), [
+    true,
+    false,
+    false,
+    false,
+    false,
+  ]);
+});
+
+test("one claim may take all permits of the largest semaphore", async () => {
+  const { clock, first } = setUp();
+  (await lock(first, clock).acquire("s", { permits: { take: 1_000_000, of: 1_000_000 } })).assertHeld();
+});

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lockMachine } from "@quorate/lock";
-import { compose, encodeBatch, sessionCommands, sessionResults } from "@quorate/machine";
+import { compose, encodeBatch, encodeCbor, sessionCommands, sessionResults } from "@quorate/machine";
 import { begun } from "../../machine/begun.ts";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 
@@ -484,4 +484,108 @@ test("in one log with real sessions, an expired holder's lock goes to the waiter
   assert.equal(composite.dueMs(), expiryMs + 300);
   composite.step(encodeBatch(expiryMs + 300, []), () => {});
   assert.equal(statusOfSecond(), "held");
+});
+
+const force = (log, options = {}) =>
+  log.apply(4, { kind: "force", lock: "a", token: 0, now: false, reason: "", ...options }).claims;
+
+test("a cancellation says what the claim was, and a finished claim leaves nothing in the image", () => {
+  const log = new LogOfOne();
+  const empty = imageBytes(log.machine.image());
+  for (const session of [1, 2]) log.acquire(session, 1, [want("a")]);
+  assert.deepEqual(
+    [2, 1, 1].map((session) => log.apply(session, { kind: "cancel", claim: 1 }).was),
+    ["queued", "held", "none"],
+  );
+  assert.deepEqual(imageBytes(log.machine.image()), empty);
+});
+
+test("the number of a claim cannot be reused for other locks, another mode or other permits", () => {
+  const log = new LogOfOne();
+  const [first, second] = [want("a", "shared"), want("s", "permits", 1, 3)];
+  log.acquire(1, 1, [first, second]);
+  for (const wants of [
+    [first, second, want("t")],
+    [want("a"), second],
+    [first, { ...second, permits: 2 }],
+    [first, { ...second, permitsMax: 4 }],
+  ])
+    assert.deepEqual(log.acquire(1, 1, wants), { kind: "refused", reason: "claim-in-use" });
+});
+
+test("a waiter whose session ends causes no lock delay", () => {
+  const log = new LogOfOne();
+  log.acquire(1, 1, [want("a")]);
+  log.acquire(2, 1, [want("a")], { delayMs: 500 });
+  log.endSessions(2);
+  assert.equal(log.machine.dueMs!(), Infinity);
+});
+
+test("only a forced release of all holders with now ends a lock delay, and only one that takes something is audited", () => {
+  const log = new LogOfOne();
+  log.acquire(1, 1, [want("a")], { delayMs: 500 });
+  log.endSessions(1);
+  assert.deepEqual([force(log), force(log, { now: true, token: 101 })], [[], []]);
+  assert.deepEqual(log.query({ kind: "audit" }).entries, []);
+  assert.equal(force(log, { now: true }).length, 1);
+});
+
+test("a forced release takes 100 holders at a time", () => {
+  const log = new LogOfOne();
+  for (let claim = 1; claim <= 101; claim++) log.acquire(1, claim, [want("a", "shared")]);
+  assert.deepEqual([force(log, { now: true }).length, force(log, { now: true }).length], [100, 1]);
+});
+
+test("the audit list keeps the latest 256 forced releases", () => {
+  const log = new LogOfOne();
+  log.acquire(1, 1, [want("a")]);
+  for (let number = 0; number <= 256; number++) force(log, { reason: String(number) });
+  const { entries } = log.query({ kind: "audit" });
+  assert.deepEqual([entries.length, entries[0].reason], [256, "1"]);
+});
+
+test("an image without its last audit entry is refused, and so is version 0", () => {
+  const log = new LogOfOne();
+  log.acquire(1, 1, [want("a")]);
+  force(log);
+  const bytes = imageBytes(log.machine.image());
+  for (let length = 0; length < bytes.length; length++) {
+    const restore = lockMachine.restore(log.context(), 1);
+    restore.push(bytes.subarray(0, length));
+    assert.throws(() => restore.end(), { code: "LOG_CORRUPT" });
+  }
+  assert.throws(() => lockMachine.restore(log.context(), 0), /version 0/);
+});
+
+test("a session has at most 10,000 claims, and a lock at most 10,000 waiters", () => {
+  const log = new LogOfOne();
+  log.acquire(1, 1, [want("a")]);
+  const command = {
+    kind: "acquire",
+    wants: [want("a")],
+    wait: true,
+    delayMs: 0,
+    sessionTtlMs: 1,
+    value: new Uint8Array(0),
+  };
+  for (let claim = 1; claim < 10_000; claim++) {
+    log.revision += 1;
+    log.machine.apply({ ...command, claim }, log.now(2));
+  }
+  assert.equal(log.acquire(2, 10_000, [want("a")]).kind, "claim");
+  assert.equal(log.acquire(2, 10_001, [want("b")]).reason, "claims-per-session-max");
+  assert.equal(log.acquire(3, 1, [want("a")]).reason, "waiters-max");
+});
+
+test("a mode that does not exist, or one without permits that names some, does not decode", () => {
+  const { command } = lockMachine.codecs;
+  const decode = (mode, permits, permitsMax) =>
+    command.decode(encodeCbor([1, 1, [["a", mode, permits, permitsMax]], true, 0, 1, new Uint8Array(0)]));
+  assert.deepEqual(decode(1, 0, 0).wants, [want("a", "shared")]);
+  for (const fields of [
+    [3, 0, 0],
+    [1, 1, 0],
+    [1, 0, 1],
+  ])
+    assert.throws(() => decode(...fields), TypeError);
 });

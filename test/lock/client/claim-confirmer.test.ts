@@ -1,0 +1,128 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { lockMachine } from "@quorate/lock";
+import { QuorateError } from "@quorate/machine";
+import { ClaimConfirmer, RETRY_MS } from "../../../packages/lock/src/client/claim-confirmer.ts";
+import { CONFIRMED_CLAIMS_MAX } from "../../../packages/lock/src/machine/limits.ts";
+import { HandClock, LogOfOne, settled, TestCaller } from "../log-of-one.ts";
+
+function setUp(claims = 1) {
+  const clock = new HandClock();
+  const caller = new TestCaller(new LogOfOne(), clock, 1);
+  const confirmer = new ClaimConfirmer(caller, clock, caller.lease);
+  const held = Array.from({ length: claims }, (_, index) => {
+    const claim = {
+      claim: index + 1,
+      statuses: 0,
+      checks: 0,
+      handleStatus: () => claim.statuses++,
+      checkClocks: () => claim.checks++,
+    };
+    confirmer.add(claim);
+    return claim;
+  });
+  return { clock, caller, confirmer, held };
+}
+
+test("one timer lets all locks read their clocks each second, as long as there are any", async () => {
+  const { clock, confirmer, held } = setUp(2);
+  await clock.pass(3_000);
+  assert.deepEqual(
+    held.map(({ checks }) => checks),
+    [3, 3],
+  );
+  for (const claim of held) confirmer.remove(claim);
+  assert.equal(clock.timersSet, 0);
+  confirmer.add(held[0]);
+  await clock.pass(1_000);
+  assert.equal(held[0].checks, 4);
+});
+
+test("a check that ends the last lock leaves no timer, and one that replaces it leaves one", async () => {
+  for (const [isReplaced, timers] of [
+    [false, 0],
+    [true, 1],
+  ] as const) {
+    const { clock, confirmer, held } = setUp();
+    held[0].checkClocks = () => {
+      confirmer.remove(held[0]);
+      if (isReplaced) confirmer.add({ claim: 2 });
+    };
+    await clock.pass(1_000);
+    assert.equal(clock.timersSet, timers);
+  }
+});
+
+test("requests to confirm that come during one share the next, unless no lock is left", async () => {
+  for (const [meanwhile, requests] of [
+    [() => undefined, 2],
+    [({ confirmer, held }) => confirmer.remove(held[0]), 1],
+  ] as const) {
+    const scene = setUp();
+    const { caller, confirmer } = scene;
+    caller.heldBack.add("confirm");
+    for (let count = 0; count < 3; count++) confirmer.confirm();
+    assert.equal(caller.commands.length, 1);
+    meanwhile(scene);
+    caller.letGo();
+    await settled();
+    assert.equal(caller.commands.length, requests);
+  }
+});
+
+test("many claims are confirmed in as few commands as the limit allows", async () => {
+  for (const [claims, commands] of [
+    [CONFIRMED_CLAIMS_MAX, 1],
+    [CONFIRMED_CLAIMS_MAX + 1, 2],
+  ] as const) {
+    const { caller, confirmer, held } = setUp(claims);
+    confirmer.confirm();
+    await settled();
+    assert.equal(caller.commands.length, commands);
+    assert.ok(held.every(({ statuses }) => statuses === 1));
+  }
+});
+
+test("a reply that does not fit the request confirms nothing, and is remembered until a retry succeeds", async () => {
+  for (const result of [
+    { kind: "busy", delayedUntilMs: 0 },
+    { kind: "confirmed", session: 1, statuses: [] },
+  ] as const) {
+    const { clock, caller, confirmer, held } = setUp();
+    const { call } = caller;
+    caller.call = async () => ({ bytes: lockMachine.codecs.result.encode(result) });
+    confirmer.confirm();
+    await settled();
+    assert.deepEqual([confirmer.lastError.code, held[0].statuses], ["BAD_COMMAND", 0]);
+    caller.call = call;
+    await clock.pass(RETRY_MS);
+    assert.deepEqual([confirmer.lastError, held[0].statuses], [null, 1]);
+  }
+});
+
+test("a cancellation is retried after each error, except that of a closed client", async () => {
+  for (const [error, attempts] of [
+    [new QuorateError("OVERLOADED", "not-applied", "busy"), 3],
+    [new TypeError("a bug"), 3],
+    [new QuorateError("CLOSED", "not-applied", "closed"), 1],
+  ] as const) {
+    const { clock, caller, confirmer } = setUp(0);
+    let calls = 0;
+    caller.call = async () => {
+      calls++;
+      throw error;
+    };
+    confirmer.withdraw(1);
+    await clock.pass(2 * RETRY_MS);
+    assert.deepEqual([calls, confirmer.lastError], [attempts, error]);
+  }
+});
+
+test("nothing is sent for a session that has ended", async () => {
+  const { caller, confirmer } = setUp();
+  caller.end();
+  confirmer.confirm();
+  confirmer.withdraw(1);
+  await settled();
+  assert.deepEqual(caller.commands, []);
+});

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { election, lock, lockMachine } from "@quorate/lock";
+import { HandClock, LogOfOne, TestCaller, want } from "../log-of-one.ts";
+
+const { result, answer, event } = lockMachine.codecs;
+
+const calling = (reply) => ({ call: async () => ({ bytes: result.encode(reply) }) });
+const watching = (sent) => ({
+  async *watch() {
+    yield { bytes: event.encode(sent) };
+  },
+});
+const BUSY = calling({ kind: "busy", delayedUntilMs: 0 });
+const VALID = { read: async () => ({ bytes: answer.encode({ kind: "validate", held: true }) }) };
+const DELAYED = watching({ kind: "claim", status: { claim: 1, state: "delayed", token: 0, untilMs: 9 } });
+
+for (const [what, replies, asked, got, run] of [
+  ["acquire", BUSY, "acquire", "busy", ({ locks }) => locks.acquire("a")],
+  ["tryAcquire", calling({ kind: "forced", claims: [] }), "acquire", "forced", ({ locks }) => locks.tryAcquire("a")],
+  ["forceRelease", BUSY, "force", "busy", ({ locks }) => locks.forceRelease("a", { reason: "" })],
+  ["release", BUSY, "release", "busy", ({ term }) => term.resign()],
+  ["proclaim", BUSY, "proclaim", "busy", ({ term }) => term.proclaim(new Uint8Array(0))],
+  ["describe", VALID, "describe", "validate", ({ locks }) => locks.describe("a")],
+  ["leader", VALID, "leader", "validate", ({ boss }) => boss.leader()],
+  ["observe", DELAYED, "watch", "claim", ({ boss }) => boss.observe().next()],
+  ["a waiter", watching({ kind: "leader", leader: null }), "watch", "leader", ({ locks }) => locks.acquire("taken")],
+  [
+    "onDelayed",
+    { ...DELAYED, ...VALID },
+    "claim",
+    "validate",
+    ({ locks }) => locks.acquire("taken", { onDelayed() {} }),
+  ],
+] as const)
+  test(`${what} reports a reply of another kind as a mismatch of versions`, async () => {
+    const [log, clock] = [new LogOfOne(), new HandClock()];
+    const caller = new TestCaller(log, clock, 1);
+    const locks = lock(caller, clock);
+    const boss = election("boss", caller, locks);
+    log.acquire(2, 1, [want("taken")]);
+    const term = await boss.campaign(new Uint8Array(0));
+    Object.assign(caller, replies);
+    await assert.rejects(run({ locks, boss, term }), { code: "BAD_COMMAND", detail: { asked, got } });
+  });
