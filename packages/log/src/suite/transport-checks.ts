@@ -1,6 +1,6 @@
 import type { Sender } from "@quorate/paxos";
 import type { PeerMessage, Transport } from "../transport/transport.ts";
-import { type SuiteCheck, suiteCheck } from "./check.ts";
+import { type CheckReporter, type SuiteCheck, suiteCheck } from "./check.ts";
 
 /**
  * The transports to check: one each for nodes 1, 2 and 3, on one network. The network may lose
@@ -52,13 +52,27 @@ function retryUntil(
   attempt(ATTEMPTS_MAX);
 }
 
+/** Creates a check in which a step that throws in a later turn fails the check, and not the process. */
+function transportCheck(
+  name: string,
+  body: (subject: TransportSubject, reporter: CheckReporter) => void,
+): SuiteCheck<TransportSubject> {
+  return suiteCheck(name, (subject, reporter) => {
+    const runLater = (run: () => void): void => {
+      const step = reporter.ok<void>(run);
+      subject.runLater(() => step(null));
+    };
+    body({ transport: (node) => subject.transport(node), runLater }, reporter);
+  });
+}
+
 /**
  * The acceptance suite that every transport must pass. Each check needs a new subject.
  *
  * A transport is allowed to lose, repeat and reorder frames. So no check fails because of that.
  */
 export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
-  suiteCheck("a message arrives unchanged, with its group and its sender", (subject, { must, pass }) => {
+  transportCheck("a message arrives unchanged, with its group and its sender", (subject, { must, pass }) => {
     const received: Received[] = [];
     const one = subject.transport(1);
     const two = subject.transport(2);
@@ -97,7 +111,7 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
       },
     );
   }),
-  suiteCheck("messages are sent when the turn ends, and arrive in a later turn", (subject, { must, pass }) => {
+  transportCheck("messages are sent when the turn ends, and arrive in a later turn", (subject, { must, pass }) => {
     let received = 0;
     const one = subject.transport(1);
     const two = subject.transport(2);
@@ -135,7 +149,7 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
       },
     );
   }),
-  suiteCheck("a message to several nodes reaches each of them", (subject, { must, pass }) => {
+  transportCheck("a message to several nodes reaches each of them", (subject, { must, pass }) => {
     const reachedNodes = new Set<number>();
     const transports = [1, 2, 3].map((node) => subject.transport(node));
     transports.forEach((transport, index) => {
@@ -159,47 +173,50 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
       },
     );
   }),
-  suiteCheck("a closed transport neither sends nor receives, and can be closed again", (subject, { must, pass }) => {
-    let received = 0;
-    let receivedByOne = 0;
-    const one = subject.transport(1);
-    const two = subject.transport(2);
-    one.open(
-      () => (receivedByOne += 1),
-      () => undefined,
-    );
-    two.open(
-      () => (received += 1),
-      () => undefined,
-    );
-    const send = (): void => {
-      one.send(1, createSender(1), [2], createDigestReport(1));
-      one.endTurn();
-    };
-    retryUntil(
-      subject,
-      send,
-      () => received > 0,
-      (arrived) => {
-        must(arrived, "nothing arrived");
-        subject.runLater(() => {
-          one.close();
-          one.close();
-          const receivedBefore = received;
-          send();
-          two.send(1, createSender(2), [1], createDigestReport(2));
-          two.endTurn();
+  transportCheck(
+    "a closed transport neither sends nor receives, and can be closed again",
+    (subject, { must, pass }) => {
+      let received = 0;
+      let receivedByOne = 0;
+      const one = subject.transport(1);
+      const two = subject.transport(2);
+      one.open(
+        () => (receivedByOne += 1),
+        () => undefined,
+      );
+      two.open(
+        () => (received += 1),
+        () => undefined,
+      );
+      const send = (): void => {
+        one.send(1, createSender(1), [2], createDigestReport(1));
+        one.endTurn();
+      };
+      retryUntil(
+        subject,
+        send,
+        () => received > 0,
+        (arrived) => {
+          must(arrived, "nothing arrived");
           subject.runLater(() => {
-            two.close();
-            must(received === receivedBefore, "a closed transport sent");
-            must(receivedByOne === 0, "a closed transport received");
-            pass();
+            one.close();
+            one.close();
+            const receivedBefore = received;
+            send();
+            two.send(1, createSender(2), [1], createDigestReport(2));
+            two.endTurn();
+            subject.runLater(() => {
+              two.close();
+              must(received === receivedBefore, "a closed transport sent");
+              must(receivedByOne === 0, "a closed transport received");
+              pass();
+            });
           });
-        });
-      },
-    );
-  }),
-  suiteCheck(
+        },
+      );
+    },
+  ),
+  transportCheck(
     "a node without a running process is reported as refused, and messages to it are dropped",
     (subject, { must, pass }) => {
       const refused: number[] = [];
@@ -240,7 +257,7 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
       );
     },
   ),
-  suiteCheck("the queue is empty after its messages were sent", (subject, { must, pass }) => {
+  transportCheck("the queue is empty after its messages were sent", (subject, { must, pass }) => {
     let received = 0;
     const one = subject.transport(1);
     const two = subject.transport(2);
