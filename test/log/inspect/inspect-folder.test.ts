@@ -10,9 +10,13 @@ import { createNodeClock, createNodeDisk, createReadOnlyNodeDisk } from "@quorat
 import { writeIdentity } from "../../../packages/log/src/host/identity.ts";
 import { openSnapshots } from "../../../packages/log/src/snapshot/snapshots.ts";
 import { openWal, type OpenedWal } from "../../../packages/log/src/wal/wal.ts";
+import { PARTIAL_SUFFIX } from "../../../packages/log/src/snapshot/receive.ts";
+import { UNFINISHED_SNAPSHOT_SUFFIX } from "../../../packages/log/src/snapshot/snapshot-file.ts";
+import { segmentPath } from "../../../packages/log/src/wal/format.ts";
 import { head, TextImage } from "../snapshot/images.ts";
 import { Turns } from "../turns.ts";
 import { accepted, CLUSTER, FORMED, Process, promised, SMALL } from "../wal/logs.ts";
+import { diskWith, segmentFile, unwrite } from "../wal/segments.ts";
 
 const BALLOT = 1_025;
 const IDENTITY = { cluster: CLUSTER, node: 1, incarnation: 1_000, state: "formed", members: [] } as const;
@@ -239,4 +243,93 @@ test("a real folder is not changed by being looked at, and one that a process ho
   } finally {
     rmSync(path, { recursive: true });
   }
+});
+
+/** Returns the folder of a node with a promise, a lease, a vote and a snapshot, and these empty files. */
+function smallFolder(...paths): MemoryDisk {
+  const lease = { kind: "lease", leaseMsMax: 900, membershipSlot: 0 };
+  const { turns, disk } = diskWith({
+    1: segmentFile(1, [[1, promised(BALLOT), lease, accepted(3, BALLOT)]]),
+    2: segmentFile(2, []),
+  });
+  turns.finish<void>((done) => writeIdentity(disk, IDENTITY, done));
+  const snapshots = turns.finish((done) => openSnapshots({ disk, cluster: CLUSTER, limits: CHUNKS }, done));
+  turns.finish<void>((done) => snapshots.write(head(2), new TextImage(2, 10), done));
+  for (const path of paths) turns.finish((done) => disk.create(path, 0, () => new Uint8Array(0), done));
+  return disk;
+}
+
+test("only a vote is reported with a slot and an entry", () => {
+  const records = [];
+  inspect(smallFolder(), (unit) => records.push(...unit.records.map(({ kind, slot, entry }) => [kind, slot, entry])));
+  assert.deepEqual(records, [
+    ["promised", 0, ""],
+    ["lease", 0, ""],
+    ["accepted", 3, "batch"],
+  ]);
+});
+
+test("unfinished segments, snapshots and downloads are listed, and are no faults", () => {
+  const paths = ["wal/9.seg.new", `snapshot/1${UNFINISHED_SNAPSHOT_SUFFIX}`, `snapshot/2${PARTIAL_SUFFIX}`];
+  const { unfinished, faults } = inspect(smallFolder(...paths));
+  assert.deepEqual([unfinished, faults], [paths, []]);
+});
+
+test("a torn write in a spare segment is reported as torn", () => {
+  const disk = smallFolder();
+  disk.overwrite(segmentPath(2), 0, unwrite(segmentFile(2, [[2, accepted(4, BALLOT, "x".repeat(600))]]), 1));
+  assert.deepEqual(inspect(disk).torn, [{ file: segmentPath(2), offset: 512 }]);
+});
+
+test("a damaged header is one fault, and says nothing about the length of its file", () => {
+  const disk = smallFolder();
+  disk.flipBit(segmentPath(1), 24, 0);
+  assert.deepEqual(
+    inspect(disk).faults.map(({ why }) => why),
+    ["the header of the segment is damaged"],
+  );
+});
+
+test("a folder without an identity is wiped if it has a log or snapshots, and otherwise none of a node", () => {
+  const folderWith = (path) => {
+    const { turns, disk } = diskWith({});
+    turns.finish((done) => disk.create(path, 0, () => new Uint8Array(0), done));
+    return disk;
+  };
+  for (const path of ["wal/1", "snapshot/1"]) assert.equal(inspect(folderWith(path)).faults[0].code, "WIPED");
+  assert.throws(() => inspect(folderWith("notes")), { code: "BAD_OPTION" });
+});
+
+for (const [kind, fault, code] of [
+  ["list", "error", "LOG_FAILED"],
+  ["open", "shortage", "OVERLOADED"],
+  ["read", "full", "DISK_FULL"],
+])
+  test(`no failed ${kind} goes unreported, wherever in the inspection it happens`, () => {
+    const turns = new Turns();
+    const disk = smallFolder().copy(turns.later);
+    for (let failing = 1; ; failing++) {
+      let count = 0;
+      disk.fault = (operation) =>
+        operation.kind === kind && !operation.path.startsWith("identity") && ++count === failing
+          ? { kind: fault, position: 0 }
+          : null;
+      let codes;
+      inspectFolder(
+        disk,
+        () => undefined,
+        (error, { faults }) =>
+          (codes = error === null && kind !== "list" ? faults.map((each) => each.code) : [error?.code]),
+      );
+      turns.run();
+      if (count < failing) return;
+      assert.deepEqual(codes, [code], `${kind} number ${failing}`);
+    }
+  });
+
+test("a folder in which both copies of the identity are damaged has that one fault", () => {
+  const disk = smallFolder();
+  for (const path of ["identity", "identity.copy"]) disk.flipBit(path, 20, 0);
+  const { identity, faults } = inspect(disk);
+  assert.deepEqual([identity, faults.map(({ file }) => file)], [null, ["identity"]]);
 });

@@ -101,3 +101,17 @@ test("a replica that has left its group helps no majority, because its votes are
   assert.equal(isComplete(...copies), true);
   assert.equal(isComplete(copies[0], { ...copies[1], hasLeft: true }), false);
 });
+
+test("a copy helps no majority if it is an old one, by its own word or because a peer has heard of a later unit", () => {
+  const own = copyOf(1, [], { unit: 5 });
+  const heardOf = (node, incarnation, unit) => isComplete(own, copyOf(2, [], { heard: [{ node, incarnation, unit }] }));
+  assert.deepEqual([heardOf(1, 1, 6), heardOf(1, 1, 5), heardOf(1, 9, 6), heardOf(3, 1, 6)], [false, true, true, true]);
+  assert.equal(isComplete({ ...own, identity: { ...own.identity, state: "old-copy" } }, copyOf(2, [])), false);
+});
+
+test("members that a later change has replaced need no majority, but a change that cannot be read is never complete", () => {
+  const changes = [vote(1, 1, membersOf(6, 7, 8)), vote(2, 1, membersOf(3, 4, 5))];
+  const copies = [3, 4].map((node) => copyOf(node, changes, { chosenTo: 2 }));
+  assert.equal(hasAllChosen(copies, [FIRST, { members: membersOf(3, 4, 5), slot: 2, floor: 0 }], changes, 2), true);
+  assert.equal(isComplete(copyOf(1, [{ ...vote(1, 1), kind: "members" }]), copyOf(2, [])), false);
+});

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import fs, { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { createDescriptorReserve } from "@quorate/log/node";
+import { errno, replace } from "./system.ts";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-reserve-"));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -23,3 +25,21 @@ test(
     assert.deepEqual(readdirSync(join(root, "wal")), ["0", "1", "2", "3", "4", "first"]);
   },
 );
+
+test("a reserve holds 32 descriptors, gives them up one by one, and takes them back until it is closed", (t) => {
+  let [open, limit] = [0, 100];
+  replace(t, fs, "openSync", () => {
+    if (open === limit) throw errno("EMFILE");
+    return ++open;
+  });
+  replace(t, fs, "closeSync", () => open--);
+  const reserve = createDescriptorReserve();
+  assert.deepEqual([open, reserve.release(), open], [32, true, 31]);
+  limit = 31;
+  assert.equal(reserve.refill(), false);
+  limit = 100;
+  assert.deepEqual([reserve.refill(), open], [true, 32]);
+  reserve.close();
+  reserve.refill();
+  assert.deepEqual([open, reserve.release(), open], [0, false, 0]);
+});

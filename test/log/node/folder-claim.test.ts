@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import fs, { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, mock, test } from "node:test";
@@ -9,6 +9,7 @@ import { fileURLToPath } from "node:url";
 import { createNodeDisk, createReadOnlyNodeDisk } from "@quorate/log/node";
 import type { Disk } from "../../../packages/log/src/disk/disk.ts";
 import { createHeartbeatFile, hasHeartbeat } from "../../../packages/log/src/node/heartbeat-file.ts";
+import { ended, errno, replace, temporaryFolder } from "./system.ts";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-claim-"));
 const children = new Set<ChildProcess>();
@@ -158,4 +159,48 @@ test("where there are no sockets, a claim is a file that shows signs of life, an
   } finally {
     mock.timers.reset();
   }
+});
+
+test("a claim removes leftovers of other claims, and no other file", async (t) => {
+  const folder = temporaryFolder(t);
+  for (const name of ["identity", "LOCK_1_host_a.new"]) writeFileSync(join(folder, name), "");
+  assert.equal(await claimed(createNodeDisk(folder)), "claimed");
+  assert.deepEqual(readdirSync(folder), ["identity"]);
+});
+
+test("on Linux, a folder that other machines may mount is claimed by a file, and elsewhere by a socket", async (t) => {
+  const NFS = 0x6969;
+  replace(t, fs.promises, "statfs", async () => ({ type: NFS }));
+  for (const [platform, isSocket] of [
+    ["linux", false],
+    ["darwin", true],
+  ]) {
+    const restore = replace(t, process, "platform", platform);
+    const folder = temporaryFolder(t);
+    const release = await ended<() => void>((done) => createNodeDisk(folder).claim(done));
+    assert.equal(fs.lstatSync(join(folder, readdirSync(folder)[0])).isSocket(), isSocket);
+    release();
+    restore();
+  }
+});
+
+for (const [code, outcome] of [
+  ["ENOENT", "FOLDER_IN_USE"],
+  ["EIO", "LOG_FAILED"],
+])
+  test(`a claim whose socket cannot be renamed for ${code} ends with ${outcome}, and leaves nothing`, async (t) => {
+    const folder = temporaryFolder(t);
+    replace(t, fs, "renameSync", () => {
+      throw errno(code);
+    });
+    assert.equal(await claimed(createNodeDisk(folder)), outcome);
+    assert.deepEqual(readdirSync(folder), []);
+  });
+
+test("a claim that is released while it is being looked at does not hold the folder", async (t) => {
+  const folder = temporaryFolder(t);
+  const restore = replace(t, fs, "readdirSync", () => ["LOCK_1_host_a"]);
+  const outcome = await claimed(createNodeDisk(folder));
+  restore();
+  assert.equal(outcome, "claimed");
 });

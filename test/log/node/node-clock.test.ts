@@ -11,5 +11,6 @@ test("only a background timer lets the process end before it runs", () => {
   const cancel = clock.after(60_000, () => undefined);
   assert.equal(countTimers(), before + 1);
   cancel();
+  assert.equal(countTimers(), before);
   cancelBackground();
 });

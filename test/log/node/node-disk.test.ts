@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import {
+import fs, {
   chmodSync,
   chownSync,
   constants,
@@ -13,12 +13,13 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { createNodeClock, createNodeDisk } from "@quorate/log/node";
+import { createNodeClock, createNodeDisk, createReadOnlyNodeDisk } from "@quorate/log/node";
 import { DISK_CHECKS } from "@quorate/log/suite";
-import type { DiskFile, Done } from "../../../packages/log/src/disk/disk.ts";
+import type { DiskFile } from "../../../packages/log/src/disk/disk.ts";
 import { WAL_DEFAULTS } from "../../../packages/log/src/wal/limits.ts";
 import { type OpenedWal, openWal } from "../../../packages/log/src/wal/wal.ts";
 import { accepted, promised } from "../wal/logs.ts";
+import { ended, failingWith, replace } from "./system.ts";
 
 const root = mkdtempSync(join(tmpdir(), "quorate-disk-"));
 after(() => {
@@ -30,15 +31,6 @@ const NOBODY = 65_534;
 function folder(): string {
   folders += 1;
   return join(root, `folder-${folders}`);
-}
-
-async function ended<T>(begin: (done: Done<T>) => void): Promise<T> {
-  return await new Promise((resolve, reject) => {
-    begin((error, value) => {
-      if (error === null) resolve(value);
-      else reject(error);
-    });
-  });
 }
 
 for (const check of DISK_CHECKS) {
@@ -151,4 +143,127 @@ test("on Windows, a data folder is refused in plain words, before anything is wr
   const error = await new Promise((resolve) => createNodeDisk(data).claim(resolve));
   assert.match(String(error), /nodes do not run on Windows.*WSL 2/u);
   assert.ok(!existsSync(data));
+});
+
+const create = (disk, path) =>
+  ended<DiskFile>((done) => disk.create(path, 8, (_, length) => new Uint8Array(length), done));
+
+const CHANGES = {
+  write: (file, done) => file.write(0, [Uint8Array.of(1)], done),
+  writeThrough: (file, done) => file.writeThrough(0, createNodeDisk("").buffer(512).subarray(0, 512).fill(1), done),
+  sync: (file, done) => file.sync(done),
+  truncate: (file, done) => file.truncate(0, done),
+};
+
+for (const [change, call] of [
+  ["write", "write"],
+  ["sync", "fdatasync"],
+  ["truncate", "ftruncate"],
+])
+  test(`after a failed ${change}, a file refuses all changes without touching the disk`, async (t) => {
+    const path = folder();
+    const file = await create(createNodeDisk(path), "one");
+    const restore = replace(t, fs, call, failingWith("EIO"));
+    await assert.rejects(
+      ended((done) => CHANGES[change](file, done)),
+      { code: "LOG_FAILED" },
+    );
+    restore();
+    const sync = t.mock.fn(failingWith("EIO"));
+    const restoreSync = replace(t, fs, "fdatasync", sync);
+    for (const each of Object.values(CHANGES))
+      await assert.rejects(
+        ended((done) => each(file, done)),
+        { code: "LOG_FAILED" },
+      );
+    restoreSync();
+    assert.deepEqual([readFileSync(join(path, "one")), sync.mock.callCount()], [Buffer.alloc(8), 0]);
+    await ended((done) => file.close(done));
+  });
+
+test("a file that found no space works again once there is some", async (t) => {
+  const file = await create(createNodeDisk(folder()), "one");
+  const restore = replace(t, fs, "write", failingWith("ENOSPC"));
+  await assert.rejects(
+    ended((done) => CHANGES.write(file, done)),
+    { code: "DISK_FULL" },
+  );
+  restore();
+  const sync = t.mock.fn(fs.fdatasync);
+  replace(t, fs, "fdatasync", sync);
+  await ended((done) => CHANGES.write(file, done));
+  await ended((done) => file.sync(done));
+  assert.equal(sync.mock.callCount(), 1);
+  await ended((done) => file.close(done));
+});
+
+for (const call of ["mkdir", "write"])
+  test(`a creation that finds no space in ${call} leaves no file`, async (t) => {
+    const path = folder();
+    fs.mkdirSync(path);
+    replace(t, fs, call, failingWith("ENOSPC"));
+    await assert.rejects(create(createNodeDisk(path), "one"), { code: "DISK_FULL" });
+    assert.deepEqual(readdirSync(path), []);
+  });
+
+test("a file is durable with all the folders that were made for it, and no others are synced", async (t) => {
+  const path = folder();
+  fs.mkdirSync(path);
+  const [names, synced, { open }] = [new Map(), [], fs];
+  replace(t, fs, "open", (name, flags, done) =>
+    open(name, flags, (error, descriptor) => {
+      names.set(descriptor, name);
+      done(error, descriptor);
+    }),
+  );
+  replace(t, fs, "fsync", (descriptor, done) => {
+    synced.push(names.get(descriptor).replace(path, "."));
+    done(null);
+  });
+  const file = await create(createNodeDisk(path), "a/b/one");
+  assert.deepEqual(synced, ["./a", ".", "./a/b/one", "./a/b"]);
+  await ended((done) => file.close(done));
+});
+
+test("a failed sync of a new folder is reported", async (t) => {
+  replace(t, fs, "fsync", failingWith("EIO"));
+  await assert.rejects(
+    ended((done) => createNodeDisk(folder()).claim(done)),
+    { code: "LOG_FAILED" },
+  );
+});
+
+test("a removal succeeds if the file or its folder is missing, and reports any other error", async (t) => {
+  const path = folder();
+  const remove = () => ended((done) => createNodeDisk(path).remove("one", done));
+  await remove();
+  fs.mkdirSync(path);
+  await remove();
+  replace(t, fs, "unlink", failingWith("EIO"));
+  await assert.rejects(remove(), { code: "LOG_FAILED" });
+});
+
+test("a reserved descriptor is used only if there is no other, and the shortage is reported if none is left", async (t) => {
+  let reserved = 1;
+  const disk = createNodeDisk(folder(), { release: () => reserved-- > 0, refill: () => false });
+  const open = (path) => ended<DiskFile>((done) => disk.open(path, done));
+  const files = [await create(disk, "one")];
+  await assert.rejects(open("missing"), { code: "LOG_FAILED" });
+  assert.equal(reserved, 1);
+  replace(t, fs, "open", failingWith("EMFILE"));
+  files.push(await open("one"));
+  await assert.rejects(open("one"), { code: "OVERLOADED" });
+  for (const file of files) await ended((done) => file.close(done));
+});
+
+test("a file whose size cannot be read fails to open, for a node and for a reader", async (t) => {
+  const path = folder();
+  fs.mkdirSync(path);
+  fs.writeFileSync(join(path, "one"), "");
+  replace(t, fs, "fstat", failingWith("EBADF"));
+  for (const disk of [createNodeDisk(path), createReadOnlyNodeDisk(path)])
+    await assert.rejects(
+      ended((done) => disk.open("one", done)),
+      { code: "LOG_FAILED" },
+    );
 });

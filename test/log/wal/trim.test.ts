@@ -1,64 +1,96 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Trimmer } from "../../../packages/log/src/wal/trim.ts";
+import { SlotIndex } from "../../../packages/log/src/wal/slot-index.ts";
+import { Turns } from "../turns.ts";
+import { entry, SMALL } from "./logs.ts";
 
 /**
- * Trims the segments 1 to 3, and returns the disk operations. The trimmer is called again while each one is under way.
- *
- * @param failedReads - the number of reads that fail at first.
+ * A trimmer of the segments 1 to 3, whose groups have one vote each in segment 1. Each slow step takes
+ * a turn. `run` returns the steps, and calls the trimmer again while each of them is under way.
  */
-function trim(voteBytes: number, failedReads = 0): string {
-  const trace: string[] = [];
-  const pending: (() => void)[] = [];
-  const begin = (what: string, end: () => void): void => {
-    trace.push(what);
-    assert.equal(pending.push(end), 1, `operations overlap: ${trace.join(", ")}`);
+function setUp(payloadBytes: readonly number[], results = {}) {
+  const turns = new Turns();
+  const steps = [];
+  const step = (name, done) => {
+    steps.push(name);
+    turns.later(done);
   };
-  const vote = { slot: 1, segment: voteBytes === 0 ? 3 : 1 };
-  const part = {
-    facts: { factsIn: () => [] },
-    index: {
-      countLiveVotes: (segment: number) => ({ votes: Number(segment === vote.segment), bytes: voteBytes }),
-      listLiveVotes: () => [vote],
-      get: () => vote,
-      forgetSegment: () => undefined,
-    },
-    appendAgain: (_segment: number, _votes: unknown, done: () => void) =>
-      begin("append", () => {
-        vote.segment = 3;
-        done();
-      }),
-  };
+  const parts = payloadBytes.map((bytes, group) => {
+    const index = new SlotIndex();
+    index.markDurable(index.add(entry(7, 5, "x".repeat(bytes))), 1, 0);
+    const appendAgain = (_from, votes, moved) =>
+      step("copy", () => {
+        for (const { indexed } of votes) index.markDurable(indexed, 3, 0);
+        moved();
+      });
+    return { group, index, facts: { factsIn: () => [] }, appendAgain };
+  });
   const segments = {
-    oldest: 1,
     count: 3,
-    read: (_votes: unknown, done: (error: Error | null, entries: unknown[]) => void) =>
-      begin("read", () => done(failedReads-- > 0 ? new Error("damaged") : null, [{}])),
-    remove(segment: number, done: (closed: number) => void): void {
+    oldest: 1,
+    read: (votes, done) => step("read", () => done(...(results.reads?.shift() ?? [null, votes]))),
+    remove(number, done) {
       segments.oldest++;
       segments.count--;
-      begin(`close ${segment}`, () => done(segment));
+      step(`close ${number}`, () => done({ number }));
     },
   };
   const trimmer = new Trimmer({
-    limits: { segmentBytes: 10_000, liveFractionMax: 0.1 },
+    limits: SMALL,
     segments,
-    parts: new Map([[1, part]]),
-    recordOldestSegment: (recorded: () => void) => begin("record", recorded),
-    recycle: (segment: number, done: (error: null) => void) => begin(`recycle ${segment}`, () => done(null)),
-  } as never);
-  for (trimmer.removeOldestIfUnneeded(); pending.length > 0; trimmer.removeOldestIfUnneeded()) pending.shift()!();
-  return trace.join(", ");
+    parts: new Map(parts.entries()),
+    recordOldestSegment: (done) => step("record", done),
+    recycle: (closed, done) => step(`recycle ${closed.number}`, () => done(results.recycle ?? null)),
+    onFailed: () => steps.push("failed"),
+  });
+  const run = (method = "removeOldestIfUnneeded") => {
+    do trimmer[method]();
+    while (turns.step());
+    return steps.splice(0).join(", ");
+  };
+  return { turns, steps, parts, trimmer, run };
 }
 
 const REMOVALS = "close 1, record, recycle 1, close 2, record, recycle 2";
 
 test("segments are removed one at a time, oldest first, so that the log on disk never has a gap", () => {
-  assert.equal(trim(0), REMOVALS);
+  assert.equal(setUp([]).run(), REMOVALS);
 });
 
-test("a segment stays until its few needed votes are copied, also if a read fails at first", () => {
-  assert.equal(trim(100), `read, append, ${REMOVALS}`);
-  assert.equal(trim(100, 1), `read, read, append, ${REMOVALS}`);
-  assert.equal(trim(1_000), "");
+test("a segment stays until its needed votes are copied, also if a read fails or misses one at first", () => {
+  for (const read of [
+    [new Error("damaged"), [{}]],
+    [null, []],
+  ])
+    assert.equal(setUp([10], { reads: [read] }).run(), `read, read, copy, ${REMOVALS}`);
+});
+
+test("votes are copied if they take at most liveFractionMax of the segment, or on request", () => {
+  const payloadBytesMax = SMALL.liveFractionMax * SMALL.segmentBytes - 5 * 64;
+  assert.equal(setUp([payloadBytesMax]).run(), `read, copy, ${REMOVALS}`);
+  const { trimmer, run } = setUp([payloadBytesMax + 1]);
+  assert.deepEqual([run(), trimmer.findPinningGroups()], ["", [{ group: 0, slot: 7 }]]);
+  assert.equal(run("freeOldest"), `read, copy, ${REMOVALS}`);
+});
+
+test("the votes of several groups are copied once each, before the segment is removed", () => {
+  assert.equal(setUp([10, 10]).run(), `read, read, copy, copy, ${REMOVALS}`);
+});
+
+test("a segment stays while a newer vote for one of its slots is being written", () => {
+  const { parts, run } = setUp([10]);
+  parts[0].index.add(entry(7, 6, ""));
+  assert.equal(run(), "");
+});
+
+test("a failure to reuse the file is reported, unless the log is closed, which stops a removal at any step", () => {
+  const all = ["read", "copy", "close 1", "record", "recycle 1", "failed"];
+  for (let taken = 0; taken <= all.length; taken++) {
+    const { turns, steps, trimmer, run } = setUp([10], { recycle: new Error("input/output error") });
+    if (taken > 0) trimmer.removeOldestIfUnneeded();
+    while (steps.length < taken && turns.step());
+    trimmer.close();
+    assert.equal(run(), all.slice(0, taken).join(", "));
+  }
 });

@@ -6,7 +6,8 @@ import { type RecordToWrite, prepareRecord, type StoredRecord } from "../../../p
 import { SegmentContent } from "../../../packages/log/src/wal/sector-stamp.ts";
 import { UnitBuffer } from "../../../packages/log/src/wal/unit-buffer.ts";
 import { findUnits, readUnit } from "../../../packages/log/src/wal/unit-reader.ts";
-import { entry } from "./logs.ts";
+import { accepted, entry } from "./logs.ts";
+import { contentOf, damage, keyOf, prepare, segmentFile } from "./segments.ts";
 
 const KEY = segmentKey("test", 5);
 const SUMMARY = { promised: 1_025, promisedLost: false, slotLast: 9 };
@@ -56,4 +57,24 @@ test("a record for which there is no room is not added, and the unit is whole wi
   const segment = new SegmentContent(buffer.finish(1, 1), KEY, 1);
   assert.equal(segment.bytes.length, 2 * CONTENT_BYTES);
   assert.equal(readUnit(segment, findUnits(segment)[0]!).found.length, 1);
+});
+
+test("a unit may have any number of records, and may fill its room to the last byte", () => {
+  const buffer = new UnitBuffer((bytes) => new Uint8Array(bytes));
+  buffer.begin(keyOf(1), 504, 504);
+  assert.equal(buffer.add(prepare(accepted(1, 5, "x".repeat(368)))), 536);
+
+  const records = Array.from({ length: 70 }, (_, slot) => ({ kind: "chosen", slot }));
+  const content = contentOf(damage(segmentFile(1, [[1, ...records]]), 1, 40));
+  const { found, lost } = readUnit(content, findUnits(content)[0]);
+  assert.deepEqual([found.map(({ record }) => record), lost.length], [records.slice(1), 1]);
+});
+
+test("the buffer grows for a record that is larger than it", () => {
+  const buffer = new UnitBuffer((bytes) => new Uint8Array(bytes));
+  const record = accepted(1, 5, "x".repeat(300_000));
+  buffer.begin(keyOf(1), 504, Infinity);
+  buffer.add(prepare(record));
+  const content = new SegmentContent(buffer.finish(1, 1), keyOf(1), 1);
+  assert.equal(readUnit(content, findUnits(content)[0]).found[0].record.entry.bytes.length, 300_000);
 });

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KEEP_ALL, LOSE_ALL } from "../../../packages/log/src/disk/memory-disk.ts";
-import { accepted, FORMED, Process, promised, textOf } from "./logs.ts";
+import { segmentPath } from "../../../packages/log/src/wal/format.ts";
+import { accepted, FORMED, Process, promised, SMALL, textOf } from "./logs.ts";
+import { diskWith, segmentFile } from "./segments.ts";
 
 test("what was told durable is there after a power loss that loses every unsynced byte", () => {
   const first = new Process();
@@ -109,4 +111,68 @@ test("trimming lets segments go and keeps what an idle group still needs", () =>
     [76, 77, 78, 79, 80],
   );
   assert.deepEqual(next.opened.faults, []);
+});
+
+test("the log has a backlog while more than unwrittenBytesMax wait, at 500 bytes per record besides its payload", () => {
+  const log = new Process(null, { ...SMALL, unwrittenBytesMax: 600 });
+  const { wal } = log.opened;
+  log.write(1, promised(5));
+  for (const [bytes, hasBacklog] of [
+    [101, true],
+    [100, false],
+  ]) {
+    wal.group(1).append([accepted(1, 5, "x".repeat(bytes))], () => undefined);
+    assert.equal(wal.hasWriteBacklog, hasBacklog);
+    log.turns.run();
+  }
+});
+
+test("the log is nearly full if it finds no space, and more than half of its segment is used", () => {
+  for (const [units, isNearlyFull] of [
+    [7, false],
+    [8, true],
+  ]) {
+    const log = new Process();
+    const { wal } = log.opened;
+    for (let slot = 1; slot <= units; slot++) log.write(1, accepted(slot, 5));
+    assert.equal(wal.isNearlyFull, false);
+    log.disk.fault = () => ({ kind: "full", position: 0 });
+    log.write(1, promised(6));
+    assert.deepEqual([wal.isDiskFull, wal.isNearlyFull], [true, isNearlyFull]);
+  }
+});
+
+test("only the latest entries are read from memory, before and after a restart", () => {
+  const first = new Process();
+  for (const slot of [1, 2, 3]) first.write(1, accepted(slot, 5, "x".repeat(SMALL.cacheBytesMax / 2)));
+  for (const log of [first, new Process(first.disk)]) {
+    log.disk.fault = ({ kind }) => (kind === "read" ? { kind: "full", position: 0 } : null);
+    assert.equal(log.read(1, 2, 3).length, 2);
+    assert.throws(() => log.read(1, 1, 1), { code: "DISK_FULL" });
+  }
+});
+
+test("a segment that nothing needs is removed at the start", () => {
+  const log = new Process(diskWith({ 1: segmentFile(1, [[1]]), 2: segmentFile(2, [[2]]) }).disk);
+  log.turns.run();
+  assert.ok(!log.disk.paths().includes(segmentPath(1)));
+});
+
+test("a closed log writes nothing more, and may be closed again", () => {
+  const log = new Process();
+  log.write(1, promised(5));
+  log.turns.finish((done) => log.opened.wal.close(done));
+  log.disk.fault = assert.fail;
+  assert.equal(log.write(1, promised(6)), -1);
+  log.turns.finish((done) => log.opened.wal.close(done));
+});
+
+test("a close whose last write fails reports that, and the owner hears only of the first failure", () => {
+  const log = new Process();
+  log.opened.wal.group(1).append([promised(5)], assert.fail);
+  log.disk.fault = () => ({ kind: "error", position: 0 });
+  assert.throws(() => log.turns.finish((done) => log.opened.wal.close(done)), { code: "LOG_FAILED" });
+  log.turns.advance(1_000);
+  assert.equal(log.failures.length, 1);
+  log.turns.finish((done) => log.opened.wal.close(done));
 });

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SlotIndex } from "../../../packages/log/src/wal/slot-index.ts";
+import { entry } from "./logs.ts";
+
+/** Returns an index with durable votes of ballot 5, from pairs of slot and segment. */
+function indexOf(...votes) {
+  const index = new SlotIndex();
+  for (const [slot, segment] of votes) index.markDurable(index.add(entry(slot, 5, "")), segment, 0);
+  return index;
+}
+
+/** The slots for which a segment must be kept. Their list and their count must agree. */
+function liveIn(index, segment) {
+  const slots = index.listLiveVotes(segment).map(({ slot }) => slot);
+  assert.equal(index.countLiveVotes(segment).votes, slots.length);
+  return slots;
+}
+
+test("a vote replaces one of the same or a lower ballot, but not one of a higher ballot", () => {
+  const index = indexOf([1, 1]);
+  assert.deepEqual(
+    [4, 5, 6].map((ballot) => index.add(entry(1, ballot, ""))?.ballot),
+    [undefined, 5, 6],
+  );
+});
+
+test("the segment of a replaced vote is kept until the latest vote for its slot is durable", () => {
+  const index = indexOf([1, 1]);
+  index.add(entry(1, 6, ""));
+  const latest = index.add(entry(1, 7, ""));
+  assert.deepEqual(liveIn(index, 1), [1]);
+  index.markDurable(latest, 2, 0);
+  assert.deepEqual([liveIn(index, 1), liveIn(index, 2)], [[], [1]]);
+});
+
+test("a vote counts as live from when it is durable until a checkpoint covers it, in any order of slots", () => {
+  const index = indexOf([3, 1], [1, 1], [2, 1], [4, 1]);
+  index.add(entry(5, 5, ""));
+  assert.deepEqual([liveIn(index, 1), index.liveBytes], [[1, 2, 3, 4], 4 * 64]);
+  for (const base of [1, 2, 1]) index.markCheckpointed(base);
+  assert.deepEqual([liveIn(index, 1), index.liveBytes], [[3, 4], 2 * 64]);
+});
+
+test("a removed segment takes its votes along, and the log is readable from the next slot on", () => {
+  const index = indexOf([1, 1], [2, 1], [3, 1], [2, 2], [4, 2]);
+  index.forgetSegment(1);
+  assert.deepEqual(
+    [1, 2, 3, 4].filter((slot) => index.get(slot) !== undefined),
+    [2, 4],
+  );
+  assert.deepEqual([index.slotFirst, liveIn(index, 1)], [4, []]);
+});
+
+test("after its replica has left, an index begins above the given slot", () => {
+  const index = indexOf([1, 1], [9, 1]);
+  index.clear(5);
+  assert.deepEqual([index.size, index.slotFirst, index.slotLast, index.liveBytes], [0, 6, 5, 0]);
+});
+
+test("after recovery, the log is readable from the last hole below its base on, and only later votes are live", () => {
+  const index = indexOf([1, 1], [3, 1], [4, 1], [5, 1]);
+  index.finishRecovery(4);
+  assert.deepEqual([index.slotFirst, liveIn(index, 1)], [3, [5]]);
+});
