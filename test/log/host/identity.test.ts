@@ -222,6 +222,15 @@ describe("identity", () => {
     }
   });
 
+  it("A shortage while one of the files is opened is not taken for damage.", () => {
+    assert.ok(write(IDENTITY));
+    for (const path of disk.paths()) {
+      disk.fault = (operation) =>
+        operation.kind === "open" && operation.path === path ? { kind: "shortage", position: 0 } : null;
+      assert.equal(codeOf(read()), "OVERLOADED");
+    }
+  });
+
   it("Snapshots without an identity are refused: a restore has not ended.", () => {
     disk.create(
       "snapshot/1",

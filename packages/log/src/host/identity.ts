@@ -202,14 +202,13 @@ export function hasIdentityFile(names: readonly string[]): boolean {
  * process crashed in between, the copy contains the previous identity. That is safe: no peer has
  * heard of the newer identity yet.
  *
- * Errors: `LOG_CORRUPT`, `LOG_NEWER`; `LOG_FAILED` if there is no identity.
+ * Errors: `LOG_CORRUPT`, `LOG_NEWER`, `OVERLOADED`; `LOG_FAILED` if there is no identity.
  */
 export function loadIdentity(disk: Disk, done: Done<LoadedIdentity>): void {
   readIdentityFile(disk, IDENTITY_FILE, (firstError, first) => {
-    if (firstError !== null && firstError.code === "LOG_NEWER") return done(firstError, undefined as never);
+    if (isNoDamage(firstError)) return done(firstError, undefined as never);
     readIdentityFile(disk, COPY_FILE, (copyError, copy) => {
-      const error =
-        copyError?.code === "LOG_NEWER" ? copyError : firstError !== null && copyError !== null ? firstError : null;
+      const error = isNoDamage(copyError) ? copyError : firstError !== null && copyError !== null ? firstError : null;
       if (error !== null) return done(error, undefined as never);
       const faults: WalFault[] = [];
       for (const [file, fault] of [
@@ -227,6 +226,11 @@ export function loadIdentity(disk: Disk, done: Done<LoadedIdentity>): void {
       done(null, { identity: firstError === null ? first : copy, faults, areCopiesEqual });
     });
   });
+}
+
+/** Whether a file could not be read although it may be intact. The other one must not replace it then. */
+function isNoDamage(error: QuorateError | null): boolean {
+  return error?.code === "LOG_NEWER" || error?.code === "OVERLOADED";
 }
 
 function isSame(first: Identity, copy: Identity): boolean {

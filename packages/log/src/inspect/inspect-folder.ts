@@ -210,11 +210,11 @@ class Inspection {
   }
 
   /**
-   * Adds an error to the report and continues. Only an unreadable file (`LOG_FAILED`) ends the
-   * inspection.
+   * Adds an error to the report and continues. Only an unreadable file (`LOG_FAILED`) or a
+   * shortage ends the inspection.
    */
   #reportFault(error: QuorateError, next: () => void): void {
-    if (error.code === "LOG_FAILED") return this.#end(error);
+    if (error.code === "LOG_FAILED" || error.code === "OVERLOADED") return this.#end(error);
     const { file, offset } = error.detail;
     this.#faults.push(createFault(error.code, String(file ?? WAL_FOLDER), Number(offset ?? 0), error.message));
     next();

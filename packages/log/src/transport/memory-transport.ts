@@ -11,7 +11,8 @@ export interface FramePart {
 /**
  * Decides when a frame arrives. A frame contains all messages that one node sends to another in one
  * turn, and has `bytes` bytes. The function may call `deliver` once, twice or never, but only in a
- * later turn.
+ * later turn. Until the first call, the frame counts as queued. To lose it without that effect, cut
+ * the link during the call.
  *
  * `parts` are the messages in the frame. If there are none, `deliver` notifies node `to` that node
  * `from` refused a connection.
