@@ -1,6 +1,7 @@
 import type { RunConfig } from "../facts/config.ts";
 import type { FaultKind } from "../facts/fault.ts";
 import { evenDraws } from "./draws.ts";
+import { MEDIUM_EVERY } from "./scale.ts";
 
 /** What makes a rare moment likely. A run that aims at it replaces these parts of its configuration. */
 export interface Aim extends Partial<RunConfig> {
@@ -284,7 +285,8 @@ function deckOf(aims: Readonly<Record<string, Aim>>): readonly string[] {
 
 /** Returns the aim that a short run is dealt: an event for every third seed, and a moment for every sixth. */
 export function aimOf(seed: number): string | undefined {
-  if (seed % 3 === 0) return evenDraws(seed / 3).pick(96, deckOf(EVENTS));
+  // Longer runs have no aim, and must not use up a card.
+  if (seed % 3 === 0) return evenDraws(seed / 3 - Math.floor(seed / 3 / MEDIUM_EVERY)).pick(96, deckOf(EVENTS));
   return seed % 6 === 1 ? evenDraws((seed - 1) / 6).pick(95, deckOf(MOMENTS)) : undefined;
 }
 

@@ -55,7 +55,7 @@ const LARGE: Scale = {
 
 /** A large run costs as much as twenty small ones, and a medium one as much as four. */
 const LARGE_EVERY = 128;
-const MEDIUM_EVERY = 16;
+export const MEDIUM_EVERY: number = 16;
 
 /**
  * Returns the scale of a run. Most bugs show within seconds on three nodes, so most runs are small.
