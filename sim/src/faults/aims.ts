@@ -168,10 +168,10 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     quorum: "majority",
     valueBytes: 1500,
     // The log must have entries to damage, and no checkpoint above them.
-    faultsFromMs: 600,
+    faultsFromMs: 800,
     lowLimits: { "log.checkpointBytes": 2 ** 26, "log.replayBytesMax": 2 ** 27, "log.closeMsMax": 0 },
     gapMs: 200,
-    seconds: 2,
+    seconds: 3,
   },
   "old copy of a disk put back": { ...WRITING, ...SERVING, kinds: ["old-copy"], valueBytes: 0, gapMs: 600, seconds: 4 },
   "snapshot installed into an open leader": {
