@@ -133,7 +133,7 @@ function findFreeNodes({ world, placement, core }: HealedWorld, group: Simulated
   return core.filter(
     (node) =>
       node.replicaOf(MAIN_GROUP) !== null &&
-      placement.stateOf(node.id) === "up" &&
+      placement.isUp(node) &&
       !node.hasLostPromises &&
       voters.every((voter) => voter.node !== node.id || voter.incarnation !== node.incarnation) &&
       supports(world.systemUnderTest.machinesOf(group.id), node.release, versions),

@@ -130,6 +130,12 @@ export class Placement {
     return this.#world.catalog.find(id)?.state ?? null;
   }
 
+  /** Whether the catalog lists the present disk of a node as up. A new disk counts only once an operator has added it. */
+  isUp({ id, incarnation }: Pick<PlacedNode, "id" | "incarnation">): boolean {
+    const entry = this.#world.catalog.find(id);
+    return entry?.state === "up" && entry.incarnation === incarnation;
+  }
+
   /** Lets the operator request another state of a node. The catalog may refuse it. */
   changeState(id: number, state: NodeState): void {
     this.#wantedStates.set(id, state);

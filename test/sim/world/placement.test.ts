@@ -36,7 +36,7 @@ function createWorld(
   const time = { nowMs: 1000, after: () => undefined };
   const coverage = { hit: () => undefined };
   const zoneOf = (node: number): string => zones[node - 1]!;
-  const catalog = { find: (node: number) => ({ state: leaving.includes(node) ? "leaving" : "up" }) };
+  const catalog = { find: (node: number) => ({ state: leaving.includes(node) ? "leaving" : "up", incarnation: node }) };
   const placement = new Placement({ time, coverage, catalog } as never, zoneOf);
   const replica = {
     state: () => ({ membership: { slot: 7, members: membersOf(1, 2, 3) }, ballot: 1, versions: new Map() }),
@@ -73,18 +73,21 @@ interface Healing {
   readonly zones?: readonly string[];
   readonly silent?: readonly number[];
   readonly leaving?: readonly number[];
+  /** Nodes with a disk that the catalog does not know. */
+  readonly wiped?: readonly number[];
 }
 
 /**
  * Heals a world in which the controllers work, but change nothing. Returns the violations, and
  * whether the replicas count as being on the right nodes.
  */
-async function heal({ zones = FOUR_NODES, silent = [], leaving = [] }: Healing): Promise<{
+async function heal({ zones = FOUR_NODES, silent = [], leaving = [], wiped = [] }: Healing): Promise<{
   readonly violations: readonly string[];
   readonly isSettled: boolean;
 }> {
   const { world, placement, violations, time } = createWorld(zones, leaving);
-  const nodes = world["nodes"] as { id: number; process: object | null }[];
+  const nodes = world["nodes"] as { id: number; process: object | null; incarnation: number }[];
+  for (const node of nodes) if (wiped.includes(node.id)) node.incarnation += 100;
   for (const node of nodes) if (silent.includes(node.id)) node.process = null;
   const runUntil = (endMs: number, isMet: () => boolean): Promise<void> => {
     while (time.nowMs < endMs && !isMet()) {
@@ -106,6 +109,7 @@ test("P5 is violated if a replica stays on a leaving node although another node 
   assert.deepEqual((await heal({ leaving: [2] })).violations, [
     "P5: 60000 ms after healing, group 2 has a voter on node 2, which is leaving, although node 4 could have a replica",
   ]);
+  assert.deepEqual(await heal({ leaving: [2], wiped: [4] }), HOLDS, "a disk that nobody has added is not free");
 });
 
 test("P3 is violated if two replicas stay in one zone although a node in another zone is free", async () => {
