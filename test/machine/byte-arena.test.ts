@@ -69,6 +69,14 @@ test("small values fill a shared segment to its end, and one of over 16 KiB take
   assert.deepEqual([large.add(1, 16_377), large.free(0, 1), large.add(1, 16_376)], [16_392, 0, 256 << 10]);
 });
 
+test("the arena lets go of the segment of a large value that was freed", () => {
+  const arena = new ByteArena({ bytes: 0 });
+  const first = arena.allocate(NO_HANDLE, 20_000);
+  const { id } = arena.segmentOf(first);
+  arena.free(first);
+  assert.equal(arena.segmentOf(arena.allocate(NO_HANDLE, 20_000)).id, id);
+});
+
 test("a value of the same size is replaced or edited in place, unless a frozen view is open", () => {
   const { arena } = arenaWith(1);
   const moves = () =>
