@@ -17,7 +17,7 @@ function start(dropReason: string | null = null) {
   };
   const inbox = new Inbox(
     context as never,
-    { findDropReason: () => dropReason } as never,
+    { findDropReason: () => dropReason, resumeFetch: () => undefined } as never,
     { add: (name) => calls.of(name)() } as never,
   );
   const receive = (kind: string, bytes = 10): void => {

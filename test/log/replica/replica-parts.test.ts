@@ -138,3 +138,13 @@ test("a disk that is behind holds back no message but fetches", () => {
   turn(sending({ kind: "promise" }));
   assert.equal(takeSent("promise").length, 1);
 });
+
+test("a fetch leaves in the first turn after the disk has caught up", () => {
+  const { world, turn, takeSent } = startReplica();
+  world.hasWriteBacklog = true;
+  turn(sending({ kind: "fetch", slotFrom: 2 }));
+  assert.equal(takeSent("fetch").length, 0);
+  world.hasWriteBacklog = false;
+  turn();
+  assert.equal(takeSent("fetch").length, 1);
+});

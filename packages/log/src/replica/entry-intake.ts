@@ -12,6 +12,8 @@ const FETCH_INTERVAL_MS = 1_000;
 export class EntryIntake {
   readonly #log: Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog">;
   #lastFetchMs = -Infinity;
+  /** Sends the request that waits for the disk; null if there is none. */
+  #heldFetch: (() => void) | null = null;
 
   constructor(log: Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog">) {
     this.#log = log;
@@ -44,9 +46,22 @@ export class EntryIntake {
    * entries, so it asks once per second. The engine repeats its requests.
    */
   sendFetch(nowMs: number, send: () => void): void {
-    if (this.#log.hasWriteBacklog()) return;
     if (this.#log.isLogNearlyFull() && nowMs - this.#lastFetchMs < FETCH_INTERVAL_MS) return;
-    this.#lastFetchMs = nowMs;
+    this.#heldFetch = () => {
+      this.#lastFetchMs = nowMs;
+      send();
+    };
+    this.resumeFetch();
+  }
+
+  /**
+   * Sends the last request for entries once the disk has caught up. The engine repeats it only after
+   * a heartbeat interval, and at that pace a node may never reach the others.
+   */
+  resumeFetch(): void {
+    const send = this.#heldFetch;
+    if (send === null || this.#log.hasWriteBacklog()) return;
+    this.#heldFetch = null;
     send();
   }
 }

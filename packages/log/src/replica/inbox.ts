@@ -51,6 +51,7 @@ export class Inbox {
 
   /** Runs the queued calls, then passes the queued messages to the engine. */
   deliver(engine: Engine): void {
+    this.#intake.resumeFetch();
     if (this.#calls.length > 0) {
       const calls = this.#calls;
       this.#calls = [];
