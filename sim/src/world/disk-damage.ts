@@ -207,12 +207,15 @@ export class DiskDamage {
     // The log may have deleted the segment in the meantime.
     if (!disk.paths().includes(path)) return;
     const intendedBytes = disk.bytes(path).slice(position, position + before.length);
+    const wrong = kind === "lost" ? null : this.#pickWrongPlace(randomBits, captured!, before.length);
+    // An arbitrary position may happen to be the right one.
+    if (wrong?.path === path && wrong.at === position) return;
     this.#put(path, position, before);
     // Recovery writes the last unit again, and a write that has failed is repeated. Neither leaves a gap.
     const isRepeated = nextWrite!.path === path && nextWrite!.position === position;
     if (!isRepeated && isOtherUnit(intendedBytes, before)) this.#newGaps.push({ path, position });
-    if (kind === "lost") return;
-    const { path: other, at } = this.#pickWrongPlace(randomBits, captured!, before.length);
+    if (wrong === null) return;
+    const { path: other, at } = wrong;
     const hitsUnsynced =
       at < (this.#writtenTo.get(other) ?? 0) && at + intendedBytes.length > (this.#syncedTo.get(other) ?? 0);
     if (!hitsUnsynced) this.#put(other, at, intendedBytes);

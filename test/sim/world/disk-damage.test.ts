@@ -6,14 +6,16 @@ import { DiskDamage } from "../../../sim/src/world/disk-damage.ts";
 const path = "wal/1.seg";
 
 /** Loses the first of two synced units, which are written at these positions. */
-function loseFirst(...positions: number[]) {
+const loseFirst = (...positions: number[]) => spoilFirst("lost", 0, positions);
+
+function spoilFirst(kind, randomBits: number, positions: number[]) {
   const disk = new MemoryDisk({ runLater: (run) => run() });
   disk.create(path, 4096, (_position, length) => new Uint8Array(length), assert.ifError);
   const damage = new DiskDamage(
     () => disk,
     (run) => run(),
   );
-  damage.spoilNextWrite("lost", 0);
+  damage.spoilNextWrite(kind, randomBits);
   for (const position of positions) {
     damage.operationBegins({ kind: "write", path, position, bytes: 512 });
     disk.overwrite(path, position, new TextEncoder().encode("UNIT".padEnd(512, ".")));
@@ -38,4 +40,13 @@ test("a lost write that no other unit follows is no gap", () => {
     damage.processEnded();
     assert.equal(damage.findGap(), undefined);
   }
+});
+
+test("a misdirected write is a gap unless it happens to land in its own place", () => {
+  const gaps = [0, 1, 2].map((sector) => {
+    const { damage } = spoilFirst("misdirected", sector << 6, [512, 1024]);
+    damage.processEnded();
+    return damage.findGap()?.position;
+  });
+  assert.deepEqual(gaps, [512, undefined, 512]);
 });
