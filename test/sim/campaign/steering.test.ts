@@ -6,7 +6,7 @@ import { AIMS, MOMENTS } from "../../../sim/src/faults/aims.ts";
 const OPTIONS = { seconds: 0, nodes: 0, without: [], plant: "none" } as const;
 const COMMON = Object.fromEntries(Object.keys(AIMS).map((aim) => [aim in MOMENTS ? `moment ${aim}` : aim, 1]));
 
-/** Runs nothing. All runs reach all aims but one, and only early runs with 5 seconds of load reach a moment without an aim. */
+/** Runs nothing. All runs reach all aims but one, and only early runs with 3 seconds of load reach a moment without an aim. */
 async function steer(steering, { index = 0, shareCount = 1 } = {}, options = {}) {
   const courses = [];
   for (let run = index; run < 300; run += shareCount) {
@@ -14,7 +14,7 @@ async function steer(steering, { index = 0, shareCount = 1 } = {}, options = {})
     steering.report(run, course, {
       ...COMMON,
       "moment removed": 0,
-      "moment odd": Number(course.config.seconds === 5 && run < 20),
+      "moment odd": Number(course.config.seconds === 3 && run < 8),
     });
     courses[run] = course;
   }
@@ -28,7 +28,7 @@ test("a moment that no run reaches gets its aim, and a rare one the configuratio
   assert.ok(towards("removed").every(({ kinds, moment }) => kinds.includes("members-return") && moment === "removed"));
   assert.ok(
     towards("odd").every(
-      ({ kinds, moment, seconds }) => kinds.includes("at-moment") && moment === "odd" && seconds === 5,
+      ({ kinds, moment, seconds }) => kinds.includes("at-moment") && moment === "odd" && seconds === 3,
     ),
   );
   assert.deepEqual(towards("links-opened"), []);
