@@ -1,3 +1,4 @@
+import { LOCK_MACHINE } from "@quorate/lock";
 import { type DiskOperation, type FramePart, memoryNetwork, type MemoryNetwork, type PeerMessage } from "@quorate/log";
 import type { Code, QuorateError } from "@quorate/machine";
 import type { Entry, Sender } from "@quorate/paxos";
@@ -138,7 +139,9 @@ export class World {
     this.catalog = new CatalogChecker(checked ? this.report : () => undefined, this.coverage);
     this.placement = hasPlacement(config) ? new Placement(this, zoneOf) : null;
     const segments = checked ? new SegmentReader(CLUSTER) : null;
-    const mainObservers = config.lockOperations.includes("force-now") ? [this.catalog, forced] : [this.catalog];
+    const forcesLocks =
+      config.lockOperations.includes("force-now") && systemUnderTest.ownMachines.includes(LOCK_MACHINE);
+    const mainObservers = forcesLocks ? [this.catalog, forced] : [this.catalog];
     this.groups = Array.from({ length: config.groups }, (_, index) => {
       const group = MAIN_GROUP + index;
       return new SimulatedGroup(this, group, { run, segments, observers: group === MAIN_GROUP ? mainObservers : [] });
