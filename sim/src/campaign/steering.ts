@@ -1,7 +1,7 @@
 import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { MOMENT_PREFIX } from "../facts/coverage.ts";
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import { AIMS, MOMENTS, withAim } from "../faults/aims.ts";
+import { aimOf, AIMS, MOMENTS, withAim } from "../faults/aims.ts";
 import { configOf } from "../faults/swarm.ts";
 
 /** A run is steered by those at least this far before it, so that parallel jobs seldom wait for each other. */
@@ -65,7 +65,7 @@ export class Steering {
     const isFree = options.aim === undefined && options.nodes === 0 && options.without.length === 0;
     const isPicked = index >= STEERING_LAG && keyedBits(seed, Purpose.swarm, 98) % STEERED_EVERY === 0;
     await this.#scoreUpTo(index - STEERING_LAG, isFree && isPicked);
-    if (!isFree || !isPicked || !isShort(config) || config.moment !== undefined) return { config };
+    if (!isFree || !isPicked || !isShort(config) || aimOf(seed) !== undefined) return { config };
     const lowest = Math.min(...[...this.#targets.values()].map(({ score }) => score));
     const rarest = [...this.#targets].filter(([, { score }]) => score <= lowest + SCORE_MARGIN);
     const [name, target] = rarest[keyedBits(seed, Purpose.swarm, 99) % rarest.length]!;

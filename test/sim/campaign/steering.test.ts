@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Steering } from "../../../sim/src/campaign/steering.ts";
-import { AIMS, MOMENTS } from "../../../sim/src/faults/aims.ts";
+import { aimOf, AIMS, MOMENTS } from "../../../sim/src/faults/aims.ts";
 
 const OPTIONS = { seconds: 0, nodes: 0, without: [], plant: "none" } as const;
 const COMMON = Object.fromEntries(Object.keys(AIMS).map((aim) => [aim in MOMENTS ? `moment ${aim}` : aim, 1]));
@@ -32,6 +32,11 @@ test("a moment that no run reaches gets its aim, and a rare one the configuratio
     ),
   );
   assert.deepEqual(towards("links-opened"), []);
+});
+
+test("a run keeps the aim that it was dealt", async () => {
+  const aimed = (await steer(new Steering())).filter((_, run) => aimOf(1000 + run) !== undefined);
+  assert.deepEqual(new Set(aimed.map(({ target }) => target)), new Set([undefined]));
 });
 
 test("jobs that share a campaign steer as one job does", async () => {
