@@ -81,15 +81,24 @@ export const PRELUDES: Readonly<Record<Plan["prelude"], Prelude>> = {
     return [lag];
   },
 
-  /** The request of a leader reaches the arbiter after that of its successor. */
-  async "late mark"({ world }, sites) {
-    const leader = await changeLeader(sites, sites.east);
+  /** The request of a leader that does not know of its successor reaches the arbiter after that of the successor. */
+  async "late mark"(run, sites) {
+    const { world } = run;
+    const leader = await sites.cluster.leader();
+    const others = sites.east.filter((node) => node !== leader);
+    // Late answers keep it from resigning. The delay grows in steps, because one long silence would not.
+    const mends: (() => void)[] = [];
+    for (let ms = 150; ms <= 1_200; ms += 150, await world.sleep(200))
+      mends.push(world.delay(others, leader, ms, { isOneWay: true }));
     const late = world.hold(({ kind, from, to }) => kind === "request" && from === leader && to === sites.arbiter[0]);
+    mends.push(world.cut(leader, others, { isOneWay: true }), world.cut(leader, sites.west));
+    const successor = await sites.cluster.leader(MAIN_GROUP, others);
     await world.sleep(300);
-    while ((await changeLeader(sites, sites.east)) === leader);
-    await world.sleep(400);
+    const [old, next] = [leader, successor].map((node) => node.replica()!.state());
+    if (old!.role === "leader" && old!.ballot < next!.ballot) run.hit("deposed leader asked the arbiter");
     late.end();
     await world.sleep(500);
+    for (const mend of mends) mend();
     return [];
   },
 

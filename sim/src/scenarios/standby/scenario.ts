@@ -35,6 +35,7 @@ export const standby: Scenario = {
   events: [
     "link between the sites cut",
     "arbiter cut off or lost",
+    "deposed leader asked the arbiter",
     "switchover",
     "automatic failover",
     "failover by hand",
