@@ -125,6 +125,34 @@ describe("memory transport", () => {
     );
   });
 
+  it("A frame that comes late or twice does not bring back an older announcement.", () => {
+    send();
+    run();
+    for (const diskFull of [true, false]) {
+      one.announce(SENDER, { kind: "announcement", diskFull } as never);
+      one.endTurn();
+    }
+    later = [later[0], later[1], later[0]];
+    run();
+    assert.equal(received.at(-1).diskFull, false);
+  });
+
+  it("After a late frame of an ended process, its successor announces itself again.", () => {
+    one.announce(SENDER, { kind: "announcement", diskFull: true } as never);
+    send();
+    one = network.transport(1);
+    one.open(
+      () => undefined,
+      () => undefined,
+    );
+    one.announce(SENDER, { kind: "announcement", diskFull: false } as never);
+    send();
+    later.reverse();
+    send();
+    run();
+    assert.equal(received.findLast(({ kind }) => kind === "announcement").diskFull, false);
+  });
+
   it("A transport that was closed or replaced sends nothing more, and hears of no refusal.", () => {
     one.send(1, SENDER, [2], MESSAGE);
     network.transport(1);

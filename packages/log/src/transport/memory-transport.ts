@@ -98,8 +98,8 @@ class MemoryTransport implements Transport {
   #receive: ((from: Sender, group: number, message: PeerMessage) => void) | null = null;
   #refused: ((node: number) => void) | null = null;
   #announced: FramePart | null = null;
-  /** The last announcement that each receiver got. */
-  readonly #lastAnnouncementByReceiver = new WeakMap<MemoryTransport, FramePart>();
+  /** The announcement that was last received from each node. */
+  readonly #heard: FramePart[] = [];
 
   constructor(network: Network, node: number) {
     this.#network = network;
@@ -171,21 +171,18 @@ class MemoryTransport implements Transport {
     return (this.#links[node] ??= { to: node, parts: [], partsBytes: 0, queuedBytes: 0 });
   }
 
+  /** Delivers the present announcement of the sender instead of those in the frame, which may be late or a copy. */
   receiveFrame(from: MemoryTransport, parts: readonly FramePart[]): void {
-    const announcement = from.#announcementFor(this);
-    if (announcement !== null) this.#deliverPart(announcement);
-    for (const part of parts) this.#deliverPart(part);
+    const announced = from.#announced;
+    if (announced !== null && this.#heard[from.#node] !== announced) {
+      this.#heard[from.#node] = announced;
+      this.#deliverPart(announced);
+    }
+    for (const part of parts) if (part.message.kind !== "announcement") this.#deliverPart(part);
   }
 
   #deliverPart({ sender, group, message }: FramePart): void {
     this.#receive?.(sender, group, message);
-  }
-
-  /** The announcement that `receiver` must get first; `null` if it has it already. */
-  #announcementFor(receiver: MemoryTransport): FramePart | null {
-    if (this.#announced === null || this.#lastAnnouncementByReceiver.get(receiver) === this.#announced) return null;
-    this.#lastAnnouncementByReceiver.set(receiver, this.#announced);
-    return this.#announced;
   }
 
   reportRefused(node: number): void {

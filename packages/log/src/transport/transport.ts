@@ -258,7 +258,7 @@ export interface Transport {
    * Sends `announcement` to all peers, and from now on as the first message of each new link.
    *
    * While a link lasts, an announcement is never lost, unlike other messages. A peer receives it
-   * before anything that this process sends afterwards.
+   * before anything that this process sends afterwards, and no older one after it.
    */
   announce(sender: Sender, announcement: Announcement): void;
   /**
