@@ -173,6 +173,13 @@ test("a refused caller gets no second try, and teaches the node no address", () 
   }
 });
 
+test("of a request to be dialled that an open link has overtaken, only the addresses count", () => {
+  const { transport, received, accept, link } = setUp();
+  link(3);
+  accept().receive(helloOf(3, greetingOf(3, at(3, "moved"))));
+  assert.deepEqual([received, transport.endpoints.get(3)], [[], at(3, "moved")]);
+});
+
 test("a new node that announces its address is saved, announced to the others, and dialled", () => {
   const { transport, dialled, received, saved, accept, link } = setUp();
   transport.announce(senderOf(2), announcementOf());

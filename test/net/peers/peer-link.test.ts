@@ -275,3 +275,11 @@ test("a request to be dialled no longer counts after a newer one, or once the li
   link.close();
   assert.deepEqual([peer.refusals, sockets.length, sockets[1].ends], [0, 2, []]);
 });
+
+test("an answer to a request to be dialled is not received after the link, whose announcements are newer", async () => {
+  const { clock, sockets, peer, open } = setUp(WAITER);
+  await clock.pass(redialMsMax);
+  open();
+  sockets[0].receive(helloOf());
+  assert.equal(peer.frames, 1);
+});

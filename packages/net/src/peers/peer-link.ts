@@ -355,7 +355,8 @@ export class PeerLink {
     const socket = openSocket(this.#nextUrl(), {
       opened: () => socket.send(this.encodeHello()),
       message: (bytes) => {
-        if (this.#dialRequest !== socket) return;
+        // An open link may have brought a newer announcement than this one.
+        if (this.#dialRequest !== socket || this.#isOpen) return;
         try {
           const refusal = checkPeerHello(self, decodePeerHello(bytes), node, () => true);
           if (refusal === null) receive(decodePeerFrame(bytes, node));

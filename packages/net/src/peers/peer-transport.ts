@@ -332,7 +332,10 @@ class WebSocketTransport implements PeerTransport {
   ): void {
     const { link } = this.#peers.get(node)!;
     try {
-      this.#dispatch(decodePeerFrame(firstFrame, node));
+      const messages = decodePeerFrame(firstFrame, node);
+      // An open link may have brought a newer announcement than this one. Only addresses have versions.
+      if (link.isOpen) this.#learnAddressesIn(messages);
+      else this.#dispatch(messages);
     } catch (error) {
       return closeSocket(toRefusal(error));
     }
@@ -352,11 +355,13 @@ class WebSocketTransport implements PeerTransport {
     }
   }
 
+  #learnAddressesIn(messages: readonly ReceivedMessage[]): void {
+    for (const { message } of messages) if (message.kind === "announcement") this.#learnAddresses(message.addresses);
+  }
+
   #learnFrom(frame: Uint8Array, node: number): void {
     try {
-      for (const { message } of decodePeerFrame(frame, node)) {
-        if (message.kind === "announcement") this.#learnAddresses(message.addresses);
-      }
+      this.#learnAddressesIn(decodePeerFrame(frame, node));
     } catch (error) {
       // Ignore an invalid frame here. The peer then stays unknown, so `accept` refuses it.
       // `toRefusal` throws the error again if it has another cause.
