@@ -18,6 +18,17 @@ async function readOwned(operator: RangeOperator): Promise<readonly OwnedRange[]
   return rangesByMachine(await operator.read(true)).get(KEYSPACE_MACHINE) ?? [];
 }
 
+/** A range is not listed while its group has no leader that answers, so this waits until each key has one. */
+async function findOwners(desk: Desk, keys: readonly string[]): Promise<readonly OwnedRange[]> {
+  let owners: readonly OwnedRange[] = [];
+  await waitFor(desk, async () => {
+    const owned = await readOwned(operatorOf(desk));
+    owners = keys.flatMap((key) => owned.find((range) => hasKey(range, key)) ?? []);
+    return owners.length === keys.length;
+  });
+  return owners;
+}
+
 /** Splits the keyspace or merges its ranges, and waits until a new client and the nodes' own views agree. */
 async function cutRanges(desk: Desk, change: (operator: RangeOperator) => Promise<unknown>): ReturnType<Job> {
   const { run, cluster } = desk;
@@ -76,16 +87,16 @@ export const surveyLoad: Job = async (desk) => {
   const operator = operatorOf(desk);
   const keys = ["a", "b", "c", "d"];
   for (const key of keys) await insist(run, () => keyspace.put(key, key, PATIENT));
-  const { group, leader } = (await readOwned(operator)).find((range) => overlaps(range, tenant))!;
-  const request = rangeCodecs.survey.encode({ ...tenant, group, by: "load" });
   const hotKey = random.pick(keys);
+  const { group, leader } = (await findOwners(desk, [prefix + hotKey]))[0]!;
+  const request = rangeCodecs.survey.encode({ ...tenant, group, by: "load" });
   let answer: Uint8Array | undefined;
   run.spawn(createAskNode(admin.client)(leader, RANGE_TOPICS.survey, request).then((bytes) => (answer = bytes)));
   for (; answer === undefined; await run.world.sleep(50)) await insist(run, () => keyspace.put(hotKey, "", PATIENT));
   const found = rangeCodecs.segments.decode(answer).map(({ from }) => from.slice(prefix.length));
   if (found.some((key) => key !== hotKey)) return `only ${hotKey} is written, but the survey has ${found.join()}`;
   const problem = await cutRanges(desk, () => operator.split(tenant));
-  const owned = await readOwned(operator);
-  const groups = new Set(keys.map((key) => owned.find((range) => hasKey(range, prefix + key))?.group));
+  const paths = keys.map((key) => prefix + key);
+  const groups = new Set((await findOwners(desk, paths)).map((range) => range.group));
   return groups.size === 2 ? problem : `after a split in the middle, ${groups.size} groups have the keys`;
 };
