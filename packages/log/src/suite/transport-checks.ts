@@ -32,6 +32,23 @@ function createDigestReport(slot: number): PeerMessage {
   return { kind: "digest", slot, digest: 5, revision: slot };
 }
 
+function open(
+  subject: TransportSubject,
+  node: number,
+  receive: Parameters<Transport["open"]>[0] = () => undefined,
+  refused: (node: number) => void = () => undefined,
+): Transport {
+  const transport = subject.transport(node);
+  transport.open(receive, refused);
+  return transport;
+}
+
+/** Sends one message from node 1, and ends its turn. */
+function sendReport(one: Transport, to: readonly number[] = [2]): void {
+  one.send(1, createSender(1), to, createDigestReport(1));
+  one.endTurn();
+}
+
 /**
  * Calls `act` until `isDone` returns true, at most `ATTEMPTS_MAX` times. Then calls `then` with the
  * last result of `isDone`.
@@ -74,16 +91,8 @@ function transportCheck(
 export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
   transportCheck("a message arrives unchanged, with its group and its sender", (subject, { must, pass }) => {
     const received: Received[] = [];
-    const one = subject.transport(1);
-    const two = subject.transport(2);
-    one.open(
-      () => undefined,
-      () => undefined,
-    );
-    two.open(
-      (from, group, message) => received.push({ from, group, message }),
-      () => undefined,
-    );
+    const one = open(subject, 1);
+    const two = open(subject, 2, (from, group, message) => received.push({ from, group, message }));
     const send = (): void => {
       one.send(42, createSender(1), [2], createDigestReport(9));
       one.endTurn();
@@ -113,20 +122,11 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
   }),
   transportCheck("messages are sent when the turn ends, and arrive in a later turn", (subject, { must, pass }) => {
     let received = 0;
-    const one = subject.transport(1);
-    const two = subject.transport(2);
-    one.open(
-      () => undefined,
-      () => undefined,
-    );
-    two.open(
-      () => (received += 1),
-      () => undefined,
-    );
+    const one = open(subject, 1);
+    const two = open(subject, 2, () => (received += 1));
     const send = (): void => {
       const receivedBefore = received;
-      one.send(1, createSender(1), [2], createDigestReport(1));
-      one.endTurn();
+      sendReport(one);
       must(received === receivedBefore, "a message arrived in the turn that sent it");
     };
     retryUntil(
@@ -151,17 +151,8 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
   }),
   transportCheck("a message to several nodes reaches each of them", (subject, { must, pass }) => {
     const reachedNodes = new Set<number>();
-    const transports = [1, 2, 3].map((node) => subject.transport(node));
-    transports.forEach((transport, index) => {
-      transport.open(
-        () => reachedNodes.add(index + 1),
-        () => undefined,
-      );
-    });
-    const send = (): void => {
-      transports[0]!.send(1, createSender(1), [2, 3], createDigestReport(1));
-      transports[0]!.endTurn();
-    };
+    const transports = [1, 2, 3].map((node) => open(subject, node, () => reachedNodes.add(node)));
+    const send = (): void => sendReport(transports[0]!, [2, 3]);
     retryUntil(
       subject,
       send,
@@ -178,20 +169,9 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
     (subject, { must, pass }) => {
       let received = 0;
       let receivedByOne = 0;
-      const one = subject.transport(1);
-      const two = subject.transport(2);
-      one.open(
-        () => (receivedByOne += 1),
-        () => undefined,
-      );
-      two.open(
-        () => (received += 1),
-        () => undefined,
-      );
-      const send = (): void => {
-        one.send(1, createSender(1), [2], createDigestReport(1));
-        one.endTurn();
-      };
+      const one = open(subject, 1, () => (receivedByOne += 1));
+      const two = open(subject, 2, () => (received += 1));
+      const send = (): void => sendReport(one);
       retryUntil(
         subject,
         send,
@@ -221,20 +201,9 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
     (subject, { must, pass }) => {
       const refused: number[] = [];
       let received = 0;
-      const one = subject.transport(1);
-      const two = subject.transport(2);
-      one.open(
-        () => undefined,
-        (node) => refused.push(node),
-      );
-      two.open(
-        () => (received += 1),
-        () => undefined,
-      );
-      const send = (): void => {
-        one.send(1, createSender(1), [2], createDigestReport(1));
-        one.endTurn();
-      };
+      const one = open(subject, 1, undefined, (node) => refused.push(node));
+      const two = open(subject, 2, () => (received += 1));
+      const send = (): void => sendReport(one);
       retryUntil(
         subject,
         send,
@@ -259,20 +228,9 @@ export const TRANSPORT_CHECKS: readonly SuiteCheck<TransportSubject>[] = [
   ),
   transportCheck("the queue is empty after its messages were sent", (subject, { must, pass }) => {
     let received = 0;
-    const one = subject.transport(1);
-    const two = subject.transport(2);
-    one.open(
-      () => undefined,
-      () => undefined,
-    );
-    two.open(
-      () => (received += 1),
-      () => undefined,
-    );
-    const send = (): void => {
-      one.send(1, createSender(1), [2], createDigestReport(1));
-      one.endTurn();
-    };
+    const one = open(subject, 1);
+    const two = open(subject, 2, () => (received += 1));
+    const send = (): void => sendReport(one);
     retryUntil(
       subject,
       send,
