@@ -1,9 +1,9 @@
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import type { Operator } from "../world/operator.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { SimulatedNode } from "../world/simulated-node.ts";
 import type { World } from "../world/world.ts";
 import type { Fault } from "../facts/fault.ts";
+import { scripted } from "./script.ts";
 import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, once, type Undo } from "./strike.ts";
 
 /** Minimum duration of the fault `leader-storm`, in milliseconds. */
@@ -116,8 +116,6 @@ export const leaderCrash: FaultDefinition = {
 const OUTRUN_CHECK_MS = 10;
 /** A leader hands over only to a node that has answered it recently. */
 const HAND_BACK_ATTEMPTS = 5;
-/** The operators of the groups whose leader is being outrun. A second fault would cut off the successor too. */
-const OUTRUN_GROUPS = new WeakSet<Operator>();
 
 /**
  * Keeps a cut-off leader leading while the others elect a new one and overtake it.
@@ -135,28 +133,23 @@ const OUTRUN_GROUPS = new WeakSet<Operator>();
  * is ahead of its successor's, which stood still during the election.
  */
 export const leaderOutrun: FaultDefinition = {
-  strike: ({ world, group: { id: group, operator } }) => {
-    if (OUTRUN_GROUPS.has(operator)) return DO_NOTHING;
-    OUTRUN_GROUPS.add(operator);
-    let isOver = false;
-    let heal = DO_NOTHING;
-    const finish = once(() => void OUTRUN_GROUPS.delete(operator));
+  strike: scripted((script, { world, group: { id: group, operator } }) => {
     const disarm = world.whenAccepts(group, (leader) => {
       const { id, process } = leader;
       const others = world.nodes.filter((node) => node !== leader);
       const links = others.flatMap((node) => [world.network.cut(id, node.id), world.network.cut(node.id, id)]);
-      heal = once(undoAll(...links, world.strayFrames.letSnapshotsPass(id)));
+      const heal = script.untilEnd(undoAll(...links, world.strayFrames.letSnapshotsPass(id)));
       const handBack = (attempts: number): void => {
-        if (isOver || attempts === 0 || operator.leader() === leader) return finish();
+        if (attempts === 0 || operator.leader() === leader) return script.end();
         operator.transferTo(id);
-        world.time.after(OUTRUN_CHECK_MS, () => handBack(attempts - 1));
+        script.after(OUTRUN_CHECK_MS, () => handBack(attempts - 1));
       };
       const electsFromMs = world.time.nowMs + world.config.electionTimeoutMs;
       const moveClients = once(() => {
         for (const client of world.clients) if (client.id % 2 === 0) client.breakConnections();
       });
       const checkNodes = (): void => {
-        if (isOver || leader.process !== process) return;
+        if (leader.process !== process) return;
         if (leader.openBallotIn(group) === 0) {
           heal();
           return handBack(HAND_BACK_ATTEMPTS);
@@ -165,15 +158,12 @@ export const leaderOutrun: FaultDefinition = {
           if (other.replicaOf(group) !== null) world.strayFrames.repeatLastAnswer(group, other.id, id);
         if (world.time.nowMs >= electsFromMs) helpOthersOvertake(world, group, leader, others);
         if (operator.leader() !== leader) moveClients();
-        world.time.after(OUTRUN_CHECK_MS, checkNodes);
+        script.after(OUTRUN_CHECK_MS, checkNodes);
       };
-      world.time.after(OUTRUN_CHECK_MS, checkNodes);
+      script.after(OUTRUN_CHECK_MS, checkNodes);
     });
-    return () => {
-      isOver = true;
-      undoAll(disarm, heal, finish)();
-    };
-  },
+    script.untilEnd(disarm);
+  }),
   durationMs: stormMs,
   describe: (_names, fault) =>
     `the next leader that sends accepts is cut off but still believes that it leads, receives a snapshot of newer state, and leads again, ${describeDuration({ forMs: stormMs(fault) })}`,

@@ -116,20 +116,15 @@ export class Phases {
 
   /** Waits until the replicas of each group with an impure one are equal, and none is halted (D9). */
   async #checkRepairs(): Promise<void> {
-    const { groups, time, report } = this.#world;
-    const endMs = time.nowMs + RECOVERY_MS_MAX;
-    for (const { id, impurity, members } of groups) {
+    for (const { id, impurity, members } of this.#world.groups) {
       if (impurity.node === 0) continue;
-      const findProblem = (): string => {
+      await this.#awaitNoProblem("D9", "healing", REPAIR_POLL_MS, () => {
         const nodes = this.#core.filter((node) => isMember(node, members));
         const halted = nodes.find((node) => node.replicaOf(id)?.state().halt !== null);
         if (halted !== undefined) return describeNode(this.#world, halted);
-        return impurity.explainDifference(nodes.map((node) => node.id));
-      };
-      while (this.#world.violation === null && time.nextMs < endMs && findProblem() !== "")
-        await this.#runUntil(time.nextMs + REPAIR_POLL_MS, () => false);
-      const problem = findProblem();
-      if (problem !== "") report("D9", `in group ${id}, ${RECOVERY_MS_MAX} ms after healing: ${problem}`);
+        const difference = impurity.explainDifference(nodes.map((node) => node.id));
+        return difference === "" ? undefined : `in group ${id}, ${difference}`;
+      });
     }
   }
 
