@@ -86,6 +86,8 @@ export class VirtualCluster {
 
   /** Starts a new or wiped node with `join`, and makes it a voter of the main group. */
   async join(node: VirtualNode = this.addMachine()): Promise<VirtualNode> {
+    // A leader that still has a link to the old disk would answer that the node is a member already.
+    await this.world.until(() => !this.nodes.some((other) => other.hasLinkTo(node)));
     await Promise.all([node.start({ join: true }), this.changeMembers("add", node)]);
     await this.world.until(() => node.replica()?.state().role === "follower");
     return node;

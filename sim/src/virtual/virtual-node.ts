@@ -131,6 +131,10 @@ export class VirtualNode implements End {
     return node?.keyedGroups.replicas.find((replica) => replica.group === group);
   }
 
+  hasLinkTo({ id }: VirtualNode): boolean {
+    return this.#running?.transport.status().some(({ node, state }) => node === id && state === "open") ?? false;
+  }
+
   /** Starts a process, and resolves once it serves. `changes` apply to later starts too. */
   start(changes: NodeOptionsSource = {}): Promise<void> {
     if (this.isUp) throw new Error(`node ${this.id} is up already`);
