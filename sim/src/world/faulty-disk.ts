@@ -194,6 +194,8 @@ export class FaultyDisk {
       }
       this.damage.operationBegins(operation);
       this.#onOperation(operation);
+      // The sync that was to fail has not run if its write found no space.
+      if (kind === "sync" && path === this.#failingPath) this.#failingPath = "";
       if (this.#shortages > 0) return { kind: "shortage", position: 0 };
       if (kind !== "sync" || !(this.#syncToFail?.(path) ?? false)) return null;
       this.#syncToFail = null;
