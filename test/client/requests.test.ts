@@ -42,6 +42,21 @@ test("the log's error counts for all copies of a call, but an ended session leav
   }
 });
 
+test("a call that the end of its session aborts is not sent in the next session", async () => {
+  const { clock, node, session, call } = await clientWithSession();
+  const aborted = call({ signal: session.ended });
+  node.refuse(node.last("call"), "SESSION_ENDED", BY_LOG);
+  await clock.settle();
+  assert.equal(aborted.state, "ABORTED not-applied");
+  const next = call();
+  await clock.settle();
+  node.reply(node.last("open"), sessionResults.encodeOpened({ session: 8, ttlMs: 10_000 }));
+  await clock.settle();
+  node.reply(node.last("call"), NO_BYTES);
+  await clock.settle();
+  assert.deepEqual([next.error, numbersOf(node.sent("call"))], [undefined, [1, 1]]);
+});
+
 test("a call is sent again after an error that this release does not know", async () => {
   const { clock, node, call } = await clientWithSession();
   const result = call();

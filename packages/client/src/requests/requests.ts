@@ -347,6 +347,8 @@ export class Requests implements RequestOwner {
     const { links, sessionEnded, wakeAt } = this.#options;
     const { session, number } = request;
     if (code === "SESSION_ENDED" && session !== null) sessionEnded(session);
+    // The end of the session may have fired the signal of this request.
+    if (request.isOver) return;
     const isOverloadRefusal = code === "OVERLOADED" && frame.outcome === "not-applied";
     // If no other copy of the request can have reached the log, `SESSION_ENDED` proves that the
     // request was not applied. It can then be sent again in a new session. Otherwise its outcome
