@@ -208,6 +208,27 @@ test("delayed reads run again in batches that fit below the mark, with one read 
   }
 });
 
+test("a delayed read runs again if the socket takes the replies before it at once, and so never drains", async () => {
+  const { replica, client, exchange } = setUp({ limits: { readHighWaterBytes: 10 } });
+  client.say(frameOf("read", 1), frameOf("read", 2));
+  for (const { done } of replica.asked.splice(0)) done(null, replyOf(11));
+  assert.deepEqual(await exchange(), ["1 reply"]);
+  assert.equal(replica.asked.length, 1);
+});
+
+test("a delayed read runs again if those before it are cancelled, whether they wait or run", () => {
+  const { replica, client } = setUp({ limits: { readHighWaterBytes: 10 } });
+  client.queuedBytes = 11;
+  client.say(frameOf("read", 1), frameOf("read", 2), frameOf("read", 3));
+  for (const { done } of replica.asked.splice(0)) done(null, replyOf(11));
+  client.say(frameOf("cancel", 1));
+  client.queuedBytes = 0;
+  client.events.drained();
+  client.say(frameOf("cancel", 2));
+  replica.asked.shift().done(null, replyOf(11));
+  assert.equal(replica.asked.length, 1);
+});
+
 test("a delayed read is dropped if it was cancelled, and refused if its replica is gone", async () => {
   let replica = Object.assign(new PromptReplica(), { leader: 0 });
   const { client, exchange } = setUp({ replica: () => replica, limits: { readHighWaterBytes: 10, inFlightMax: 2 } });

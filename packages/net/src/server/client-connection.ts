@@ -88,7 +88,10 @@ export class ClientConnection {
       messageBytesMax: TURN_MESSAGE_BYTES_MAX,
       queueBytesMax: port.limits.clientQueueBytesMax,
       // If the socket has sent everything immediately, it may not report `drained`.
-      flushed: () => this.#watches.resume(),
+      flushed: () => {
+        this.#resumeReadsIfAllSent();
+        this.#watches.resume();
+      },
       queueOverflowed: (queuedBytes) => {
         port.counters.add("shed-slow-clients");
         this.close(CloseCode.slow, `${queuedBytes} bytes wait to be taken: this client is too slow`);
@@ -305,6 +308,8 @@ export class ClientConnection {
    */
   #resumeReads(): void {
     if (this.#delayedReads.length === 0) return;
+    for (const { frame } of this.#delayedReads) if (this.#cancelled.has(frame.id)) this.#finishRequest(frame.id);
+    this.#delayedReads = this.#delayedReads.filter(({ frame }) => this.#inFlight.has(frame.id));
     let bytes = 0;
     const firstDelayedIndex = this.#delayedReads.findIndex((read) => {
       bytes += read.bytes;
@@ -316,10 +321,14 @@ export class ClientConnection {
     );
     for (const { frame } of reads) {
       const replica = this.#port.replica(frame.group, frame.passOn);
-      if (this.#cancelled.has(frame.id)) this.#finishRequest(frame.id);
-      else if (replica === null) this.#answer(frame, notServedError(frame, this.#port.self.node), EMPTY_REPLY);
+      if (replica === null) this.#answer(frame, notServedError(frame, this.#port.self.node), EMPTY_REPLY);
       else this.#read(frame, replica);
     }
+  }
+
+  /** A socket without a queue will not report `drained`. */
+  #resumeReadsIfAllSent(): void {
+    if (this.#delayedReads.length > 0 && this.#socket.queuedBytes === 0) this.#resumeReads();
   }
 
   #isInUse(id: number): boolean {
@@ -366,7 +375,7 @@ export class ClientConnection {
   }
 
   #answer(frame: RequestFrame, error: QuorateError | null, reply: Reply): void {
-    if (!this.#finishRequest(frame.id)) return;
+    if (!this.#finishRequest(frame.id)) return this.#resumeReadsIfAllSent();
     if (error !== null) return this.#refuse(frame, error);
     const { bytes, revision, logTimeMs } = reply;
     this.#writer.write({ kind: "reply", id: frame.id, revision, logTimeMs, bytes }, bytes.length);
