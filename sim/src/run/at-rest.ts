@@ -23,3 +23,9 @@ export function findBusyGauge(node: SimulatedNode): string | undefined {
   const busy = gauges.find(([name, excess]) => (name.startsWith("watchers") ? excess > 0 : excess !== 0));
   return busy && `node ${node.id} has ${busy[1]} ${busy[0]}`;
 }
+
+/** Describes the requests that a node has not answered; undefined if there are none. */
+export function findOpenRequests(node: SimulatedNode): string | undefined {
+  const count = node.running?.clients.openRequests() ?? 0;
+  return count === 0 ? undefined : `node ${node.id} has not answered ${count} requests`;
+}

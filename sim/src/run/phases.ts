@@ -12,7 +12,7 @@ import type { SimulatedNode } from "../world/simulated-node.ts";
 import { logBytesMaxOf } from "../world/node-limits.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { World } from "../world/world.ts";
-import { findBusyGauge } from "./at-rest.ts";
+import { findBusyGauge, findOpenRequests } from "./at-rest.ts";
 import { describeNode, findUnregistered, GRACE_MS, hasConverged, isMember, isCoreServing } from "./calm.ts";
 import { chooseCore, disableOutsideCore } from "./core.ts";
 import { drain, type PromiseWatch } from "./drain.ts";
@@ -265,6 +265,10 @@ export class Phases {
   async #checkRest(): Promise<void> {
     // The leader of an idle group produces no output, so K1 would consider it lost.
     for (const { checks } of this.#world.groups) checks?.liveness.end();
+    // What a connection has leaked ends with its client.
+    await this.#awaitNoProblem("K3", "the last program has ended", REST_POLL_MS, () =>
+      this.#core.map(findOpenRequests).find((problem) => problem !== undefined),
+    );
     for (const client of this.#clients) {
       if (!client.process.isAlive) continue;
       client.process.end();

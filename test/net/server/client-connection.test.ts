@@ -209,11 +209,11 @@ test("delayed reads run again in batches that fit below the mark, with one read 
 });
 
 test("a delayed read runs again if the socket takes the replies before it at once, and so never drains", async () => {
-  const { replica, client, exchange } = setUp({ limits: { readHighWaterBytes: 10 } });
+  const { port, replica, client, exchange } = setUp({ limits: { readHighWaterBytes: 10 } });
   client.say(frameOf("read", 1), frameOf("read", 2));
   for (const { done } of replica.asked.splice(0)) done(null, replyOf(11));
   assert.deepEqual(await exchange(), ["1 reply"]);
-  assert.equal(replica.asked.length, 1);
+  assert.deepEqual([replica.asked.length, port.openRequests()], [1, 1]);
 });
 
 test("a delayed read runs again if those before it are cancelled, whether they wait or run", () => {

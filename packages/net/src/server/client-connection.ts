@@ -105,6 +105,10 @@ export class ClientConnection {
     this.#watches = new ClientWatches(port, this.#writer, (frame, error) => this.#refuse(frame, error));
   }
 
+  get openRequests(): number {
+    return this.#inFlight.size;
+  }
+
   close(code: number, reason: string): void {
     if (this.#isClosed) return;
     this.#writer.flush();

@@ -104,6 +104,8 @@ export interface ClientPort {
   askNode(node: number, topic: string, content: Uint8Array, done: Done<Uint8Array>): void;
   /** Returns the number of open connections. */
   connections(): number;
+  /** Returns the number of requests on all connections that have no answer yet. Watches do not count. */
+  openRequests(): number;
   counters(): Readonly<Record<string, number>>;
   /** Closes every connection. Submitted requests keep running; their replies are dropped. */
   close(): void;
@@ -205,6 +207,10 @@ class WebSocketClientPort implements ClientPort {
 
   connections(): number {
     return this.#connections.size;
+  }
+
+  openRequests(): number {
+    return [...this.#connections.keys()].reduce((sum, connection) => sum + connection.openRequests, 0);
   }
 
   counters(): Readonly<Record<string, number>> {

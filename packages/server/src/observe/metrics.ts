@@ -317,6 +317,12 @@ export const METRICS: readonly Metric[] = [
     read: ({ clients }) => singleSample(clients.connections()),
   },
   {
+    name: "quorate_client_requests_open",
+    type: "gauge",
+    help: "Requests that have no answer yet.",
+    read: ({ clients }) => singleSample(clients.openRequests()),
+  },
+  {
     name: "quorate_watches",
     type: "gauge",
     help: "Open watches of clients on this node.",

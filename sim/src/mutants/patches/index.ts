@@ -70,6 +70,7 @@ import { backupLacksWrites } from "./68-backup-lacks-writes.ts";
 import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
 import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 import { statesNotCompared } from "./71-states-not-compared.ts";
+import { readForgotten } from "./72-read-forgotten.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
@@ -151,6 +152,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...tokenNotWithdrawn,
   ...stepSkippedEarly,
   ...statesNotCompared,
+  ...readForgotten,
   ...siteBugs,
   ...standbyBugs,
   ...registerBugs,
