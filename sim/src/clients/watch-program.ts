@@ -43,11 +43,13 @@ export const watchProgram: Program = async (world, client, number) => {
       { ...options, fromRevision, progress: true, timeoutMs: 0, signal: abort.signal },
     );
     let isServed = false;
+    let isCompacted = false;
     try {
       const startedAt = await watch.started();
       checker ??= world.checks?.store.createWatchChecker(watchName, startedAt, selection) ?? null;
       for await (const event of watch) {
         isServed = true;
+        isCompacted = event.kind === "compacted";
         checker?.checkEvent(event);
         // The frames of an unfinished backlog have no revision, so the observed caller cannot report it.
         world.observer.watchDelivered(client.id, event.revision, MAIN_GROUP);
@@ -65,6 +67,7 @@ export const watchProgram: Program = async (world, client, number) => {
     await store
       .read("key-0", { level: "session" })
       .catch((error: QuorateError) => world.failed(client, error, watchName));
-    await client.sleep(world.thinkMs);
+    // During a pause, the oldest revision would be compacted again, and the client might never catch up.
+    if (!isCompacted) await client.sleep(world.thinkMs);
   }
 };
