@@ -1,6 +1,7 @@
+import type { RequestId } from "@quorate/base";
 import { kvMachine, operation } from "@quorate/kv";
 import type { Done, Replica } from "@quorate/log";
-import { type Reply, type RequestId, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { type Reply, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 
 const SESSION_TTL_MS = 3_600_000;
 const RETRY_MS = 20;

@@ -1,4 +1,5 @@
-import { type Caller, type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Caller, MachineDefinition, Shape } from "@quorate/machine";
 import type { ApplicationOptions, ApplicationResult } from "./application/options.ts";
 import { simulateApplication } from "./application/simulate-application.ts";
 import { type ClientTools, createClientTools } from "./clients/client-tools.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeCbor } from "@quorate/base";
 import {
   type CatalogCommand,
   catalogMachine,
@@ -12,7 +13,6 @@ import {
   type NodeState,
   REMOVED_MAX,
 } from "@quorate/catalog";
-import { encodeCbor } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import { FIRST_KEYED_GROUP, initialGroupMap, GROUPS_MAX } from "@quorate/ranges";
 import fc from "fast-check";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { keyedClient } from "../../packages/sdk/src/keyed-client.ts";
 import { KeyedCluster, rooms } from "./keyed-cluster.ts";
 

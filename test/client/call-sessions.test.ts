@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type Client, createClient, groupMapAnswer } from "@quorate/client";
-import { type Caller, QuorateError, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { type Caller, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";

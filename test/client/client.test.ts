@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type Client, type ClientOptions, createClient } from "@quorate/client";
-import { localLeaseMs, QuorateError, type Reply, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { localLeaseMs, type Reply, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type Client, createClient } from "@quorate/client";
-import { QuorateError, SESSION_MACHINE } from "@quorate/machine";
+import { SESSION_MACHINE } from "@quorate/machine";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 

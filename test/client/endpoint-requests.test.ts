@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { crc32c, QuorateError } from "@quorate/base";
 import { type Client, type ClientFrame, createClient, groupMapAnswer } from "@quorate/client";
-import { crc32c, QuorateError } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";

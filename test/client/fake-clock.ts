@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /**
  * A clock that a test controls. `pass` advances it normally; `sleep`, `freeze` and `step` simulate

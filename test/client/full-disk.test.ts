@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type Client, createClient } from "@quorate/client";
-import { QuorateError, type Reply } from "@quorate/machine";
+import type { Reply } from "@quorate/machine";
 import { FakeClock } from "./fake-clock.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 

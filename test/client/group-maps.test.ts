@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { groupMapAnswer } from "@quorate/client";
-import { QuorateError } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
 import { GroupMaps } from "../../packages/client/src/groups/group-maps.ts";
 import { FakeClock } from "./fake-clock.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import { kv } from "@quorate/kv";
-import { type ListedSession, QuorateError, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
+import { type ListedSession, SESSION_MACHINE, sessionListQuery } from "@quorate/machine";
 import { initialGroupMap } from "@quorate/ranges";
 import { keyedClient } from "../../packages/sdk/src/keyed-client.ts";
 import { KeyedCluster, rooms, visitors } from "./keyed-cluster.ts";

@@ -1,16 +1,9 @@
 import assert from "node:assert/strict";
+import { QuorateError } from "@quorate/base";
 import { groupMapAnswer } from "@quorate/client";
 import { kvMachine } from "@quorate/kv";
 import { initialMembers, type Replica } from "@quorate/log";
-import {
-  compose,
-  fromReducer,
-  keyed,
-  type MachineDefinition,
-  QuorateError,
-  rangesMachine,
-  type Shape,
-} from "@quorate/machine";
+import { compose, fromReducer, keyed, type MachineDefinition, rangesMachine, type Shape } from "@quorate/machine";
 import type { ClientPortOptions } from "@quorate/net";
 import { initialGroupMap, initialPositions, type GroupMap, groupOf } from "@quorate/ranges";
 import type { ClusterOptions } from "../log/memory-cluster.ts";

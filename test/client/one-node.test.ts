@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import { kv } from "@quorate/kv";
 import { lock } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import { ServedCluster } from "./served-cluster.ts";
 
 interface Behind {

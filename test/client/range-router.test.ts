@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { locateCodecs } from "@quorate/client";
-import { QuorateError } from "@quorate/machine";
 import { initialGroupMap, KEYSPACE_MACHINE as KEYS } from "@quorate/ranges";
 import { KeyCaller } from "../../packages/client/src/groups/key-caller.ts";
 import { RangeRouter } from "../../packages/client/src/groups/range-router.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { localLeaseMs, LeaseClock, type LeaseTime } from "@quorate/machine";
+import { LeaseClock, type LeaseTime } from "@quorate/base";
+import { localLeaseMs } from "@quorate/machine";
 import { Session } from "../../packages/client/src/sessions/session.ts";
 import { FakeClock } from "./fake-clock.ts";
 

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
+import { LeaseClock, QuorateError } from "@quorate/base";
 import { CLIENT_LIMITS } from "@quorate/client";
-import { LeaseClock, QuorateError, sessionCommands, sessionResults } from "@quorate/machine";
+import { sessionCommands, sessionResults } from "@quorate/machine";
 import { KnownOutcomes } from "../../packages/client/src/requests/settlement.ts";
 import { Sessions } from "../../packages/client/src/sessions/sessions.ts";
 import { FakeClock } from "./fake-clock.ts";

@@ -1,11 +1,10 @@
 /** Neighbours for the unit tests of a node's controllers: a clock, a replica and a connection that follow a script. */
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
+import { type Clock, type Code, QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf } from "@quorate/catalog";
 import { kvMachine } from "@quorate/kv";
 import {
-  type Clock,
-  type Code,
   DATE_MACHINE,
   dateMachine,
   EFFECTS_MACHINE,
@@ -14,7 +13,6 @@ import {
   effectsQueries,
   effectsResults,
   machineNameOf,
-  QuorateError,
   RANGES_MACHINE,
   rangesCommands,
   rangesQueries,
@@ -22,7 +20,7 @@ import {
 } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
-import { rangesAnswers } from "../../packages/machine/src/ranges/queries.ts";
+import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
 import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
 
 const TIMERS_MAX = 1_000;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import { MachineErrors } from "../../packages/cluster/src/machine-errors.ts";
 import { TestClock } from "./fakes.ts";
 

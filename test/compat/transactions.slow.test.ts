@@ -3,15 +3,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { encodeCbor } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import {
-  decodeReport,
-  encodeCbor,
-  RANGES_ADDRESS,
-  RANGES_MACHINE,
-  rangesCommands,
-  rangesQueries,
-} from "@quorate/machine";
+import { decodeReport, RANGES_ADDRESS, RANGES_MACHINE, rangesCommands, rangesQueries } from "@quorate/machine";
 import { connect, freePorts } from "quorate";
 import { Processes, until } from "./processes.ts";
 import { LAST_RELEASE, loadMachines, PRESENT, useRelease, withoutHistory } from "./releases.ts";

@@ -111,8 +111,11 @@ const forbidden: readonly (readonly [room: string, file: string, specifier: stri
   ["paxos", "engine.ts", "../../machine/src/index.ts"],
   ["paxos", "engine.ts", "./ballot"],
   ["paxos", "engine.ts", null],
-  ["machine", "compose.ts", "cbor-x"],
-  ["machine", "compose.ts", "fs"],
+  ["base", "codec.ts", "cbor-x"],
+  ["base", "errors.ts", "@quorate/machine"],
+  ["machine", "compose/compose.ts", "fs"],
+  ["machine", "system/effects/outbox.ts", "../../rooms/reducer/room.ts"],
+  ["cluster", "runtime/timers.ts", "../groups/keyed-groups.ts"],
   ["check", "search.ts", "@quorate/machine"],
   ["kv", "client/kv.ts", "@quorate/lock"],
   ["kv", "client/kv.ts", "@quorate/client"],
@@ -158,7 +161,7 @@ for (const [room, file, specifier] of forbidden) {
 
 const allowed: readonly (readonly [room: string, file: string, specifier: string])[] = [
   ["paxos", "quorum/zones.ts", "../ballot.ts"],
-  ["machine", "sorted/sorted-map.ts", "sorted-btree"],
+  ["base", "sorted/sorted-map.ts", "sorted-btree"],
   ["kv", "client/kv.ts", "@quorate/machine"],
   ["log", "host/host.ts", "../replica/replica.ts"],
   ["log", "host/host.ts", "../wal/group-log.ts"],

@@ -1,13 +1,5 @@
-import {
-  type At,
-  type Caller,
-  type Image,
-  type MachineDefinition,
-  QuorateError,
-  type Reply,
-  type SessionLease,
-  type StateMachine,
-} from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { At, Caller, Image, MachineDefinition, Reply, SessionLease, StateMachine } from "@quorate/machine";
 import { type KvLimits, kvMachine, type KvShape } from "@quorate/kv";
 
 const encoder = new TextEncoder();

@@ -1,16 +1,12 @@
+import { type Clock, LeaseClock, type LeaseTime, QuorateError, type RequestId } from "@quorate/base";
 import { lockMachine, type LockShape, type LockMode, type Want } from "@quorate/lock";
 import {
   type At,
   LocalLease,
   type Caller,
   type CallOptions,
-  type Clock,
   type Image,
-  LeaseClock,
-  type LeaseTime,
-  QuorateError,
   type Reply,
-  type RequestId,
   type SessionLease,
   type Settled,
   type StateMachine,

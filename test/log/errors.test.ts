@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { folderInUse } from "../../packages/log/src/disk/disk-errors.ts";
 import { noLeader, superseded, unreadableImage } from "../../packages/log/src/errors.ts";
 

@@ -1,12 +1,5 @@
-import {
-  decodeCbor,
-  encodeCbor,
-  QuorateError,
-  type Reply,
-  SESSION_MACHINE,
-  sessionCommands,
-  sessionResults,
-} from "@quorate/machine";
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { type Reply, SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
 import type { MemoryCluster, WordCommand } from "./memory-cluster.ts";
 
 /** The result of one request, as its client sees it. */

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
 
 /** The simulator's virtual time, with clocks and with ways to wait for a condition in tests. */

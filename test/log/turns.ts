@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { Done } from "../../packages/log/src/disk/disk.ts";
 
 interface Timer {

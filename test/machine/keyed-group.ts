@@ -1,12 +1,11 @@
 /** The log of one keyed group, with rooms that record what happens to them, and the commands of attempts. */
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import {
   type Activation,
   compose,
   type ComposeOptions,
-  decodeCbor,
   decodeReport,
   encodeBatch,
-  encodeCbor,
   encodeTimelineBatch,
   fromReducer,
   keyed,

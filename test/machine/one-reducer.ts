@@ -1,4 +1,5 @@
-import { compose, decodeCbor, encodeBatch, encodeCbor, keyed, type MachineFault } from "@quorate/machine";
+import { decodeCbor, encodeCbor } from "@quorate/base";
+import { compose, encodeBatch, keyed, type MachineFault } from "@quorate/machine";
 import type { MachineDefinition, ReducerMachineDefinition, Shape } from "@quorate/machine";
 import { imageBytes, LogOfMachines, restored } from "./log-of-machines.ts";
 

@@ -1,6 +1,7 @@
+import { type Clock, QuorateError, type RequestId } from "@quorate/base";
 import type { Done, SnapshotChunk } from "@quorate/log";
 import { createNodeClock } from "@quorate/log/node";
-import { type Clock, type Reply, QuorateError, type RequestId, type Watcher } from "@quorate/machine";
+import type { Reply, Watcher } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { listen, type Listener, type ListenOptions } from "@quorate/net/node";
 import { WebSocket } from "ws";

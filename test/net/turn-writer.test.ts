@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { createTurnWriter, type TurnWriter } from "../../packages/net/src/turn-writer.ts";
 
 interface World {

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
+import { QuorateError } from "@quorate/base";
 import type { CatalogState } from "@quorate/catalog";
 import type { HeldLock } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import {
   type AskNode,
   type ControllerClient,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeTuple, encodeTuple } from "@quorate/machine";
+import { decodeTuple, encodeTuple } from "@quorate/base";
 import {
   explainedGroupCodec,
   forwardedRequestCodec,

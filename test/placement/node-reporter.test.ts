@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { NodeReporter } from "@quorate/placement";
 import { SpaceShortage } from "../../packages/placement/src/node/space-shortage.ts";
 import { MemoryCluster } from "../log/memory-cluster.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { Clock, QuorateError } from "@quorate/base";
 import { compare, kv, kvMachine, operation } from "@quorate/kv";
 import { lock } from "@quorate/lock";
-import type { Caller, Clock, QuorateError } from "@quorate/machine";
+import type { Caller } from "@quorate/machine";
 import fc from "fast-check";
 import { connect, createNode, restoreSnapshot, saveFolders, saveSnapshot, startTestCluster } from "quorate";
 

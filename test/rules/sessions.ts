@@ -1,11 +1,11 @@
 import type { Removal } from "./removal.ts";
 
-const COMPOSE = "test/machine/compose.test.ts";
+const COMPOSE = "test/machine/compose/compose.test.ts";
 const CLIENT = "test/client/client.test.ts";
 const HELD_LOCK = "test/lock/client/held-lock.test.ts";
 const LOG_CLOCK = "packages/log/src/replica/log-clock.ts";
 const LOG_CLOCK_TEST = "test/log/replica/log-clock.test.ts";
-const LEASE_CLOCK = "test/machine/lease-clock.test.ts";
+const LEASE_CLOCK = "test/base/lease-clock.test.ts";
 
 /** Removals of rules 8, 9 and 23 to 26, which state machines, clients, locks and replicas enforce. */
 export const SESSIONS: readonly Removal[] = [
@@ -50,7 +50,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a copy of a request is applied once more",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: "    if (firstSettlement !== undefined) return firstSettlement;\n",
         replacement: "    if (firstSettlement !== undefined) return this.#applyToMachine(session, command);\n",
       },
@@ -62,7 +62,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a released number is applied again",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: `    if (request.number <= session.requests.releasedTo) return this.#refusedSettlement("RELEASED");\n`,
         replacement:
           "    if (request.number <= session.requests.releasedTo && request.number > 0) return this.#applyToMachine(session, command);\n",
@@ -99,7 +99,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a request that finds its session ended is called not applied",
     patches: [
       {
-        file: "packages/machine/src/settlement-error.ts",
+        file: "packages/machine/src/contract/settlement-error.ts",
         anchor: `    case "SESSION_ENDED":\n    case "RELEASED":\n      return "unknown";`,
         replacement: `    case "SESSION_ENDED":\n    case "RELEASED":\n      return "not-applied";`,
       },
@@ -208,7 +208,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "sleep does not count",
     patches: [
       {
-        file: "packages/machine/src/lease-clock.ts",
+        file: "packages/base/src/lease-clock.ts",
         anchor: "if (uptimeMs > nowMs + this.#sleptMs) this.#sleptMs = uptimeMs - nowMs;",
         replacement: "if (uptimeMs < 0) this.#sleptMs = 0;",
       },
@@ -220,7 +220,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a pause of the virtual machine does not count",
     patches: [
       {
-        file: "packages/machine/src/lease-clock.ts",
+        file: "packages/base/src/lease-clock.ts",
         anchor: "if (wallMs > elapsedMsMin + this.#wallClockOnlyMs) this.#wallClockOnlyMs = wallMs - elapsedMsMin;",
         replacement: "",
       },
@@ -232,7 +232,7 @@ export const SESSIONS: readonly Removal[] = [
     without: "a wall clock that was set back hides the next pause",
     patches: [
       {
-        file: "packages/machine/src/lease-clock.ts",
+        file: "packages/base/src/lease-clock.ts",
         anchor: "if (wallMs < wallMsMin) this.#wallBaseMs += wallMsMin - wallMs;",
         replacement: "if (wallMs < -wallMsMin) this.#wallBaseMs += 0;",
       },

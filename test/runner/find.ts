@@ -28,6 +28,8 @@ export function isSlow(file: string): boolean {
 
 /** The tests in these folders need no build, and change nothing in their own process. */
 const UNIT_FOLDERS = [
+  "actor",
+  "base",
   "catalog",
   "check",
   "client",

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor, fromReducer, type MachineDefinition, QuorateError } from "@quorate/machine";
+import { encodeCbor, QuorateError } from "@quorate/base";
+import { fromReducer, type MachineDefinition } from "@quorate/machine";
 import { type ClientProgram, simulate } from "@quorate/sim";
 
 /** Returns a release of the wallet machine. `fee` depends on the version in force. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Caller, decodeCbor, encodeCbor, fromReducer, keyed, QuorateError } from "@quorate/machine";
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { type Caller, fromReducer, keyed } from "@quorate/machine";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,14 +1,6 @@
+import { type Clock, type Code, decodeCbor, forwardAbort, QuorateError, reasonOf, xxh32 } from "@quorate/base";
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
-import {
-  type CallOptions,
-  type Clock,
-  type Code,
-  decodeCbor,
-  forwardAbort,
-  QuorateError,
-  reasonOf,
-  xxh32,
-} from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
 import { type CallReply, MESSAGE_FORMAT, replyCodec, requestCodec } from "./messages.ts";
 

@@ -1,4 +1,4 @@
-import { argument, encodeCbor, QuorateError, reasonOf, type RequiresEncodable, SizeExceeded } from "@quorate/machine";
+import { argument, encodeCbor, QuorateError, reasonOf, type RequiresEncodable, SizeExceeded } from "@quorate/base";
 import { ACTOR_KEY_LENGTH_MAX, NAME_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
 
 /** What the functions of an actor get besides their data. */

@@ -9,7 +9,7 @@ import {
   expectInt,
   expectObject,
   expectText,
-} from "@quorate/machine";
+} from "@quorate/base";
 import { KEY_RULE } from "./definition.ts";
 import { NAME_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
 import { checkCallId, expectCount } from "./machine/command.ts";

@@ -7,8 +7,8 @@ import {
   expectInt,
   expectList,
   expectText,
-  MACHINE_NAME_LENGTH_MAX,
-} from "@quorate/machine";
+} from "@quorate/base";
+import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
 import type { CatalogGroup, CatalogNode, NodeDisk, NodeState } from "./catalog-state.ts";
 import { type ExtensionCommand, type ExtensionResult, findExtension } from "./extensions.ts";

@@ -1,12 +1,5 @@
-import {
-  type Check,
-  checkBoolean,
-  checkInt,
-  checkList,
-  checkNullable,
-  checkText,
-  MACHINE_NAME_LENGTH_MAX,
-} from "@quorate/machine";
+import { type Check, checkBoolean, checkInt, checkList, checkNullable, checkText } from "@quorate/base";
+import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, RANGES_MAX, type Span } from "@quorate/ranges";
 
 /** Maximum length of the reason of a move, and of its problem. */

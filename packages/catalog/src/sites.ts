@@ -1,4 +1,4 @@
-import { type Check, checkList, nameNodes } from "@quorate/machine";
+import { type Check, checkList, nameNodes } from "@quorate/base";
 import type { CatalogNode, CatalogState, SiteSettings } from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
 

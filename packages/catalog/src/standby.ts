@@ -7,7 +7,7 @@ import {
   checkText,
   expectObject,
   nameNodes,
-} from "@quorate/machine";
+} from "@quorate/base";
 import type { CatalogNode, CatalogState, CatalogTimeline, NodeDisk, StandbySettings } from "./catalog-state.ts";
 import type { CatalogExtension } from "./extension.ts";
 import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from "./sites.ts";

@@ -1,6 +1,7 @@
+import type { Clock } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
-import { type Clock, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 

@@ -1,8 +1,8 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { QuorateError } from "@quorate/base";
 import { replaceFile, shellWord } from "@quorate/io";
-import { QuorateError } from "@quorate/machine";
 import { formatOwnerUri } from "@quorate/net/node";
 import type { Command } from "commander";
 import { parseHostAndPort } from "@quorate/sdk";

@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import {
   check,
   CheckError,
@@ -10,7 +11,6 @@ import {
   STEPS_MAX_DEFAULT,
 } from "@quorate/check";
 import { inputName, readInput } from "@quorate/io";
-import { QuorateError } from "@quorate/machine";
 import { wholeNumber } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 

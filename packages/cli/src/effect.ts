@@ -1,16 +1,9 @@
 import { type Command, InvalidArgumentError } from "commander";
 
+import { decodeCbor, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { callEffects, listEffects, nameEnds } from "@quorate/cluster";
-import {
-  decodeCbor,
-  type EffectId,
-  jobCodec,
-  type PendingEffect,
-  QUEUE,
-  QuorateError,
-  routeOf,
-} from "@quorate/machine";
+import { type EffectId, jobCodec, type PendingEffect, QUEUE, routeOf } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { inspect } from "node:util";

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
+import { nameNodes, QuorateError } from "@quorate/base";
 import { type CatalogState, rangesOf } from "@quorate/catalog";
-import { nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, lacksVoters, type MemberState } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, initialPositions } from "@quorate/ranges";
 import type { ClusterView } from "@quorate/cluster";

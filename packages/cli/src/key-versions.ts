@@ -1,14 +1,12 @@
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import {
   type Caller,
   type CallOptions,
-  decodeCbor,
-  encodeCbor,
   KEY_LIST_MAX,
   type KeyedConvertCommand,
   type KeyedOutdatedAnswer,
   type KeyedOutdatedQuery,
-  QuorateError,
 } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 

@@ -1,9 +1,10 @@
 import { statSync } from "node:fs";
 
+import { QuorateError } from "@quorate/base";
 import { inputError, inputName, readLines } from "@quorate/io";
 import { converted, fields, flag, nullish, readJson, type Refuse, text, unknown } from "@quorate/io/json";
 import { KV_LIMITS, operation } from "@quorate/kv";
-import { PARTS_MAX, QuorateError } from "@quorate/machine";
+import { PARTS_MAX } from "@quorate/machine";
 
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
 import { isKeyspace, type Store, type StoreOptions, withStore } from "./kv-store.ts";

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import type { Keyspace, Kv } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 
 import { type CommonOptions, withCluster } from "./options.ts";

@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import type { ExpectedState } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 
 import { exportKeys } from "./kv-export.ts";
 import { revisionField, revisionWords, type StoreOptions, withStore, withStoreOptions } from "./kv-store.ts";

@@ -4,7 +4,8 @@ import { pathToFileURL } from "node:url";
 
 import { Option } from "commander";
 
-import { type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { MachineDefinition, Shape } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
 import { parsePath, splitList, wholeNumber } from "./options.ts";
 

@@ -1,7 +1,8 @@
 import { constants } from "node:os";
 
+import { QuorateError } from "@quorate/base";
 import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
-import { type CallOptions, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 
 import { checkPeriod, pauseAfter, type Quorate } from "@quorate/sdk";
 import { checkCanGuard, GuardedCommand, sharesTerminal } from "./guard/guarded-command.ts";

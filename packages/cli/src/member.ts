@@ -2,8 +2,8 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import type { Command } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
-import { QuorateError } from "@quorate/machine";
 import { lacksVoters, type Note, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { CatchUp, type ClusterView, readClusterView } from "@quorate/cluster";

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Member, Members } from "@quorate/paxos";
 import { type AskNode, type GroupState, type NodeReport, nodeReportCodec, stepCodec, TOPICS } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";

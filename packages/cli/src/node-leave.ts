@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { findRemovalObstacle, type GroupState, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, groupsOn, readClusterView } from "@quorate/cluster";

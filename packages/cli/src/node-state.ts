@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { catalogMachine, type NodeState } from "@quorate/catalog";
-import { QuorateError } from "@quorate/machine";
 import { pauseAfter, type Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, readClusterView } from "@quorate/cluster";
 import { type CommonOptions, timeoutOf } from "./options.ts";

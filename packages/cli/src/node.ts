@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { nameNodes } from "@quorate/machine";
+import { nameNodes } from "@quorate/base";
 import type { EndpointStatus } from "@quorate/client";
 import { type ClusterView, groupsOn } from "@quorate/cluster";
 import { readAvailableView } from "./available-view.ts";

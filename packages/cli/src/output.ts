@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { escapeControls } from "@quorate/io";
-import { QuorateError } from "@quorate/machine";
 
 /**
  * Keys, values and names come from other users. A terminal gets their control characters escaped,

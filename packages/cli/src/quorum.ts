@@ -1,4 +1,4 @@
-import { nameNodes } from "@quorate/machine";
+import { nameNodes } from "@quorate/base";
 import { parseNodeIds } from "@quorate/sdk";
 
 /** The answer of one node to a status request. */

@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import { type MachineRange, mayMove, rangesOf } from "@quorate/catalog";
 import {
   listRanges,
@@ -10,7 +11,6 @@ import {
   readLossReport,
 } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
-import { QuorateError } from "@quorate/machine";
 import {
   ALL_KEYS,
   KEYSPACE_MACHINE,

@@ -1,5 +1,6 @@
+import { encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { escapeControls, inputError, inputName, readLines } from "@quorate/io";
-import { checkRoomEdit, decodeSealed, encodeCbor, QuorateError, reasonOf, type RoomEdit } from "@quorate/machine";
+import { checkRoomEdit, decodeSealed, type RoomEdit } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
 import { parseRoomJson, toRoomJson } from "./room-json.ts";
 import { writeLines } from "./write-lines.ts";

@@ -1,4 +1,4 @@
-import { decodeCbor, encodeCbor } from "@quorate/machine";
+import { decodeCbor, encodeCbor } from "@quorate/base";
 
 /** Parses JSON as a value for a room. Throws for a number that JavaScript would round to another integer, or to Infinity. */
 export function parseRoomJson(text: string): unknown {

@@ -2,8 +2,8 @@ import { inspect } from "node:util";
 
 import type { Command } from "commander";
 
+import { encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { readInput, shellWord } from "@quorate/io";
-import { encodeCbor, QuorateError, reasonOf } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { findKeyedMachines } from "./key-versions.ts";
 import { type CommonOptions, parsePath, timeoutOf, wholeNumber, withCluster } from "./options.ts";

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 
-import { describeThrown, QuorateError } from "@quorate/machine";
+import { describeThrown, QuorateError } from "@quorate/base";
 import { type LinkShapes, shapeLinks } from "@quorate/net/node";
 import {
   createEventLog,

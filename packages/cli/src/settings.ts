@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
 
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { parseSetting } from "./options.ts";
 
 /** The option with the path of the settings file. */

@@ -1,9 +1,9 @@
 import { type Command, Option } from "commander";
 
+import { nameNodes, QuorateError } from "@quorate/base";
 import { FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
 import { type FailoverResult, type LossReport, readLossReport, StandbyOperator, untilRepaired } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
-import { nameNodes, QuorateError } from "@quorate/machine";
 import { STANDBY_MODES } from "@quorate/paxos";
 import { describeStandby, type StandbyStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";

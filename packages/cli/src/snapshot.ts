@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
 import type { SavedSnapshot } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import {
   readSavedFile,

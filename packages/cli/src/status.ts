@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import type { Command } from "commander";
 
@@ -5,7 +6,6 @@ import { endpointOf } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
 import { printJson, printMessage, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
-import { QuorateError } from "@quorate/machine";
 
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
 

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant, type StoredToken } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";

@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander";
 
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { splitList } from "./options.ts";
 import { parseSite } from "./site-options.ts";
 

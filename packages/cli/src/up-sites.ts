@@ -2,9 +2,9 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { type Command, InvalidArgumentError, Option } from "commander";
 
+import { nameNodes, QuorateError } from "@quorate/base";
 import { catalogMachine, type SiteSettings, type StandbySettings } from "@quorate/catalog";
 import { changeSiteSettings } from "@quorate/cluster";
-import { nameNodes, QuorateError } from "@quorate/machine";
 import { STANDBY_MODES } from "@quorate/paxos";
 import type { Quorate } from "@quorate/sdk";
 import { parseDurationMs } from "./options.ts";

@@ -3,8 +3,8 @@ import { join } from "node:path";
 
 import { type Command, Option } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
-import { QuorateError } from "@quorate/machine";
 import { type LoadedIdentity, loadIdentity } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";

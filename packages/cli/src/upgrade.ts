@@ -2,8 +2,8 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import type { Command } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import { QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";

@@ -1,4 +1,5 @@
-import { argument, type Caller, KEY_LENGTH_MAX, type Signature } from "@quorate/machine";
+import { argument, type Signature } from "@quorate/base";
+import { type Caller, KEY_LENGTH_MAX } from "@quorate/machine";
 import type { Client } from "./client-interface.ts";
 import type { GroupCallers } from "./groups/group-callers.ts";
 

@@ -1,4 +1,5 @@
-import type { AsyncClosable, Caller, CallOptions } from "@quorate/machine";
+import type { AsyncClosable } from "@quorate/base";
+import type { Caller, CallOptions } from "@quorate/machine";
 import type { MemberChange } from "./connections/dial.ts";
 import type { SnapshotPart, SnapshotPlace } from "./connections/endpoint-requests.ts";
 import type { GroupCallers } from "./groups/group-callers.ts";

@@ -1,12 +1,9 @@
+import { argument, type Clock, QuorateError, type RequestId } from "@quorate/base";
 import {
-  argument,
   type CallOptions,
-  type Clock,
   DRIFT_DEFAULT,
-  QuorateError,
   type ReadOptions,
   type Reply,
-  type RequestId,
   type SessionLease,
   type Settled,
 } from "@quorate/machine";

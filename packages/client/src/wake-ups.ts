@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /**
  * Schedules the periodic work of a client. Runs it once at the end of each turn of the event loop

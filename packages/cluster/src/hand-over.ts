@@ -1,5 +1,5 @@
+import type { Clock, QuorateError } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import type { Clock, QuorateError } from "@quorate/machine";
 
 /**
  * Hands over the leadership of all groups that this node leads, so that clients need not wait for

@@ -14,15 +14,15 @@ export type { GroupCounts } from "./groups/group-replicas.ts";
 export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
-export { changeSiteSettings } from "./site-settings.ts";
-export { delay } from "./timers.ts";
+export { changeSiteSettings } from "./admin/site-settings.ts";
+export { delay } from "./runtime/timers.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
-export { callGroup, queryGroup } from "./ranges/own-client.ts";
+export { callGroup, queryGroup } from "./runtime/own-client.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
-export { type Moved, RangeOperator } from "./ranges/operations.ts";
+export { type Moved, RangeOperator } from "./admin/range-operations.ts";
 export { listRanges, type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
 export { judge } from "./standby/judge.ts";
 export {
@@ -32,6 +32,6 @@ export {
   type FailoverResult,
   type NodeHoldings,
 } from "./standby/messages.ts";
-export { StandbyOperator } from "./standby/operator.ts";
-export { resetDates } from "./dates/reset-dates.ts";
+export { StandbyOperator } from "./admin/standby-operations.ts";
+export { resetDates } from "./admin/reset-dates.ts";
 export { callEffects, hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";

@@ -1,4 +1,5 @@
-import { type Clock, describeThrown, type MachineFault, QuorateError } from "@quorate/machine";
+import { type Clock, describeThrown, QuorateError } from "@quorate/base";
+import type { MachineFault } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 
 /**

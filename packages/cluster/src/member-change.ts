@@ -1,6 +1,6 @@
+import { nameNodes, QuorateError } from "@quorate/base";
 import type { MemberChange } from "@quorate/client";
 import type { Done, Replica } from "@quorate/log";
-import { nameNodes, QuorateError } from "@quorate/machine";
 import type { PeerStatus } from "@quorate/net";
 import type { Member } from "@quorate/paxos";
 

@@ -1,6 +1,7 @@
+import type { Clock, QuorateError } from "@quorate/base";
 import type { Dial, StatusFields } from "@quorate/client";
 import type { Disk, HostOptions, Replica, ReplicaOptions, Transport } from "@quorate/log";
-import type { Clock, MachineCall, MachineFault, QuorateError } from "@quorate/machine";
+import type { MachineCall, MachineFault } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { RangeLimits, startStep } from "@quorate/placement";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";

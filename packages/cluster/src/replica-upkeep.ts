@@ -1,6 +1,6 @@
+import type { Clock, QuorateError } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import type { Clock, QuorateError } from "@quorate/machine";
-import { repeat } from "./timers.ts";
+import { repeat } from "./runtime/timers.ts";
 
 /** Milliseconds between two checks of the replica's state. */
 const POLL_MS = 1_000;

@@ -1,6 +1,7 @@
+import { nameNodes, RELEASE } from "@quorate/base";
 import type { ReplicaReport, StatusFields } from "@quorate/client";
 import type { Host, PendingUpgrade, Replica } from "@quorate/log";
-import { nameNodes, RELEASE, type SupportedMachine } from "@quorate/machine";
+import type { SupportedMachine } from "@quorate/machine";
 import { findGroupsLackingVoters } from "@quorate/placement";
 import { joinNodeIds } from "@quorate/sdk";
 import { findPendingUpgrade, lowestVersions } from "./groups/group-upgrades.ts";

@@ -1,6 +1,6 @@
+import { type Clock, nameNodes } from "@quorate/base";
 import type { Host } from "@quorate/log";
-import { type Clock, nameNodes } from "@quorate/machine";
-import { repeat } from "./timers.ts";
+import { repeat } from "./runtime/timers.ts";
 
 /** Milliseconds between two calls of `report` in `watchWaitReason`. */
 const POLL_MS = 1_000;

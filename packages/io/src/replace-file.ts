@@ -3,7 +3,7 @@ import { type FileHandle, link, lstat, open, realpath, rename, rm, stat } from "
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 /** Options of {@link replaceFile}. */
 export interface ReplaceOptions {

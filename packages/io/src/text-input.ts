@@ -1,7 +1,7 @@
 import { constants, isUtf8 } from "node:buffer";
 import { createReadStream, readFileSync } from "node:fs";
 
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 /** A line without its line end. */
 export interface InputLine {

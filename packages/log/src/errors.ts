@@ -1,4 +1,4 @@
-import { type Code, type Outcome, QuorateError, type RequestId } from "@quorate/machine";
+import { type Code, type Outcome, QuorateError, type RequestId } from "@quorate/base";
 
 /**
  * Creates the error for a request to a node that does not lead the group. `outcome` is `unknown` if

@@ -1,8 +1,8 @@
-import * as argument from "./arguments.ts";
+import { argument } from "@quorate/base";
 
 export type { PositionRange } from "@quorate/ranges";
-export { type Activation } from "./batch.ts";
-export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./caller.ts";
+export { type Activation } from "./contract/batch.ts";
+export type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "./contract/caller.ts";
 export {
   type Check,
   checkBoolean,
@@ -17,13 +17,13 @@ export {
   checkOneOf,
   checkText,
   checkTuple,
-} from "./check.ts";
-export type { AsyncClosable } from "./closable.ts";
-export { type Clock } from "./clock.ts";
-export { type Codec, SizeExceeded } from "./codec.ts";
-export type { Composite, Settlement, SupportedMachine } from "./composite.ts";
-export type { ComposeOptions, MachineFault } from "./compose-options.ts";
-export { compose } from "./compose.ts";
+} from "@quorate/base";
+export type { AsyncClosable } from "@quorate/base";
+export { type Clock } from "@quorate/base";
+export { type Codec, SizeExceeded } from "@quorate/base";
+export type { Composite, Settlement, SupportedMachine } from "./contract/composite.ts";
+export type { ComposeOptions, MachineFault } from "./compose/compose-options.ts";
+export { compose } from "./compose/compose.ts";
 export {
   type Code,
   type CodeEntry,
@@ -33,16 +33,16 @@ export {
   type Outcome,
   QuorateError,
   type RequestId,
-} from "./errors.ts";
+} from "@quorate/base";
 export {
   type KeyedAskQuery,
   type KeyedListQuery,
   type KeyedMachineDefinition,
   type KeyedShape,
-} from "./keyed/definition.ts";
-export { keyed } from "./keyed/keyed.ts";
-export { LeaseClock, type LeaseTime } from "./lease-clock.ts";
-export { recordImage, recordRestore } from "./record-image.ts";
+} from "./rooms/keyed/definition.ts";
+export { keyed } from "./rooms/keyed/keyed.ts";
+export { LeaseClock, type LeaseTime } from "@quorate/base";
+export { recordImage, recordRestore } from "./contract/record-image.ts";
 export type {
   ReducerDateTimer,
   ReducerDefinition,
@@ -55,10 +55,10 @@ export type {
   RoomJobOptions,
   RoomTarget,
   RoomView,
-} from "./reducer/definition.ts";
-export type { Uninferred } from "./uninferred.ts";
-export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./reducer/replies.ts";
-export { fromReducer } from "./reducer/from-reducer.ts";
+} from "./rooms/reducer/definition.ts";
+export type { Uninferred } from "@quorate/base";
+export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./rooms/reducer/replies.ts";
+export { fromReducer } from "./rooms/reducer/from-reducer.ts";
 export {
   type OpenResult,
   type RenewResult,
@@ -80,17 +80,17 @@ export type {
   Shape,
   StateMachine,
   Watcher,
-} from "./state-machine.ts";
-export { cbor, decodeCbor, encodeCbor } from "./value/cbor.ts";
-export type { Encodable, RequiresEncodable } from "./value/encodable.ts";
-export { machineAddress } from "./versions.ts";
-export type { WatchCallOptions } from "./caller.ts";
-export type { FrozenMachine } from "./composite.ts";
-export type { KeyMemory } from "./keyed/key-memory.ts";
-export type { BatchPlace, CallTracer, MachineCall } from "./machine-calls.ts";
-export type { EnterKey, PostponeFailure, Sharding } from "./state-machine.ts";
+} from "./contract/state-machine.ts";
+export { cbor, decodeCbor, encodeCbor } from "@quorate/base";
+export type { Encodable, RequiresEncodable } from "@quorate/base";
+export { machineAddress } from "./contract/versions.ts";
+export type { WatchCallOptions } from "./contract/caller.ts";
+export type { FrozenMachine } from "./contract/composite.ts";
+export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
+export type { BatchPlace, CallTracer, MachineCall } from "./contract/machine-calls.ts";
+export type { EnterKey, PostponeFailure, Sharding } from "./contract/state-machine.ts";
 export type { Span } from "@quorate/ranges";
-export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable } from "./ranges/shardable.ts";
+export type { Access, Draft, Forward, Measured, OwnedRanges, Shardable } from "./contract/shardable.ts";
 export {
   PARTICIPANT,
   type Participant,
@@ -98,12 +98,12 @@ export {
   type ReadCheck,
   type Transactional,
   type TransactionScope,
-} from "./ranges/participant.ts";
-export type { KeyedOptions } from "./keyed/definition.ts";
-export { refuse } from "./refuse.ts";
+} from "./contract/participant.ts";
+export type { KeyedOptions } from "./rooms/keyed/definition.ts";
+export { refuse } from "./contract/refuse.ts";
 
-export type { TimelineStart } from "./timeline.ts";
-export type { DueKey } from "./sorted/due-keys.ts";
+export type { TimelineStart } from "./compose/timeline.ts";
+export type { DueKey } from "@quorate/base";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
 export {
@@ -115,7 +115,7 @@ export {
   type ArgumentRule,
   /** @deprecated Internal. */
   type Signature,
-} from "./arguments.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   type Batch,
@@ -129,7 +129,7 @@ export {
   MACHINE_ADDRESS_LENGTH_MAX,
   /** @deprecated Internal. */
   peekBatchLogTimeMs,
-} from "./batch.ts";
+} from "./contract/batch.ts";
 export {
   /** @deprecated Internal. */
   expectBytes,
@@ -143,43 +143,43 @@ export {
   expectText,
   /** @deprecated Internal. */
   expectTuple,
-} from "./check.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   createAfter,
-} from "./clock.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   crc32c,
-} from "./crc32c.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   describeThrown,
-} from "./describe-thrown.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   nameRequest,
-} from "./errors.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   KEY_LENGTH_MAX,
   /** @deprecated Internal. */
   KEY_LIST_MAX,
-} from "./keyed/definition.ts";
+} from "./rooms/keyed/definition.ts";
 export {
   /** @deprecated Internal. */
   CLOCK_LAG_MS_MAX,
-} from "./lease-clock.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   IdMap,
-} from "./id-map.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   LogTimeStamper,
   /** @deprecated Internal. */
   nextLogTimeMs,
-} from "./log-time.ts";
+} from "./contract/log-time.ts";
 export {
   /** @deprecated Internal. */
   type Conversion,
@@ -201,33 +201,33 @@ export {
   type MemberOfKind,
   /** @deprecated Internal. */
   unionField,
-} from "./message-codec.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   nameNodes,
-} from "./name-nodes.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   forwardAbort,
   /** @deprecated Internal. */
   onAbort,
-} from "./on-abort.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   type OwnedPositions,
   /** @deprecated Internal. */
   RANGES_MACHINE,
-} from "./ranges-machine.ts";
+} from "./system/ranges-machine.ts";
 export {
   /** @deprecated Internal. */
   rangesMachine,
   /** @deprecated Internal. */
   type RangesShape,
-} from "./released-ranges-machine.ts";
+} from "./system/released-ranges-machine.ts";
 export {
   /** @deprecated Internal. */
   raiseRevision,
-} from "./raise-revision.ts";
+} from "./compose/raise-revision.ts";
 export {
   /** @deprecated Internal. */
   LocalLease,
@@ -251,11 +251,11 @@ export {
 export {
   /** @deprecated Internal. */
   settlementError,
-} from "./settlement-error.ts";
+} from "./contract/settlement-error.ts";
 export {
   /** @deprecated Internal. */
   DueKeys,
-} from "./sorted/due-keys.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   compareKeys,
@@ -263,7 +263,7 @@ export {
   createSortedMap,
   /** @deprecated Internal. */
   type SortedMap,
-} from "./sorted/sorted-map.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   decodeTuple,
@@ -271,23 +271,23 @@ export {
   encodeTuple,
   /** @deprecated Internal. */
   tupleCodec,
-} from "./tuple-codec.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Internal. */
   MACHINE_NAME_LENGTH_MAX,
   /** @deprecated Internal. */
   machineNameOf,
-} from "./versions.ts";
+} from "./contract/versions.ts";
 export {
   /** @deprecated Internal. */
   xxh32,
-} from "./xxh32.ts";
+} from "@quorate/base";
 
 // Names of the first release.
 export {
   /** @deprecated Internal. */
   VALUE_DEPTH_MAX as CBOR_DEPTH_MAX,
-} from "./value/flaws.ts";
+} from "@quorate/base";
 export {
   /** @deprecated Use `OpenResult`. */
   type OpenResult as Opened,
@@ -297,8 +297,8 @@ export {
 export {
   /** @deprecated Use `MachineContext`. */
   type MachineContext as Neighbours,
-} from "./state-machine.ts";
+} from "./contract/state-machine.ts";
 export {
   /** @deprecated Internal. */
   CLOCK_LAG_MS_MAX as APART_MS_MAX,
-} from "./lease-clock.ts";
+} from "@quorate/base";

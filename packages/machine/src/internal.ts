@@ -1,7 +1,5 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
-export * as argument from "./arguments.ts";
-export { type ArgumentRule, type Signature } from "./arguments.ts";
 export {
   type Batch,
   type BatchCommand,
@@ -9,43 +7,18 @@ export {
   encodeBatch,
   MACHINE_ADDRESS_LENGTH_MAX,
   peekBatchLogTimeMs,
-} from "./batch.ts";
-export { expectBytes, expectInt, expectList, expectNumber, expectObject, expectText, expectTuple } from "./check.ts";
-export { createAfter } from "./clock.ts";
-export { crc32c } from "./crc32c.ts";
-export { describeThrown } from "./describe-thrown.ts";
-export { nameRequest } from "./errors.ts";
-export { KEY_LENGTH_MAX, KEY_LIST_MAX } from "./keyed/definition.ts";
-export { CLOCK_LAG_MS_MAX } from "./lease-clock.ts";
-export { IdMap } from "./id-map.ts";
-export { LogTimeStamper, nextLogTimeMs } from "./log-time.ts";
-export {
-  type Conversion,
-  type Field,
-  type Fields,
-  type Kinds,
-  listField,
-  messageCodec,
-  nameField,
-  objectField,
-  type MemberOfKind,
-  unionField,
-} from "./message-codec.ts";
-export { nameNodes } from "./name-nodes.ts";
-export { forwardAbort, onAbort } from "./on-abort.ts";
-export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } from "./ranges-machine.ts";
-export { raiseRevision } from "./raise-revision.ts";
+} from "./contract/batch.ts";
+export { KEY_LENGTH_MAX, KEY_LIST_MAX } from "./rooms/keyed/definition.ts";
+export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
+export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } from "./system/ranges-machine.ts";
+export { raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
 export { SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";
-export { settlementError } from "./settlement-error.ts";
-export { DueKeys } from "./sorted/due-keys.ts";
-export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-map.ts";
-export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
-export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./versions.ts";
-export { xxh32 } from "./xxh32.ts";
-export { findNote, noteActivation } from "./batch.ts";
-export type { FrozenMachine } from "./composite.ts";
+export { settlementError } from "./contract/settlement-error.ts";
+export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
+export { findNote, noteActivation } from "./contract/batch.ts";
+export type { FrozenMachine } from "./contract/composite.ts";
 export {
   type BatchPlace,
   CALL_KINDS,
@@ -54,7 +27,7 @@ export {
   describeCall,
   type MachineCall,
   nameStep,
-} from "./machine-calls.ts";
+} from "./contract/machine-calls.ts";
 export {
   type FullKeyedShape,
   type KeyedConvertCommand,
@@ -62,12 +35,10 @@ export {
   type KeyedOutdatedQuery,
   type KeyedPageQuery,
   withAllQueries,
-} from "./keyed/definition.ts";
-export type { KeyMemory } from "./keyed/key-memory.ts";
-export type { WatchCallOptions } from "./caller.ts";
-export { reasonOf } from "./describe-thrown.ts";
-export { readWholeImage } from "./record-image.ts";
-export { RELEASE } from "./release.ts";
+} from "./rooms/keyed/definition.ts";
+export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
+export type { WatchCallOptions } from "./contract/caller.ts";
+export { readWholeImage } from "./contract/record-image.ts";
 export {
   type Abort,
   type AbortCause,
@@ -95,8 +66,8 @@ export {
   TRANSACTION_BYTES_MAX,
   type Verdict,
   type Vote,
-} from "./ranges/commands.ts";
-export { boundField, nullableField, spanField } from "./ranges/fields.ts";
+} from "./system/transactions/commands.ts";
+export { boundField, nullableField, spanField } from "./system/transactions/fields.ts";
 export {
   decodeReport,
   type KeptOutcome,
@@ -109,17 +80,23 @@ export {
   type Receipt,
   type ReceiptMark,
   type Releasable,
-} from "./ranges/queries.ts";
-export { fitWrites, pageOfHalves } from "./ranges/receipts.ts";
-export { clipReason, reasonInMessage } from "./refuse.ts";
-export { encodeTimelineBatch } from "./timeline.ts";
-export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./ranges/aborts.ts";
-export { closeOffline } from "./ranges/close-offline.ts";
-export type { FeedEvent, FeedRequest } from "./keyed/room-feed.ts";
-export { checkRoomEdit, isRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } from "./keyed/room-edits.ts";
-export { highest, type Ranking, type RankingQuery } from "./keyed/room-ranking.ts";
-export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./date/date-machine.ts";
-export { type ApplyCommand, effectsMachine } from "./effects/effects-machine.ts";
+} from "./system/transactions/queries.ts";
+export { fitWrites, pageOfHalves } from "./system/transactions/receipts.ts";
+export { clipReason, reasonInMessage } from "./contract/refuse.ts";
+export { encodeTimelineBatch } from "./compose/timeline.ts";
+export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./system/transactions/aborts.ts";
+export { closeOffline } from "./system/transactions/close-offline.ts";
+export type { FeedEvent, FeedRequest } from "./rooms/keyed/room-feed.ts";
+export {
+  checkRoomEdit,
+  isRoomEdit,
+  type RoomEdit,
+  type RoomEditResult,
+  type RoomRecord,
+} from "./rooms/keyed/room-edits.ts";
+export { highest, type Ranking, type RankingQuery } from "./rooms/keyed/room-ranking.ts";
+export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./system/date/date-machine.ts";
+export { type ApplyCommand, effectsMachine } from "./system/effects/effects-machine.ts";
 export {
   type Delivery,
   type EffectId,
@@ -136,8 +113,6 @@ export {
   type PendingEffect,
   QUEUE,
   routeOf,
-} from "./effects/messages.ts";
-export { jobCodec, needsOf } from "./reducer/room.ts";
-export { concatenate } from "./concatenate.ts";
-export { sameBytes } from "./same-bytes.ts";
-export { decodeSealed } from "./state/state-codec.ts";
+} from "./system/effects/messages.ts";
+export { jobCodec, needsOf } from "./rooms/reducer/room.ts";
+export { decodeSealed } from "./rooms/state/state-codec.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /** Counts events by name, for example refused connections and dropped frames. */
 export interface Counters {

@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import type { Dial } from "@quorate/client";
-import type { Clock } from "@quorate/machine";
 import { dialOver } from "./dial-websocket.ts";
 import { createInProcessOpener } from "./in-process-sockets.ts";
 import type { ClientPort } from "./server/client-port.ts";

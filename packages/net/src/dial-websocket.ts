@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import type { ClientFrame, Connection, ConnectionEnd, ConnectionEvents, Dial, ServerHello } from "@quorate/client";
-import type { Clock } from "@quorate/machine";
 import { decodeServerFrames, decodeServerHello, encodeClientFrames, encodeClientHello } from "./codec/client-frame.ts";
 import { CloseCode, toRefusal } from "./handshake.ts";
 import { TURN_MESSAGE_BYTES_MAX } from "./limits.ts";

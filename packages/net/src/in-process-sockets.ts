@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { fitReason, type OpenSocket, type Socket, type SocketEnd, type SocketEvents } from "./socket.ts";
 
 /**

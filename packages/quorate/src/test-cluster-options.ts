@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/machine";
+import { argument, type Signature } from "@quorate/base";
 import { GROUPS_MAX } from "@quorate/ranges";
 import { clusterNameRule, type Rules } from "@quorate/sdk";
 

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-import { argument, type AsyncClosable } from "@quorate/machine";
+import { argument, type AsyncClosable } from "@quorate/base";
 import { NodeProcess } from "./node-process.ts";
 import { START_TEST_CLUSTER_ARGUMENTS, type TestClusterOptions } from "./test-cluster-options.ts";
 

@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/machine";
+import { argument, type Signature } from "@quorate/base";
 import type { ConnectOptions } from "./connect-options.ts";
 
 const { anyOf, fields, flag, listOf, optional, text, wholeNumber } = argument;

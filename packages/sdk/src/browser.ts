@@ -1,4 +1,4 @@
-import { type Clock, createAfter, QuorateError } from "@quorate/machine";
+import { type Clock, createAfter, QuorateError } from "@quorate/base";
 import { browserSocket, dialOver } from "@quorate/net";
 import type { ConnectOptions } from "./connect-options.ts";
 import { connectFrom, type Platform, type Quorate } from "./connection.ts";

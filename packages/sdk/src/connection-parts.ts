@@ -1,6 +1,6 @@
+import { type argument, type Clock, LeaseClock } from "@quorate/base";
 import type { Client } from "@quorate/client";
 import type { Kv } from "@quorate/kv";
-import { type argument, type Clock, LeaseClock } from "@quorate/machine";
 
 /** What libraries on top of a connection need from its platform. */
 export interface ConnectionParts {

@@ -1,16 +1,9 @@
 import type { ActorDefinition } from "@quorate/actor";
+import { argument, type AsyncClosable, type Clock } from "@quorate/base";
 import { type Client, createClient, keyedInteger, routerOf, type Dial } from "@quorate/client";
 import { type Keyspace, keyspaceClient, type Kv, kv, type Tenants, tenantsClient } from "@quorate/kv";
 import { lock, type LockClient } from "@quorate/lock";
-import {
-  argument,
-  type AsyncClosable,
-  type CallOptions,
-  type Clock,
-  type KeyedMachineDefinition,
-  type MachineDefinition,
-  type Shape,
-} from "@quorate/machine";
+import type { CallOptions, KeyedMachineDefinition, MachineDefinition, Shape } from "@quorate/machine";
 import { type ActorClient, actorClient, type ActorClientOptions } from "./actors/actor-client.ts";
 import { CONNECT_ARGUMENTS } from "./arguments.ts";
 import type { ConnectOptions } from "./connect-options.ts";

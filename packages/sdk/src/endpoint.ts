@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 const ADDRESS_PATTERN =
   /^(?:(?<scheme>wss?):\/\/)?(?:\[(?<six>[0-9a-f:.%]+)\]|(?<name>[^\s:/@?#[\],]+))(?::(?<port>\d{1,5}))?(?<path>\/[^\s?#,]*)?$/i;

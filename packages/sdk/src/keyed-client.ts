@@ -1,8 +1,8 @@
+import { argument } from "@quorate/base";
 import { CALLER_ARGUMENTS, type Client, type KeyLocation, routerOf } from "@quorate/client";
 import {
   type Caller,
   type CallOptions,
-  argument,
   KEY_LENGTH_MAX,
   machineAddress,
   PARTICIPANT,

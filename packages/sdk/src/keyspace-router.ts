@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { type Client, routerOf } from "@quorate/client";
 import { KEYSPACE_MACHINE, type KeyspaceRouter, type OperationResult, refusalError } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import { createAtomic } from "./transactions/atomic.ts";
 import type { TransactionContext } from "./transactions/contest.ts";
 

@@ -1,12 +1,11 @@
+import { describeThrown, QuorateError } from "@quorate/base";
 import {
   type CallOptions,
   type Caller,
   type DeclaredReplies,
-  describeThrown,
   type IfReplying,
   machineAddress,
   type MachineDefinition,
-  QuorateError,
   type ReadOptions,
   type Shape,
 } from "@quorate/machine";

@@ -1,13 +1,7 @@
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import type { RangeRouter } from "@quorate/client";
 import { type GroupStream, GroupStreams } from "@quorate/kv";
-import {
-  type CallOptions,
-  decodeCbor,
-  encodeCbor,
-  type FeedEvent,
-  type FeedRequest,
-  QuorateError,
-} from "@quorate/machine";
+import type { CallOptions, FeedEvent, FeedRequest } from "@quorate/machine";
 import {
   ALL_KEYS,
   hasKey,

@@ -1,13 +1,11 @@
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import { type Client, routerOf } from "@quorate/client";
 import {
   type Caller,
   type CallOptions,
-  decodeCbor,
-  encodeCbor,
   fromReducer,
   keyed,
   type FullKeyedShape,
-  QuorateError,
   type Ranking,
   type RankingQuery,
   type RoomEdit,

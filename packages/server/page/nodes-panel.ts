@@ -1,4 +1,4 @@
-import { nameNodes } from "@quorate/machine";
+import { nameNodes } from "@quorate/base";
 import type { LiveSlot } from "@quorate/sdk";
 import { byId, element, setText } from "./dom.ts";
 import type { ObservedCluster, ObservedNode, ProcessState } from "./observed.ts";

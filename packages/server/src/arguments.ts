@@ -1,5 +1,5 @@
+import { argument, type Signature } from "@quorate/base";
 import { isSiteName, SITE_NAME_RULE, ZONE_LENGTH_MAX } from "@quorate/catalog";
-import { argument, type Signature } from "@quorate/machine";
 import { GROUPS_MAX } from "@quorate/ranges";
 import { clusterNameRule, endpointRule, type Rules } from "@quorate/sdk";
 import type { NodeOptions } from "./node-options.ts";

@@ -1,6 +1,6 @@
+import { argument } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import { argument } from "@quorate/machine";
 import { type Quorate } from "@quorate/sdk";
 import { CREATE_NODE_ARGUMENTS } from "./arguments.ts";
 import { connect } from "./connect.ts";

@@ -1,4 +1,4 @@
-import { describeThrown, QuorateError } from "@quorate/machine";
+import { describeThrown, QuorateError } from "@quorate/base";
 import { printNodeError } from "./print-error.ts";
 
 /**

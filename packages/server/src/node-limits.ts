@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import {
   LOG_LIMITS,
   type LogLimits,
@@ -6,7 +7,6 @@ import {
   WAL_DEFAULTS,
   type WalLimits,
 } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import { NET_LIMITS, type PerClientLimits } from "@quorate/net";
 import { RANGE_LIMITS, type RangeLimits } from "@quorate/placement";
 

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 
-import type { MachineDefinition, QuorateError, RequestId, Shape } from "@quorate/machine";
+import type { QuorateError, RequestId } from "@quorate/base";
+import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { NodeLimits } from "./node-limits.ts";
 import type { NodeEvent } from "./observe/node-event.ts";
 

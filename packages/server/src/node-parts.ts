@@ -1,8 +1,8 @@
+import type { QuorateError } from "@quorate/base";
 import type { ReplicaReport } from "@quorate/client";
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
 import { createDescriptorReserve, createNodeClock, createNodeDisk, type DescriptorReserve } from "@quorate/log/node";
-import type { QuorateError } from "@quorate/machine";
 import {
   createPeerTransport,
   listen,

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { endpointOf, isWildcard } from "@quorate/sdk";
 import { type NodeLimits, nodeLimits } from "./node-limits.ts";

@@ -1,5 +1,5 @@
+import type { QuorateError } from "@quorate/base";
 import { escapeControls, escapeControlsInLines } from "@quorate/io";
-import type { QuorateError } from "@quorate/machine";
 
 /** Prints an error that the node survives, with the stack trace if a state machine threw it. */
 export function printNodeError(error: QuorateError): void {

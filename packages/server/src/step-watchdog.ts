@@ -2,7 +2,8 @@ import { writeSync } from "node:fs";
 import { debuglog } from "node:util";
 import { Worker } from "node:worker_threads";
 
-import { CALL_KINDS, type CallTracer, describeCall, type MachineCall, nameStep, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { CALL_KINDS, type CallTracer, describeCall, type MachineCall, nameStep } from "@quorate/machine";
 
 /** A call is reported once it has run for this many seconds. */
 const REPORT_AFTER_S = 5;

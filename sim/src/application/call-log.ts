@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/machine";
+import { type Clock, QuorateError } from "@quorate/base";
 import type { Atomic, Quorate, Transaction } from "@quorate/sdk";
 import { showData } from "../facts/show-data.ts";
 

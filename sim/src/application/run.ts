@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { listEffects, nameEnds, RangeOperator } from "@quorate/cluster";
-import { QuorateError } from "@quorate/machine";
 import { ALL_KEYS, MAIN_GROUP } from "@quorate/ranges";
 import { type ClientTools, createClientTools } from "../clients/client-tools.ts";
 import { clientFaults, nodeFaults } from "../scenarios/faults.ts";

@@ -1,4 +1,4 @@
-import { argument, QuorateError } from "@quorate/machine";
+import { argument, QuorateError } from "@quorate/base";
 import {
   APPLICATION_FAULTS,
   type ApplicationFailure,

@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import { type DiskFile, MemoryDisk, type SavedSnapshot } from "@quorate/log";
-import type { Clock } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import {
   downloadCluster,

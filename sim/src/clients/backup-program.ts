@@ -1,6 +1,7 @@
+import { QuorateError } from "@quorate/base";
 import { KV_NAME, kvMachine } from "@quorate/kv";
 import { MemoryDisk } from "@quorate/log";
-import { type Composite, QuorateError } from "@quorate/machine";
+import type { Composite } from "@quorate/machine";
 import { restoreFolders } from "@quorate/server/portable";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";

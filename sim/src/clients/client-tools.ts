@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import fc from "fast-check";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 

@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { Fence } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import type { World } from "../world/world.ts";
 
 /** How long the external resource takes to store a fencing token, in milliseconds. */

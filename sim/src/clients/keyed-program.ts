@@ -1,4 +1,5 @@
-import { type Caller, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Caller } from "@quorate/machine";
 import { initialPositions, positionOf } from "@quorate/ranges";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";

@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { kv, type KvEntry, KvError, textOfValue } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import type { RevisionedOperation } from "@quorate/check";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";

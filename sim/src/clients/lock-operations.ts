@@ -1,8 +1,9 @@
+import { QuorateError } from "@quorate/base";
 import type { LockTurn } from "./lock-turn.ts";
 import type { LockOperation } from "../facts/operations.ts";
 import { compare, KvError, kv, operation } from "@quorate/kv";
 import { type AcquireOptions, election, type HeldLock, lock as lockClientOf, type Want } from "@quorate/lock";
-import { QuorateError, type ReadLevel, type ReadOptions } from "@quorate/machine";
+import type { ReadLevel, ReadOptions } from "@quorate/machine";
 import { workUnderLock } from "./work-under-lock.ts";
 
 const LOCK_COUNT = 2;

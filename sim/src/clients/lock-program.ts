@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { lock } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { FencedResource } from "./fenced-resource.ts";
 import { LOCK_IMPLEMENTATIONS } from "./lock-operations.ts";

@@ -1,4 +1,5 @@
-import { encodeCbor, fromReducer, type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
+import { encodeCbor, QuorateError } from "@quorate/base";
+import { fromReducer, type MachineDefinition, type Shape } from "@quorate/machine";
 import type { Program } from "./program.ts";
 
 /** The name of the probe machine. */

@@ -1,4 +1,5 @@
-import { type Caller, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Caller } from "@quorate/machine";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";
 import type { World } from "../world/world.ts";
 

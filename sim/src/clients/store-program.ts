@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { KvError, kv } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";

@@ -1,6 +1,6 @@
 /** Store operations that combine several answers. Each is compared with plain reads, which the checkers see. */
+import type { QuorateError } from "@quorate/base";
 import { compare, type KvEntry, operation } from "@quorate/kv";
-import type { QuorateError } from "@quorate/machine";
 import type { StoreTurn } from "./store-turn.ts";
 
 /** Maximum time for which a client follows keys. */

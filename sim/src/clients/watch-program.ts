@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import type { WatchChecker, WatchSelection } from "../invariants/watch.ts";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../world/machines-under-test.ts";

@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import type { HeldLock, Want } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import { HeldLockChecker } from "../invariants/held-lock.ts";
 import type { LockTurn } from "./lock-turn.ts";
 

@@ -1,14 +1,6 @@
+import type { QuorateError, RequestId } from "@quorate/base";
 import type { FramePart, PeerMessage, SnapshotHead, SyncedBytes } from "@quorate/log";
-import type {
-  Composite,
-  MachineDefinition,
-  QuorateError,
-  ReadLevel,
-  Reply,
-  RequestId,
-  Settlement,
-  Shape,
-} from "@quorate/machine";
+import type { Composite, MachineDefinition, ReadLevel, Reply, Settlement, Shape } from "@quorate/machine";
 import type { DurableState, Entry, Member, Output, PromiseMessage, Sender } from "@quorate/paxos";
 import type { Fault } from "./fault.ts";
 

@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import { endpointOf, createSocketOpener } from "../world/client-sockets.ts";
 import type { SimulatedClient } from "../world/simulated-client.ts";
 import type { World } from "../world/world.ts";

@@ -1,4 +1,4 @@
-import { nameNodes } from "@quorate/machine";
+import { nameNodes } from "@quorate/base";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
 import type { World } from "../world/world.ts";
 import * as ballots from "./ballots.ts";

@@ -1,5 +1,6 @@
+import type { RequestId } from "@quorate/base";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import type { Composite, RequestId, Settlement } from "@quorate/machine";
+import type { Composite, Settlement } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { IgnoringObserver } from "../facts/observer.ts";
 import { StepOutcomes } from "./step-outcomes.ts";

@@ -1,5 +1,6 @@
+import type { RequestId } from "@quorate/base";
 import type { FramePart, PeerMessage, StoredRecord, SyncedBytes } from "@quorate/log";
-import type { Composite, RequestId, Settlement } from "@quorate/machine";
+import type { Composite, Settlement } from "@quorate/machine";
 import {
   type Accept,
   type DurableState,

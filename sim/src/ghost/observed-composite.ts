@@ -1,3 +1,4 @@
+import type { RequestId } from "@quorate/base";
 import {
   CallFailure,
   type Activation,
@@ -5,7 +6,6 @@ import {
   type Composite,
   type FrozenMachine,
   type Image,
-  type RequestId,
   type Restore,
   type Settlement,
   type SupportedMachine,

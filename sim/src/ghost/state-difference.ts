@@ -1,9 +1,8 @@
+import { decodeCbor, QuorateError } from "@quorate/base";
 import {
   type Composite,
   compose,
-  decodeCbor,
   type MachineDefinition,
-  QuorateError,
   recordRestore,
   SESSION_LIMITS,
   SESSION_MACHINE,

@@ -1,4 +1,5 @@
-import type { RequestId, Settlement } from "@quorate/machine";
+import type { RequestId } from "@quorate/base";
+import type { Settlement } from "@quorate/machine";
 
 /**
  * The outcome of one request in a step. `isNew` is false if the request had been applied in an

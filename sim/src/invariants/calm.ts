@@ -1,4 +1,4 @@
-import type { Code, QuorateError } from "@quorate/machine";
+import type { Code, QuorateError } from "@quorate/base";
 import { showBallot } from "@quorate/paxos";
 import type { CallKind } from "../facts/observer.ts";
 import { Checker } from "./checker.ts";

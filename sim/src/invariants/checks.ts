@@ -1,6 +1,7 @@
+import type { QuorateError, RequestId } from "@quorate/base";
 import { KV_NAME } from "@quorate/kv";
 import { LOCK_MACHINE } from "@quorate/lock";
-import type { MachineDefinition, QuorateError, Reply, RequestId, Settled, Shape } from "@quorate/machine";
+import type { MachineDefinition, Reply, Settled, Shape } from "@quorate/machine";
 import type { PositionRange } from "@quorate/ranges";
 import type { Report } from "../facts/catalogue.ts";
 import type { Coverage } from "../facts/coverage.ts";

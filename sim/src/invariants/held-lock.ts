@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import type { HeldLock, HeldLockState } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import type { Report } from "../facts/catalogue.ts";
 
 /** For each state of a held lock, the states that may come next. */

@@ -1,5 +1,5 @@
+import { nameNodes } from "@quorate/base";
 import type { PeerMessage } from "@quorate/log";
-import { nameNodes } from "@quorate/machine";
 import { type Entry, nodeOf, showBallot, SLOT_MAX, type Sender } from "@quorate/paxos";
 import type { GhostBallot } from "../ghost/ghost-ballot.ts";
 import type { GhostNode, WrittenVote } from "../ghost/ghost-node.ts";

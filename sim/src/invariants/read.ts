@@ -1,5 +1,6 @@
+import { nameNodes } from "@quorate/base";
 import type { FramePart, PeerMessage } from "@quorate/log";
-import { nameNodes, type ReadLevel, type Reply } from "@quorate/machine";
+import type { ReadLevel, Reply } from "@quorate/machine";
 import { type HeartbeatAnswer, type Output, showBallot, type Sender } from "@quorate/paxos";
 import type { Report } from "../facts/catalogue.ts";
 import type { Coverage } from "../facts/coverage.ts";

@@ -1,4 +1,4 @@
-import type { RequestId } from "@quorate/machine";
+import type { RequestId } from "@quorate/base";
 import type { DurableRecord, Entry } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
 import type { Value } from "../ghost/value.ts";

@@ -1,10 +1,9 @@
+import { crc32c, type RequestId } from "@quorate/base";
 import { commandsOf } from "../ghost/value.ts";
 import {
   type BatchCommand,
   type Composite,
-  crc32c,
   type Reply,
-  type RequestId,
   SESSION_MACHINE,
   sessionCommands,
   sessionResults,

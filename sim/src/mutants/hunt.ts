@@ -1,4 +1,4 @@
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
 import type { ChildResult, ChildTask, Kill } from "./child.ts";
 import type { Mutant } from "./mutant.ts";

@@ -1,4 +1,5 @@
-import type { Composite, RequestId, Settlement } from "@quorate/machine";
+import type { RequestId } from "@quorate/base";
+import type { Composite, Settlement } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import type { CreateSystemUnderTest } from "../clients/program.ts";
 import { showCommand, showOutcome } from "../facts/show-message.ts";

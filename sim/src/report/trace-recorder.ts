@@ -1,5 +1,6 @@
+import type { QuorateError } from "@quorate/base";
 import type { FramePart, PeerMessage } from "@quorate/log";
-import { machineNameOf, type QuorateError, type ReadLevel, type Reply } from "@quorate/machine";
+import { machineNameOf, type ReadLevel, type Reply } from "@quorate/machine";
 import { type DurableState, type DurableRecord, type Entry, type Output, showBallot } from "@quorate/paxos";
 import type { Fault } from "../facts/fault.ts";
 import type { InvolvedNodes } from "../faults/strike.ts";

@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import type { Verdict } from "@quorate/check";
-import { QuorateError } from "@quorate/machine";
 import type { Program, SystemUnderTest } from "../clients/program.ts";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Fault } from "../facts/fault.ts";

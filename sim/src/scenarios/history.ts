@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { check, HistoryRecorder, type Model, type Scalar, showOperation } from "@quorate/check";
-import { QuorateError } from "@quorate/machine";
 import type { ScenarioRun } from "./scenario.ts";
 
 /** The calls of a scenario, as their callers saw them. */

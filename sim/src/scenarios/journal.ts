@@ -1,12 +1,5 @@
-import {
-  cbor,
-  decodeCbor,
-  encodeCbor,
-  type MachineDefinition,
-  recordImage,
-  recordRestore,
-  type StateMachine,
-} from "@quorate/machine";
+import { cbor, decodeCbor, encodeCbor } from "@quorate/base";
+import { type MachineDefinition, recordImage, recordRestore, type StateMachine } from "@quorate/machine";
 
 export const JOURNAL = "journal";
 

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { isTransient } from "@quorate/sdk";
 import type { ScenarioRun } from "./scenario.ts";
 

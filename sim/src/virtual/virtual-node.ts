@@ -1,3 +1,4 @@
+import type { Clock, QuorateError } from "@quorate/base";
 import type { Dial } from "@quorate/client";
 import {
   LOG_LIMITS,
@@ -11,7 +12,6 @@ import {
   WAL_DEFAULTS,
   type WalLimits,
 } from "@quorate/log";
-import type { Clock, QuorateError } from "@quorate/machine";
 import { createPeerTransportOver, type OpenSocket, type PeerTransport } from "@quorate/net";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 /**
  * The error of a call that the simulator omits on purpose. It looks like a refusal by an overloaded

@@ -1,4 +1,4 @@
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import type { OpenSocket, Socket } from "@quorate/net";
 import { decodeClientFrames, decodeClientHello, decodeServerFrames, decodeServerHello } from "@quorate/net/codec";
 import { damageBytes, decodingError } from "./corrupt-frames.ts";

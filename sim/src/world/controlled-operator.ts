@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import type { Members } from "@quorate/paxos";
 import { startStep, type Step } from "@quorate/placement";
 import type { ActiveMemberships } from "./active-memberships.ts";

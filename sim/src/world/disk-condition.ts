@@ -1,4 +1,4 @@
-import type { Code } from "@quorate/machine";
+import type { Code } from "@quorate/base";
 
 /** The state of a machine when one of its processes starts. */
 interface StartingMachine {

@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
 import { type MemoryDisk, type MemoryNetwork, type PeerMessage, withoutSync } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import { NET_LIMITS, type PeerTransport } from "@quorate/net";
 import type { Sender } from "@quorate/paxos";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";

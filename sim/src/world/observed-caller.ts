@@ -1,14 +1,5 @@
-import type {
-  Caller,
-  CallOptions,
-  QuorateError,
-  ReadLevel,
-  ReadOptions,
-  Reply,
-  RequestId,
-  SessionLease,
-  Settled,
-} from "@quorate/machine";
+import type { QuorateError, RequestId } from "@quorate/base";
+import type { Caller, CallOptions, ReadLevel, ReadOptions, Reply, SessionLease, Settled } from "@quorate/machine";
 import { NO_BYTES } from "@quorate/paxos";
 import type { CallKind } from "../facts/observer.ts";
 

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import { type Member, type Members, sameMembers } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";

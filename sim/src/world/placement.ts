@@ -1,8 +1,8 @@
+import { QuorateError } from "@quorate/base";
 import { type CatalogCommand, catalogMachine, type NodeState } from "@quorate/catalog";
 import type { Dial } from "@quorate/client";
 import type { AssembledNode } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import type { Member } from "@quorate/paxos";
 import type { Report } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";

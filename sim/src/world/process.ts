@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { MachineClocks } from "./machine-clocks.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 

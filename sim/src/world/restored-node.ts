@@ -1,6 +1,7 @@
+import type { Clock, QuorateError } from "@quorate/base";
 import { assembleNode } from "@quorate/cluster";
 import { type Disk, type FormedMember, memoryNetwork } from "@quorate/log";
-import type { Clock, Composite, QuorateError } from "@quorate/machine";
+import type { Composite } from "@quorate/machine";
 import type { Report } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import { IgnoringObserver } from "../facts/observer.ts";

@@ -1,6 +1,6 @@
+import type { Code, QuorateError } from "@quorate/base";
 import { type AssembledNode, GROUPS_FILE } from "@quorate/cluster";
 import type { DiskOperation, MemoryDisk, Replica, ReplicaState } from "@quorate/log";
-import type { Code, QuorateError } from "@quorate/machine";
 import type { DataLossGuard } from "./data-loss-guard.ts";
 import { DiskCondition } from "./disk-condition.ts";
 import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "./disk-copy.ts";

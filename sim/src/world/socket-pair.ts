@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { Socket, SocketEnd, SocketEvents } from "@quorate/net";
 
 /** One direction of a connection. */

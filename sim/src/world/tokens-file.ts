@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { guardClient, NET_LIMITS, type Socket, type SocketEvents } from "@quorate/net";
 import { decodeClientHello } from "@quorate/net/codec";
 import { ClientAccess, hashOf, type StoredToken } from "@quorate/server/portable";

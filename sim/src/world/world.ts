@@ -1,6 +1,6 @@
+import type { Code, QuorateError } from "@quorate/base";
 import { LOCK_MACHINE } from "@quorate/lock";
 import { type DiskOperation, type FramePart, memoryNetwork, type MemoryNetwork, type PeerMessage } from "@quorate/log";
-import type { Code, QuorateError } from "@quorate/machine";
 import type { Entry, Sender } from "@quorate/paxos";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
 import { CallLedger } from "./call-ledger.ts";

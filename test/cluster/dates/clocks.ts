@@ -1,6 +1,6 @@
 /** The wall clocks of other nodes, as node 1 reads them. */
 import { WALL_CLOCK_TOPIC, wallClockCodec } from "../../../packages/cluster/src/dates/majority-clock.ts";
-import { delay } from "../../../packages/cluster/src/timers.ts";
+import { delay } from "../../../packages/cluster/src/runtime/timers.ts";
 import { failure, fakeCluster, TestClock } from "../fakes.ts";
 
 /** @param aheadMs - by node: how far its clock is ahead of that of node 1. A node without an entry is down. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { EFFECTS_MACHINE, encodeCbor } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { EFFECTS_MACHINE } from "@quorate/machine";
 import { Courier } from "../../../packages/cluster/src/effects/courier.ts";
 import { failure, fakeCluster, fakeReplica, gate, inTurn, membershipOf, TestClock } from "../fakes.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { crc32c } from "@quorate/base";
 import { readWholeFile, replaceFile } from "@quorate/log";
-import { crc32c } from "@quorate/machine";
 import { GROUPS_FILE, GroupsFile } from "../../../packages/cluster/src/groups/groups-file.ts";
 import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";
 import { catalogOf, diskOf, failure, TestClock } from "../fakes.ts";

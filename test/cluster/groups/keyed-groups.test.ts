@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import { QuorateError } from "@quorate/machine";
 import { GroupsFile } from "../../../packages/cluster/src/groups/groups-file.ts";
 import { KeyedGroups } from "../../../packages/cluster/src/groups/keyed-groups.ts";
 import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor, fromReducer, keyed } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { fromReducer, keyed } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
 import { ADMIN } from "../../../packages/server/src/security/permission.ts";

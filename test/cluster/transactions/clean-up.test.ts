@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RANGES_MACHINE } from "@quorate/machine";
 import { CleanUp } from "../../../packages/cluster/src/transactions/clean-up.ts";
-import { GroupCalls } from "../../../packages/cluster/src/transactions/group-calls.ts";
+import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { catalogOf, failure, fakeCluster, fakeReplica, gate, TestClock, track } from "../fakes.ts";
 
 const ATTEMPT = { id: "a", coordinator: 3, beganAt: 1, patienceMs: 2_000 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rangesResults } from "@quorate/machine";
 import { Driver } from "../../../packages/cluster/src/transactions/driver.ts";
-import { GroupCalls } from "../../../packages/cluster/src/transactions/group-calls.ts";
+import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { aborting, callback, failure, fakeCluster, NO_BYTES, TestClock } from "../fakes.ts";
 
 const ATTEMPT = { id: "a", coordinator: 2, beganAt: 1, patienceMs: 2_000 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { GroupCalls } from "../../../packages/cluster/src/transactions/group-calls.ts";
+import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { Releases } from "../../../packages/cluster/src/transactions/releases.ts";
 import { failure, fakeCluster, gate, TestClock } from "../fakes.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type FollowedChange, type FollowedMap, kv, operation } from "@quorate/kv";
-import { QuorateError } from "@quorate/machine";
 import { follow } from "../../../packages/kv/src/client/follow.ts";
 import { LogOfOne } from "../log-of-one.ts";
 

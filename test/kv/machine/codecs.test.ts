@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeTuple, encodeCbor } from "@quorate/machine";
+import { decodeTuple, encodeCbor } from "@quorate/base";
 import { kvMachine, type KvShape } from "@quorate/kv";
 import { bytes } from "../log-of-one.ts";
 

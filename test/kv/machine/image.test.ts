@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { KV_VERSION, kvMachine } from "@quorate/kv";
 import { ByteWriter } from "../../../packages/kv/src/machine/bytes.ts";
 import { ItemImage } from "../../../packages/kv/src/machine/image.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { kvMachine } from "@quorate/kv";
 import { bytes, imageBytes, LogOfOne } from "../log-of-one.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { lock, lockMachine } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import { HandClock, LogOfOne, settled, TestCaller, want } from "../log-of-one.ts";
 
 function setUp() {

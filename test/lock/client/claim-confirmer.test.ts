@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { lockMachine } from "@quorate/lock";
-import { QuorateError } from "@quorate/machine";
 import { ClaimConfirmer, RETRY_MS } from "../../../packages/lock/src/client/claim-confirmer.ts";
 import { CONFIRMED_CLAIMS_MAX } from "../../../packages/lock/src/machine/limits.ts";
 import { HandClock, LogOfOne, settled, TestCaller } from "../log-of-one.ts";

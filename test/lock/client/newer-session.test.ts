@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Code } from "@quorate/base";
 import { type Client, createClient } from "@quorate/client";
 import { lock, lockMachine } from "@quorate/lock";
-import type { Caller, Code } from "@quorate/machine";
+import type { Caller } from "@quorate/machine";
 import { FakeClock } from "../../client/fake-clock.ts";
 import { FakeCluster } from "../../client/fake-cluster.ts";
 import { LogOfOne } from "../log-of-one.ts";

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeCbor } from "@quorate/base";
 import { lockMachine } from "@quorate/lock";
-import { compose, encodeBatch, encodeCbor, sessionCommands, sessionResults } from "@quorate/machine";
+import { compose, encodeBatch, sessionCommands, sessionResults } from "@quorate/machine";
 import { begun } from "../../machine/begun.ts";
 import { imageBytes, LogOfOne, want } from "../log-of-one.ts";
 

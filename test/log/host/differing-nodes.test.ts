@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, fromReducer, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { compose, fromReducer } from "@quorate/machine";
 import { MemoryCluster, words } from "../memory-cluster.ts";
 
 const LOW = { limits: { batchBytesMax: 4096, commandBytesMax: 4096, batchCommandsMax: 16 } };

@@ -1,6 +1,6 @@
 /** Stand-ins for the neighbours of a host's parts. */
+import { type Code, QuorateError } from "@quorate/base";
 import { type DiskFault, type DiskOperation, MemoryDisk } from "@quorate/log";
-import { type Code, QuorateError } from "@quorate/machine";
 import type { Sender } from "@quorate/paxos";
 import type { Turns } from "../turns.ts";
 

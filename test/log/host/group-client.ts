@@ -1,13 +1,6 @@
+import { encodeCbor, QuorateError } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import {
-  encodeCbor,
-  fromReducer,
-  QuorateError,
-  type Reply,
-  SESSION_MACHINE,
-  sessionCommands,
-  sessionResults,
-} from "@quorate/machine";
+import { fromReducer, type Reply, SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
 import type { MemoryCluster } from "../memory-cluster.ts";
 
 /** A machine whose state stays small, however much is written. */

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { encodeCbor, type QuorateError } from "@quorate/base";
 import { FIRST_TIMELINE, type HostOptions, initialMembers, type MemoryDisk, type Replica } from "@quorate/log";
-import { compose, encodeCbor, type QuorateError, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { compose, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { ballotOf, encodeMembers, ENGINE_DEFAULTS } from "@quorate/paxos";
 import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { entryBytesMax } from "../../../packages/log/src/wal/limits.ts";

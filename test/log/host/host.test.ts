@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import type { QuorateError } from "@quorate/base";
 import { FIRST_TIMELINE, type Relay } from "@quorate/log";
-import { compose, fromReducer, type QuorateError } from "@quorate/machine";
+import { compose, fromReducer } from "@quorate/machine";
 import { InvariantError } from "@quorate/paxos";
 import { MemoryCluster, words, wordsDefinition } from "../memory-cluster.ts";
 import { breakDisk, errorOf, mendDisk, senderOf } from "./fakes.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
+import { crc32c, type QuorateError } from "@quorate/base";
 import { FIRST_TIMELINE, incarnationOf, LOSE_ALL, MemoryDisk } from "@quorate/log";
-import { crc32c, type QuorateError } from "@quorate/machine";
 import {
   decodeIdentity,
   encodeIdentity,

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { encodeCbor } from "@quorate/base";
 import { initialMembers, type Replica, type Transport } from "@quorate/log";
-import { compose, encodeCbor, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { compose, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { ballotOf, ENGINE_DEFAULTS, roundOf } from "@quorate/paxos";
 import type { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts";
 import { MemoryCluster } from "../memory-cluster.ts";

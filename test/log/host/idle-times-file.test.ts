@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { decodeIdleTimes, encodeIdleTimes } from "../../../packages/log/src/host/idle-times-file.ts";
 
 const TIMES = [1, 2].map((group) => ({ group, revision: 10 + group, batchMs: 20.5, reachedMs: 30 }));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { Replica, Transport } from "@quorate/log";
 import type { Members } from "@quorate/paxos";
 import { MachineClocks } from "../../../sim/src/world/machine-clocks.ts";

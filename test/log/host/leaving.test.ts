@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import { type DiskOperation, LOSE_ALL, type Transport } from "@quorate/log";
-import { decodeCbor, encodeCbor } from "@quorate/machine";
 import { GroupClient } from "./group-client.ts";
 import { GROUP, SecondGroup, SHORT_LOG } from "./second-group.ts";
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { encodeCbor } from "@quorate/base";
 import { initialMembers, LOG_LIMITS, type Replica } from "@quorate/log";
-import { compose, encodeCbor } from "@quorate/machine";
+import { compose } from "@quorate/machine";
 import type { OpenedFolder } from "../../../packages/log/src/host/data-folder.ts";
 import { LogBudget } from "../../../packages/log/src/host/log-budget.ts";
 import { ReplayBudget } from "../../../packages/log/src/host/replay-budget.ts";

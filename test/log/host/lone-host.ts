@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { QuorateError } from "@quorate/base";
 import {
   createHost,
   type Host,
@@ -14,7 +15,7 @@ import {
   type Transport,
   WAL_DEFAULTS,
 } from "@quorate/log";
-import { compose, type QuorateError, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { compose, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { ENGINE_DEFAULTS, type Sender } from "@quorate/paxos";
 import { words } from "../memory-cluster.ts";
 import { Turns } from "../turns.ts";

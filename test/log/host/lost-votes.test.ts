@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, encodeCbor, fromReducer } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { compose, fromReducer } from "@quorate/machine";
 import type { Replica } from "@quorate/log";
 import { MemoryCluster, wordsDefinition } from "../memory-cluster.ts";
 

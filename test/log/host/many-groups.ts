@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { encodeCbor } from "@quorate/base";
 import { initialMembers, type Replica } from "@quorate/log";
-import { compose, encodeCbor, SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
+import { compose, SESSION_MACHINE, sessionCommands, sessionResults } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster } from "../memory-cluster.ts";
 import { count } from "./group-client.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, encodeCbor, fromReducer } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { compose, fromReducer } from "@quorate/machine";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { type LogLimits, SNAPSHOT_DEFAULTS } from "@quorate/log";
 import { type ClusterOptions, MemoryCluster, wordsDefinition } from "../memory-cluster.ts";

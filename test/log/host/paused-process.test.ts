@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { type Clock, encodeCbor } from "@quorate/machine";
+import { type Clock, encodeCbor } from "@quorate/base";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { GROUP, SecondGroup } from "./second-group.ts";
 

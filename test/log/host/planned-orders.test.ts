@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import type { QuorateError } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { SecondGroup } from "./second-group.ts";
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import type { QuorateError } from "@quorate/base";
 import { initialMembers, type Replica, type ReplicaOptions } from "@quorate/log";
-import { compose, type QuorateError } from "@quorate/machine";
+import { compose } from "@quorate/machine";
 import type { Member, Members } from "@quorate/paxos";
 import { MemoryCluster, type ClusterOptions } from "../memory-cluster.ts";
 import { count, GroupClient } from "./group-client.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, fromReducer, type QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import { compose, fromReducer } from "@quorate/machine";
 import { MemoryCluster, type Word, type WordCommand, words } from "../memory-cluster.ts";
 import { SecondGroup } from "./second-group.ts";
 

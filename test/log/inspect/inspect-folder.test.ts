@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { type Done, type FolderReport, inspectFolder, type MemoryDisk, type UnitReport } from "@quorate/log";
 import { createNodeClock, createNodeDisk, createReadOnlyNodeDisk } from "@quorate/log/node";
 import { writeIdentity } from "../../../packages/log/src/host/identity.ts";

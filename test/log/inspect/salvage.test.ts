@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { CallFailure, decodeCbor, encodeCbor, QuorateError, recordImage } from "@quorate/machine";
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { CallFailure, recordImage } from "@quorate/machine";
 import {
   KEEP_ALL,
   type MemoryDisk,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeTuple } from "@quorate/machine";
+import { encodeTuple } from "@quorate/base";
 import { AuditPlan, decodeNote, Scope } from "../../../packages/log/src/replica/faults/audit-plan.ts";
 import { assertCases } from "./fakes.ts";
 

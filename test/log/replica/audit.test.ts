@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { Audit, RESULTS } from "../../../packages/log/src/replica/faults/audit.ts";
 import { errorOf, nothing } from "./fakes.ts";
 

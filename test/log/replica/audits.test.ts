@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeBatch, encodeTuple, noteActivation } from "@quorate/machine";
+import { encodeTuple } from "@quorate/base";
+import { encodeBatch, noteActivation } from "@quorate/machine";
 import { Scope } from "../../../packages/log/src/replica/faults/audit-plan.ts";
 import { Audits } from "../../../packages/log/src/replica/faults/audits.ts";
 import { assertCases, Calls, membersOf, senderOf } from "./fakes.ts";

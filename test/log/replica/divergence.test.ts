@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compose, type Composite, fromReducer, type QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import { compose, type Composite, fromReducer } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
 
 /** A release that appends `suffix` to each word, and adds `bonus` to each result. */

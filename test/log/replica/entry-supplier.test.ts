@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { type Done, initialMembers, LOG_LIMITS } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import type { Entry, Learn } from "@quorate/paxos";
 import { MembershipHistory } from "../../../packages/log/src/replica/membership-history.ts";
 import { EntrySupplier } from "../../../packages/log/src/replica/entry-supplier.ts";

@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { decodeCbor, encodeCbor, type QuorateError } from "@quorate/base";
 import {
   compose,
-  decodeCbor,
-  encodeCbor,
   fromReducer,
   keyed,
   SESSION_MACHINE,
   sessionCommands,
-  type QuorateError,
   type ReducerDefinition,
 } from "@quorate/machine";
 import { type ClusterOptions, MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";

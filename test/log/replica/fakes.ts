@@ -1,6 +1,7 @@
 /** Small stand-ins for the neighbours of the parts of a replica. */
 import assert from "node:assert/strict";
-import { CallFailure, type Code, QuorateError } from "@quorate/machine";
+import { type Code, QuorateError } from "@quorate/base";
+import { CallFailure } from "@quorate/machine";
 import { type Entry, MAJORITY, type Members, type Sender } from "@quorate/paxos";
 
 /** Ballots of node 1, on which these tests run, and of node 2. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
 import { initialMembers } from "@quorate/log";
 import { FullDiskPolicy } from "../../../packages/log/src/replica/full-disk.ts";
 import { PeerDirectory } from "../../../packages/log/src/replica/peer-directory.ts";

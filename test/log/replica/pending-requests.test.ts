@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { QuorateError, type Settlement } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Settlement } from "@quorate/machine";
 import { CallbackQueue } from "../../../packages/log/src/replica/callback-queue.ts";
 import { PendingRequests } from "../../../packages/log/src/replica/pending-requests.ts";
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { encodeCbor } from "@quorate/base";
 import { LOG_LIMITS } from "@quorate/log";
-import { compose, encodeCbor, KEY_RESERVED, type ReadLevel } from "@quorate/machine";
+import { compose, KEY_RESERVED, type ReadLevel } from "@quorate/machine";
 import type { Engine } from "@quorate/paxos";
 import { CallbackQueue } from "../../../packages/log/src/replica/callback-queue.ts";
 import { Reads } from "../../../packages/log/src/replica/reads.ts";

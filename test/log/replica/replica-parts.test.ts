@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeBatch, encodeTuple, findNote, noteActivation } from "@quorate/machine";
+import { encodeTuple } from "@quorate/base";
+import { encodeBatch, findNote, noteActivation } from "@quorate/machine";
 import { Scope } from "../../../packages/log/src/replica/faults/audit-plan.ts";
 import { entryOf, errorOf, membersOf, PEER_BALLOT, senderOf } from "./fakes.ts";
 import { batchAt, OPEN_BALLOT, startReplica } from "./scripted-replica.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { encodeCbor, QuorateError, type Reply } from "@quorate/machine";
+import { encodeCbor, QuorateError } from "@quorate/base";
+import type { Reply } from "@quorate/machine";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 const NODES = [1, 2, 3];

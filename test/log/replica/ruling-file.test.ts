@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import { readRulings, RulingFile, type StoredRulings } from "../../../packages/log/src/replica/faults/ruling-file.ts";
 import { Turns } from "../turns.ts";

@@ -1,6 +1,7 @@
 /** A real replica on node 1, with an engine whose outputs the test dictates, and a host that records calls. */
+import { encodeCbor } from "@quorate/base";
 import { LOG_LIMITS } from "@quorate/log";
-import { compose, encodeBatch, encodeCbor } from "@quorate/machine";
+import { compose, encodeBatch } from "@quorate/machine";
 import { emptyDurableState, FIRST_ORDER_STATE } from "@quorate/paxos";
 import { CallbackQueue } from "../../../packages/log/src/replica/callback-queue.ts";
 import { CheckpointQueue } from "../../../packages/log/src/replica/checkpoint-queue.ts";

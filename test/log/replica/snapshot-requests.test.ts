@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { SnapshotRequests } from "../../../packages/log/src/replica/snapshot-requests.ts";
 
 type Done = (error: QuorateError | null, chunk?: unknown) => void;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { encodeCbor } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 it("A client that releases results before it has received them is still limited to 1,024 of them.", () => {

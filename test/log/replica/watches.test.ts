@@ -1,16 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { encodeCbor, QuorateError } from "@quorate/base";
 import { LOG_LIMITS } from "@quorate/log";
-import {
-  compose,
-  type Composite,
-  encodeBatch,
-  encodeCbor,
-  QuorateError,
-  SESSION_MACHINE,
-  sessionCommands,
-  type Watcher,
-} from "@quorate/machine";
+import { compose, type Composite, encodeBatch, SESSION_MACHINE, sessionCommands, type Watcher } from "@quorate/machine";
 import { CallbackQueue } from "../../../packages/log/src/replica/callback-queue.ts";
 import { Watches } from "../../../packages/log/src/replica/watches.ts";
 import { begun } from "../../machine/begun.ts";

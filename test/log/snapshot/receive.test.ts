@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { createSnapshotReceiver } from "../../../packages/log/src/snapshot/receive.ts";
 import { assertCases, Calls } from "../replica/fakes.ts";
 import { Folder } from "./folder.ts";

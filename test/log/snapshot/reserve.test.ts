@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { DiskFault, DiskOperation } from "../../../packages/log/src/disk/disk-fault.ts";
 import { MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import { snapshotPath } from "../../../packages/log/src/snapshot/snapshot-format.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { crc32c } from "@quorate/base";
 import {
   encodeSavedNote,
   readSavedNotes,
   readSavedSnapshot,
 } from "../../../packages/log/src/snapshot/saved-snapshot.ts";
-import { crc32c } from "@quorate/machine";
 import { errorOf, nothing } from "../replica/fakes.ts";
 
 const NOTE = { cluster: "shop", node: 1, savedAt: "2026-06-01T00:00:00Z", bytes: 10, chosenTo: 0, part: 1, parts: 1 };

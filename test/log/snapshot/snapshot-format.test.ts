@@ -1,5 +1,5 @@
 import { test } from "node:test";
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { decodeHeader, encodeHeader } from "../../../packages/log/src/snapshot/snapshot-format.ts";
 import { assertCases } from "../replica/fakes.ts";
 import { CLUSTER } from "../wal/logs.ts";

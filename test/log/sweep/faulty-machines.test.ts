@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compose, type Composite, crc32c, fromReducer } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
+import { compose, type Composite, fromReducer } from "@quorate/machine";
 import { MemoryCluster, type Word, type WordCommand, wordsDefinition } from "../memory-cluster.ts";
 
 const SEEDS = Number(process.env["QUORATE_SEEDS"] ?? 6);

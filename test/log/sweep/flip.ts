@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { MemoryCluster } from "../memory-cluster.ts";
 import { NODES, type Scene } from "./scene.ts";
 

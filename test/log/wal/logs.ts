@@ -1,5 +1,5 @@
+import type { QuorateError } from "@quorate/base";
 import { type DurableRecord, type Entry, type MembershipEpoch, MAJORITY } from "@quorate/paxos";
-import type { QuorateError } from "@quorate/machine";
 import { type PowerLoss, MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import type { WalLimits } from "../../../packages/log/src/wal/limits.ts";
 import { type OpenedWal, openWal } from "../../../packages/log/src/wal/wal.ts";

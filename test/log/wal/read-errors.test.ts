@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { DiskOperation } from "../../../packages/log/src/disk/disk-fault.ts";
 import type { MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
 import { segmentPath } from "../../../packages/log/src/wal/format.ts";

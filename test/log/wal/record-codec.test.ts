@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { xxh32 } from "@quorate/machine";
+import { xxh32 } from "@quorate/base";
 import { RecordType } from "../../../packages/log/src/wal/format.ts";
 import { getRecord, putRecordHeader } from "../../../packages/log/src/wal/record-codec.ts";
 import { accepted, promised } from "./logs.ts";

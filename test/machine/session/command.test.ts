@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor, SESSION_MACHINE, sessionCommands, sessionResults, type SettleResult } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { SESSION_MACHINE, sessionCommands, sessionResults, type SettleResult } from "@quorate/machine";
 
 test("the reserved name is part of the format of every log", () => {
   assert.equal(SESSION_MACHINE, "session");

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLOCK_LAG_MS_MAX, LocalLease, localLeaseMs } from "@quorate/machine";
+import { CLOCK_LAG_MS_MAX } from "@quorate/base";
+import { LocalLease, localLeaseMs } from "@quorate/machine";
 import fc from "fast-check";
 
 test("without drift the local lease lasts the whole lifetime, less what the lease clock may have missed", () => {

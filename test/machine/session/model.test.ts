@@ -1,14 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import {
-  compose,
-  decodeCbor,
-  encodeCbor,
-  SESSION_MACHINE,
-  sessionCommands,
-  sessionResults,
-  type Settlement,
-} from "@quorate/machine";
+import { decodeCbor, encodeCbor } from "@quorate/base";
+import { compose, SESSION_MACHINE, sessionCommands, sessionResults, type Settlement } from "@quorate/machine";
 import fc from "fast-check";
 import { imageBytes, LogOfMachines, notes, restored } from "../log-of-machines.ts";
 

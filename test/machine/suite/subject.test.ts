@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
 import {
   assertSame,
   chunksOf,

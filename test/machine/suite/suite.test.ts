@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type MachineDefinition, recordImage, encodeCbor } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { type MachineDefinition, recordImage } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import { alarms, type AlarmShape } from "../log-of-machines.ts";
 

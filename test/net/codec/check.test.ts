@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodeCbor, encodeTuple } from "@quorate/machine";
+import { encodeCbor, encodeTuple } from "@quorate/base";
 import {
   BadFrame,
   decodeClientFrames,

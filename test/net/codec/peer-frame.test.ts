@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor, encodeCbor } from "@quorate/machine";
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import {
   BadFrame,
   decodePeerFrame,

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
+import { type Codec, encodeTuple } from "@quorate/base";
 import { DIRECT_ROUTE } from "@quorate/client";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
-import { type Codec, encodeTuple, sessionCommands, sessionResults } from "@quorate/machine";
+import { sessionCommands, sessionResults } from "@quorate/machine";
 import { encodeClientFrames, encodeClientHello, encodeServerFrames } from "@quorate/net/codec";
 import { ClientTag, PeerTag, ServerTag } from "../../../packages/net/src/codec/tags.ts";
 

@@ -1,7 +1,8 @@
+import type { Clock } from "@quorate/base";
 import { type ClientFrame, DIRECT_ROUTE } from "@quorate/client";
 import { KV_NAME, kvMachine } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
-import { type Clock, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import {
   createClientPort,
   createPeerTransportOver,

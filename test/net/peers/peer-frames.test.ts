@@ -1,7 +1,7 @@
 /** What the transport between nodes puts on its sockets, and what it does with the first frame of a caller. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeTuple } from "@quorate/machine";
+import { decodeTuple } from "@quorate/base";
 import { CloseCode, createPeerTransportOver, NET_LIMITS } from "@quorate/net";
 import { decodePeerFrame, encodePeerHello, encodePeerMessage, encodeSender } from "@quorate/net/codec";
 import { FakeClock } from "../../client/fake-clock.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { CloseCode, NET_LIMITS } from "@quorate/net";
 import { frameOf, GARBAGE, ignore, PromptReplica, ScriptedClient, scriptedPort } from "../scripted-socket.ts";
 

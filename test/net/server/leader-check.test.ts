@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { probeRead } from "@quorate/net";
 import { frameOf, PromptReplica, scriptedPort } from "../scripted-socket.ts";
 

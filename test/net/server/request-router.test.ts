@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { createCounters } from "../../../packages/net/src/counters.ts";
 import { RequestRouter } from "../../../packages/net/src/server/request-router.ts";
 import { decodeClientFrames, encodeServerFrames, encodeServerHello } from "@quorate/net/codec";

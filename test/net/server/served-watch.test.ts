@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { RelayedWatch } from "../../../packages/net/src/server/relayed-watch.ts";
 import { ServedWatch } from "../../../packages/net/src/server/served-watch.ts";
 import { FakeClock } from "../../client/fake-clock.ts";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fromReducer, keyed, QuorateError, refuse, type Room } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { fromReducer, keyed, refuse, type Room } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import type { Quorate } from "@quorate/sdk";
 import { type ApplicationOptions, simulate } from "@quorate/sim";

@@ -1,7 +1,8 @@
+import { QuorateError } from "@quorate/base";
 import { KvEntry, kvMachine } from "@quorate/kv";
 import { type HeldLock, type HeldLockState, lockMachine } from "@quorate/lock";
 import type { PeerMessage } from "@quorate/log";
-import { QuorateError, sessionResults } from "@quorate/machine";
+import { sessionResults } from "@quorate/machine";
 import { encodeMembers, type Heartbeat, type HeartbeatAnswer, NO_BYTES } from "@quorate/paxos";
 import type { InvariantId } from "@quorate/sim";
 import { HeldLockChecker } from "../../../sim/src/invariants/held-lock.ts";

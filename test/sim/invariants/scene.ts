@@ -1,3 +1,4 @@
+import type { RequestId } from "@quorate/base";
 import type { FramePart, PeerMessage, StoredRecord } from "@quorate/log";
 import {
   type BatchCommand,
@@ -5,7 +6,6 @@ import {
   encodeBatch,
   type MachineDefinition,
   type Reply,
-  type RequestId,
   type Settlement,
   type Shape,
 } from "@quorate/machine";

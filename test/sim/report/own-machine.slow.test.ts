@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { cbor, decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
 import {
   type Caller,
-  cbor,
-  decodeCbor,
-  encodeCbor,
   fromReducer,
   type MachineDefinition,
-  QuorateError,
   recordImage,
   recordRestore,
   type Shape,

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Caller, decodeCbor, encodeCbor, fromReducer, QuorateError } from "@quorate/machine";
+import { decodeCbor, encodeCbor, QuorateError } from "@quorate/base";
+import { type Caller, fromReducer } from "@quorate/machine";
 import { type ClientProgram, simulate } from "@quorate/sim";
 
 type Command = "open" | "close" | "write" | "look";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { compose, encodeBatch, encodeCbor, fromReducer, keyed } from "@quorate/machine";
+import { encodeCbor } from "@quorate/base";
+import { compose, encodeBatch, fromReducer, keyed } from "@quorate/machine";
 import { Coverage } from "../../../sim/src/facts/coverage.ts";
 import { withApplyHook } from "../../../sim/src/world/apply-hook.ts";
 import { Impurity } from "../../../sim/src/world/impurity.ts";

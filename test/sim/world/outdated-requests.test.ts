@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { MAJORITY, type MemberChangeOptions, type Members } from "@quorate/paxos";
-import { QuorateError } from "@quorate/machine";
 import { OutdatedRequests } from "../../../sim/src/world/outdated-requests.ts";
 
 const MEMBERS: Members = {

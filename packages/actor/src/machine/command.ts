@@ -1,12 +1,5 @@
-import {
-  checkBytes,
-  checkNullable,
-  expectBytes,
-  expectInt,
-  expectObject,
-  expectText,
-  SESSION_LIMITS,
-} from "@quorate/machine";
+import { checkBytes, checkNullable, expectBytes, expectInt, expectObject, expectText } from "@quorate/base";
+import { SESSION_LIMITS } from "@quorate/machine";
 import { ID_LENGTH_MAX, URL_LENGTH_MAX, VALUE_BYTES_MAX } from "../limits.ts";
 import type { CallId, Results } from "./results.ts";
 

@@ -1,5 +1,5 @@
+import { decodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { limitWait } from "@quorate/client";
-import { decodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/machine";
 import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
 import { findResult } from "../machine/results.ts";
 import type { CallReply, CallRequest } from "../messages.ts";

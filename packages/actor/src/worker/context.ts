@@ -1,4 +1,5 @@
-import type { Caller, Clock, Codec, LeaseClock, QuorateError } from "@quorate/machine";
+import type { Clock, Codec, LeaseClock, QuorateError } from "@quorate/base";
+import type { Caller } from "@quorate/machine";
 import type { Command, Result } from "../machine/command.ts";
 
 /** What a worker needs from its process and its cluster. */

@@ -1,4 +1,4 @@
-import { type Code, QuorateError, reasonOf } from "@quorate/machine";
+import { type Code, QuorateError, reasonOf } from "@quorate/base";
 import { type AnyActor, nameActor } from "../definition.ts";
 import type { Owned } from "../machine/command.ts";
 import type { CallReply, CallRequest } from "../messages.ts";

@@ -1,4 +1,5 @@
-import { type Caller, type Code, LocalLease, QuorateError, type SessionLease } from "@quorate/machine";
+import { type Code, QuorateError } from "@quorate/base";
+import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
 import { nameActor, storedKeyOf } from "../definition.ts";
 import type { Acquired, Command, Owned, Result } from "../machine/command.ts";
 import { ACTORS_MACHINE } from "../machine/machine.ts";

@@ -1,4 +1,4 @@
-import { LeaseClock, QuorateError, reasonOf } from "@quorate/machine";
+import { LeaseClock, QuorateError, reasonOf } from "@quorate/base";
 import { type AnyActor, storedKeyOf } from "../definition.ts";
 import { actorsMachine } from "../machine/machine.ts";
 import type { CallReply, CallRequest } from "../messages.ts";

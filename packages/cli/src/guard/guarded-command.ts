@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
 import { constants } from "node:os";
 
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 import { packageFile } from "@quorate/server/package-file";
 import { printMessage } from "../output.ts";

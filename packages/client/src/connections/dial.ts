@@ -1,4 +1,5 @@
-import type { Outcome, ReadLevel } from "@quorate/machine";
+import type { Outcome } from "@quorate/base";
+import type { ReadLevel } from "@quorate/machine";
 
 /** A connection to one replica. It sends and receives messages, which are called frames. */
 export interface Connection {

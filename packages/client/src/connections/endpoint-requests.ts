@@ -1,4 +1,5 @@
-import { type CallOptions, type Clock, type Code, crc32c, type Outcome, QuorateError } from "@quorate/machine";
+import { type Clock, type Code, crc32c, type Outcome, QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import { type ClientFrame, DIRECT_ROUTE, type MemberChange, type ServerFrame, type SnapshotPartFrame } from "./dial.ts";
 import type { Endpoints } from "./endpoints.ts";
 import { parseCode } from "../requests/final-codes.ts";

@@ -1,4 +1,4 @@
-import { type Clock, IdMap } from "@quorate/machine";
+import { type Clock, IdMap } from "@quorate/base";
 import type {
   ClientFrame,
   Connection,

@@ -1,4 +1,4 @@
-import type { Code, Detail } from "@quorate/machine";
+import type { Code, Detail } from "@quorate/base";
 import type { Link } from "./link.ts";
 import type { Refusals } from "../requests/refusals.ts";
 import { withFullStop } from "./with-full-stop.ts";

@@ -1,13 +1,9 @@
+import { type Clock, type LeaseClock, nameRequest, QuorateError, type RequestId } from "@quorate/base";
 import {
   type Caller,
   type CallOptions,
-  type Clock,
-  type LeaseClock,
-  nameRequest,
-  QuorateError,
   type ReadOptions,
   type Reply,
-  type RequestId,
   SESSION_MACHINE,
   type SessionLease,
   type Settled,

@@ -1,4 +1,5 @@
-import { argument, type Caller, type CallOptions, LeaseClock, type RequestId, type Settled } from "@quorate/machine";
+import { argument, LeaseClock, type RequestId } from "@quorate/base";
+import type { Caller, CallOptions, Settled } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import { CALLER_ARGUMENTS, GROUPS_ARGUMENTS } from "../arguments.ts";
 import type { GroupCallers, KeyLocation } from "./group-callers.ts";

@@ -1,4 +1,4 @@
-import { type Codec, decodeTuple, encodeTuple } from "@quorate/machine";
+import { type Codec, decodeTuple, encodeTuple } from "@quorate/base";
 import { type GroupMap, groupMapField } from "@quorate/ranges";
 
 /** The topic of the node request for the map of groups. The request has no content. */

@@ -1,4 +1,5 @@
-import { type CallOptions, type Clock, QuorateError } from "@quorate/machine";
+import { type Clock, QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import { type GroupMap, laterMap, POSITIONS } from "@quorate/ranges";
 import { FINAL_CODES } from "../requests/final-codes.ts";
 import { groupMapAnswer } from "./group-map-answer.ts";

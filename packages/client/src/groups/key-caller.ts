@@ -1,13 +1,5 @@
-import {
-  argument,
-  type Caller,
-  type CallOptions,
-  type ReadOptions,
-  type Reply,
-  type RequestId,
-  type SessionLease,
-  type Settled,
-} from "@quorate/machine";
+import { argument, type RequestId } from "@quorate/base";
+import type { Caller, CallOptions, ReadOptions, Reply, SessionLease, Settled } from "@quorate/machine";
 import { routingKeyOfRoom } from "@quorate/ranges";
 import { CALLER_ARGUMENTS } from "../arguments.ts";
 import type { RangeRouter, SendInRange } from "./range-router.ts";

@@ -1,14 +1,13 @@
 import {
-  boundField,
   checkBoolean,
   checkInt,
   checkText,
   type Codec,
   type Conversion,
-  MACHINE_NAME_LENGTH_MAX,
   messageCodec,
   objectField,
-} from "@quorate/machine";
+} from "@quorate/base";
+import { boundField, MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import type { RangeHint } from "@quorate/ranges";
 
 /** The topic of the node request that finds the range of a routing key. */

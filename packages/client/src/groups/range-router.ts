@@ -1,4 +1,5 @@
-import { type Caller, type CallOptions, type Clock, type Code, QuorateError } from "@quorate/machine";
+import { type Clock, type Code, QuorateError } from "@quorate/base";
+import type { Caller, CallOptions } from "@quorate/machine";
 import { type GroupMap, hasKey, hintsOfMap, KEYSPACE_MACHINE, type RangeHint, type Span } from "@quorate/ranges";
 import { limitCall, shareTimeLimit } from "../requests/limit-call.ts";
 import type { GroupMaps } from "./group-maps.ts";

@@ -1,4 +1,4 @@
-import { type Code, codes } from "@quorate/machine";
+import { type Code, codes } from "@quorate/base";
 
 /** Error codes after which a retry is useless. */
 export const FINAL_CODES: ReadonlySet<Code> = new Set<Code>([

@@ -1,4 +1,5 @@
-import { type CallOptions, type Clock, onAbort } from "@quorate/machine";
+import { type Clock, onAbort } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 
 /**
  * Calls `end` once, after `timeoutMs` or when `signal` aborts. Calls it immediately if `signal` has

@@ -1,4 +1,4 @@
-import type { Clock, Code } from "@quorate/machine";
+import type { Clock, Code } from "@quorate/base";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { parseCode } from "./final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";

@@ -5,10 +5,9 @@ import {
   nameRequest,
   type Outcome,
   QuorateError,
-  type ReadLevel,
-  type Reply,
   type RequestId,
-} from "@quorate/machine";
+} from "@quorate/base";
+import type { ReadLevel, Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
 import { parseCode } from "./final-codes.ts";
 import { choosePauseMs } from "../keyed-random.ts";

@@ -1,16 +1,5 @@
-import {
-  type CallOptions,
-  type Clock,
-  type Code,
-  IdMap,
-  type LeaseTime,
-  nameNodes,
-  onAbort,
-  QuorateError,
-  reasonInMessage,
-  type Reply,
-  RESERVED_WORDS,
-} from "@quorate/machine";
+import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError } from "@quorate/base";
+import { type CallOptions, reasonInMessage, type Reply, RESERVED_WORDS } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "./final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";

@@ -1,11 +1,5 @@
-import {
-  nameRequest,
-  type QuorateError,
-  type RequestId,
-  sessionResults,
-  type Settled,
-  settlementError,
-} from "@quorate/machine";
+import { nameRequest, type QuorateError, type RequestId } from "@quorate/base";
+import { sessionResults, type Settled, settlementError } from "@quorate/machine";
 
 /**
  * The outcome of a request according to the log. A `QuorateError` means that the request was

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { CallLinks } from "./call-links.ts";
 import type { ErrorFrame } from "../connections/dial.ts";
 import type { Endpoints } from "../connections/endpoints.ts";

@@ -1,4 +1,5 @@
-import { LocalLease, type LeaseClock, type LeaseTime, type SessionLease } from "@quorate/machine";
+import type { LeaseClock, LeaseTime } from "@quorate/base";
+import { LocalLease, type SessionLease } from "@quorate/machine";
 
 /**
  * One session of a client. Assigns request numbers, tracks which outcomes are known, and measures

@@ -1,14 +1,5 @@
-import {
-  LocalLease,
-  type CallOptions,
-  type Clock,
-  type LeaseClock,
-  type LeaseTime,
-  QuorateError,
-  type Reply,
-  sessionCommands,
-  sessionResults,
-} from "@quorate/machine";
+import { type Clock, type LeaseClock, type LeaseTime, QuorateError } from "@quorate/base";
+import { LocalLease, type CallOptions, type Reply, sessionCommands, sessionResults } from "@quorate/machine";
 import { keyedInteger } from "../keyed-random.ts";
 import { limitCall } from "../requests/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";

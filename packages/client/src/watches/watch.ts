@@ -1,4 +1,5 @@
-import { QuorateError, type Reply } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Reply } from "@quorate/machine";
 import type { ErrorFrame, EventFrame, ServerFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "../requests/final-codes.ts";
 import type { ResponseHandler, Link } from "../connections/link.ts";

@@ -1,4 +1,5 @@
-import { type Clock, QuorateError, type Reply, type WatchCallOptions } from "@quorate/machine";
+import { type Clock, QuorateError } from "@quorate/base";
+import type { Reply, WatchCallOptions } from "@quorate/machine";
 import type { GroupLinks } from "../routing/group-links.ts";
 import { limitCall } from "../requests/limit-call.ts";
 import type { ClientLimits } from "../limits.ts";

@@ -1,17 +1,6 @@
+import { checkInt, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
-import {
-  checkInt,
-  type Clock,
-  type Codec,
-  DATE_AHEAD_MS,
-  DATE_MACHINE,
-  DATE_SLACK_MS,
-  dateMachine,
-  QuorateError,
-  type Reply,
-  type SetDate,
-  tupleCodec,
-} from "@quorate/machine";
+import { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type Reply, type SetDate } from "@quorate/machine";
 import { type MajorityBounds, type MajorityClock, seconds, WRONG_MS } from "./majority-clock.ts";
 
 /** The node request that asks the leader of a group for a step with the present date. */

@@ -1,4 +1,4 @@
-import { checkNumber, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/machine";
+import { checkNumber, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 
 /** The node request for the reading of one node's wall clock. */
 export const WALL_CLOCK_TOPIC = "wall-clock";

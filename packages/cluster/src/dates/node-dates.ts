@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
@@ -6,15 +7,14 @@ import {
   type MachineDefinition,
   machineNameOf,
   needsOf,
-  QuorateError,
   RANGES_MACHINE,
   type Shape,
 } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
-import type { AnswerTopic } from "../node-requests.ts";
-import { repeat } from "../timers.ts";
+import type { AnswerTopic } from "../runtime/node-requests.ts";
+import { repeat } from "../runtime/timers.ts";
 import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
 import { MajorityClock, type MajorityClockContext, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
 

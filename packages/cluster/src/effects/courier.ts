@@ -1,9 +1,7 @@
+import { type Clock, type Code, decodeCbor, QuorateError } from "@quorate/base";
 import type { Replica } from "@quorate/log";
 import {
   clipReason,
-  type Clock,
-  type Code,
-  decodeCbor,
   type Delivery,
   type EffectId,
   EFFECTS_MACHINE,
@@ -16,16 +14,15 @@ import {
   type Failure,
   type MachineDefinition,
   type PendingEffect,
-  QuorateError,
   QUEUE,
   routeOf,
   type Shape,
 } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
-import type { OwnClient } from "../ranges/own-client.ts";
+import type { OwnClient } from "../runtime/own-client.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { callEffects, queryEffects } from "./effect-calls.ts";
 
 const CALL = { timeoutMs: 5_000 };

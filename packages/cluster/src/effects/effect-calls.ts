@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import {
   type CallOptions,
@@ -11,7 +12,6 @@ import {
   type EffectsResult,
   effectsResults,
   type PendingEffect,
-  QuorateError,
   QUEUE,
   routeOf,
 } from "@quorate/machine";

@@ -1,16 +1,10 @@
+import type { Clock } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import {
-  type Clock,
-  EFFECTS_MACHINE,
-  type MachineDefinition,
-  needsOf,
-  type PendingEffect,
-  type Shape,
-} from "@quorate/machine";
+import { EFFECTS_MACHINE, type MachineDefinition, needsOf, type PendingEffect, type Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { Quorate } from "@quorate/sdk";
-import { OwnClient } from "../ranges/own-client.ts";
+import { OwnClient } from "../runtime/own-client.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";

@@ -1,5 +1,5 @@
+import { nameNodes } from "@quorate/base";
 import type { CatalogCommand, CatalogNode, CatalogState, NodeDisk } from "@quorate/catalog";
-import { nameNodes } from "@quorate/machine";
 
 /** The entry that this process registers in the catalog. */
 export type OwnEntry = Omit<CatalogNode, "state">;

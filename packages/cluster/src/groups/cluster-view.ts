@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { type CatalogNode, catalogMachine, type CatalogState } from "@quorate/catalog";
 import type { Client } from "@quorate/client";
-import { QuorateError } from "@quorate/machine";
 import { type AskNode, type GroupState, groupsOf, readView, type View } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 

@@ -1,3 +1,4 @@
+import type { RequestId } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
@@ -14,12 +15,11 @@ import {
   type MachineFault,
   needsOf,
   RANGES_MACHINE,
-  type RequestId,
   rangesMachine,
   type Shape,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, initialPositions, MAIN_GROUP } from "@quorate/ranges";
-import { addJob } from "../effects/add-job.ts";
+import { addJob } from "./add-job.ts";
 import { initialCountOf, type KnownGroups, machinesInMainGroup } from "./known-groups.ts";
 
 /** Options of {@link GroupMachines}. */

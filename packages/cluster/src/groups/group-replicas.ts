@@ -1,10 +1,10 @@
+import type { Clock, QuorateError } from "@quorate/base";
 import type { CatalogGroup } from "@quorate/catalog";
 import type { Done, Host, Replica, ReplicaOptions } from "@quorate/log";
-import type { Clock, QuorateError } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { electionPriorities } from "./election-priorities.ts";
 import { findKnownGroup, type KnownGroups } from "./known-groups.ts";
 import type { GroupMachines } from "./group-machines.ts";

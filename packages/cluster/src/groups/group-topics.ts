@@ -1,5 +1,5 @@
 import { GROUP_MAP_TOPIC } from "@quorate/client";
-import type { AnswerTopic } from "../node-requests.ts";
+import type { AnswerTopic } from "../runtime/node-requests.ts";
 import { ACTIVATE_TOPIC, activateGroups, activationCodecs } from "./group-upgrades.ts";
 import type { KeyedGroups } from "./keyed-groups.ts";
 

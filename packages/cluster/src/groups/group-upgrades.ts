@@ -1,13 +1,6 @@
+import { checkBoolean, checkInt, checkList, type Codec, tupleCodec } from "@quorate/base";
 import type { PendingUpgrade, Replica } from "@quorate/log";
-import {
-  checkBoolean,
-  checkInt,
-  checkList,
-  type Codec,
-  RANGES_MACHINE,
-  SESSION_MACHINE,
-  tupleCodec,
-} from "@quorate/machine";
+import { RANGES_MACHINE, SESSION_MACHINE } from "@quorate/machine";
 
 /**
  * The topic of the node request that brings the newest versions of keyed machines into force in all

@@ -1,8 +1,8 @@
+import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { CatalogGroup, NodeDisk } from "@quorate/catalog";
 import { type Disk, readWholeFile, replaceFile } from "@quorate/log";
-import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
 import { groupMapField, type RangeHint } from "@quorate/ranges";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { initialCountOf, type KnownGroups } from "./known-groups.ts";
 
 /** The name of the file in the data folder. */

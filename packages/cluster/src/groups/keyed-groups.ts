@@ -1,7 +1,8 @@
+import { QuorateError } from "@quorate/base";
 import { type CatalogCommand, catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { groupMapAnswer } from "@quorate/client";
 import type { Disk, Host, Replica } from "@quorate/log";
-import { machineAddress, QuorateError } from "@quorate/machine";
+import { machineAddress } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";

@@ -1,5 +1,6 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import type { LocateRequest } from "@quorate/client";
-import { type Clock, type Place, QuorateError, type ReadLevel } from "@quorate/machine";
+import type { Place, ReadLevel } from "@quorate/machine";
 import {
   GROUPS_MAX,
   hasKey,
@@ -17,9 +18,9 @@ import {
 import type { Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
 import type { KnownGroups } from "../groups/known-groups.ts";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { findMetaRow } from "./meta-table.ts";
-import { type OwnClient, queryGroup } from "./own-client.ts";
+import { type OwnClient, queryGroup } from "../runtime/own-client.ts";
 
 /** Time limits in milliseconds. The client asks again after an error. */
 const WAIT_MS = 2_000;

@@ -1,7 +1,8 @@
 /** The meta table has a row for each range of the keyspaces. Its key is "!" and the end of the range. */
+import { messageCodec, QuorateError } from "@quorate/base";
 import { hintField, routerOf } from "@quorate/client";
 import { kvMachine } from "@quorate/kv";
-import { type CallOptions, messageCodec, QuorateError, type ReadOptions } from "@quorate/machine";
+import type { CallOptions, ReadOptions } from "@quorate/machine";
 import { hasKey, KEYSPACE_MACHINE, META_KEYS, type RangeHint } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 

@@ -1,4 +1,4 @@
-import { SLICE_BYTES } from "../transactions/slice-move.ts";
+import { SLICE_BYTES } from "./slice-move.ts";
 
 /** Its export still fits into one command. */
 const IDLE_SLICE_BYTES_MAX = 1 << 20;

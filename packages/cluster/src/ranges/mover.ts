@@ -1,3 +1,4 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import {
   type CatalogState,
   countRootRanges,
@@ -7,13 +8,13 @@ import {
   rangesOf,
   runnableMoves,
 } from "@quorate/catalog";
-import { type Abort, type Clock, QuorateError } from "@quorate/machine";
+import type { Abort } from "@quorate/machine";
 import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { MovePace } from "./move-pace.ts";
-import { changeRanges, type OwnClient, queryGroup } from "./own-client.ts";
+import { changeRanges, type OwnClient, queryGroup } from "../runtime/own-client.ts";
 
 /** Moves the first slice of a span by two-phase commit. */
 export type MoveSlice = (order: {

@@ -1,14 +1,15 @@
+import type { Clock } from "@quorate/base";
 import { catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import type { Clock, MachineDefinition, Shape } from "@quorate/machine";
+import type { MachineDefinition, Shape } from "@quorate/machine";
 import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
 import type { LiveRanges, Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
-import type { AnswerTopic } from "../node-requests.ts";
+import type { AnswerTopic } from "../runtime/node-requests.ts";
 import { Locator } from "./locator.ts";
 import { Mover, type MoveSlice } from "./mover.ts";
-import { OwnClient } from "./own-client.ts";
+import { OwnClient } from "../runtime/own-client.ts";
 import { RangeController } from "./range-controller.ts";
 import { RangeReporter } from "./range-reporter.ts";
 

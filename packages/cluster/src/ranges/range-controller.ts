@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
-import type { Clock } from "@quorate/machine";
 import {
   type AskNode,
   bytesOf,
@@ -12,7 +12,7 @@ import {
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { writeMetaTable } from "./meta-table.ts";
-import { changeRanges, type OwnClient } from "./own-client.ts";
+import { changeRanges, type OwnClient } from "../runtime/own-client.ts";
 import {
   addEmptyGroups,
   findLowerPart,

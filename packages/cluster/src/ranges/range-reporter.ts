@@ -1,12 +1,11 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import type { MachineRange } from "@quorate/catalog";
 import type { Replica } from "@quorate/log";
 import {
-  type Clock,
   decodeReport,
   ATTEMPTS_SINCE,
   type MachineDefinition,
   machineNameOf,
-  QuorateError,
   RANGES_MACHINE,
   rangesQueries,
   type RangesQuery,
@@ -16,8 +15,8 @@ import {
 import type { ServedReplica } from "@quorate/net";
 import { type GroupRanges, type Segment, type SizedRange, type SurveyRequest, weightOf } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, positionBound, type Span } from "@quorate/ranges";
-import { readLocally } from "../read-locally.ts";
-import { delay } from "../timers.ts";
+import { readLocally } from "../runtime/read-locally.ts";
+import { delay } from "../runtime/timers.ts";
 
 /** A survey divides the bytes into about this many segments. */
 const SEGMENTS = 64;

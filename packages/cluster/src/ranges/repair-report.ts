@@ -1,9 +1,10 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf, type RepairReport } from "@quorate/catalog";
-import { type Clock, fitWrites, type HalfTransaction, pageOfHalves, QuorateError } from "@quorate/machine";
+import { fitWrites, type HalfTransaction, pageOfHalves } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { delay } from "../timers.ts";
-import { callGroup, changeRanges, queryGroup, readPages } from "./own-client.ts";
+import { delay } from "../runtime/timers.ts";
+import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/own-client.ts";
 
 /** What repairs have found. The catalog has all of it but the half transactions. */
 export interface LossReport extends RepairReport {

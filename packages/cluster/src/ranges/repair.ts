@@ -1,9 +1,9 @@
+import { QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf } from "@quorate/catalog";
-import { QuorateError } from "@quorate/machine";
 import { type ClosedGroup, planRepair } from "@quorate/placement";
 import { ALL_KEYS, FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { callGroup, changeRanges, queryGroup, readPages } from "./own-client.ts";
+import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/own-client.ts";
 import { storeHalves } from "./repair-report.ts";
 
 const LIMIT = { timeoutMs: 10_000 };

@@ -1,8 +1,8 @@
+import { type Clock, QuorateError, sameBytes } from "@quorate/base";
 import { nameArbiter } from "@quorate/catalog";
 import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import { FIRST_TIMELINE, isSameTimeline } from "@quorate/log";
-import { type Clock, QuorateError, sameBytes } from "@quorate/machine";
 import { type Quorate, voidFromOf } from "@quorate/sdk";
 import { type ArbiterRecord, arbiterRecordCodec, type GroupMark, type TimelineId } from "./messages.ts";
 

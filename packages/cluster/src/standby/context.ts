@@ -1,6 +1,6 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import type { CatalogState, StandbyCommand } from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
-import { type Clock, QuorateError } from "@quorate/machine";
 import type { AskNode } from "@quorate/placement";
 import type { Arbiter } from "./arbiter.ts";
 

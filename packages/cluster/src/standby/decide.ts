@@ -1,8 +1,8 @@
+import { nameNodes, QuorateError } from "@quorate/base";
 import { addressesOfArbiter, type CatalogState, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { isSameTimeline } from "@quorate/log";
-import { nameNodes, QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { messageOf, refusal, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge, limitParticipants } from "./judge.ts";
 import {

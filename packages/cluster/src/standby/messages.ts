@@ -1,4 +1,3 @@
-import type { NodeDisk } from "@quorate/catalog";
 import {
   checkBoolean,
   checkInt,
@@ -11,7 +10,8 @@ import {
   listField,
   messageCodec,
   objectField,
-} from "@quorate/machine";
+} from "@quorate/base";
+import type { NodeDisk } from "@quorate/catalog";
 import {
   ARBITER_LENGTH_MAX,
   type LogTail,

@@ -1,13 +1,14 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import { addressesOfArbiter, catalogMachine, type CatalogState } from "@quorate/catalog";
 import type { ServedTimeline } from "@quorate/client";
 import { type Host, isSameTimeline, type Replica } from "@quorate/log";
-import { type CallOptions, type Clock, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import { type AskNode, CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { AnswerTopic } from "../node-requests.ts";
-import { repeat } from "../timers.ts";
-import { readLocally } from "../read-locally.ts";
+import type { AnswerTopic } from "../runtime/node-requests.ts";
+import { repeat } from "../runtime/timers.ts";
+import { readLocally } from "../runtime/read-locally.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
 import { messageOf, refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";

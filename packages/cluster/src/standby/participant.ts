@@ -1,6 +1,6 @@
+import { nameNodes, QuorateError } from "@quorate/base";
 import { isSameTimeline, type Timeline } from "@quorate/log";
-import { nameNodes, QuorateError } from "@quorate/machine";
-import { delay } from "../timers.ts";
+import { delay } from "../runtime/timers.ts";
 import { messageOf, refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge } from "./judge.ts";
 import {

@@ -1,8 +1,8 @@
+import { checkInt, checkOneOf, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import { checkInt, checkOneOf, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/machine";
 import { probeRead } from "@quorate/net";
 import type { AskNode } from "@quorate/placement";
-import type { AnswerTopic } from "../node-requests.ts";
+import type { AnswerTopic } from "../runtime/node-requests.ts";
 import { waitForStandby } from "./wait-for-standby.ts";
 
 const TOPIC = "standby-has";

@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import type { Clock } from "@quorate/machine";
 
 /** A quarter of the least patience of an attempt, so that it still meets its deadline. */
 const WAIT_MS_MAX = 500;

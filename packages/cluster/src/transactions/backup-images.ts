@@ -1,13 +1,6 @@
+import { checkInt, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 import type { Replica } from "@quorate/log";
-import {
-  checkInt,
-  type Codec,
-  decodeReport,
-  QuorateError,
-  RANGES_MACHINE,
-  rangesQueries,
-  tupleCodec,
-} from "@quorate/machine";
+import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 
 /** The node request that freezes the state of a group. It has the group, and its answer the slot of the snapshot. */

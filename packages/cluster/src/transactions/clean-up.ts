@@ -1,7 +1,7 @@
+import type { Clock } from "@quorate/base";
 import type { Replica } from "@quorate/log";
 import {
   type Attempt,
-  type Clock,
   decodeReport,
   type KeptOutcome,
   PARTS_MAX,
@@ -10,7 +10,7 @@ import {
   type RangesReport,
 } from "@quorate/machine";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
-import type { GroupCalls } from "./group-calls.ts";
+import type { GroupCalls } from "../runtime/group-calls.ts";
 import type { Releases } from "./releases.ts";
 
 const CHECK_MS = 200;

@@ -1,8 +1,8 @@
+import type { Code, QuorateError } from "@quorate/base";
 import type { Done } from "@quorate/log";
 import {
   type Abort,
   type Attempt,
-  type Code,
   type CommitRequest,
   earlierAbort,
   fitWrites,
@@ -10,7 +10,6 @@ import {
   type GroupWrites,
   mayPass,
   type PartResult,
-  type QuorateError,
   type RangesCommand,
   type RangesResult,
   rangesResults,
@@ -19,7 +18,7 @@ import {
   type Vote,
 } from "@quorate/machine";
 import type { CleanUp } from "./clean-up.ts";
-import { abortOf, type GroupCalls } from "./group-calls.ts";
+import { abortOf, type GroupCalls } from "../runtime/group-calls.ts";
 
 /** The outcome of the call is unknown, because an earlier copy may have been applied. This copy was not. */
 const NEVER_APPLIES: ReadonlySet<Code> = new Set<Code>(["SESSION_ENDED", "RELEASED"]);

@@ -1,5 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import { QuorateError, RANGES_ADDRESS, type RangesCommand, rangesCommands, rangesResults } from "@quorate/machine";
+import { RANGES_ADDRESS, type RangesCommand, rangesCommands, rangesResults } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { callEffects } from "../effects/effect-calls.ts";

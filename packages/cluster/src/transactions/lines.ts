@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /** If the first of a line takes longer than this, all others go on without it. */
 const STUCK_MS = 250;

@@ -1,35 +1,33 @@
+import { type Clock, QuorateError, reasonOf } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
 import {
   ATTEMPTS_SINCE,
-  type Clock,
   COMMIT_ADDRESS,
   type CommitRequest,
   commitRequests,
   type MachineDefinition,
   PARTS_MAX,
   PATIENCE_MS_MIN,
-  QuorateError,
   RANGES_ADDRESS,
   RANGES_MACHINE,
   type RangesCommand,
   rangesCommands,
-  reasonOf,
   type Reply,
   type Shape,
 } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { AnswerTopic } from "../node-requests.ts";
+import type { AnswerTopic } from "../runtime/node-requests.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp } from "./clean-up.ts";
 import { type Commit, Driver } from "./driver.ts";
-import { GroupCalls } from "./group-calls.ts";
+import { GroupCalls } from "../runtime/group-calls.ts";
 import { Lines } from "./lines.ts";
 import { Releases } from "./releases.ts";
-import { type MoveRequest, type MoveResult, SliceMove } from "./slice-move.ts";
+import { type MoveRequest, type MoveResult, SliceMove } from "../ranges/slice-move.ts";
 
 export interface NodeTransactionsContext {
   readonly clock: Clock;

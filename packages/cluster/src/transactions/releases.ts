@@ -1,7 +1,8 @@
-import type { Clock, KeptSlice, RangesCommand, Releasable } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
+import type { KeptSlice, RangesCommand, Releasable } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { StandbyCheck } from "../standby/standby-check.ts";
-import type { GroupCalls } from "./group-calls.ts";
+import type { GroupCalls } from "../runtime/group-calls.ts";
 
 const ROUND_MS = 1_000;
 /** A round writes to each group, so a coordinator with many partners has fewer. */

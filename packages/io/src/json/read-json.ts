@@ -1,7 +1,7 @@
 import { type Node, type ParseError, parseTree, printParseErrorCode } from "jsonc-parser";
 import * as v from "valibot";
 
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 
 import { inputError } from "../text-input.ts";
 import type { Schema } from "./schemas.ts";

@@ -1,4 +1,4 @@
-import { argument, type ArgumentRule, type Signature } from "@quorate/machine";
+import { argument, type ArgumentRule, type Signature } from "@quorate/base";
 
 const { anyOf, duration, fields, flag, nullable, optional, text, textOrBytes } = argument;
 

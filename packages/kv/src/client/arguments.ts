@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/machine";
+import { argument, type Signature } from "@quorate/base";
 import { addend, callOptions, count, expected, key, lifetimeOptions, range, revision } from "./argument-rules.ts";
 import type { Kv } from "./kv.ts";
 

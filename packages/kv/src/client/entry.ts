@@ -1,4 +1,5 @@
-import { type CallOptions, QuorateError, type ReadOptions } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { CallOptions, ReadOptions } from "@quorate/machine";
 import type { KeyRange, KeyTuple } from "../machine/command.ts";
 
 const encoder = new TextEncoder();

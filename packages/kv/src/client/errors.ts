@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/machine";
+import { type Code, QuorateError } from "@quorate/base";
 import type { Refused, RefusalCode } from "../machine/command.ts";
 
 /**

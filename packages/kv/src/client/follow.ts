@@ -1,4 +1,5 @@
-import { type CallOptions, forwardAbort, QuorateError } from "@quorate/machine";
+import { forwardAbort, QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import type { KvEntry, KvRange } from "./entry.ts";
 import type { FollowedChange, FollowedMap, FollowOptions } from "./followed-map.ts";
 import type { Kv } from "./kv.ts";

@@ -1,4 +1,4 @@
-import type { AsyncClosable } from "@quorate/machine";
+import type { AsyncClosable } from "@quorate/base";
 import type { KvEntry } from "./entry.ts";
 
 /** A change of one key in a followed map. */

@@ -1,4 +1,5 @@
-import { argument, type Caller, type CallOptions, QuorateError, type ReadOptions, type Reply } from "@quorate/machine";
+import { argument, QuorateError } from "@quorate/base";
+import type { Caller, CallOptions, ReadOptions, Reply } from "@quorate/machine";
 import { kvCodecs } from "../machine/codecs.ts";
 import {
   type Answer,

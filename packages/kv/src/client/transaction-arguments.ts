@@ -1,4 +1,4 @@
-import { argument, type ArgumentRule, type Signature } from "@quorate/machine";
+import { argument, type ArgumentRule, type Signature } from "@quorate/base";
 import { addend, callOptions, count, expected, key, lifetimeOptions, range } from "./argument-rules.ts";
 import type { Comparisons, Operations } from "./transaction.ts";
 

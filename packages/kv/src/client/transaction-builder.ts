@@ -1,4 +1,5 @@
-import { argument, type CallOptions } from "@quorate/machine";
+import { argument } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import {
   type ComparedNumber,
   type Expected,

@@ -17,7 +17,7 @@ import {
   nameField,
   objectField,
   unionField,
-} from "@quorate/machine";
+} from "@quorate/base";
 import {
   type Answer,
   type Command,

@@ -1,8 +1,8 @@
+import { compareKeys, createSortedMap, type SortedMap } from "@quorate/base";
 import { Changes, type ChangesView, type RevisionRecord } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";
 import type { KeyState } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
-import { compareKeys, createSortedMap, type SortedMap } from "@quorate/machine";
 
 /** Records that the keys from `from` up to `end` of a keyspace have left for another group. */
 export interface Departure {

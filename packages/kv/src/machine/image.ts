@@ -1,4 +1,5 @@
-import { type Image, QuorateError, type Restore } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Image, Restore } from "@quorate/machine";
 import { ByteReader, ByteWriter, MoreBytesNeeded } from "./bytes.ts";
 import type { Change, ChangesView } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";

@@ -1,12 +1,5 @@
-import {
-  type At,
-  type Image,
-  type MachineDefinition,
-  type MachineContext,
-  QuorateError,
-  type StateMachine,
-  type Watcher,
-} from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { At, Image, MachineDefinition, MachineContext, StateMachine, Watcher } from "@quorate/machine";
 import { kvCodecs } from "./codecs.ts";
 import {
   type Answer,

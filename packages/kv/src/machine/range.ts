@@ -1,3 +1,4 @@
+import type { SortedMap } from "@quorate/base";
 import {
   FLAG_COUNT_ONLY,
   FLAG_DESCENDING,
@@ -8,7 +9,6 @@ import {
 } from "./command.ts";
 import { type KeyState, toKeyTuple, countBytes } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
-import type { SortedMap } from "@quorate/machine";
 
 /**
  * Returns the first string after all strings that start with `prefix`, or an empty string if there

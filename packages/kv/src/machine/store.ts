@@ -1,4 +1,4 @@
-import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/machine";
+import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
 import { KeyIndex } from "./key-index.ts";
 import { type KeyState, countBytes } from "./key-state.ts";
 import { type Bounds, entriesIn } from "./range.ts";

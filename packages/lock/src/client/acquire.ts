@@ -1,13 +1,5 @@
-import {
-  type Caller,
-  type Clock,
-  forwardAbort,
-  type LeaseTime,
-  LocalLease,
-  onAbort,
-  QuorateError,
-  type SessionLease,
-} from "@quorate/machine";
+import { type Clock, forwardAbort, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
+import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
 
 import type { Want } from "../machine/claim.ts";
 import { commandCodec, type LockResult, resultCodec } from "../machine/command.ts";

@@ -1,4 +1,4 @@
-import { argument, type Signature } from "@quorate/machine";
+import { argument, type Signature } from "@quorate/base";
 import {
   DELAY_MS_MAX,
   LISTED_LOCKS_MAX,

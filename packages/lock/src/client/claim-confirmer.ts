@@ -1,4 +1,5 @@
-import { type Caller, type Clock, type LeaseTime, onAbort, QuorateError, type SessionLease } from "@quorate/machine";
+import { type Clock, type LeaseTime, onAbort, QuorateError } from "@quorate/base";
+import type { Caller, SessionLease } from "@quorate/machine";
 
 import { commandCodec, resultCodec } from "../machine/command.ts";
 import { CONFIRMED_CLAIMS_MAX } from "../machine/limits.ts";

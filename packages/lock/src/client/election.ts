@@ -1,4 +1,5 @@
-import type { AsyncClosable, Caller, CallOptions, ReadOptions } from "@quorate/machine";
+import type { AsyncClosable } from "@quorate/base";
+import type { Caller, CallOptions, ReadOptions } from "@quorate/machine";
 
 import { commandCodec, resultCodec } from "../machine/command.ts";
 import type { Leader } from "../machine/election.ts";

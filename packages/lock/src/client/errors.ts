@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/machine";
+import { type Code, QuorateError } from "@quorate/base";
 
 import type { LockRefusal } from "../machine/command.ts";
 import { CLAIMS_MAX, CLAIMS_PER_SESSION_MAX, LOCKS_MAX, WAITERS_MAX } from "../machine/limits.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 /** Options of `Fence`. */
 export interface FenceOptions {

@@ -1,4 +1,5 @@
-import { type AsyncClosable, LocalLease, localLeaseMs, type LeaseTime } from "@quorate/machine";
+import type { AsyncClosable, LeaseTime } from "@quorate/base";
+import { LocalLease, localLeaseMs } from "@quorate/machine";
 
 import { commandCodec, resultCodec } from "../machine/command.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";

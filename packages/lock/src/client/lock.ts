@@ -1,12 +1,5 @@
-import {
-  argument,
-  type Caller,
-  type Clock,
-  DRIFT_DEFAULT,
-  QuorateError,
-  type ReadOptions,
-  type SessionLease,
-} from "@quorate/machine";
+import { argument, type Clock, QuorateError } from "@quorate/base";
+import { type Caller, DRIFT_DEFAULT, type ReadOptions, type SessionLease } from "@quorate/machine";
 
 import type { Want } from "../machine/claim.ts";
 import { commandCodec, type ForcedClaim, resultCodec } from "../machine/command.ts";

@@ -1,5 +1,5 @@
 import {
-  tupleCodec,
+  type Check,
   checkBoolean,
   checkBytes,
   checkInt,
@@ -9,9 +9,9 @@ import {
   checkOneOf,
   checkText,
   checkTuple,
-  type Check,
   type Codec,
-} from "@quorate/machine";
+  tupleCodec,
+} from "@quorate/base";
 
 import type { LockMode, Want } from "./claim.ts";
 import {

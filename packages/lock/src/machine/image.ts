@@ -1,16 +1,5 @@
-import {
-  tupleCodec,
-  checkBytes,
-  checkInt,
-  checkKinds,
-  checkOneOf,
-  checkTuple,
-  type Image,
-  QuorateError,
-  recordImage,
-  recordRestore,
-  type Restore,
-} from "@quorate/machine";
+import { checkBytes, checkInt, checkKinds, checkOneOf, checkTuple, QuorateError, tupleCodec } from "@quorate/base";
+import { type Image, recordImage, recordRestore, type Restore } from "@quorate/machine";
 
 import type { Claim, ClaimState } from "./claim.ts";
 import { checkCount, checkId, checkLogTime, decodeWants, encodeWants } from "./command.ts";

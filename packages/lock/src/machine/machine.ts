@@ -1,13 +1,5 @@
-import {
-  type At,
-  type Image,
-  type LockKeeper,
-  type MachineDefinition,
-  type MachineContext,
-  QuorateError,
-  type StateMachine,
-  type Watcher,
-} from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { At, Image, LockKeeper, MachineDefinition, MachineContext, StateMachine, Watcher } from "@quorate/machine";
 
 import { type Claim, isHeld, type Want } from "./claim.ts";
 import { ClaimTable } from "./claim-table.ts";

@@ -1,5 +1,4 @@
 import {
-  tupleCodec,
   type Check,
   checkBoolean,
   checkBytes,
@@ -11,7 +10,8 @@ import {
   checkText,
   checkTuple,
   type Codec,
-} from "@quorate/machine";
+  tupleCodec,
+} from "@quorate/base";
 
 import type { ClaimState, LockMode } from "./claim.ts";
 import { checkCount, checkId, checkLockName, checkLogTime } from "./command.ts";

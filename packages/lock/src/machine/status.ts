@@ -1,4 +1,4 @@
-import { type Check, checkInt, checkNumber, checkTuple } from "@quorate/machine";
+import { type Check, checkInt, checkNumber, checkTuple } from "@quorate/base";
 
 import type { Claim, Want } from "./claim.ts";
 import type { ClaimTable } from "./claim-table.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 /**
  * Returns the error for a failure after which the state of the file is unknown. This process must

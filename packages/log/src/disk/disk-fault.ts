@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import { diskFailed, diskFull, shortage, unreadable } from "./disk-errors.ts";
 
 /**

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 
 /**
  * A callback that reports the end of an operation. It is called once, in a later turn of the event

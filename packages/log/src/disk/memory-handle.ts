@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { DiskFile, Done } from "./disk.ts";
 import { diskFailed, diskFull, unreadable } from "./disk-errors.ts";
 import { type DiskFault, type DiskOperation, errorOf, IO_ERROR } from "./disk-fault.ts";

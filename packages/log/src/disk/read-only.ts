@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "./disk.ts";
 import { diskFailed } from "./disk-errors.ts";
 

@@ -1,4 +1,4 @@
-import type { Clock, QuorateError } from "@quorate/machine";
+import type { Clock, QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "./disk.ts";
 
 /** The first and the longest delay between two attempts. */

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { DiskFile, Done } from "./disk.ts";
 
 /** Implements `writeThrough` as a write and a sync, for systems that offer nothing faster. */

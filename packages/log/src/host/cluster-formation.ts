@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { Counters } from "../replica/counters.ts";
 import type { Forming } from "../transport/transport.ts";

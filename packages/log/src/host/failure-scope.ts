@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/machine";
+import { type Code, QuorateError } from "@quorate/base";
 
 /**
  * The group that every node of the cluster has a replica of. If this replica fails, the whole node

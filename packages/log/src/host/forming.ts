@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import { notFormed, oldCopy, superseded, wiped } from "../errors.ts";
 import type { FormedMember, Forming } from "../transport/transport.ts";
 import type { Identity } from "./identity.ts";

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { CallbackQueue } from "../replica/callback-queue.ts";
 import type { HeardNodes } from "../replica/heard-nodes.ts";

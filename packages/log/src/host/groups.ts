@@ -1,4 +1,5 @@
-import { type Composite, nameNodes, QuorateError } from "@quorate/machine";
+import { nameNodes, QuorateError } from "@quorate/base";
+import type { Composite } from "@quorate/machine";
 import {
   createEngine,
   type DurableState,

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { SnapshotProgress } from "../snapshot/receive.ts";

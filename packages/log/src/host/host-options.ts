@@ -1,4 +1,5 @@
-import { type Clock, type Composite, QuorateError } from "@quorate/machine";
+import { type Clock, QuorateError } from "@quorate/base";
+import type { Composite } from "@quorate/machine";
 import { type EngineConfig, MAJORITY, type Members, NODE_MAX, type Sender } from "@quorate/paxos";
 import type { Disk } from "../disk/disk.ts";
 import type { LogLimits } from "../limits.ts";

@@ -1,4 +1,5 @@
-import { type Clock, type Composite, QuorateError } from "@quorate/machine";
+import { type Clock, QuorateError } from "@quorate/base";
+import type { Composite } from "@quorate/machine";
 import { InvariantError, type Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { RetryingDisk } from "../disk/retrying-disk.ts";

@@ -1,4 +1,4 @@
-import { crc32c, QuorateError } from "@quorate/machine";
+import { crc32c, QuorateError } from "@quorate/base";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { readWholeFile, replaceFile } from "../disk/whole-file.ts";

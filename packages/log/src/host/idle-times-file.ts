@@ -1,4 +1,4 @@
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import type { IdleTime } from "../replica/log-clock.ts";
 
 export const IDLE_TIMES_FILE = "idle-times";

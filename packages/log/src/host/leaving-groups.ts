@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { DurableState } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { SnapshotReceiver } from "../snapshot/receive.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { LogLimits } from "../limits.ts";
 import type { PinningGroup } from "../wal/group-log.ts";

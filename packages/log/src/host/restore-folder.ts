@@ -1,4 +1,5 @@
-import { type Image, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Image } from "@quorate/machine";
 import { ballotOf, type MembershipEpoch, type Members, roundOf } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { writeSnapshotFile } from "../snapshot/snapshot-file.ts";

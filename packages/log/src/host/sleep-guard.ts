@@ -1,4 +1,4 @@
-import { CLOCK_LAG_MS_MAX, type Clock, LeaseClock, type LeaseTime } from "@quorate/machine";
+import { type Clock, CLOCK_LAG_MS_MAX, LeaseClock, type LeaseTime } from "@quorate/base";
 import { CLOCK_PAUSE_MS_MAX } from "@quorate/paxos";
 
 /**

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import { createSnapshotReceiver, type SnapshotReceiver } from "../snapshot/receive.ts";

@@ -1,4 +1,4 @@
-import { crc32c, type QuorateError } from "@quorate/machine";
+import { crc32c, type QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, superseded } from "../errors.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { DueTimes } from "./due-times.ts";
 
 const NO_GROUPS: ReadonlyMap<number, boolean> = new Map();

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /** Interval between two reports about the same group, in milliseconds. */
 const REPORT_MS = 1_000;

@@ -1,4 +1,4 @@
-import { codeEntry, QuorateError } from "@quorate/machine";
+import { codeEntry, QuorateError } from "@quorate/base";
 import { ENGINE_DEFAULTS, slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";

@@ -1,4 +1,4 @@
-import type { Code } from "@quorate/machine";
+import type { Code } from "@quorate/base";
 import type { EntryKind, MembershipEpoch } from "@quorate/paxos";
 import type { Identity } from "../host/identity.ts";
 import type { StoredRecord } from "../wal/record-codec.ts";

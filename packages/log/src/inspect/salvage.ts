@@ -1,4 +1,5 @@
-import { CallFailure, type Composite, nameStep, QuorateError, readWholeImage } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { CallFailure, type Composite, nameStep, readWholeImage } from "@quorate/machine";
 import { ENGINE_DEFAULTS, type Entry, MAJORITY, type MembershipEpoch, slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import { diskFailed, diskFull, notWritable, shortage, unreadable } from "../disk/disk-errors.ts";
 
 /**

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import * as fs from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import { folderInUse } from "../disk/disk-errors.ts";
 import { createHeartbeatFile, hasHeartbeat } from "./heartbeat-file.ts";

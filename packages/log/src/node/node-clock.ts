@@ -2,7 +2,7 @@ import { openSync, readSync } from "node:fs";
 import { uptime } from "node:os";
 import { performance } from "node:perf_hooks";
 import timers from "node:timers";
-import { type Clock, createAfter } from "@quorate/machine";
+import { type Clock, createAfter } from "@quorate/base";
 
 // This module stores the original functions when it is loaded. So fake timers and a mocked `Date`
 // in users' tests do not stop the clock of a real cluster. The timers come from `node:timers`,

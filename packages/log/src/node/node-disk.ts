@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { diskFailed, diskFull } from "../disk/disk-errors.ts";
 import { writeThenSync } from "../disk/write-then-sync.ts";

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { diskFailed, folderInUse } from "../disk/disk-errors.ts";
 import { toDiskError } from "./errno.ts";

@@ -1,4 +1,5 @@
-import { MACHINE_ADDRESS_LENGTH_MAX, type QuorateError, type RequestId } from "@quorate/machine";
+import type { QuorateError, RequestId } from "@quorate/base";
+import { MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../errors.ts";
 import type { Applier } from "./applier.ts";
 import type { Batcher } from "./batcher.ts";

@@ -1,4 +1,5 @@
-import type { CallFailure, Composite, RequestId, Settlement } from "@quorate/machine";
+import type { RequestId } from "@quorate/base";
+import type { CallFailure, Composite, Settlement } from "@quorate/machine";
 import {
   type Ballot,
   takesEffect,

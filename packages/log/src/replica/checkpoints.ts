@@ -1,4 +1,5 @@
-import type { Composite, Image, QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import type { Composite, Image } from "@quorate/machine";
 import type { DurableState, Engine } from "@quorate/paxos";
 import { checkpointAborted, unreadableImage } from "../errors.ts";
 import { isCheckpointDue } from "../snapshot/checkpoint.ts";

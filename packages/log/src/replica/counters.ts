@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /** Counts events by name. Each is also a moment for the simulator (`Clock.reached`). */
 export class Counters {

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Engine, Output } from "@quorate/paxos";
 import { logCorrupt, noLeader } from "../errors.ts";
 import type { Applier } from "./applier.ts";

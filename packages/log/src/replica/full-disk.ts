@@ -1,4 +1,4 @@
-import type { QuorateError, RequestId } from "@quorate/machine";
+import type { QuorateError, RequestId } from "@quorate/base";
 import { type Engine, type Members, quorumOf } from "@quorate/paxos";
 import { noLeader, writesPaused } from "../errors.ts";
 import type { PeerDirectory } from "./peer-directory.ts";

@@ -1,4 +1,5 @@
-import type { BatchCommand, Composite, QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import type { BatchCommand, Composite } from "@quorate/machine";
 import type { Members } from "@quorate/paxos";
 import { memoryFull } from "../errors.ts";
 import type { ReplicaContext } from "./replica-context.ts";

@@ -1,11 +1,5 @@
-import {
-  type Activation,
-  QuorateError,
-  type ReadLevel,
-  type Reply,
-  type RequestId,
-  type Watcher,
-} from "@quorate/machine";
+import { QuorateError, type RequestId } from "@quorate/base";
+import type { Activation, ReadLevel, Reply, Watcher } from "@quorate/machine";
 import type {
   DurableState,
   Engine,

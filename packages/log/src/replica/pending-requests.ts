@@ -1,12 +1,5 @@
-import {
-  type BatchCommand,
-  IdMap,
-  type QuorateError,
-  type Reply,
-  type RequestId,
-  type Settlement,
-  settlementError,
-} from "@quorate/machine";
+import { IdMap, type QuorateError, type RequestId } from "@quorate/base";
+import { type BatchCommand, type Reply, type Settlement, settlementError } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 

@@ -1,12 +1,5 @@
-import {
-  type Composite,
-  IdMap,
-  KEY_RESERVED,
-  QuorateError,
-  type ReadLevel,
-  reasonOf,
-  type Reply,
-} from "@quorate/machine";
+import { IdMap, QuorateError, reasonOf } from "@quorate/base";
+import { type Composite, KEY_RESERVED, type ReadLevel, type Reply } from "@quorate/machine";
 import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../errors.ts";

@@ -1,4 +1,5 @@
-import type { Clock, Composite, QuorateError } from "@quorate/machine";
+import type { Clock, QuorateError } from "@quorate/base";
+import type { Composite } from "@quorate/machine";
 import type { Members, OrderState, Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { LogLimits } from "../limits.ts";

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxos";
 import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./admission.ts";

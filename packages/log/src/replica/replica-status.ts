@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Damage, Engine } from "@quorate/paxos";
 import type { ReplicaState, ReplicaStatus } from "./replica.ts";
 import type { ReplicaContext } from "./replica-context.ts";

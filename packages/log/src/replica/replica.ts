@@ -1,4 +1,5 @@
-import type { QuorateError, ReadLevel, Reply, RequestId, SupportedMachine, Watcher } from "@quorate/machine";
+import type { QuorateError, RequestId } from "@quorate/base";
+import type { ReadLevel, Reply, SupportedMachine, Watcher } from "@quorate/machine";
 import type {
   Damage,
   MemberChangeOptions,

@@ -1,11 +1,5 @@
-import {
-  type Activation,
-  type Composite,
-  nameNodes,
-  QuorateError,
-  SESSION_MACHINE,
-  type SupportedMachine,
-} from "@quorate/machine";
+import { nameNodes, QuorateError } from "@quorate/base";
+import { type Activation, type Composite, SESSION_MACHINE, type SupportedMachine } from "@quorate/machine";
 import { type Ballot, type Member, type Members, quorumOf } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader } from "../errors.ts";

@@ -1,4 +1,5 @@
-import type { Composite, QuorateError, Watcher } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import type { Composite, Watcher } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
 import { cannotCatchUp, closed, overloaded, tooStale } from "../errors.ts";
 import type { LogLimits } from "../limits.ts";

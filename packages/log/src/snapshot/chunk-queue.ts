@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /** How often to check whether a slow link has sent enough, in milliseconds. */
 const CHECK_MS = 10;

@@ -1,4 +1,4 @@
-import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
+import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { DiskFile } from "../disk/disk.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";

@@ -1,5 +1,4 @@
-import { crc32c } from "@quorate/machine";
-import type { QuorateError } from "@quorate/machine";
+import { crc32c, type QuorateError } from "@quorate/base";
 import type { DiskFile, Done } from "../disk/disk.ts";
 import { logCorrupt, logNewer } from "../errors.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";

@@ -1,4 +1,4 @@
-import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
+import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
 import { ChunkQueue } from "./chunk-queue.ts";

@@ -1,4 +1,5 @@
-import { type Image, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Image } from "@quorate/machine";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { logCorrupt, logNewer, wrongCluster } from "../errors.ts";
 import { viewOf } from "../wal/format.ts";

@@ -1,7 +1,7 @@
 /**
  * Byte format of snapshot files; `FORMAT.md` describes it with diagrams. Numbers are little-endian.
  */
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { alignUp, dataViewOf, getUint64, setUint64, segmentKey, viewOf } from "../wal/format.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { decodeEpoch, encodeEpoch } from "../wal/record-payload.ts";

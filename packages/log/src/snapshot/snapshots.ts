@@ -1,4 +1,5 @@
-import type { Image, QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import type { Image } from "@quorate/machine";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";

@@ -6,7 +6,7 @@
  * sectors. So no write changes a sector that was already synced. Each sector ends with a stamp
  * (sector-stamp.ts). Offsets do not count the stamps.
  */
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { SECTOR_BYTES } from "../disk/sector.ts";
 
 /** The format version that this code writes, and the newest that it reads. */

@@ -1,4 +1,4 @@
-import { type Clock, type QuorateError } from "@quorate/machine";
+import type { Clock, QuorateError } from "@quorate/base";
 import { alignUp, CONTENT_BYTES } from "./format.ts";
 import type { WalLimits } from "./limits.ts";
 import type { RecordToWrite, StoredRecord } from "./record-codec.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { DurableRecord, DurableState, Entry, MembershipEpoch } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { EntryCache } from "./entry-cache.ts";

@@ -1,4 +1,4 @@
-import { crc32c, xxh32 } from "@quorate/machine";
+import { crc32c, xxh32 } from "@quorate/base";
 import { type DurableRecord, type Entry, type EntryKind, type MembershipEpoch, NO_BYTES } from "@quorate/paxos";
 import {
   alignUp,

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { WalLimits } from "./limits.ts";
 import type { Recovery, RecoveryOptions } from "./recovered.ts";

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Disk, Done } from "../disk/disk.ts";
 import { diskFailed } from "../disk/disk-errors.ts";
 import { runInOrder } from "../disk/in-turn.ts";

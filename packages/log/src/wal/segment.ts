@@ -1,4 +1,4 @@
-import type { Clock, QuorateError } from "@quorate/machine";
+import type { Clock, QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { readSkippingBadBlocks } from "../disk/read-around.ts";

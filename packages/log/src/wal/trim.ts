@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import { RECORD_HEADER_BYTES } from "./format.ts";
 import type { PinningGroup } from "./group-log.ts";

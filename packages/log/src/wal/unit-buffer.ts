@@ -1,4 +1,4 @@
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import { SECTOR_BYTES } from "../disk/sector.ts";
 import {
   alignUp,

@@ -1,4 +1,4 @@
-import { crc32c } from "@quorate/machine";
+import { crc32c } from "@quorate/base";
 import {
   alignUp,
   CHAIN_END_BYTES,

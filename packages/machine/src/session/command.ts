@@ -1,7 +1,14 @@
-import { tupleCodec } from "../tuple-codec.ts";
-import { checkBytes, checkInt, checkKinds, checkNumber, checkOneOf, checkTuple } from "../check.ts";
-import type { Codec } from "../codec.ts";
-import type { Settlement, SupportedMachine } from "../composite.ts";
+import {
+  checkBytes,
+  checkInt,
+  checkKinds,
+  checkNumber,
+  checkOneOf,
+  checkTuple,
+  type Codec,
+  tupleCodec,
+} from "@quorate/base";
+import type { Settlement, SupportedMachine } from "../contract/composite.ts";
 
 /** The reserved machine name for session commands in a batch. No state machine may use it. */
 export const SESSION_MACHINE = "session";

@@ -1,4 +1,4 @@
-import { QuorateError } from "../errors.ts";
+import { QuorateError } from "@quorate/base";
 
 /**
  * The limits of the session table. They affect the results of commands, so every replica of a group

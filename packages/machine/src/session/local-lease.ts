@@ -1,4 +1,4 @@
-import { CLOCK_LAG_MS_MAX, type LeaseClock, type LeaseTime } from "../lease-clock.ts";
+import { CLOCK_LAG_MS_MAX, type LeaseClock, type LeaseTime } from "@quorate/base";
 
 /**
  * The default bound on the drift of any clock against real time: 2 %. Time daemons must not slew

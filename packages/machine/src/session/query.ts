@@ -1,5 +1,4 @@
-import { tupleCodec } from "../tuple-codec.ts";
-import { checkInt, checkList, checkNumber, checkTuple } from "../check.ts";
+import { checkInt, checkList, checkNumber, checkTuple, tupleCodec } from "@quorate/base";
 import type { SessionTable } from "./table.ts";
 
 /** Maximum number of sessions in one page of the list. */

@@ -1,5 +1,5 @@
-import type { Settlement } from "../composite.ts";
-import { IdMap } from "../id-map.ts";
+import { IdMap } from "@quorate/base";
+import type { Settlement } from "../contract/composite.ts";
 import { SETTLEMENT_OVERHEAD_BYTES } from "./limits.ts";
 
 /**

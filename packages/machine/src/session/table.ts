@@ -1,4 +1,4 @@
-import type { Settlement } from "../composite.ts";
+import type { Settlement } from "../contract/composite.ts";
 import type { SettleResult } from "./command.ts";
 import { ExpiryQueue } from "./expiry.ts";
 import type { SessionLimits } from "./limits.ts";

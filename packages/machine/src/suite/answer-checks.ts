@@ -1,5 +1,5 @@
 /** Checks of queries and watches, which must not change a state machine. */
-import type { Shape } from "../state-machine.ts";
+import type { Shape } from "../contract/state-machine.ts";
 import {
   chunksOf,
   COMPARED_CHUNK_BYTES,

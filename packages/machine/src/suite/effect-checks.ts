@@ -1,7 +1,7 @@
 /** The check of several machines that send effects to each other. */
-import { type Effect, QUEUE, routeOf } from "../effects/messages.ts";
-import { findRefusal } from "../refuse.ts";
-import type { Shape } from "../state-machine.ts";
+import { type Effect, QUEUE, routeOf } from "../system/effects/messages.ts";
+import { findRefusal } from "../contract/refuse.ts";
+import type { Shape } from "../contract/state-machine.ts";
 import { assertSame, imageHex, TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 

@@ -1,5 +1,5 @@
 /** Checks of the images from which a state machine is restored. */
-import type { Shape } from "../state-machine.ts";
+import type { Shape } from "../contract/state-machine.ts";
 import { chunksOf, COMPARED_CHUNK_BYTES, hexOf, imageHex, assertSame, TestedMachine, assertThrows } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 

@@ -1,5 +1,6 @@
-import type { KeyedMachineDefinition } from "../keyed/definition.ts";
-import type { MachineDefinition, Shape } from "../state-machine.ts";
+import type { Uninferred } from "@quorate/base";
+import type { KeyedMachineDefinition } from "../rooms/keyed/definition.ts";
+import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { checkQueries, checkWatches } from "./answer-checks.ts";
 import { checkEffects } from "./effect-checks.ts";
 import {
@@ -22,7 +23,6 @@ import {
 import { TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 import { checkPreviousVersion, checkUpgrade } from "./upgrade-checks.ts";
-import type { Uninferred } from "../uninferred.ts";
 
 /** One property that every state machine must have. */
 export interface MachineCheck {

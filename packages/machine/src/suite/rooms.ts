@@ -1,4 +1,4 @@
-import type { MachineDefinition, Shape } from "../state-machine.ts";
+import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { createSeededRandom } from "./script.ts";
 
 const KEYS = ["a", "b", "c"];

@@ -1,5 +1,5 @@
 /** Checks of the steps of a state machine: commands, time, and ends of sessions. */
-import type { Shape } from "../state-machine.ts";
+import type { Shape } from "../contract/state-machine.ts";
 import { hex, imageHex, assertSame, TestedMachine, THREW } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 

@@ -1,8 +1,8 @@
-import type { Codec } from "../codec.ts";
-import type { LogDate } from "../date/due-dates.ts";
-import type { Effect } from "../effects/messages.ts";
-import type { EffectOutbox } from "../reducer/room.ts";
-import type { At, Image, MachineDefinition, MachineContext, Shape, StateMachine } from "../state-machine.ts";
+import type { Codec } from "@quorate/base";
+import type { LogDate } from "../system/date/due-dates.ts";
+import type { Effect } from "../system/effects/messages.ts";
+import type { EffectOutbox } from "../system/effects/messages.ts";
+import type { At, Image, MachineDefinition, MachineContext, Shape, StateMachine } from "../contract/state-machine.ts";
 import type { ScriptStep } from "./script.ts";
 
 /** Images are read in chunks of this many bytes before they are compared. */

@@ -1,4 +1,4 @@
-import type { MachineDefinition, Shape } from "../state-machine.ts";
+import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import type { ScriptStep } from "./script.ts";
 import type { TestedMachine } from "./subject.ts";
 

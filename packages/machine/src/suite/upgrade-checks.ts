@@ -1,5 +1,5 @@
 /** Checks of a state machine against its version in the last release. */
-import type { MachineDefinition, Shape } from "../state-machine.ts";
+import type { MachineDefinition, Shape } from "../contract/state-machine.ts";
 import { chunksOf, COMPARED_CHUNK_BYTES, imageHex, assertSame, TestedMachine } from "./subject.ts";
 import type { Trial } from "./trial.ts";
 

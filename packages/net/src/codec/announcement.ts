@@ -1,5 +1,5 @@
+import { expectInt, expectList, expectTuple } from "@quorate/base";
 import type { Announcement } from "@quorate/log";
-import { expectInt, expectList, expectTuple } from "@quorate/machine";
 import { NODE_MAX } from "@quorate/paxos";
 import { readNumber, FRAME_LIMITS, readNatural, readText } from "./check.ts";
 

@@ -1,4 +1,4 @@
-import { decodeTuple, encodeTuple, expectInt, expectNumber, expectText } from "@quorate/machine";
+import { decodeTuple, encodeTuple, expectInt, expectNumber, expectText } from "@quorate/base";
 import { WIRE_VERSION } from "./tags.ts";
 
 /**

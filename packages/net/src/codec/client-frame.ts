@@ -1,3 +1,4 @@
+import { checkBoolean, expectBytes, expectInt, expectList, expectTuple } from "@quorate/base";
 import {
   type ClientFrame,
   DIRECT_ROUTE,
@@ -7,7 +8,6 @@ import {
   type ServerFrame,
   type ServerHello,
 } from "@quorate/client";
-import { checkBoolean, expectBytes, expectInt, expectList, expectTuple } from "@quorate/machine";
 import { NODE_MAX } from "@quorate/paxos/ballot";
 import { BadFrame, fitMessage, FRAME_LIMITS, GROUP_MAX, type Item } from "./check.ts";
 import { encodeFrame, readMilliseconds, readNatural, decodeFrame, checkItemSize, readText, readWord } from "./check.ts";

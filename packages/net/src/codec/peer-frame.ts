@@ -1,4 +1,4 @@
-import { encodeTuple, expectInt } from "@quorate/machine";
+import { encodeTuple, expectInt } from "@quorate/base";
 import type { PeerMessage } from "@quorate/log";
 import { NODE_MAX, type Sender } from "@quorate/paxos";
 import {

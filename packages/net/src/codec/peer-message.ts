@@ -1,4 +1,3 @@
-import { type Announcement, type LeaderClaim, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
 import {
   checkBoolean,
   checkInt,
@@ -10,7 +9,8 @@ import {
   listField,
   objectField,
   unionField,
-} from "@quorate/machine";
+} from "@quorate/base";
+import { type Announcement, type LeaderClaim, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
 import { type Entry, NODE_MAX, SLOT_MAX } from "@quorate/paxos";
 import { encodeAnnouncement, decodeAnnouncement } from "./announcement.ts";
 import {

@@ -1,5 +1,5 @@
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
-import { decodeCbor, encodeCbor } from "@quorate/machine";
 import { BadFrame, fitMessage, FRAME_LIMITS, readText } from "./check.ts";
 
 /** Encodes the status of a replica. Leaves out undefined fields, and cuts texts that are too long. */

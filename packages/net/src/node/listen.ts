@@ -3,8 +3,8 @@ import { createServer as createHttpServer, IncomingMessage, type Server, type Se
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import { QuorateError } from "@quorate/base";
 import type { Done } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import { createCounters } from "../counters.ts";
 import { NET_LIMITS } from "../limits.ts";
 import { Admission } from "./admission.ts";

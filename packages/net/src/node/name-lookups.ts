@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import type { PeerStatus } from "../peers/peer-status.ts";
 
 /** A lookup that takes this long counts as failed. The system may retry a dead name server for 30 s. */

@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import { choosePauseMs } from "@quorate/client";
-import type { Clock } from "@quorate/machine";
 import {
   decodePeerFrame,
   decodePeerHello,

@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import type { Announcement, NodeAddress, PeerMessage, Transport } from "@quorate/log";
-import type { Clock } from "@quorate/machine";
 import type { Sender } from "@quorate/paxos";
 import {
   decodePeerFrame,

@@ -1,5 +1,6 @@
+import { type Clock, QuorateError, type RequestId } from "@quorate/base";
 import type { Done, SnapshotChunk } from "@quorate/log";
-import { type Clock, QuorateError, type ReadLevel, type Reply, type RequestId } from "@quorate/machine";
+import type { ReadLevel, Reply } from "@quorate/machine";
 import type { GroupLeaders } from "./group-leaders.ts";
 import type { ServedReplica, ServedWatcher } from "./port-context.ts";
 

@@ -1,5 +1,6 @@
+import { IdMap, QuorateError } from "@quorate/base";
 import type { ClientFrame, NodeEndpoint, ServerFrame } from "@quorate/client";
-import { IdMap, QuorateError, type Reply } from "@quorate/machine";
+import type { Reply } from "@quorate/machine";
 import { decodeClientFrames, decodeClientHello, encodeServerFrames, encodeServerHello } from "../codec/index.ts";
 import { CloseCode, checkClientHello, toFailure, toRefusal } from "../handshake.ts";
 import { TURN_MESSAGE_BYTES_MAX } from "../limits.ts";

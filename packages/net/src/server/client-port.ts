@@ -1,6 +1,6 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import type { MemberChange, StatusFields, ServedTimeline } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
-import { type Clock, QuorateError } from "@quorate/machine";
 import { AddressCounts } from "../address-counts.ts";
 import { type Counters, createCounters } from "../counters.ts";
 import { CloseCode, type HandshakeRefusal } from "../handshake.ts";

@@ -1,5 +1,5 @@
+import type { QuorateError } from "@quorate/base";
 import type { ServerFrame } from "@quorate/client";
-import type { QuorateError } from "@quorate/machine";
 import type { TurnWriter } from "../turn-writer.ts";
 import type { PortContext, RequestFrame, ServedReplica } from "./port-context.ts";
 import { ServedWatch } from "./served-watch.ts";

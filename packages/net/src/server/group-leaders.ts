@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import type { ServedTimeline } from "@quorate/client";
-import type { Clock } from "@quorate/machine";
 import { encodeServerFrames } from "../codec/index.ts";
 
 /** `refreshIfOld` reads the leaders again if they were read at least this many milliseconds ago. */

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { Counters } from "../counters.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { GroupLeaders } from "./group-leaders.ts";

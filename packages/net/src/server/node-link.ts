@@ -1,5 +1,5 @@
+import type { Clock } from "@quorate/base";
 import { CLIENT_LIMITS, type ClientLimits, Link } from "@quorate/client";
-import type { Clock } from "@quorate/machine";
 import { dialOver } from "../dial-websocket.ts";
 import type { RelaySockets } from "./relay-sockets.ts";
 

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { CloseCode } from "../handshake.ts";
 import type { SocketEnd } from "../socket.ts";
 

@@ -1,6 +1,7 @@
+import type { Clock, QuorateError, RequestId } from "@quorate/base";
 import type { ClientFrame, MemberChange, Route, ServerFrame, StatusFields } from "@quorate/client";
 import type { Done, SnapshotChunk } from "@quorate/log";
-import type { Clock, QuorateError, ReadLevel, Reply, RequestId, Watcher } from "@quorate/machine";
+import type { ReadLevel, Reply, Watcher } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { OwnIdentity } from "../handshake.ts";
 import type { NetLimits } from "../limits.ts";

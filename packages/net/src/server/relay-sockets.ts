@@ -1,6 +1,6 @@
+import type { Clock } from "@quorate/base";
 import { keyedInteger } from "@quorate/client";
 import type { Host, Relay } from "@quorate/log";
-import type { Clock } from "@quorate/machine";
 import { fitReason, type Socket, type SocketEvents } from "../socket.ts";
 
 /** The part of a host that carries connections between the client ports of two nodes. */

@@ -1,5 +1,5 @@
+import { type Code, QuorateError } from "@quorate/base";
 import type { EventFrame, Link, ResponseHandler, ServerFrame } from "@quorate/client";
-import { type Code, QuorateError } from "@quorate/machine";
 import type { ServedWatcher } from "./port-context.ts";
 import type { BufferingWatch, RelayedEvents } from "./relayed-events.ts";
 

@@ -1,6 +1,6 @@
+import { type Code, type Outcome, QuorateError } from "@quorate/base";
 import type { ResponseHandler, ServerFrame } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
-import { type Code, type Outcome, QuorateError } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { NetLimits } from "../limits.ts";
 import { NodeLink } from "./node-link.ts";

@@ -1,6 +1,7 @@
+import { type Clock, type Code, QuorateError, type RequestId } from "@quorate/base";
 import type { ClientFrame, ErrorFrame, Link, ResponseHandler, Route, ServerFrame } from "@quorate/client";
 import type { Done, SnapshotChunk } from "@quorate/log";
-import { type Clock, type Code, QuorateError, type ReadLevel, type Reply, type RequestId } from "@quorate/machine";
+import type { ReadLevel, Reply } from "@quorate/machine";
 import type { Counters } from "../counters.ts";
 import type { NodeLink } from "./node-link.ts";
 import type { ServedReplica, ServedWatcher } from "./port-context.ts";

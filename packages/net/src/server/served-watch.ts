@@ -1,5 +1,5 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import type { ServerFrame } from "@quorate/client";
-import { type Clock, QuorateError } from "@quorate/machine";
 import type { ServedWatcher } from "./port-context.ts";
 
 /** Options of a {@link ServedWatch}. */

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 
 /** The watches of one client, or a part of them. */
 export interface PullableWatches {

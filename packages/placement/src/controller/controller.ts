@@ -1,6 +1,7 @@
+import type { Clock } from "@quorate/base";
 import type { CatalogState } from "@quorate/catalog";
 import type { HeldLock, LockClient } from "@quorate/lock";
-import type { Clock, ReadLevel } from "@quorate/machine";
+import type { ReadLevel } from "@quorate/machine";
 import { groupsOf, lacksVoters } from "../groups.ts";
 import { REPAIR_AFTER_MS } from "../limits.ts";
 import type { StepStatus, PlacementStatus } from "../messages/status.ts";

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/machine";
+import { type Clock, QuorateError } from "@quorate/base";
 import { SILENT_AFTER_MS } from "../limits.ts";
 import { forwardedRequestCodec } from "../messages/forwarded-request.ts";
 import { Nodes } from "../nodes.ts";

@@ -1,4 +1,4 @@
-import type { Clock } from "@quorate/machine";
+import type { Clock } from "@quorate/base";
 import { type AskNode, TOPICS } from "./read-cluster.ts";
 import type { RoundTrip } from "../messages/round-trips.ts";
 

@@ -1,4 +1,4 @@
-import { checkBytes, checkInt, checkText, type Codec, messageCodec, objectField } from "@quorate/machine";
+import { checkBytes, checkInt, checkText, type Codec, messageCodec, objectField } from "@quorate/base";
 import { NODE_MAX } from "@quorate/paxos";
 
 const TOPIC_LENGTH_MAX = 64;

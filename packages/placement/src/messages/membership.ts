@@ -1,4 +1,4 @@
-import { type Conversion, expectBytes, expectInt, expectTuple } from "@quorate/machine";
+import { type Conversion, expectBytes, expectInt, expectTuple } from "@quorate/base";
 import { decodeMembers, encodeMembers, type Members, type MembershipEpoch } from "@quorate/paxos";
 import { NO_MEMBERSHIP } from "../view.ts";
 

@@ -7,12 +7,11 @@ import {
   type Codec,
   type Conversion,
   listField,
-  MACHINE_NAME_LENGTH_MAX,
   messageCodec,
   nameField,
   objectField,
-  type SupportedMachine,
-} from "@quorate/machine";
+} from "@quorate/base";
+import { MACHINE_NAME_LENGTH_MAX, type SupportedMachine } from "@quorate/machine";
 import { NODE_MAX } from "@quorate/paxos";
 import type { GroupReport, NodeReport } from "../view.ts";
 import { membershipField } from "./membership.ts";

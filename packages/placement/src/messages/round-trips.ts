@@ -1,4 +1,4 @@
-import { checkInt, checkNumber, type Codec, listField, messageCodec, objectField } from "@quorate/machine";
+import { checkInt, checkNumber, type Codec, listField, messageCodec, objectField } from "@quorate/base";
 import { NODE_MAX } from "@quorate/paxos";
 
 /** The time that a request to another node and its answer take. */

@@ -7,7 +7,7 @@ import {
   messageCodec,
   nameField,
   objectField,
-} from "@quorate/machine";
+} from "@quorate/base";
 import type { StandbyProgress } from "@quorate/paxos";
 import { SENTENCE_LENGTH_MAX } from "./step.ts";
 

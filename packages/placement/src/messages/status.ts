@@ -10,7 +10,7 @@ import {
   listField,
   messageCodec,
   objectField,
-} from "@quorate/machine";
+} from "@quorate/base";
 import { NODE_MAX } from "@quorate/paxos";
 import type { Note } from "../view.ts";
 import { SENTENCE_LENGTH_MAX } from "./step.ts";

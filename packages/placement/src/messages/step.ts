@@ -1,4 +1,4 @@
-import { checkInt, checkText, type Codec, messageCodec, unionField } from "@quorate/machine";
+import { checkInt, checkText, type Codec, messageCodec, unionField } from "@quorate/base";
 import { NODE_MAX } from "@quorate/paxos";
 import type { Step } from "../view.ts";
 import { membersField } from "./membership.ts";

@@ -1,5 +1,6 @@
+import type { Clock } from "@quorate/base";
 import type { Host, Replica, ReplicaState, SnapshotProgress } from "@quorate/log";
-import type { Clock, SupportedMachine } from "@quorate/machine";
+import type { SupportedMachine } from "@quorate/machine";
 import { REPAIR_AFTER_MS } from "../limits.ts";
 import { type GroupReport, NO_MEMBERSHIP, type NodeReport } from "../view.ts";
 import { CommandRates } from "./command-rates.ts";

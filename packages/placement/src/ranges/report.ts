@@ -1,18 +1,17 @@
-import type { MachineRange } from "@quorate/catalog";
 import {
-  boundField,
   checkBoolean,
   checkInt,
   checkNumber,
   checkText,
   type Codec,
   listField,
-  MACHINE_NAME_LENGTH_MAX,
   messageCodec,
   nameField,
   objectField,
   tupleCodec,
-} from "@quorate/machine";
+} from "@quorate/base";
+import type { MachineRange } from "@quorate/catalog";
+import { boundField, MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 
 /** The topics of the node requests about ranges. `rangeCodecs` encodes them. */

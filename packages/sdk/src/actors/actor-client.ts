@@ -7,7 +7,8 @@ import {
   type Send,
   type WorkerList,
 } from "@quorate/actor";
-import { argument, type CallOptions, onAbort } from "@quorate/machine";
+import { argument, onAbort } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import { type KvConnection, partsOf } from "../connection-parts.ts";
 import { followService } from "../recipes/service-keys.ts";
 import { sendByFetch } from "./http.ts";

@@ -1,6 +1,6 @@
 /** Actors over HTTP: a POST with a request in CBOR gets the status 200 and a reply in CBOR. */
 import { REQUEST_BYTES_MAX, type Send } from "@quorate/actor";
-import { argument, concatenate, QuorateError, reasonOf } from "@quorate/machine";
+import { argument, concatenate, QuorateError, reasonOf } from "@quorate/base";
 
 const CONTENT_TYPE = "application/cbor";
 /** After these errors, no connection existed. */

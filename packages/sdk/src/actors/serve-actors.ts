@@ -8,7 +8,7 @@ import {
   requestCodec,
   Worker,
 } from "@quorate/actor";
-import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf } from "@quorate/machine";
+import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf } from "@quorate/base";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
 import { announce, type Announcement } from "../recipes/discovery.ts";

@@ -1,5 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
-import { type CallOptions, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import { Cron } from "croner";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";

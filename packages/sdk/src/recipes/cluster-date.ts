@@ -1,4 +1,5 @@
-import { type CallOptions, checkInt, type Codec, tupleCodec } from "@quorate/machine";
+import { checkInt, type Codec, tupleCodec } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 
 /** The node request for the date that the clocks of a majority of the main group have reached. */

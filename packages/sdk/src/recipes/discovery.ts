@@ -1,5 +1,6 @@
+import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError } from "@quorate/base";
 import { compare, operation } from "@quorate/kv";
-import { argument, type AsyncClosable, type CallOptions, forwardAbort, onAbort, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { findClock } from "../connection-parts.ts";
 import { pauseAfter } from "./holding.ts";

@@ -1,5 +1,5 @@
+import { createAfter } from "@quorate/base";
 import { compare, type FollowedMap, type KvEntry, operation } from "@quorate/kv";
-import { createAfter } from "@quorate/machine";
 import { findClock } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";

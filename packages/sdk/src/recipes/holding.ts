@@ -1,6 +1,6 @@
+import { type Clock, type Code, onAbort, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { HeldLock, LockClient } from "@quorate/lock";
-import { type Clock, type Code, onAbort, QuorateError } from "@quorate/machine";
 
 /**
  * Transient errors, after which a retry may succeed: the session or a lock was lost, a watch missed

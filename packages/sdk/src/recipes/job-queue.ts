@@ -1,5 +1,5 @@
+import { argument, QuorateError } from "@quorate/base";
 import { compare, type Operation, operation } from "@quorate/kv";
-import { argument, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";

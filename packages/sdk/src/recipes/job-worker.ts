@@ -1,3 +1,4 @@
+import { describeThrown, forwardAbort, onAbort, QuorateError } from "@quorate/base";
 import {
   compare,
   type FollowedMap,
@@ -7,7 +8,7 @@ import {
   type TransactionResult,
 } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
-import { describeThrown, forwardAbort, LocalLease, onAbort, QuorateError } from "@quorate/machine";
+import { LocalLease } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";

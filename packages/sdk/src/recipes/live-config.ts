@@ -1,5 +1,5 @@
+import { argument, type AsyncClosable, QuorateError } from "@quorate/base";
 import type { KvEntry } from "@quorate/kv";
-import { argument, type AsyncClosable, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { warn } from "./warn.ts";
 

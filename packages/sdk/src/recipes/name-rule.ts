@@ -1,4 +1,4 @@
-import { argument } from "@quorate/machine";
+import { argument } from "@quorate/base";
 
 const textRule = argument.text(1, 128);
 

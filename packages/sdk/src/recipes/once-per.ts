@@ -1,5 +1,6 @@
+import { argument, QuorateError } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
-import { argument, type CallOptions, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { type Calendar, checkCalendar, parseCalendar } from "./calendar.ts";
 import { HoldingGuard } from "./holding.ts";

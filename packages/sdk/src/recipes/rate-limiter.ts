@@ -1,5 +1,5 @@
+import { argument, onAbort, QuorateError } from "@quorate/base";
 import type { Kv } from "@quorate/kv";
-import { argument, onAbort, QuorateError } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";

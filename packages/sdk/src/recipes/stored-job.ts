@@ -1,6 +1,6 @@
 /** Converts between jobs and the values of their keys. */
+import { describeThrown } from "@quorate/base";
 import { KV_LIMITS, type KvEntry, type Operation, operation } from "@quorate/kv";
-import { describeThrown } from "@quorate/machine";
 import type { FailedJob } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
 

@@ -1,5 +1,5 @@
+import { argument, forwardAbort } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
-import { argument, forwardAbort } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { whileHolding } from "./holding.ts";
 

@@ -1,4 +1,4 @@
-import { type Code, type Outcome, QuorateError, reasonOf } from "@quorate/machine";
+import { type Code, type Outcome, QuorateError, reasonOf } from "@quorate/base";
 import type { Marked } from "./store.ts";
 
 /** No call may count an answer that is older than this. A repair relies on it. */

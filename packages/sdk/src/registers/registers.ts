@@ -1,6 +1,7 @@
+import { argument, type Outcome, QuorateError } from "@quorate/base";
 import { limitWait } from "@quorate/client";
 import { KV_LIMITS, type Value } from "@quorate/kv";
-import { argument, type CallOptions, type Outcome, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, type ConnectionParts, partsOf } from "../connection-parts.ts";
 import { NAME_RULE } from "../recipes/name-rule.ts";

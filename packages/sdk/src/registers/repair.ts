@@ -1,5 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
-import { type CallOptions, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import type { ConnectionParts } from "../connection-parts.ts";
 import { CALL_MS_MAX, type Failures, givenTwiceError, storesError } from "./quorum.ts";
 import { isOlder, newestOf, type RegisterRecord } from "./record.ts";

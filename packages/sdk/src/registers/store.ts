@@ -1,5 +1,6 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import { compare, type Kv, type KvEntry, type Operation, operation, type OperationResult } from "@quorate/kv";
-import { type CallOptions, type Clock, QuorateError } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import { decodeMarker, encodeMarker, type Marker, renewedMarker, voidFromOf } from "./marker.ts";
 import { decodeRecord, lowerBoundOf, RECORDS_END, type RegisterRecord } from "./record.ts";
 

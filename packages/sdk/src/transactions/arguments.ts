@@ -1,11 +1,5 @@
-import {
-  argument,
-  PARTICIPANT,
-  type Participant,
-  QuorateError,
-  type Signature,
-  type Transactional,
-} from "@quorate/machine";
+import { argument, QuorateError, type Signature } from "@quorate/base";
+import { PARTICIPANT, type Participant, type Transactional } from "@quorate/machine";
 import type { TransactionContext } from "./contest.ts";
 
 const { abortSignal, callback, duration, exactOptions, options } = argument;

@@ -1,13 +1,11 @@
+import { argument, encodeCbor, type Uninferred } from "@quorate/base";
 import {
-  argument,
   type CallOptions,
-  encodeCbor,
   mayPass,
   type PlannedCommand,
   type Replying,
   type ReplyTo,
   type Transactional,
-  type Uninferred,
 } from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
 import { abortError, Contest, type TransactionContext } from "./contest.ts";

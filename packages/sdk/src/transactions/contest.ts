@@ -1,16 +1,14 @@
+import { type Clock, type Code, QuorateError } from "@quorate/base";
 import { keyedFraction, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
   type CallOptions,
   type Claimant,
-  type Clock,
-  type Code,
   COMMIT_ADDRESS,
   type CommitRequest,
   commitRequests,
   mayPass,
   PATIENCE_MS_MIN,
-  QuorateError,
   type RangesResult,
   rangesResults,
 } from "@quorate/machine";

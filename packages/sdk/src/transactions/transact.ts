@@ -1,11 +1,10 @@
+import { argument, QuorateError } from "@quorate/base";
 import {
   type Abort,
-  argument,
   type CallOptions,
   machineNameOf,
   mayPass,
   type PlannedCommand,
-  QuorateError,
   READ_KEYS_MAX,
   type ReadCheck,
   type ReadOptions,

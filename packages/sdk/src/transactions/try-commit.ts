@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import {
   type Abort,
   type CommitRequest,
@@ -6,7 +7,6 @@ import {
   type Part,
   PARTS_MAX,
   type PlannedCommand,
-  QuorateError,
   type ReadCheck,
   type Span,
   TRANSACTION_BYTES_MAX,

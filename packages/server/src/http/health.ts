@@ -1,7 +1,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 
+import type { QuorateError } from "@quorate/base";
 import type { Host, Replica } from "@quorate/log";
-import type { QuorateError } from "@quorate/machine";
 import { probeRead } from "@quorate/net";
 import { NO_PERMISSIONS } from "../security/permission.ts";
 import { type HttpPage, plainText } from "./pages.ts";

@@ -1,4 +1,4 @@
-import type { QuorateError } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
 import type { MemoryUse } from "../memory-meter.ts";
 
 /** Something that happened on a node and that an operator may want to know about. */

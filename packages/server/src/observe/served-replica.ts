@@ -1,5 +1,6 @@
+import type { QuorateError } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
-import type { QuorateError, Reply } from "@quorate/machine";
+import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { Histogram } from "./histogram.ts";
 import type { WriteStages } from "./write-stages.ts";

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 
+import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
-import { QuorateError } from "@quorate/machine";
 import { readCertificateOwner, type Listener, type NodeTls } from "@quorate/net/node";
 import { isLoopback } from "@quorate/sdk";
 import { ClientAccess } from "./client-access.ts";

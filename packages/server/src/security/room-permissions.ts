@@ -1,4 +1,5 @@
-import { decodeCbor, isRoomEdit, type Span } from "@quorate/machine";
+import { decodeCbor } from "@quorate/base";
+import { isRoomEdit, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
 import type { RoomUse } from "./permission.ts";
 import type { Grants } from "./tokens.ts";

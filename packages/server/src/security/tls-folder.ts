@@ -2,8 +2,8 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
+import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
-import { QuorateError } from "@quorate/machine";
 import { type NodeTls, readOwner } from "@quorate/net/node";
 
 /**

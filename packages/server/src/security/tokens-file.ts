@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 
+import { QuorateError } from "@quorate/base";
 import { readTextFile, replaceFile, shellWord } from "@quorate/io";
 import { converted, fields, flag, listOf, nullish, optional, readJson, text, unknown } from "@quorate/io/json";
-import { QuorateError } from "@quorate/machine";
 
 import { parseRoomGrant } from "./room-permissions.ts";
 import type { StoredToken } from "./tokens.ts";

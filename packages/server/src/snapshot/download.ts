@@ -1,3 +1,4 @@
+import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import {
   delay,
@@ -7,7 +8,6 @@ import {
   NEEDS_PAUSE_WORDS,
   readClusterView,
 } from "@quorate/cluster";
-import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/machine";
 import { type GroupState, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { endpointOf, type Quorate } from "@quorate/sdk";

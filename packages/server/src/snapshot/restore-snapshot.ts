@@ -1,8 +1,8 @@
 import { join } from "node:path";
 
+import { argument, QuorateError } from "@quorate/base";
 import type { Disk } from "@quorate/log";
 import { createNodeDisk } from "@quorate/log/node";
-import { argument, QuorateError } from "@quorate/machine";
 import { NODE_MAX } from "@quorate/paxos";
 
 import { RESTORE_SNAPSHOT_ARGUMENTS } from "../arguments.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 
 /** More changes than one group can apply in a millisecond. */
 const REVISIONS_PER_MS = 1000;

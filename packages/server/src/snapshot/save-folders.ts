@@ -1,6 +1,6 @@
+import { argument, QuorateError } from "@quorate/base";
 import { FIRST_TIMELINE, isSameTimeline, openSalvage, type SalvagedFolder } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
-import { argument, QuorateError } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 
 import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";

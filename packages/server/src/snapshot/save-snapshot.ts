@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
+import { argument } from "@quorate/base";
 import { createNodeClock } from "@quorate/log/node/clock";
-import { argument } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
 import { SAVE_SNAPSHOT_ARGUMENTS } from "../arguments.ts";
 import { downloadCluster } from "./download.ts";

@@ -1,10 +1,10 @@
 import type { FileHandle } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
 
+import { QuorateError } from "@quorate/base";
 import { replaceFile } from "@quorate/io";
 import type { DiskFile, SavedSnapshot } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
-import { QuorateError } from "@quorate/machine";
 import { type OnSnapshot, promiseOf, readSnapshots, type WriteSnapshot, writeSnapshots } from "./saved-snapshots.ts";
 
 /**

@@ -144,7 +144,7 @@ export const standbyBugs: readonly Mutant[] = [
     "A failover does not raise the revision.",
     ["Y4"],
     [
-      "machine/src/timeline.ts",
+      "machine/src/compose/timeline.ts",
       "Math.max(revision, lastRevision + REVISION_JUMP)",
       "lastRevision + 1 + 0 * (revision + REVISION_JUMP)",
     ],
@@ -153,7 +153,7 @@ export const standbyBugs: readonly Mutant[] = [
     "153b",
     "Sessions survive a failover that has lost writes.",
     ["Y5"],
-    ["machine/src/compose.ts", "if (!isLossy) return;", "if (!isLossy || revision > 0) return;"],
+    ["machine/src/compose/compose.ts", "if (!isLossy) return;", "if (!isLossy || revision > 0) return;"],
   ),
   bug(
     "154",

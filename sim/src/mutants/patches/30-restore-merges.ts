@@ -6,7 +6,7 @@ export const restoreMerges: readonly Mutant[] = [
     what: "A snapshot is merged into the existing store instead of replacing it, so deleted keys return.",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor:
           "    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);\n",
         replacement: `    const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
@@ -14,7 +14,7 @@ export const restoreMerges: readonly Mutant[] = [
 `,
       },
       {
-        file: "packages/machine/src/active-machines.ts",
+        file: "packages/machine/src/system/active-machines.ts",
         anchor: "const restore = definition.restore(this, version);",
         replacement: `const { live } = this as { live?: ActiveMachines };
       const restore: ReturnType<typeof definition.restore> = Reflect.apply(definition.restore, definition, [this, version, live?.find(name)?.machine]);`,

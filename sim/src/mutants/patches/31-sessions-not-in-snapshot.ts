@@ -6,7 +6,7 @@ export const sessionsNotInSnapshot: readonly Mutant[] = [
     what: "A snapshot leaves out the sessions and their results.",
     patches: [
       {
-        file: "packages/machine/src/composite-image.ts",
+        file: "packages/machine/src/compose/composite-image.ts",
         anchor: "const sessions = table.freeze();",
         replacement: "const sessions = table.freeze().slice(0, 0);",
       },

@@ -6,7 +6,7 @@ export const leaderRemembers: readonly Mutant[] = [
     what: "Replicas do not remember which requests they have applied, so a repeated request is applied again.",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: "    if (firstSettlement !== undefined) return firstSettlement;\n",
         replacement: "",
       },

@@ -6,7 +6,7 @@ export const replyComputedAnew: readonly Mutant[] = [
     what: "A repeated request changes nothing, but gets a new result instead of its first one.",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: "    if (firstSettlement !== undefined) return firstSettlement;\n",
         replacement: `    if (firstSettlement !== undefined) {
       if (machine !== "kv" || firstSettlement.error !== "") return firstSettlement;

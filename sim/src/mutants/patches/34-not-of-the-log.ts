@@ -6,7 +6,7 @@ export const notOfTheLog: readonly Mutant[] = [
     what: "Each replica reads its own wall clock when it applies a batch, instead of the time in the batch.",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: "this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);",
         replacement: "this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs * 0 + Date.now());",
       },

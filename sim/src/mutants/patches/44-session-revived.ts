@@ -6,7 +6,7 @@ export const sessionRevived: readonly Mutant[] = [
     what: "A renewal revives a session that has ended.",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: "    const session = table.getForUpdate(request.session);\n",
         replacement: `    let session = table.getForUpdate(request.session);
     if (session === undefined && machine === SESSION_MACHINE && request.session <= this.revision) {

@@ -33,7 +33,7 @@ export const versionsForgotten: readonly Mutant[] = [
     what: "Each node applies entries with the newest version of a machine that it supports, instead of the one in force.",
     patches: [
       {
-        file: "packages/machine/src/compose.ts",
+        file: "packages/machine/src/compose/compose.ts",
         anchor: "    at.version = active.version;\n",
         replacement: "    at.version = active.definition.version;\n",
       },
@@ -46,7 +46,7 @@ export const versionsForgotten: readonly Mutant[] = [
     what: "A snapshot does not store the versions in force, so a restored state machine uses the newest one.",
     patches: [
       {
-        file: "packages/machine/src/active-machines.ts",
+        file: "packages/machine/src/system/active-machines.ts",
         anchor: "      end: () => this.#add(definition, restore.end(), version),\n",
         replacement: "      end: () => this.#add(definition, restore.end(), definition.version),\n",
       },

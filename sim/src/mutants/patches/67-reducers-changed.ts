@@ -6,7 +6,7 @@ export const reducersChanged: readonly Mutant[] = [
     what: "Two references to one object become two objects when a state is encoded.",
     patches: [
       {
-        file: "packages/machine/src/state/state-codec.ts",
+        file: "packages/machine/src/rooms/state/state-codec.ts",
         anchor: "    indexes.set(value, count++);\n",
         replacement: "",
       },
@@ -19,7 +19,7 @@ export const reducersChanged: readonly Mutant[] = [
     what: "A timer that is still due after it has fired is turned off.",
     patches: [
       {
-        file: "packages/machine/src/reducer/timed-reducer.ts",
+        file: "packages/machine/src/rooms/reducer/timed-reducer.ts",
         anchor: "    if (this.#rules === FROZEN_STATES) throw this.#stalled(current, at);",
         replacement: "    if (at.revision > 0) throw this.#stalled(current, at);",
       },

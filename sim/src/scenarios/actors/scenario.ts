@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { FIRST_KEYED_GROUP, positionBound, positionOf } from "@quorate/ranges";
 import { actor, type ActorDefinition, actorsMachine, type ActorWorker, serveActors } from "@quorate/sdk";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";

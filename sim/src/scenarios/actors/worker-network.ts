@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { ActorWorker, Send } from "@quorate/sdk";
 import type { Process } from "../../world/process.ts";
 import type { VirtualTime } from "../../world/virtual-time.ts";

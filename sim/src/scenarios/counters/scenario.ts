@@ -1,4 +1,5 @@
-import { fromReducer, keyed, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { fromReducer, keyed } from "@quorate/machine";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { clientFaults, nodeFaults } from "../faults.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";

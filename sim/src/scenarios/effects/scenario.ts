@@ -1,5 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { callEffects } from "@quorate/cluster";
-import { EFFECTS_MACHINE, effectsCommands, QuorateError } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP, positionBound, positionOf } from "@quorate/ranges";
 import { JobKeys } from "@quorate/sdk";
 import type { Interception } from "../../virtual/traffic.ts";

@@ -1,4 +1,5 @@
-import { type CallOptions, encodeCbor, keyed, QuorateError, type ReadOptions } from "@quorate/machine";
+import { encodeCbor, QuorateError } from "@quorate/base";
+import { type CallOptions, keyed, type ReadOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { showData } from "../../facts/show-data.ts";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";

@@ -1,7 +1,8 @@
 /** The ways in which the machines of an application go wrong, each with its remedy. */
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import { GroupMachines } from "@quorate/cluster";
 import { openSalvage, type Replica, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
-import { decodeCbor, encodeCbor, SESSION_MACHINE, sessionCommands } from "@quorate/machine";
+import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
 import type { NodeOptions, VirtualNode } from "../../virtual/virtual-node.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import { nodeFaults } from "../faults.ts";
 import { pickTurns } from "../random.ts";

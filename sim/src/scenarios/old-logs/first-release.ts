@@ -1,13 +1,11 @@
 /** Imitates how the first release wrote logs and snapshots. `test/compat` has data of that release itself. */
+import { concatenate, decodeTuple, encodeTuple } from "@quorate/base";
 import { kvMachine } from "@quorate/kv";
 import { lockMachine } from "@quorate/lock";
 import { createHost, initialMembers, memoryNetwork, type Replica } from "@quorate/log";
 import {
   compose,
   type Composite,
-  concatenate,
-  decodeTuple,
-  encodeTuple,
   type Image,
   type MachineDefinition,
   readWholeImage,

@@ -1,5 +1,5 @@
+import { encodeCbor, sameBytes } from "@quorate/base";
 import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
-import { encodeCbor, sameBytes } from "@quorate/machine";
 import { showData } from "../../facts/show-data.ts";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
 import type { VirtualNode } from "../../virtual/virtual-node.ts";

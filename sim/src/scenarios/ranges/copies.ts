@@ -1,6 +1,7 @@
+import { QuorateError } from "@quorate/base";
 import { FREEZE_TOPIC, freezeCodec, GroupMachines } from "@quorate/cluster";
 import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGroup } from "@quorate/log";
-import { type Composite, type MachineDefinition, QuorateError, type Shape } from "@quorate/machine";
+import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";

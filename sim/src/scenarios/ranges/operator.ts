@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { RangeOperator } from "@quorate/cluster";
-import { QuorateError } from "@quorate/machine";
 import {
   ALL_KEYS,
   intersect,

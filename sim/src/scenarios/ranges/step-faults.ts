@@ -1,13 +1,7 @@
+import { type Clock, QuorateError } from "@quorate/base";
 import type { NodeHooks } from "@quorate/cluster";
 import type { Done, Replica } from "@quorate/log";
-import {
-  type Clock,
-  QuorateError,
-  RANGES_ADDRESS,
-  type RangesCommand,
-  rangesCommands,
-  type Reply,
-} from "@quorate/machine";
+import { RANGES_ADDRESS, type RangesCommand, rangesCommands, type Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { StartingProcess, VirtualNode } from "../../virtual/virtual-node.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";

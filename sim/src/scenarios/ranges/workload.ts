@@ -1,4 +1,5 @@
-import { type CallOptions, type Code, type Composite, QuorateError } from "@quorate/machine";
+import { type Code, QuorateError } from "@quorate/base";
+import type { CallOptions, Composite } from "@quorate/machine";
 import { KEYSPACE_MACHINE, routingKeyOfRoom, tenantPrefix } from "@quorate/ranges";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import type { Random } from "../random.ts";

@@ -1,5 +1,5 @@
+import { QuorateError } from "@quorate/base";
 import { register } from "@quorate/check";
-import { QuorateError } from "@quorate/machine";
 import { type Quorums, registers, type Registers } from "@quorate/sdk";
 import type { Backup } from "../../clients/backup-file.ts";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";

@@ -1,12 +1,6 @@
 /** Rooms that hold awkward values, and the client that checks them. */
-import {
-  type Clock,
-  encodeCbor,
-  fromReducer,
-  keyed,
-  type KeyedMachineDefinition,
-  type KeyMemory,
-} from "@quorate/machine";
+import { type Clock, encodeCbor } from "@quorate/base";
+import { fromReducer, keyed, type KeyedMachineDefinition, type KeyMemory } from "@quorate/machine";
 import { UntypedRooms } from "@quorate/sdk";
 import { showData } from "../../facts/show-data.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";

@@ -1,6 +1,7 @@
 /** Jobs that bring a new version of a machine into force. */
+import { decodeCbor, encodeCbor } from "@quorate/base";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
-import { decodeCbor, encodeCbor, type KeyedOutdatedAnswer } from "@quorate/machine";
+import type { KeyedOutdatedAnswer } from "@quorate/machine";
 import { promiseOf } from "@quorate/server/portable";
 import type { VirtualNode } from "../../virtual/virtual-node.ts";
 import { codeOf, insist, PATIENT } from "../patience.ts";

@@ -1,6 +1,7 @@
+import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { changeSiteSettings, createAskNode } from "@quorate/cluster";
-import { fromReducer, keyed, QuorateError } from "@quorate/machine";
+import { fromReducer, keyed } from "@quorate/machine";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";

@@ -1,7 +1,7 @@
+import { crc32c, QuorateError } from "@quorate/base";
 import { nameArbiter } from "@quorate/catalog";
 import { type ArbiterRecord, arbiterRecordCodec, type Decision, judge, type NodeHoldings } from "@quorate/cluster";
 import type { ReplicaObserver } from "@quorate/log";
-import { crc32c, QuorateError } from "@quorate/machine";
 import type { Entry, LogTail } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodeOptions, VirtualNode } from "../../virtual/virtual-node.ts";

@@ -1,4 +1,5 @@
-import { fromReducer, keyed, type KeyedMachineDefinition, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import type { VirtualClient, VirtualWorld } from "../../virtual/virtual-world.ts";
 
 export const counter: KeyedMachineDefinition<number, null, number, null, number> = keyed(

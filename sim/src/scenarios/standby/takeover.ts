@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
-import { QuorateError } from "@quorate/machine";
 import type { VirtualNode } from "../../virtual/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { StandbyGhost } from "./ghost.ts";

@@ -1,6 +1,6 @@
+import { QuorateError } from "@quorate/base";
 import type { StandbySettings } from "@quorate/catalog";
 import { StandbyOperator } from "@quorate/cluster";
-import { QuorateError } from "@quorate/machine";
 import { connectFrom } from "@quorate/sdk";
 import { type ClusterOptions, VirtualCluster } from "../../virtual/virtual-cluster.ts";
 import type { NodeOptions, StartingProcess, VirtualNode } from "../../virtual/virtual-node.ts";

@@ -1,7 +1,8 @@
 /** The routing of a connection, over keyspace machines that answer at once. */
 import assert from "node:assert/strict";
+import { QuorateError } from "@quorate/base";
 import { keyspaceClient, keyspaceCodecs as codecs, type KeyspaceLimits } from "@quorate/kv";
-import { PARTICIPANT, QuorateError } from "@quorate/machine";
+import { PARTICIPANT } from "@quorate/machine";
 import { ALL_KEYS, hasKey, intersect, overlaps, tenantPrefix } from "@quorate/ranges";
 import { Group, put } from "../group.ts";
 

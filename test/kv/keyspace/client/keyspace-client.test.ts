@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { compare, keyspaceClient, KV_LIMITS, operation, tenantsClient } from "@quorate/kv";
-import { PARTS_MAX, QuorateError } from "@quorate/machine";
+import { PARTS_MAX } from "@quorate/machine";
 import { fourGroups, Groups, keysOf, toArray, turn } from "./groups.ts";
 
 const ALL = { prefix: "" };

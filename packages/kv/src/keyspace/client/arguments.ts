@@ -1,4 +1,4 @@
-import { argument, type ArgumentRule, type Signature } from "@quorate/machine";
+import { argument, type ArgumentRule, type Signature } from "@quorate/base";
 import { KV_ARGUMENTS } from "../../client/arguments.ts";
 import type { Keyspace } from "./keyspace.ts";
 

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import type { MovedEvent } from "../machine/messages.ts";
 

@@ -1,4 +1,5 @@
-import { forwardAbort, QuorateError, type Reply } from "@quorate/machine";
+import { forwardAbort, QuorateError } from "@quorate/base";
+import type { Reply } from "@quorate/machine";
 
 /** The watch of one group, and what its reader knows about it. */
 export type GroupStream<State> = State & { readonly group: number };

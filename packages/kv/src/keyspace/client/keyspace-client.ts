@@ -1,4 +1,5 @@
-import { argument, type CallOptions, PARTICIPANT, PARTS_MAX, QuorateError, type ReadOptions } from "@quorate/machine";
+import { argument, QuorateError } from "@quorate/base";
+import { type CallOptions, PARTICIPANT, PARTS_MAX, type ReadOptions } from "@quorate/machine";
 import { covers, intersect, type Span } from "@quorate/ranges";
 import { type KvEntry, type KvRange, toEntries, toEntry, toKeyRange, type Value } from "../../client/entry.ts";
 import { toKvError } from "../../client/errors.ts";

@@ -1,4 +1,5 @@
-import type { AsyncClosable, CallOptions, ReadOptions, Transactional } from "@quorate/machine";
+import type { AsyncClosable } from "@quorate/base";
+import type { CallOptions, ReadOptions, Transactional } from "@quorate/machine";
 import type { KvEntry, KvRange, LifetimeOptions, RangeOptions, Value } from "../../client/entry.ts";
 import type { FollowedChange } from "../../client/followed-map.ts";
 import type { KvRead, WriteResult } from "../../client/kv.ts";

@@ -1,10 +1,9 @@
 /** How a keyspace takes part in `atomic` and `transact`. */
+import { argument, QuorateError } from "@quorate/base";
 import {
-  argument,
   type Participant,
   type PlannedCommand,
   READ_KEYS_MAX,
-  QuorateError,
   type ReadCheck,
   type TransactionScope,
 } from "@quorate/machine";

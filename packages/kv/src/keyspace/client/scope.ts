@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import { type Span, tenantPrefix } from "@quorate/ranges";
 import { KvEntry } from "../../client/entry.ts";
 import { toKvError } from "../../client/errors.ts";

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import { encodeWatchFlags, Fragments, toKvChange } from "../../client/watch.ts";
 import { FLAG_COUNT_ONLY, type KeyRange } from "../../machine/command.ts";

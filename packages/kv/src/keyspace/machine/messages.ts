@@ -1,5 +1,5 @@
 /** The messages of the keyspace machine: those of the key-value store with routing keys, pages and moves. */
-import { checkInt, checkText, type Codec, type Conversion, messageCodec, unionField } from "@quorate/machine";
+import { checkInt, checkText, type Codec, type Conversion, messageCodec, unionField } from "@quorate/base";
 import { kvCodecs, kvFields } from "../../machine/codecs.ts";
 import {
   type Answer,

@@ -1,4 +1,4 @@
-import { checkInt, checkList, checkTuple, tupleCodec } from "@quorate/machine";
+import { checkInt, checkList, checkTuple, tupleCodec } from "@quorate/base";
 import type { StateDigest } from "../../transport/fault-messages.ts";
 import type { Applier } from "../applier.ts";
 import type { BatchNotes } from "../batcher.ts";

@@ -1,4 +1,5 @@
-import { type Composite, crc32c, type FrozenMachine, QuorateError } from "@quorate/machine";
+import { crc32c, QuorateError } from "@quorate/base";
+import type { Composite, FrozenMachine } from "@quorate/machine";
 import type { Details, StateDigest } from "../../transport/fault-messages.ts";
 
 const CHUNK_BYTES = 64 << 10;

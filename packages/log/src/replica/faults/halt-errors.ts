@@ -1,4 +1,5 @@
-import { type CallFailure, type Code, nameNodes, nameStep, QuorateError } from "@quorate/machine";
+import { type Code, nameNodes, QuorateError } from "@quorate/base";
+import { type CallFailure, nameStep } from "@quorate/machine";
 import type { Step } from "../../transport/fault-messages.ts";
 import type { ReplicaContext } from "../replica-context.ts";
 

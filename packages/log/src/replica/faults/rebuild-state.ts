@@ -1,4 +1,5 @@
-import { type Composite, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { Composite } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import { logCorrupt, unreadableImage } from "../../errors.ts";
 import { Applier } from "../applier.ts";

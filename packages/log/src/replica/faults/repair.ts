@@ -1,4 +1,5 @@
-import { type CallFailure, type Composite, type QuorateError, readWholeImage } from "@quorate/machine";
+import type { QuorateError } from "@quorate/base";
+import { type CallFailure, type Composite, readWholeImage } from "@quorate/machine";
 import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
 import type { FaultMessage, Progress } from "../../transport/fault-messages.ts";
 import type { Checkpoints } from "../checkpoints.ts";

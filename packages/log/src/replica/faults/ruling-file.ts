@@ -1,4 +1,4 @@
-import { type Clock, crc32c, type QuorateError } from "@quorate/machine";
+import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { Disk, Done } from "../../disk/disk.ts";
 import { runInOrder } from "../../disk/in-turn.ts";
 import { readWholeFile, replaceFile } from "../../disk/whole-file.ts";

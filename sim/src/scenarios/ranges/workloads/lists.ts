@@ -1,4 +1,5 @@
-import { type CallOptions, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
+import type { CallOptions } from "@quorate/machine";
 import type { VirtualClient } from "../../../virtual/virtual-world.ts";
 import type { Random } from "../../random.ts";
 import type { ScenarioRun } from "../../scenario.ts";

@@ -1,0 +1,88 @@
+/** What the other packages of the workspace use. Users get some of it from `quorate/machine`. */
+export * as argument from "./arguments.ts";
+export { type ArgumentRule, type Signature } from "./arguments.ts";
+export { encodeAnswer, encodeWithin } from "./bounded-encoding.ts";
+export {
+  type Check,
+  checkBoolean,
+  checkBytes,
+  type Checked,
+  checkInt,
+  checkKinds,
+  checkList,
+  checkNull,
+  checkNullable,
+  checkNumber,
+  checkOneOf,
+  checkText,
+  checkTuple,
+  expectBytes,
+  expectInt,
+  expectList,
+  expectNumber,
+  expectObject,
+  expectText,
+  expectTuple,
+} from "./check.ts";
+export { type Clock, createAfter } from "./clock.ts";
+export { type AsyncClosable } from "./closable.ts";
+export { type Codec, SizeExceeded } from "./codec.ts";
+export { concatenate } from "./concatenate.ts";
+export { crc32c } from "./crc32c.ts";
+export { describeThrown, reasonOf } from "./describe-thrown.ts";
+export {
+  type Code,
+  type CodeEntry,
+  codeEntry,
+  codes,
+  type Detail,
+  nameRequest,
+  type Outcome,
+  QuorateError,
+  type RequestId,
+} from "./errors.ts";
+export { IdMap } from "./id-map.ts";
+export { CLOCK_LAG_MS_MAX, LeaseClock, type LeaseTime } from "./lease-clock.ts";
+export {
+  type Conversion,
+  type Field,
+  type Fields,
+  type Kinds,
+  listField,
+  type MemberOfKind,
+  messageCodec,
+  nameField,
+  objectField,
+  optionalField,
+  unionField,
+} from "./message-codec.ts";
+export { nameNodes } from "./name-nodes.ts";
+export { namedLimits } from "./named-limits.ts";
+export { forwardAbort, onAbort } from "./on-abort.ts";
+export { plainBytes } from "./plain-bytes.ts";
+export { RELEASE } from "./release.ts";
+export { isResourceFailure, outOfResources } from "./resource-failure.ts";
+export { sameBytes } from "./same-bytes.ts";
+export { type DueKey, DueKeys } from "./sorted/due-keys.ts";
+export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-map.ts";
+export { ignoreRejection, refuseAsync, requireSynchronous } from "./synchronous.ts";
+export { TextCache } from "./text-cache.ts";
+export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
+export { type Uninferred } from "./uninferred.ts";
+export { cbor, decodeCbor, encodeCbor, encodePreparedAsView } from "./value/cbor.ts";
+export { type Encodable, type RequiresEncodable } from "./value/encodable.ts";
+export {
+  cannotEncode,
+  describePath,
+  flawOfObject,
+  flawOfPrimitive,
+  flawOfProperty,
+  VALUE_DEPTH_MAX,
+} from "./value/flaws.ts";
+export { isObject, keyOfPart, partsOf, withParts } from "./value/parts.ts";
+export { checkState, type KnownContainers, prepareState, prepareValue } from "./value/prepare.ts";
+export { hasBytes, isSealed, levelsOf, seal, VALUE_WEIGHT, weightOf } from "./value/sealed.ts";
+export { isDatePrototype, SpecialValue } from "./value/special-value.ts";
+export { ignoreRejectionsIn } from "./value/stray-promises.ts";
+export { unifyNans } from "./value/unify-nans.ts";
+export { xxh32 } from "./xxh32.ts";

@@ -1,0 +1,263 @@
+import { type Clock, QuorateError } from "@quorate/base";
+import { catalogMachine, type Cut, type MachineRange, mayMove, type MoveOrder, rangesOf } from "@quorate/catalog";
+import { routerOf } from "@quorate/client";
+import { type AskNode, bytesOf, chooseCut, chooseMiddlePosition, countPositions, weightOf } from "@quorate/placement";
+import { FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { createAskNode } from "../groups/cluster-view.ts";
+import { delay } from "../runtime/timers.ts";
+import { changeRanges } from "../runtime/own-client.ts";
+import {
+  addEmptyGroups,
+  findLowerPart,
+  isComplete,
+  type OwnedRange,
+  rangesByMachine,
+  type RangeView,
+  readRangeView,
+  survey,
+} from "../ranges/range-view.ts";
+import { clearLossReport } from "../ranges/repair-report.ts";
+
+/** Options of {@link RangeOperator}. */
+export interface RangeOperatorOptions {
+  readonly clock: Clock;
+  /** The time limit of each request, and of the wait for leaders. A move has none while it makes progress. */
+  readonly timeoutMs: number;
+  readonly onProgress?: (progress: {
+    readonly bytes: number;
+    readonly total: number;
+    readonly problem: string;
+  }) => void;
+}
+
+/** What an operation has done. */
+export interface Moved {
+  readonly orders: readonly MoveOrder[];
+  /** Why something has stayed at its source. */
+  readonly problems: readonly string[];
+}
+
+const POLL_MS = 100;
+
+/** What an operator does with ranges. The cluster finishes an ordered move even if this process ends. */
+export class RangeOperator {
+  readonly #quorate: Quorate;
+  readonly #options: RangeOperatorOptions;
+  readonly #ask: AskNode;
+
+  constructor(quorate: Quorate, options: RangeOperatorOptions) {
+    this.#quorate = quorate;
+    this.#options = options;
+    this.#ask = createAskNode(quorate.client);
+  }
+
+  /** @param measures - whether each range gets its exact size, which takes time in a large group. */
+  async read(measures: boolean = false): Promise<RangeView> {
+    return readRangeView(await this.#quorate.machine(catalogMachine).read(null, this.#limit), this.#ask, measures);
+  }
+
+  /**
+   * Cuts a range in `within` at `at`, and gives its upper part to an empty group.
+   *
+   * @param at - by default the middle of the largest range.
+   */
+  async split(within: MachineRange, at?: string): Promise<Moved & { readonly cut: Cut }> {
+    const { machine } = within;
+    let view = await this.#readSettled(within);
+    const pieces = findPieces(view, within);
+    const key = at ?? (await this.#findMiddle(pieces));
+    const cut = { machine, key };
+    const piece = pieces.find((range) => hasKey(range, key))!;
+    if (
+      rangesByMachine(view)
+        .get(machine)!
+        .some(({ from }) => from === key)
+    ) {
+      if (key === "") throw refusal("no range can begin below this room, whose position is the first one");
+      await changeRanges(this.#quorate, { kind: "add-cut", ...cut }, this.#limit);
+      return { cut, orders: [], problems: [] };
+    }
+    const span = { machine, from: key, end: piece.end };
+    const bytes = weightOf(await survey(this.#ask, piece.leader, { ...span, group: piece.group, by: "size" }));
+    if (findEmptyGroup(view) === undefined) {
+      await addEmptyGroups(this.#quorate, view, { count: 1, isKept: false }, this.#limit);
+      view = await this.#readSettled();
+    }
+    const to = findEmptyGroup(view);
+    if (to === undefined)
+      throw new QuorateError("TOO_STALE", "not-applied", "another split took the new group. Try again");
+    const order = { from: piece.group, to, spans: [span], bytes, why: "an operator has split a range" };
+    return { cut, ...(await this.#move([order], cut)) };
+  }
+
+  /**
+   * Drops cuts, and joins the ranges at them: at `at`, or else at all bounds of a tenant, or at the manual
+   * cuts of a machine of rooms.
+   */
+  async merge(within: MachineRange, at?: string): Promise<Moved> {
+    const { machine } = within;
+    const view = await this.#readSettled(within);
+    const pieces = findPieces(view, within);
+    const { cuts } = rangesOf(view.catalog);
+    const isJoined = (key: string): boolean =>
+      at === undefined
+        ? machine === KEYSPACE_MACHINE || cuts.some((cut) => cut.machine === machine && cut.key === key)
+        : key === at;
+    const dropped = at === undefined ? within : { machine, from: at, end: `${at}\0` };
+    const hasCut = cuts.some((cut) => cut.machine === machine && hasKey(dropped, cut.key));
+    if (at !== undefined && !hasCut && !pieces.slice(1).some(({ from }) => from === at))
+      throw refusal("no range begins at this key. To see the bounds: quorate range list");
+    // A cut at the start of the tenant has given it a group of its own. It returns to the range below.
+    const below = rangesByMachine(view)
+      .get(machine)!
+      .find(({ end }) => end === within.from);
+    const rejoins =
+      below !== undefined &&
+      cuts.some((cut) => cut.machine === machine && cut.key === within.from && hasKey(dropped, cut.key));
+    await changeRanges(this.#quorate, { kind: "drop-cuts", within: dropped }, this.#limit);
+    const orders: MoveOrder[] = [];
+    let to = rejoins ? below.group : pieces[0]!.group;
+    for (const [index, { group, from, end, bytes }] of pieces.entries()) {
+      if (index > 0 && !isJoined(from)) to = group;
+      if (group !== to)
+        orders.push({ from: group, to, spans: [{ machine, from, end }], bytes, why: "an operator has merged ranges" });
+    }
+    return this.#move(orders, null);
+  }
+
+  /** Adds groups, each of which takes half of a largest group. `fixed`: the machines that may not move. */
+  async addGroups(
+    count: number,
+  ): Promise<Moved & { readonly groups: readonly number[]; readonly fixed: readonly string[] }> {
+    const before = await this.#readSettled();
+    const fixed = [...rangesByMachine(before).keys()].filter((machine) => !mayMove(before.catalog, machine));
+    const hasMovableKeys = before.groups.some(({ ranges }) =>
+      ranges.some(({ machine, keys }) => keys > 0 && !fixed.includes(machine)),
+    );
+    if (fixed.length > 0 && !hasMovableKeys) throw noConsent(fixed[0]!);
+    await addEmptyGroups(this.#quorate, before, { count, isKept: true }, this.#limit);
+    const groups = Array.from(
+      { length: count },
+      (_, index) => FIRST_KEYED_GROUP + before.catalog.groups.length + index,
+    );
+    const all = { orders: [] as MoveOrder[], problems: [] as string[] };
+    for (const waiting = [...groups]; waiting.length > 0;) {
+      const orders = await this.#planHalves(await this.#readSettled(), waiting);
+      if (orders.length === 0)
+        all.problems.push(`no group can be divided any more, so ${waiting.splice(0).length} groups stay empty`);
+      const { problems } = await this.#move(orders, null);
+      all.orders.push(...orders);
+      all.problems.push(...problems);
+    }
+    return { groups, fixed, ...all };
+  }
+
+  async allowMoves(machine: string): Promise<void> {
+    const { nodes } = await this.#quorate.machine(catalogMachine).read("without-groups", this.#limit);
+    if (!nodes.some(({ keyed }) => keyed.includes(machine))) throw unknownMachine(machine);
+    await changeRanges(this.#quorate, { kind: "allow-moves", machine }, this.#limit);
+  }
+
+  async clearReport(): Promise<void> {
+    await clearLossReport(this.#quorate, this.#limit);
+  }
+
+  get #limit(): { readonly timeoutMs: number } {
+    return { timeoutMs: this.#options.timeoutMs };
+  }
+
+  /** Waits until no move is under way, and each group has a leader. */
+  async #readSettled(within?: MachineRange): Promise<RangeView> {
+    const { clock, timeoutMs } = this.#options;
+    // This creates the groups if the cluster has none.
+    if (within?.machine === KEYSPACE_MACHINE)
+      await routerOf(this.#quorate.client).locate(within.machine, within.from, this.#limit);
+    for (let endMs = clock.nowMs() + (timeoutMs || Infinity); ; await delay(clock, POLL_MS)) {
+      const view = await this.read();
+      const { catalog } = view;
+      if (catalog.groups.length === 0)
+        throw refusal("the cluster has no keyed groups: it has neither rooms nor keyspaces");
+      if (within !== undefined && catalog.inMainGroup.includes(within.machine))
+        throw refusal(`the rooms of "${within.machine}" are in the main group, whose data never moves`);
+      if (rangesOf(catalog).moves.length > 0) endMs = clock.nowMs() + (timeoutMs || Infinity);
+      else if (isComplete(view) && !view.groups.some(({ isClosed, isMoving }) => isClosed || isMoving)) {
+        if (within !== undefined && !rangesByMachine(view).has(within.machine)) throw unknownMachine(within.machine);
+        if (within !== undefined && !mayMove(catalog, within.machine)) throw noConsent(within.machine);
+        return view;
+      }
+      if (clock.nowMs() < endMs) continue;
+      const why =
+        "some groups have no leader, wait for a repair, or run an older release. See: quorate group list, quorate upgrade status";
+      throw new QuorateError("NO_LEADER", "not-applied", why);
+    }
+  }
+
+  async #findMiddle(pieces: readonly OwnedRange[]): Promise<string> {
+    const surveys = await Promise.all(pieces.map((piece) => survey(this.#ask, piece.leader, { ...piece, by: "size" })));
+    const [largest] = surveys.sort((one, other) => weightOf(other) - weightOf(one));
+    const key =
+      chooseCut(largest!, false) ?? (pieces[0]!.machine === KEYSPACE_MACHINE ? null : chooseMiddlePosition(largest!));
+    if (key === null) throw refusal("no range here has two keys that can be divided. Name the place with --at");
+    return key;
+  }
+
+  /** Takes targets from `waiting`. A group with less than half of the largest must wait for the next call. */
+  async #planHalves(view: RangeView, waiting: number[]): Promise<readonly MoveOrder[]> {
+    const sources = view.groups
+      .map((group) => ({ group, bytes: bytesOf(group), positions: countPositions(group.ranges) }))
+      .sort((one, other) => other.bytes - one.bytes || other.positions - one.positions);
+    const orders: MoveOrder[] = [];
+    for (const { group, bytes } of sources) {
+      if (waiting.length === 0 || (orders.length > 0 && bytes < orders[0]!.bytes)) break;
+      const half = await findLowerPart(view, this.#ask, group, "share");
+      if (half.spans.length > 0)
+        orders.push({ from: group.group, to: waiting.shift()!, ...half, why: "an operator has added a group" });
+    }
+    return orders;
+  }
+
+  async #move(orders: readonly MoveOrder[], cut: Cut | null): Promise<Moved> {
+    const { clock, onProgress } = this.#options;
+    const ids: number[] = [];
+    for (const order of orders)
+      ids.push(await changeRanges(this.#quorate, { kind: "order-move", order, cut, plannedAt: null }, this.#limit));
+    const total = orders.reduce((sum, { bytes }) => sum + bytes, 0);
+    for (; ; await delay(clock, POLL_MS)) {
+      const catalog = await this.#quorate.machine(catalogMachine).read("without-groups", this.#limit);
+      const { moves, ended } = rangesOf(catalog);
+      const open = moves.filter(({ id }) => ids.includes(id));
+      const problems = ended.filter(({ id, problem }) => ids.includes(id) && problem !== "");
+      if (open.length === 0)
+        return { orders, problems: problems.map(({ from, problem }) => `group ${from}: ${problem}`) };
+      if (onProgress === undefined) continue;
+      const running = (await readRangeView(catalog, this.#ask, false)).reports.flatMap((report) => report.moves);
+      const left = open.map(({ id, bytes }) => Math.max(0, bytes - (running.find((run) => run.id === id)?.bytes ?? 0)));
+      const problem = running.find((run) => ids.includes(run.id) && run.problem !== "")?.problem ?? "";
+      onProgress({ bytes: total - left.reduce((sum, bytes) => sum + bytes, 0), total, problem });
+    }
+  }
+}
+
+function findPieces(view: RangeView, within: MachineRange): readonly OwnedRange[] {
+  const ranges = rangesByMachine(view).get(within.machine)!;
+  return ranges.filter((range) => overlaps(range, within)).map((range) => ({ ...range, ...intersect(range, within) }));
+}
+
+function findEmptyGroup({ groups }: RangeView): number | undefined {
+  return groups.find(({ ranges }) => ranges.length === 0)?.group;
+}
+
+function refusal(why: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", why);
+}
+
+function noConsent(machine: string): QuorateError {
+  return refusal(`the rooms of "${machine}" may not move yet. To allow it, run: quorate range allow-moves ${machine}`);
+}
+
+function unknownMachine(machine: string): QuorateError {
+  return new QuorateError("UNKNOWN_MACHINE", "not-applied", `the cluster has no keyed machine "${machine}"`, {
+    machine,
+  });
+}

@@ -1,0 +1,216 @@
+import { type Clock, nameNodes, QuorateError } from "@quorate/base";
+import { catalogMachine, type CatalogState, type StandbyCommand, type StandbySettings } from "@quorate/catalog";
+import { describeStandby, readStandbyReports, readStandbyStatus, type StandbyStatus } from "@quorate/placement";
+import { isTransient, type Quorate } from "@quorate/sdk";
+import { createAskNode } from "../groups/cluster-view.ts";
+import { refuseOlderNodes } from "./site-settings.ts";
+import { delay } from "../runtime/timers.ts";
+import { messageOf, refusal } from "../standby/context.ts";
+import {
+  addressesCodec,
+  arbiterIdCodec,
+  failoverCodecs,
+  type FailoverRequest,
+  type FailoverResult,
+  forceCodec,
+  STANDBY_TOPICS,
+} from "../standby/messages.ts";
+
+const POLL_MS = 100;
+/** After this time without an answer of the leader, the status uses any node's copy of the catalog. */
+const LEADER_TIMEOUT_MS = 1_000;
+/** A node answers a request for a failover within this time. */
+const FAILOVER_MS_MAX = 20_000;
+/** A node connects to a new arbiter, and reads and writes its record, within this time. */
+const TRY_ARBITER_MS_MAX = 15_000;
+/** An asynchronous standby that lags by more would keep a switchover half done. */
+const SWITCHOVER_LAG_MS_MAX = 5_000;
+/** A group is out of sync for a moment after each change of its leader, so a switchover waits this long. */
+const READY_MS_MAX = 5_000;
+
+/** The commands of an operator for a cluster with a standby site (docs/standby.md). */
+export class StandbyOperator {
+  readonly #quorate: Quorate;
+  readonly #clock: Clock;
+  readonly #limit: { readonly timeoutMs: number };
+
+  /** @param timeoutMs - the time limit of each call to the cluster, and of each wait for a result. */
+  constructor(quorate: Quorate, clock: Clock, timeoutMs: number) {
+    this.#quorate = quorate;
+    this.#clock = clock;
+    this.#limit = { timeoutMs };
+  }
+
+  /**
+   * Changes the settings in `change`. The cluster then moves its replicas by itself.
+   *
+   * @throws QuorateError `BAD_OPTION` for a layout that cannot work, or an arbiter that a node cannot use.
+   */
+  async set(change: Partial<StandbySettings>): Promise<StandbySettings> {
+    const command = { kind: "set-standby", change } as const;
+    const { view } = await refuseOlderNodes(this.#quorate, command, this.#limit);
+    const { arbiter: addresses = "" } = change;
+    const running = addresses === "" ? [] : view.nodes.filter(({ report }) => report !== null);
+    const [answer] = await Promise.all(
+      running.map(({ node }) =>
+        this.#ask(node, STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses }), TRY_ARBITER_MS_MAX).catch(
+          (error: unknown) => {
+            throw refusal(
+              `the standby was not changed, because node ${node} cannot use the arbiter: ${messageOf(error)}`,
+            );
+          },
+        ),
+      ),
+    );
+    const withId = answer === undefined ? change : { ...change, arbiterId: arbiterIdCodec.decode(answer).id };
+    return (await this.#call({ ...command, change: withId }))!;
+  }
+
+  /** Makes the cluster an ordinary one again. */
+  async remove(): Promise<void> {
+    await this.#call({ kind: "remove-standby" });
+  }
+
+  /** Works without a leader. */
+  async status(): Promise<StandbyStatus> {
+    const catalog = await this.#quorate
+      .machine(catalogMachine)
+      .read(null, { timeoutMs: LEADER_TIMEOUT_MS })
+      .catch((error: unknown) => {
+        if (!isTransient(error)) throw error;
+        return this.#readOldCatalog();
+      });
+    const status = await readStandbyStatus(catalog, createAskNode(this.#quorate.client));
+    if (status === null) throw refusal("the cluster has no standby site. To set one, see: quorate site set --help");
+    return status;
+  }
+
+  /** Returns the first status for which `holds` is true. `what` names that state in the error. */
+  async until(what: string, holds: (status: StandbyStatus) => boolean): Promise<StandbyStatus> {
+    for (const endMs = this.#clock.nowMs() + this.#limit.timeoutMs; ; await delay(this.#clock, POLL_MS)) {
+      const status = await this.status();
+      if (holds(status)) return status;
+      if (this.#clock.nowMs() < endMs) continue;
+      throw new QuorateError(
+        "DEADLINE",
+        "unknown",
+        [`${what} has not finished yet.`, ...describeStandby(status)].join("\n"),
+      );
+    }
+  }
+
+  /** Makes the standby site the primary, and waits until all voters are there. It loses nothing. */
+  async switchOver(site: string): Promise<StandbyStatus> {
+    await this.#quorate.machine(catalogMachine).read("without-groups", this.#limit);
+    const before = await this.status();
+    if (site === before.standby) {
+      const { nodes } = await this.#readOldCatalog();
+      const inSite = nodes.filter((node) => node.site === site && node.state === "up").map(({ node }) => node);
+      const reports = await readStandbyReports(inSite, createAskNode(this.#quorate.client));
+      const silent = inSite.filter((node) => !reports.has(node));
+      if (silent.length > 0)
+        throw refusal(`no switchover, because there is no answer from ${nameNodes(silent)} in site ${site}`);
+      await this.#requireReady(before);
+    }
+    await this.#call({ kind: "switch-over", to: site });
+    return this.until(
+      "the switchover",
+      ({ primary, groups }) => primary === site && !groups.moving && !groups["no-leader"],
+    );
+  }
+
+  /**
+   * Lets `site` take over from a primary that is gone. If the result is not open, nothing has changed, or
+   * the failover waits until the loss is accepted.
+   */
+  async failOver(site: string, options: Partial<FailoverRequest> = {}): Promise<FailoverResult> {
+    const request = failoverCodecs.request.encode({
+      acceptsLoss: false,
+      isForced: false,
+      isDryRun: false,
+      lockPauseMs: null,
+      ...options,
+    });
+    const { nodes } = await this.#readOldCatalog();
+    const inSite = nodes.filter((node) => node.site === site && node.state !== "removed").map(({ node }) => node);
+    if (inSite.length === 0) throw refusal(`no node is in site ${site}`);
+    inSite.sort((one, other) => one - other);
+    const errors: QuorateError[] = [];
+    for (const node of (await readStandbyReports(inSite, createAskNode(this.#quorate.client))).keys()) {
+      try {
+        const result = failoverCodecs.result.decode(
+          await this.#ask(node, STANDBY_TOPICS.failover, request, FAILOVER_MS_MAX),
+        );
+        if (result.isOpen) await this.#untilRecorded(result.timeline);
+        return result;
+      } catch (error) {
+        // Another node may be in better shape, but only a refusal has certainly changed nothing.
+        if (!(error instanceof QuorateError) || error.outcome !== "not-applied") throw error;
+        errors.push(error);
+      }
+    }
+    throw errors[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
+  }
+
+  /**
+   * Lets the primary continue until its silent standby is back.
+   *
+   * @param isForced - confirms that the standby has not taken over, and will not, if no arbiter can.
+   */
+  async fallBack(isForced: boolean): Promise<StandbyStatus> {
+    const { nodes, standby: settings, timeline } = await this.#readOldCatalog();
+    if (settings === undefined || settings.mode === "performance") throw refusal("no write waits for a standby site");
+    if (settings.arbiter === "" && !isForced)
+      throw refusal(
+        `without an arbiter, site ${settings.standby} may have taken over, or may do so later. If you rule that out, use --force`,
+      );
+    const present = nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
+    const reports = await readStandbyReports(present, createAskNode(this.#quorate.client));
+    const [left] = [...reports].filter(([, report]) => report.isPaused || report.timeline > (timeline?.number ?? 0));
+    if (left !== undefined)
+      throw refusal(`node ${left[0]} has begun a failover, so a fall-back would make two primaries`);
+    const content = forceCodec.encode({ isForced });
+    await Promise.all([...reports.keys()].map((node) => this.#ask(node, STANDBY_TOPICS.fallBack, content, 2_000)));
+    return this.until("the fall-back", ({ groups }) => !groups.waiting && !groups["no-leader"]);
+  }
+
+  async #requireReady(first: StandbyStatus): Promise<void> {
+    const endMs = this.#clock.nowMs() + READY_MS_MAX;
+    for (let status = first; ; status = await delay(this.#clock, POLL_MS).then(() => this.status())) {
+      // A switchover that is half done can be turned back.
+      if ((status.isReady && status.lagMs <= SWITCHOVER_LAG_MS_MAX) || status.groups.moving !== undefined) return;
+      if (this.#clock.nowMs() < endMs) continue;
+      throw refusal(
+        [`no switchover, because site ${status.standby} is not ready.`, ...describeStandby(status)].join("\n"),
+      );
+    }
+  }
+
+  async #untilRecorded(timeline: number): Promise<void> {
+    const endMs = this.#clock.nowMs() + this.#limit.timeoutMs;
+    const catalog = this.#quorate.machine(catalogMachine);
+    let why = "the catalog does not name it";
+    for (; this.#clock.nowMs() < endMs; await delay(this.#clock, POLL_MS)) {
+      const state = await catalog
+        .read("without-groups", this.#limit)
+        .catch((error: unknown) => void (why = messageOf(error)));
+      if (state?.timeline?.number === timeline) return;
+    }
+    throw new QuorateError("DEADLINE", "unknown", `timeline ${timeline} is open, but ${why}. See: quorate site status`);
+  }
+
+  #readOldCatalog(): Promise<CatalogState> {
+    return this.#quorate.machine(catalogMachine).read(null, { ...this.#limit, level: "stale" });
+  }
+
+  #ask(node: number, topic: string, content: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    return createAskNode(this.#quorate.client, timeoutMs)(node, topic, content);
+  }
+
+  async #call(command: StandbyCommand): Promise<StandbySettings | null> {
+    const result = await this.#quorate.machine(catalogMachine).call(command, this.#limit);
+    if (result.kind !== "standby") throw new TypeError(`the catalog answered "${command.kind}" with "${result.kind}"`);
+    if (result.refusal !== "") throw refusal(`the standby was not changed: ${result.refusal}`);
+    return result.settings;
+  }
+}

@@ -1,0 +1,171 @@
+import { type Clock, QuorateError } from "@quorate/base";
+import { catalogMachine } from "@quorate/catalog";
+import type { Host, Replica } from "@quorate/log";
+import type { SupportedMachine } from "@quorate/machine";
+import type { ClientPort } from "@quorate/net";
+import {
+  explainedGroupCodec,
+  forwardedRequestCodec,
+  nodeReportCodec,
+  NodeReporter,
+  PlacementController,
+  placementStatusCodec,
+  readView,
+  roundTripCodecs,
+  RoundTripMeter,
+  type Step,
+  stepCodec,
+  TOPICS,
+} from "@quorate/placement";
+import type { LiveReplica, Quorate } from "@quorate/sdk";
+import { toLiveReplicas } from "./groups/live-replicas.ts";
+import type { AnswerTopic } from "./runtime/node-requests.ts";
+import type { NodeHooks } from "./node-options.ts";
+import { CatchUp } from "./groups/catch-up.ts";
+
+/**
+ * Time limit of a request to another node. Needed because a frozen process keeps its connections
+ * open.
+ */
+const ANSWER_TIMEOUT_MS = 3_000;
+
+/**
+ * The catalog entry of a node whose entry is not needed, because only its report matters. The
+ * catalog may be unreadable, or may not have the node yet.
+ */
+const UNREGISTERED = { incarnation: 0, life: 0, zone: "", keyed: [], state: "up" } as const;
+
+/** What {@link NodePlacement} needs from its node. */
+export interface NodePlacementContext {
+  /** The id of this node. */
+  readonly node: number;
+  readonly clock: Clock;
+  /** The state machines that this program supports. */
+  readonly machines: readonly SupportedMachine[];
+  /** See `NodeOptions.repairAfterMs`. */
+  readonly repairAfterMs: number | undefined;
+  /** Returns the open replicas of this node, of all groups. */
+  readonly replicas: () => readonly Replica[];
+  /** Returns a new client that is connected to this node without a network. */
+  readonly connect: () => Quorate;
+  /** Returns the port that sends requests to other nodes. */
+  readonly port: () => Pick<ClientPort, "askNode">;
+  readonly startStep: NonNullable<NodeHooks["startStep"]>;
+}
+
+/**
+ * Connects a node to the placement of replicas and leaders: the node reports its load, starts steps
+ * for the groups that it leads, and runs a controller.
+ */
+export class NodePlacement {
+  readonly #context: NodePlacementContext;
+  readonly #controller: PlacementController;
+  /** Null until the node serves. */
+  #reporter: NodeReporter | null = null;
+  readonly #catchUp: CatchUp;
+  readonly #roundTrips: RoundTripMeter;
+  #hasCaughtUp = false;
+  /** Null until the node serves. */
+  #host: Host | null = null;
+
+  constructor(context: NodePlacementContext) {
+    const { node, clock, repairAfterMs, connect } = context;
+    this.#context = context;
+    this.#catchUp = new CatchUp(node);
+    this.#roundTrips = new RoundTripMeter(clock, (to, topic, content) => this.ask(to, topic, content));
+    this.#controller = new PlacementController({
+      node,
+      clock,
+      connect: () => {
+        const quorate = connect();
+        return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
+      },
+      ask: (to, topic, content) => this.ask(to, topic, content),
+      ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
+    });
+  }
+
+  /** Must be called once the node serves. */
+  start(host: Host): void {
+    const { clock, machines, replicas, repairAfterMs } = this.#context;
+    this.#host = host;
+    this.#reporter = new NodeReporter({
+      clock,
+      host,
+      replicas,
+      machines,
+      ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
+    });
+    this.#controller.start();
+  }
+
+  /** Stops the controller, so that another node can take over. Never rejects. */
+  close(): Promise<void> {
+    return this.#controller.close();
+  }
+
+  /**
+   * Returns whether this node has caught up since its start (see `CatchUp`). Once this is true, it
+   * stays true: a replica that is copied or slow later must not take the node out of service.
+   */
+  async hasCaughtUp(): Promise<boolean> {
+    if (this.#hasCaughtUp || this.#host === null) return this.#hasCaughtUp;
+    const nodes = new Set([this.#context.node, ...this.#host.leaders().values()]);
+    const entries = [...nodes].map((node) => ({ ...UNREGISTERED, node }));
+    const view = await readView({ nodes: entries }, (node, topic, content) => this.ask(node, topic, content));
+    this.#hasCaughtUp =
+      view.nodes.every(({ report }) => report !== null) && this.#catchUp.findIncomplete(view).length === 0;
+    return this.#hasCaughtUp;
+  }
+
+  /** Returns the replicas of this node for the live page. */
+  liveReplicas(): readonly LiveReplica[] {
+    return this.#reporter === null ? [] : toLiveReplicas(this.#reporter.report());
+  }
+
+  /** Answers the requests of controllers and operators, by topic. */
+  readonly topics: Readonly<Record<string, AnswerTopic>> = {
+    [TOPICS.report]: () => {
+      if (this.#reporter !== null) return nodeReportCodec.encode(this.#reporter.report());
+      throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#context.node} does not serve yet`);
+    },
+    [TOPICS.step]: (content) => this.#startStep(stepCodec.decode(content)),
+    [TOPICS.placement]: (content) =>
+      placementStatusCodec.encode(this.#controller.status(explainedGroupCodec.decode(content))),
+    [TOPICS.roundTrips]: async (content) =>
+      roundTripCodecs.answer.encode(await this.#roundTrips.measure(roundTripCodecs.request.decode(content))),
+    [TOPICS.echo]: () => new Uint8Array(0),
+    [TOPICS.forward]: (bytes) => {
+      const { node, topic, content } = forwardedRequestCodec.decode(bytes);
+      return this.ask(node, topic, content);
+    },
+  };
+
+  #startStep(step: Step): Promise<Uint8Array> {
+    const { node, replicas, startStep } = this.#context;
+    const replica = replicas().find(({ group }) => group === step.group);
+    if (replica === undefined) {
+      const message = `node ${node} has no replica of group ${step.group}`;
+      throw new QuorateError("NO_LEADER", "not-applied", message);
+    }
+    return new Promise((resolve, reject) =>
+      startStep(step, replica, (error) => (error === null ? resolve(new Uint8Array(0)) : reject(error))),
+    );
+  }
+
+  /** Sends a request to a node, with a time limit. */
+  ask(node: number, topic: string, content: Uint8Array): Promise<Uint8Array> {
+    const { clock, port } = this.#context;
+    return new Promise((resolve, reject) => {
+      const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () => {
+        const message = `node ${node} did not answer within ${ANSWER_TIMEOUT_MS} ms`;
+        reject(new QuorateError("DEADLINE", "unknown", message));
+      });
+      port().askNode(node, topic, content, (error, answer) => {
+        cancelTimeout();
+        if (error === null) resolve(answer);
+        else reject(error);
+      });
+    });
+  }
+}

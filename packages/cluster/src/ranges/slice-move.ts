@@ -1,0 +1,219 @@
+import { type Clock, crc32c, QuorateError } from "@quorate/base";
+import {
+  type Abort,
+  type Attempt,
+  type Claimant,
+  type MachineSpan,
+  PATIENCE_MS_MAX,
+  PATIENCE_MS_MIN,
+  type Span,
+  type Vote,
+} from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
+import type { StandbyCheck } from "../standby/standby-check.ts";
+import { delay } from "../runtime/timers.ts";
+import type { CleanUp } from "../transactions/clean-up.ts";
+import { abortOf, type GroupCalls } from "../runtime/group-calls.ts";
+import type { Releases } from "../transactions/releases.ts";
+
+export const SLICE_BYTES: number = 256 << 10;
+/** Limits the keys of a slice, as if none were smaller than this. */
+const KEY_BYTES_MIN = 128;
+/** A larger export is uploaded in pieces of this size, or smaller ones if the nodes limit commands. */
+const PIECE_BYTES_MAX = 2 << 20;
+const PIECE_BYTES_MIN = 1 << 10;
+/** An attempt gets one more millisecond for this many bytes. */
+const BYTES_PER_MS = 1_000;
+const TRIES_MAX = 40;
+const MISSES_MAX = 2;
+const CLAIM_AFTER_TRIES = 2;
+const PAUSE_MS_MAX = 100;
+
+export interface MoveRequest extends MachineSpan {
+  readonly from: number;
+  readonly to: number;
+  /** The size of the slice. The default is `SLICE_BYTES`. */
+  readonly bytesMax?: number;
+  /** Ends the retries. A running attempt is completed. */
+  readonly signal?: AbortSignal;
+}
+
+export type MoveResult =
+  /** `revision` is that of the import at the target. */
+  | {
+      readonly kind: "moved";
+      readonly span: Span;
+      readonly keys: number;
+      readonly bytes: number;
+      readonly revision: number;
+    }
+  /** `pinned` is the start of the span, if its sessions keep it in place. After `silent`, the slice may still move. */
+  | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null };
+
+export interface MoveContext {
+  readonly clock: Clock;
+  readonly calls: GroupCalls;
+  readonly cleanUp: CleanUp;
+  readonly createId: () => string;
+  readonly endsSessions: boolean;
+  /** Null in a cluster without a standby. */
+  readonly standby: { readonly check: StandbyCheck; readonly releases: Releases } | null;
+}
+
+/** Moves the first slice of a span to another group, which is the coordinator. */
+export class SliceMove {
+  readonly #context: MoveContext;
+  readonly #request: MoveRequest;
+  #pieceBytes = PIECE_BYTES_MAX;
+  #misses = 0;
+
+  constructor(context: MoveContext, request: MoveRequest) {
+    this.#context = context;
+    this.#request = request;
+  }
+
+  async run(): Promise<MoveResult> {
+    const { clock, createId } = this.#context;
+    const claimant = { id: createId(), sinceMs: Math.max(0, clock.wallMs()) };
+    for (let tries = 1; ; tries++) {
+      const result = await this.#try(tries > CLAIM_AFTER_TRIES ? claimant : null).catch((error: unknown) =>
+        aborted(abortOf(error, this.#request.from, 0)),
+      );
+      if (result.kind === "moved" || result.pinned !== null) return result;
+      const { cause } = result.abort;
+      // After `pinned`, a session has arrived since the measurement.
+      const mayRetry = cause === "blocked" || cause === "pinned" || (cause === "late" && ++this.#misses <= MISSES_MAX);
+      if (!mayRetry || tries === TRIES_MAX || this.#request.signal?.aborted === true) return result;
+      await delay(clock, Math.min(PAUSE_MS_MAX, 2 ** tries));
+    }
+  }
+
+  async #try(claimant: Claimant | null): Promise<MoveResult> {
+    const { calls, createId, endsSessions, standby } = this.#context;
+    const { machine, span, from, to, bytesMax = SLICE_BYTES } = this.#request;
+    const [{ report }, { revision: beganAt }] = await Promise.all([
+      calls.ask(from, { kind: "measure", machine, span, keysMax: Math.ceil(bytesMax / KEY_BYTES_MIN), bytesMax }),
+      calls.ask(to, { kind: "status" }),
+    ]);
+    const pinned = endsSessions ? null : report.pinned;
+    if (pinned !== null && pinned.from <= span.from)
+      return { kind: "aborted", abort: { cause: "pinned", part: 0, reason: "" }, pinned };
+    const slice = { machine, span: { from: span.from, end: pinned?.from ?? report.end } };
+    const patienceMs = Math.min(
+      PATIENCE_MS_MAX,
+      (PATIENCE_MS_MIN + Math.ceil(report.bytes / BYTES_PER_MS)) * 2 ** this.#misses,
+    );
+    const attempt = {
+      id: createId(),
+      coordinator: to,
+      beganAt,
+      patienceMs,
+      ...(standby === null ? {} : { hasStandby: true }),
+    };
+    const revision = await this.#transfer(attempt, claimant, slice);
+    if (typeof revision !== "number") return aborted(revision);
+    // The next slice, and whoever updates the tables, may then rely on the source's forward.
+    const isResolved = await this.#context.cleanUp.finishCommit(to, { id: attempt.id, revision, participants: [from] });
+    if (isResolved) await standby?.releases.releaseSlice(attempt.id, from, to);
+    return { kind: "moved", span: slice.span, keys: report.keys, bytes: report.bytes, revision };
+  }
+
+  /** Returns the revision of the import, or why there is none. */
+  async #transfer(attempt: Attempt, claimant: Claimant | null, slice: MachineSpan): Promise<number | Abort> {
+    const { calls, cleanUp, endsSessions, standby } = this.#context;
+    const { from, to } = this.#request;
+    let isDeciding = false;
+    try {
+      const reserved = await calls.call(
+        from,
+        { kind: "reserve-slice", attempt, claimant, slice, endsSessions },
+        attempt.patienceMs,
+      );
+      if (reserved.kind !== "slice-reserved") throw new TypeError(`reserved a slice, and got ${reserved.kind}`);
+      // Otherwise the slice could outlive the receipts of its commits, or go to a group that the catalog loses.
+      if (standby !== null && !(await standby.check.isStored([from, to, MAIN_GROUP]))) {
+        await calls.resolve([from], attempt.id, 0);
+        return { cause: "standby", part: 0, reason: "" };
+      }
+      const exported = await this.#readExport(attempt.id);
+      isDeciding = true;
+      return await this.#import(
+        attempt,
+        { slice, source: { group: from, revision: reserved.revision }, version: reserved.version },
+        exported,
+      );
+    } catch (error) {
+      const abort = abortOf(error, isDeciding ? to : from, 0);
+      if (isDeciding && (error as QuorateError).outcome !== "not-applied")
+        return (await cleanUp.inquire(attempt, [from])) || abort;
+      await calls.resolve([from], attempt.id, 0);
+      return abort;
+    }
+  }
+
+  async #readExport(id: string): Promise<Uint8Array> {
+    const { bytes, total, checksum } = await this.#readPiece(id, 0);
+    const exported = new Uint8Array(total);
+    exported.set(bytes);
+    for (let offset = bytes.length; offset < total;) {
+      const piece = await this.#readPiece(id, offset);
+      if (piece.total !== total) break;
+      exported.set(piece.bytes, offset);
+      offset += piece.bytes.length;
+    }
+    // A new leader exports anew, and a session may have ended meanwhile.
+    if (crc32c(exported) >>> 0 !== checksum)
+      throw new QuorateError("TOO_STALE", "not-applied", "the slice has changed while it was read");
+    return exported;
+  }
+
+  async #readPiece(id: string, offset: number): Promise<{ bytes: Uint8Array; total: number; checksum: number }> {
+    for (;;) {
+      try {
+        return (
+          await this.#context.calls.ask(this.#request.from, { kind: "export", id, offset, bytesMax: this.#pieceBytes })
+        ).report;
+      } catch (error) {
+        this.#shrinkPieces(error);
+      }
+    }
+  }
+
+  async #import(
+    attempt: Attempt,
+    origin: { slice: MachineSpan; source: Vote; version: number },
+    exported: Uint8Array,
+  ): Promise<number> {
+    const { calls } = this.#context;
+    const { to } = this.#request;
+    for (let offset = 0; ;) {
+      const bytes = exported.subarray(offset, offset + this.#pieceBytes);
+      try {
+        if (offset + bytes.length === exported.length)
+          return (
+            await calls.call(
+              to,
+              { kind: "import", attempt, ...origin, uploaded: offset, rest: bytes },
+              attempt.patienceMs,
+            )
+          ).revision;
+        // If a piece is declined, the import finds the gap.
+        await calls.call(to, { kind: "upload", id: attempt.id, offset, bytes });
+        offset += bytes.length;
+      } catch (error) {
+        this.#shrinkPieces(error);
+      }
+    }
+  }
+
+  /** Throws `error`, unless smaller pieces may help. */
+  #shrinkPieces(error: unknown): void {
+    const isTooLarge = error instanceof QuorateError && error.code === "TOO_LARGE" && error.outcome === "not-applied";
+    if (!isTooLarge || this.#pieceBytes <= PIECE_BYTES_MIN) throw error;
+    this.#pieceBytes /= 2;
+  }
+}
+
+function aborted(abort: Abort): MoveResult {
+  return { kind: "aborted", abort, pinned: null };
+}

@@ -1,0 +1,69 @@
+import { encodeAnswer, QuorateError } from "@quorate/base";
+import type { ActiveMachine, ActiveMachines } from "../system/active-machines.ts";
+import { keyOf } from "../system/command-decoding.ts";
+import type { MachineFault, OnMachineFault } from "./compose-options.ts";
+import type { MachineCalls } from "../contract/machine-calls.ts";
+import { decodeRequest, refusedRequest, wrongGroup } from "../contract/refusals.ts";
+import type { At, Watcher } from "../contract/state-machine.ts";
+
+/** Decodes a query, asks the machine, and encodes its answer. Errors: see `Composite.query`. */
+export function answerQuery(
+  machines: ActiveMachines,
+  active: ActiveMachine,
+  query: Uint8Array,
+  at: At,
+  onFault: OnMachineFault,
+  calls: MachineCalls,
+): Uint8Array {
+  const { definition, machine } = active;
+  const { name, codecs, positions, sharding } = definition;
+  if (machine.query === undefined) throw refusedRequest(name, "it answers no queries");
+  calls.beginQuery(name, "");
+  const decoded = decodeRequest(name, () => codecs.query.decode(query));
+  calls.beginQuery(name, keyOf(active, decoded));
+  const { ranges } = machines;
+  if (ranges !== null && sharding !== undefined && (positions === undefined || !ranges.isPlain)) {
+    const spans = sharding.spansOfQuery(decoded);
+    for (const span of spans) ranges.requireReadable(name, span, spans.length === 1);
+  } else if (!machines.owns(positions?.ofQuery(decoded) ?? null)) throw wrongGroup(name);
+  return callMachine(name, "query", onFault, () =>
+    encodeAnswer(name, codecs.answer, machine.query!(decoded, at), machines.resultBytesMax),
+  );
+}
+
+/** Opens a watch on the machine and encodes its events. Errors: see `Composite.watch`. */
+export function openWatch(
+  machines: ActiveMachines,
+  { definition, machine }: ActiveMachine,
+  request: Uint8Array,
+  wake: () => void,
+  onFault: OnMachineFault,
+): Watcher<Uint8Array> {
+  const { name, codecs, positions, sharding } = definition;
+  if (machine.watch === undefined) throw refusedRequest(name, "it cannot be watched");
+  const decoded = decodeRequest(name, () => codecs.watch.decode(request));
+  const { ranges } = machines;
+  if (ranges !== null && sharding !== undefined)
+    for (const span of sharding.spansOfWatch(decoded)) ranges.requireOwned(name, span);
+  else if (!machines.owns(positions?.ofWatch(decoded) ?? null)) throw wrongGroup(name);
+  const watcher = callMachine(name, "watch", onFault, () => machine.watch!(decoded, wake));
+  const encode = (event: unknown): Uint8Array => encodeAnswer(name, codecs.event, event, machines.resultBytesMax);
+  return {
+    pull: (bytesMax) => callMachine(name, "watch", onFault, () => watcher.pull(bytesMax).map(encode)),
+    close: () => watcher.close(),
+  };
+}
+
+/**
+ * Runs `call`, which calls a machine. If `call` throws, passes the error to `onFault` and throws it
+ * again. A QuorateError is not passed to `onFault`, because it only refuses the request and is no
+ * fault of the machine.
+ */
+function callMachine<T>(machine: string, during: MachineFault["during"], onFault: OnMachineFault, call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    if (!(error instanceof QuorateError)) onFault(machine, during, error);
+    throw error;
+  }
+}

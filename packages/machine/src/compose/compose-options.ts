@@ -1,0 +1,91 @@
+import type { RequestId } from "@quorate/base";
+import type { CallTracer, MachineCall } from "../contract/machine-calls.ts";
+import type { SessionLimits } from "../session/limits.ts";
+
+/**
+ * Reports that a machine threw. If it threw while a batch was applied, all fields except `error`
+ * are the same on every replica.
+ */
+export interface MachineFault {
+  readonly machine: string;
+  readonly during: MachineCall["during"] | "watch" | "image";
+  /** The key of a keyed machine, if the fault concerns one. */
+  readonly key?: string;
+  readonly revision: number;
+  /** The request that was being applied if `during` is `apply`; otherwise null. */
+  readonly request: RequestId | null;
+  /** The value that the machine threw. */
+  readonly error: unknown;
+}
+
+/** Called when `machine` threw outside of `apply`, for instance in a query. */
+export type OnMachineFault = (machine: string, during: MachineFault["during"], error: unknown) => void;
+
+/** Options of `compose`. */
+export interface ComposeOptions {
+  /**
+   * The group that has this log. It appears in errors, and in `skippedRequests`. The default is 1.
+   */
+  readonly group?: number;
+  /**
+   * Limits of the session table. The default is `SESSION_LIMITS`. They affect what the log does, so
+   * they must be the same on every replica of the group, and must never change.
+   */
+  readonly limits?: Partial<SessionLimits>;
+  /**
+   * Called after every fault, for counters and reports. It must not use the object that `compose`
+   * returned. By default, faults are not reported.
+   */
+  readonly onFault?: (fault: MachineFault) => void;
+  /**
+   * Requests to skip: each gets the result `MACHINE_FAULT`, and no machine applies it. Requests of
+   * other groups have no effect. The default is none.
+   *
+   * Nothing checks this list: it must be the same on every node, and contain only requests that no
+   * replica has applied. `ReplicaOptions.skippedSteps` is safer.
+   */
+  readonly skippedRequests?: readonly RequestId[];
+  /**
+   * Names of machines that must not be added to this log. If an earlier release has added them,
+   * they stay. The default is none.
+   */
+  readonly onlyIfPresent?: readonly string[];
+  /**
+   * Names of the machines whose states the replicas compare within seconds of a change. They
+   * compare the others after checkpoints. The default is none.
+   */
+  readonly auditedOften?: readonly string[];
+  /** Learns of each call of a machine. The default is none. */
+  readonly tracer?: CallTracer;
+  /** Called within a step, or after a restore, if transactions or moves are unfinished. It must only set a flag. */
+  readonly onUnfinished?: () => void;
+}
+
+/** The options of `compose` that are not about limits, with defaults filled in. */
+export interface ComposeSettings {
+  readonly group: number;
+  readonly auditedOften: ReadonlySet<string>;
+  readonly tracer: CallTracer | null;
+  readonly onUnfinished: () => void;
+  readonly onFault: (fault: MachineFault) => void;
+  readonly onlyIfPresent: readonly string[];
+  /** Returns whether `request` is one of `skippedRequests`. */
+  isSkipped(request: RequestId): boolean;
+  /** Adds the group to the id of a request in this log. */
+  identify(request: RequestId): RequestId;
+}
+
+export function composeSettings(options: ComposeOptions): ComposeSettings {
+  const { group = 1, onFault = () => {}, skippedRequests = [], onlyIfPresent = [] } = options;
+  const skipped = skippedRequests.filter((request) => (request.group ?? 1) === group);
+  return {
+    group,
+    auditedOften: new Set(options.auditedOften),
+    tracer: options.tracer ?? null,
+    onUnfinished: options.onUnfinished ?? (() => undefined),
+    onFault,
+    onlyIfPresent,
+    isSkipped: ({ session, number }) => skipped.some((each) => each.session === session && each.number === number),
+    identify: (request) => (group === 1 ? request : { ...request, group }),
+  };
+}

@@ -1,0 +1,377 @@
+import {
+  type Check,
+  checkBoolean,
+  checkBytes,
+  checkInt,
+  checkList,
+  checkNumber,
+  checkOneOf,
+  checkText,
+  checkTuple,
+  type Code,
+  type Codec,
+  codes,
+  decodeTuple,
+  describeThrown,
+  isResourceFailure,
+  outOfResources,
+  QuorateError,
+  tupleCodec,
+} from "@quorate/base";
+import type { ActiveMachines } from "../system/active-machines.ts";
+import type { OldLog } from "./first-release/log.ts";
+import { corruptImage, recordImage, recordRestore } from "../contract/record-image.ts";
+import { SESSION_MACHINE } from "../session/command.ts";
+import { SESSION_LIMITS, type SessionLimits } from "../session/limits.ts";
+import { unencodableState } from "../contract/refusals.ts";
+import type { Session, SessionTable } from "../session/table.ts";
+import type { Image, Restore } from "../contract/state-machine.ts";
+import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
+
+/**
+ * An image contains the state of a log's machines and sessions as bytes. It is a list of records
+ * (`recordImage`):
+ *
+ * - the head
+ * - for each session, by ascending id: the session, then its settlements by ascending number
+ * - for each machine: the chunks of its image, then an empty record
+ *
+ * If you change this layout, raise the version of the machine "session" (`SESSION_SUPPORT`), which
+ * is part of every log.
+ */
+
+/** Format version: the first item of the head. */
+const IMAGE_FORMAT = 1;
+/** The format of a log that has seen a failover. Its head has three more items. */
+const FORMAT_WITH_TIMELINE = 2;
+/**
+ * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
+ * So the size must be constant, or equal states would not give equal bytes.
+ */
+const MACHINE_CHUNK_BYTES = 64 << 10;
+const MACHINES_MAX = 1_000;
+const NUMBER_MAX = Number.MAX_SAFE_INTEGER;
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+/** The part of the state that belongs to the whole log, not to a single machine or session. */
+export interface LogPosition {
+  readonly revision: number;
+  readonly logTimeMs: number;
+  readonly digest: number;
+}
+
+const checkNatural: Check<number> = checkInt(0, NUMBER_MAX);
+const checkTimeMs: Check<number> = checkNumber(0, Number.MAX_VALUE);
+
+type Head = readonly [
+  format: number,
+  revision: number,
+  logTimeMs: number,
+  digest: number,
+  limits: readonly number[],
+  sessionCount: number,
+  /** The versions in force. */
+  machines: readonly (readonly [name: string, version: number])[],
+];
+type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number, hasLostAll: boolean];
+const headChecks = [
+  checkNatural,
+  checkTimeMs,
+  checkInt(0, 0xffffffff),
+  checkList(checkNatural, 16),
+  checkNatural,
+  checkList(checkTuple(checkText(MACHINE_NAME_LENGTH_MAX), checkInt(1, VERSION_MAX)), MACHINES_MAX),
+] as const;
+const headCodec: Codec<Head> = tupleCodec(checkTuple(checkOneOf(IMAGE_FORMAT), ...headChecks));
+const timelineHeadCodec: Codec<TimelineHead> = tupleCodec(
+  checkTuple(checkOneOf(FORMAT_WITH_TIMELINE), ...headChecks, checkNatural, checkTimeMs, checkBoolean),
+);
+
+/** Decodes the head, which is the first record of every image. */
+function decodeHead(bytes: Uint8Array): TimelineHead {
+  if (readFormat(bytes) === FORMAT_WITH_TIMELINE) return decodeRecord(timelineHeadCodec, bytes);
+  return [...decodeRecord(headCodec, bytes), 0, 0, false];
+}
+
+/** Returns the head for a restored cluster, which begins with `revision` and in timeline 0. */
+export function restoredHeadRecord(bytes: Uint8Array, revision: number): Uint8Array {
+  const [, , logTimeMs, digest, limits, sessionCount, machines] = decodeHead(bytes);
+  return headCodec.encode([IMAGE_FORMAT, revision, logTimeMs, digest, limits, sessionCount, machines]);
+}
+
+type SessionTuple = readonly [
+  id: number,
+  nonce: number,
+  ttlMs: number,
+  openedMs: number,
+  renewedMs: number,
+  releasedTo: number,
+  settlementCount: number,
+];
+const sessionCodec: Codec<SessionTuple> = tupleCodec(
+  checkTuple(checkInt(1, NUMBER_MAX), checkNatural, checkTimeMs, checkTimeMs, checkTimeMs, checkNatural, checkNatural),
+);
+
+type SettlementTuple = readonly [
+  number: number,
+  error: Code | "",
+  bytes: Uint8Array,
+  revision: number,
+  logTimeMs: number,
+];
+const settlementCodec: Codec<SettlementTuple> = tupleCodec(
+  checkTuple(
+    checkInt(1, NUMBER_MAX),
+    checkOneOf<readonly (Code | "")[]>("", ...codes.map(({ code }) => code)),
+    checkBytes(NUMBER_MAX),
+    checkNatural,
+    checkTimeMs,
+  ),
+);
+
+/**
+ * Returns a snapshot of all machines and sessions as they are now. Its bytes are encoded only when
+ * they are read. If a machine cannot encode its state, `onFault` is called before the image throws
+ * `MACHINE_FAULT`.
+ */
+export function compositeImage(
+  position: LogPosition,
+  machines: Pick<ActiveMachines, "table" | "versions" | "all"> &
+    Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll">>,
+  onFault: (machine: string, error: unknown) => void,
+): Image {
+  const { revision, logTimeMs, digest } = position;
+  const { table, versions, all, timeline = 0, locksFromMs = 0, hasLostAll = false } = machines;
+  const sessions = table.freeze();
+  const images = all.map((active) => createFaultReportingImage(active, onFault));
+  const items = [revision, logTimeMs, digest, limitsList(table.limits), sessions.length, [...versions]] as const;
+  const headRecord =
+    timeline === 0
+      ? headCodec.encode([IMAGE_FORMAT, ...items])
+      : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
+  return recordImage(encodeRecords(headRecord, sessions, images), () => {
+    for (const image of images) image.release();
+  });
+}
+
+/** Returns the image of one machine. If the machine throws, `next` throws `MACHINE_FAULT`. */
+export function createFaultReportingImage(
+  { definition, machine }: ActiveMachines["all"][number],
+  onFault: (machine: string, error: unknown) => void,
+): Image {
+  let image: Image;
+  try {
+    image = machine.image();
+  } catch (thrown) {
+    // The caller expects errors only from `next`, so let `next` throw this error.
+    const fail = (): never => {
+      throw thrown;
+    };
+    image = { next: fail, release: () => undefined };
+  }
+  return {
+    next(bytesMax) {
+      try {
+        return image.next(bytesMax);
+      } catch (error) {
+        onFault(definition.name, error);
+        throw unencodableState(definition.name, error);
+      }
+    },
+    release: () => image.release(),
+  };
+}
+
+function* encodeRecords(
+  headRecord: Uint8Array,
+  sessions: readonly Session[],
+  images: readonly Image[],
+): Generator<Uint8Array, void> {
+  yield headRecord;
+  for (const { id, nonce, ttlMs, openedMs, renewedMs, requests } of sessions) {
+    const settlements = requests.sorted();
+    yield sessionCodec.encode([id, nonce, ttlMs, openedMs, renewedMs, requests.releasedTo, settlements.length]);
+    for (const [number, { error, bytes, revision, logTimeMs }] of settlements) {
+      yield settlementCodec.encode([number, error, bytes, revision, logTimeMs]);
+    }
+  }
+  for (const image of images) {
+    for (let chunk = image.next(MACHINE_CHUNK_BYTES); chunk !== null; chunk = image.next(MACHINE_CHUNK_BYTES)) {
+      if (chunk.length > 0) yield chunk;
+    }
+    yield EMPTY;
+  }
+}
+
+/**
+ * Reads an image made by `compositeImage` into `machines`, which must be empty, or into
+ * `oldLog` if the first release began the log. The image may be
+ * split into chunks at any position.
+ *
+ * @returns a restore that throws QuorateError `UNKNOWN_MACHINE`, `LOG_NEWER` or `LOG_OLDER` if this
+ * program does not support a version in force, `BAD_OPTION` if the session limits in the image
+ * differ from those of this program, and `LOG_CORRUPT` if the image is incomplete or damaged.
+ */
+export function compositeRestore<M>(
+  machines: ActiveMachines,
+  oldLog: OldLog,
+  finish: (position: LogPosition) => M,
+): Restore<M> {
+  const reader = new ImageReader(machines, oldLog);
+  return recordRestore(
+    (record) => reader.readRecord(record),
+    () => finish(reader.end()),
+  );
+}
+
+/** Reads the records in order, and keeps track of which kind of record must come next. */
+class ImageReader {
+  readonly #machines: ActiveMachines;
+  readonly #oldLog: OldLog;
+  readonly #table: SessionTable;
+  #position: LogPosition | null = null;
+  #sessionsLeft = 0;
+  #settlementsLeft = 0;
+  #session: Session | null = null;
+  #lastSessionId = 0;
+  #lastRequestNumber = 0;
+  /** The machines whose images are not complete yet. The first one is being read. */
+  #sections: { readonly name: string; readonly restore: Restore<void> }[] = [];
+
+  constructor(machines: ActiveMachines, oldLog: OldLog) {
+    this.#oldLog = oldLog;
+    this.#machines = machines;
+    this.#table = machines.table;
+  }
+
+  readRecord(bytes: Uint8Array): void {
+    if (this.#position === null) this.#readHead(bytes);
+    else if (this.#settlementsLeft > 0) this.#readSettlement(bytes);
+    else if (this.#sessionsLeft > 0) this.#readSession(bytes);
+    else this.#readMachine(bytes);
+  }
+
+  end(): LogPosition {
+    if (this.#position === null || this.#sessionsLeft > 0 || this.#settlementsLeft > 0 || this.#sections.length > 0) {
+      throw corruptImage("it is incomplete");
+    }
+    return this.#position;
+  }
+
+  #readHead(bytes: Uint8Array): void {
+    const [, revision, logTimeMs, digest, limits, sessionCount, machines, ...failover] = decodeHead(bytes);
+    [this.#machines.timeline, this.#machines.locksFromMs, this.#machines.hasLostAll] = failover;
+    // The first release had no machine "session", and no limit for the size of one result.
+    const isOldLog = machines.length > 0 && machines.every(([name]) => name !== SESSION_MACHINE);
+    const isOldFormat = isOldLog && limits.length === LIMIT_NAMES.length - 1;
+    const own = this.#table.limits;
+    requireSameLimits(
+      isOldFormat ? limits.toSpliced(LIMIT_NAMES.indexOf("resultBytesMax"), 0, own.resultBytesMax) : limits,
+      own,
+    );
+    for (const [name, version] of machines) {
+      if (this.#sections.some((section) => section.name === name))
+        throw corruptImage(`it holds machine "${name}" twice`);
+      const restore = isOldLog
+        ? this.#oldLog.restore(name, version, isOldFormat)
+        : this.#machines.restore(name, version);
+      if (restore !== null) this.#sections.push({ name, restore });
+    }
+    this.#position = { revision, logTimeMs, digest: isOldLog ? 0 : digest };
+    this.#sessionsLeft = sessionCount;
+  }
+
+  #readSession(bytes: Uint8Array): void {
+    const [id, nonce, ttlMs, openedMs, renewedMs, releasedTo, settlementCount] = decodeRecord(sessionCodec, bytes);
+    if (id <= this.#lastSessionId) throw corruptImage("its sessions are out of order");
+    this.#session = this.#table.add(id, nonce, ttlMs, openedMs, renewedMs);
+    this.#session.requests.release(releasedTo);
+    this.#lastSessionId = id;
+    this.#lastRequestNumber = releasedTo;
+    this.#sessionsLeft--;
+    this.#settlementsLeft = settlementCount;
+  }
+
+  #readSettlement(bytes: Uint8Array): void {
+    const [number, error, result, revision, logTimeMs] = decodeRecord(settlementCodec, bytes);
+    if (number <= this.#lastRequestNumber) throw corruptImage("its settlements are out of order");
+    this.#table.storeSettlement(this.#session!, number, { error, bytes: result, revision, logTimeMs });
+    this.#lastRequestNumber = number;
+    this.#settlementsLeft--;
+  }
+
+  #readMachine(bytes: Uint8Array): void {
+    const section = this.#sections[0];
+    if (section === undefined) throw corruptImage("something follows its last machine");
+    try {
+      if (bytes.length > 0) {
+        section.restore.push(bytes);
+        return;
+      }
+      section.restore.end();
+    } catch (cause) {
+      if (isResourceFailure(cause)) throw outOfResources(section.name, cause);
+      if (cause instanceof QuorateError) throw cause;
+      // The file of a machine may import another copy of this package. Its refusal is no damage.
+      if (cause instanceof Error && cause.name === "QuorateError") {
+        const { code, outcome, message, detail } = cause as QuorateError;
+        throw new QuorateError(code, outcome, message, detail, null, cause);
+      }
+      throw corruptImage(`machine "${section.name}" refuses its part (${describeThrown(cause)})`, cause);
+    }
+    this.#sections.shift();
+  }
+}
+
+/**
+ * Throws `LOG_NEWER` for an image of a newer format. Call this function before you decode the head,
+ * which may have another shape in a newer format.
+ */
+function readFormat(bytes: Uint8Array): unknown {
+  let value: unknown;
+  try {
+    value = decodeTuple(bytes);
+  } catch (cause) {
+    throw corruptImage("its head cannot be decoded", cause);
+  }
+  const format: unknown = Array.isArray(value) ? value[0] : undefined;
+  if (typeof format === "number" && format > FORMAT_WITH_TIMELINE) {
+    throw new QuorateError(
+      "LOG_NEWER",
+      "not-applied",
+      `Restoring an image: it is of format ${format}, this node knows formats up to ${FORMAT_WITH_TIMELINE}. Start the newer program.`,
+      { format, formatMax: FORMAT_WITH_TIMELINE },
+    );
+  }
+  return format;
+}
+
+/** Decodes one record. Throws `LOG_CORRUPT` if it is invalid. */
+export function decodeRecord<T>(codec: Codec<T>, bytes: Uint8Array): T {
+  try {
+    return codec.decode(bytes);
+  } catch (cause) {
+    throw corruptImage("one of its records cannot be decoded", cause);
+  }
+}
+
+const LIMIT_NAMES = Object.keys(SESSION_LIMITS) as (keyof SessionLimits)[];
+
+function limitsList(limits: SessionLimits): readonly number[] {
+  return LIMIT_NAMES.map((name) => limits[name]);
+}
+
+/** Throws `BAD_OPTION` if this program was started with other session limits than its log has. */
+function requireSameLimits(logLimits: readonly number[], programLimits: SessionLimits): void {
+  const changedLimits = LIMIT_NAMES.flatMap((name, index) =>
+    programLimits[name] === logLimits[index]
+      ? []
+      : [{ before: `${name}=${logLimits[index]}`, now: `${name}=${programLimits[name]}` }],
+  );
+  if (changedLimits.length === 0) return;
+  const limitsInLog = changedLimits.map((limit) => limit.before).join(", ");
+  const words =
+    `This program was started with ${changedLimits.map(({ now }) => now).join(", ")}, but its log has ${limitsInLog}. ` +
+    `The session limits of a log cannot change. Nothing is lost: start with ${limitsInLog}.`;
+  throw new QuorateError("BAD_OPTION", "not-applied", words);
+}

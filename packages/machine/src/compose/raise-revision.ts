@@ -1,0 +1,37 @@
+import { concatenate } from "@quorate/base";
+import { restoredHeadRecord } from "./composite-image.ts";
+import { corruptImage } from "../contract/record-image.ts";
+
+const LENGTH_BYTES = 4;
+
+/**
+ * Returns the image of a log's state machines with a higher revision. Only the head of the image
+ * changes.
+ *
+ * Use it before restoring an old image, for instance a backup. Revisions identify sessions and
+ * serve as fencing tokens, so they must never be reused.
+ *
+ * @param chunks - the image (the state of the machines as bytes) in chunks.
+ * @param revision - must be above all revisions that were used since the image was made.
+ *
+ * @throws QuorateError `LOG_CORRUPT` for an image without a head, `LOG_NEWER` for one of a newer
+ * format.
+ */
+export function raiseRevision(chunks: readonly Uint8Array[], revision: number): readonly Uint8Array[] {
+  let beginning: Uint8Array = new Uint8Array(0);
+  let chunksRead = 0;
+  const headEnd = (): number =>
+    beginning.length < LENGTH_BYTES ? LENGTH_BYTES : LENGTH_BYTES + new DataView(beginning.buffer).getUint32(0, true);
+  while (beginning.length < LENGTH_BYTES || beginning.length < headEnd()) {
+    const chunk = chunks[chunksRead];
+    if (chunk === undefined) throw corruptImage("it ends inside its head");
+    beginning = concatenate([beginning, chunk]);
+    chunksRead += 1;
+  }
+  const record = beginning.slice(LENGTH_BYTES, headEnd());
+  const raised = restoredHeadRecord(record, revision);
+  const length = new Uint8Array(LENGTH_BYTES);
+  new DataView(length.buffer).setUint32(0, raised.length, true);
+  const first = concatenate([length, raised, beginning.subarray(headEnd())]);
+  return [first, ...chunks.slice(chunksRead)];
+}

@@ -1,0 +1,149 @@
+import type { ReducerDefinition } from "../reducer/definition.ts";
+import type { MachineDefinition } from "../../contract/state-machine.ts";
+import type { KeyMemory } from "./key-memory.ts";
+
+/** Maximum length of a key, in UTF-16 code units. The minimum is 1. */
+export const KEY_LENGTH_MAX = 512;
+/** Maximum number of keys in one answer to a {@link KeyedListQuery}. */
+export const KEY_LIST_MAX = 1_000;
+
+/** A query to the state machine of one key. */
+export interface KeyedAskQuery<Query> {
+  readonly kind: "ask";
+  readonly key: string;
+  readonly query: Query;
+}
+
+/**
+ * Asks for one page of the stored keys, in ascending order of their UTF-16 code units. A key is
+ * stored once a command has changed its state.
+ */
+export interface KeyedListQuery {
+  readonly kind: "list";
+  /** The page begins after this key. With an empty string, it begins with the first key. */
+  readonly after: string;
+  /** Maximum number of keys in the page: 1 to `KEY_LIST_MAX`. */
+  readonly limit: number;
+}
+
+/** Like {@link KeyedAskQuery}, for `transact`. The answer also says whether the key is stored. */
+export interface KeyedPeekQuery<Query> {
+  readonly kind: "peek";
+  readonly key: string;
+  readonly query: Query;
+}
+
+/** Like {@link KeyedListQuery}, but the group must own `positions`, and lists only their keys. */
+export interface KeyedPageQuery<Query> {
+  readonly kind: "page";
+  readonly positions: readonly (readonly [from: number, end: number])[];
+  readonly prefix: string;
+  readonly after: string;
+  readonly limit: number;
+  /** What the page has for each key: nothing more, its state, a record for an export, or the answer to a query. */
+  readonly content: "keys" | "states" | "records" | { readonly query: Query };
+}
+
+/** Asks how many keys each version has, and for one page of the keys that are not in the version in force. */
+export interface KeyedOutdatedQuery {
+  readonly kind: "outdated";
+  /** As in {@link KeyedListQuery}, but `limit` may be 0. */
+  readonly after: string;
+  readonly limit: number;
+}
+
+export interface KeyedOutdatedAnswer {
+  readonly kind: "outdated";
+  /** The version in force. */
+  readonly version: number;
+  readonly counts: readonly (readonly [version: number, keys: number])[];
+  readonly keys: readonly string[];
+  /** The `after` of the next page; null if this is the last one. A page may be empty. */
+  readonly next: string | null;
+}
+
+/**
+ * Stores up to `KEY_LIST_MAX` keys in the version in force. Its result lists those for which `upgrade`
+ * threw. It has the empty key, which no other command can have.
+ */
+export type KeyedConvertCommand = readonly [key: "", command: { readonly convert: readonly string[] }];
+
+/** The first log version that knows {@link KeyedConvertCommand}. */
+export const CONVERTS_SINCE = 3;
+
+/** The message types of a machine made by `keyed`. */
+export interface KeyedShape<State, Command, Result, Query, Answer> {
+  command: readonly [key: string, command: Command];
+  result: Result;
+  query: KeyedAskQuery<Query> | KeyedListQuery;
+  answer:
+    | { readonly kind: "ask"; readonly answer: Answer }
+    | { readonly kind: "list"; readonly keys: readonly string[]; readonly more: boolean };
+  /** The key to watch. */
+  watch: string;
+  event: State;
+}
+
+/** Adds the queries that only Quorate sends. They are not public, so that they can grow without breaking a program. */
+export interface FullKeyedShape<State, Command, Result, Query, Answer> extends Omit<
+  KeyedShape<State, Command, Result, Query, Answer>,
+  "query" | "answer"
+> {
+  query:
+    | KeyedShape<State, Command, Result, Query, Answer>["query"]
+    | KeyedOutdatedQuery
+    | KeyedPeekQuery<Query>
+    | KeyedPageQuery<Query>
+    /** For the live page: the changes since a revision, and the sizes of some keys after `after`. */
+    | { readonly kind: "ranking"; readonly after: string; readonly afterRevision: number };
+  answer:
+    | KeyedShape<State, Command, Result, Query, Answer>["answer"]
+    | KeyedOutdatedAnswer
+    | {
+        readonly kind: "ranking";
+        readonly rooms: number;
+        readonly busiest: readonly (readonly [key: string, changes: number])[];
+        readonly largest: readonly (readonly [key: string, bytes: number])[];
+        /** The next `after`; empty after the last key. */
+        readonly next: string;
+      }
+    | { readonly kind: "peek"; readonly answer: Answer; readonly isStored: boolean }
+    /** `next` is the `after` of the next page; null if this is the last one. A page may be empty. */
+    | {
+        readonly kind: "page";
+        readonly keys: readonly string[];
+        readonly values: readonly (State | Answer)[];
+        readonly next: string | null;
+      };
+}
+
+/** Options of `keyed`. */
+export interface KeyedOptions {
+  /**
+   * Whether a room may move to another group while clients that have called it are alive. Its
+   * `sessionEnded` is then called for each of them, with `at.isMove` set, and they must join again. By
+   * default, such a room stays where it is. Without `sessionEnded`, rooms can always move.
+   */
+  readonly endsSessionsOnMove?: boolean;
+}
+
+/** Many small state machines of one kind, one for each key. Made by `keyed`. */
+export interface KeyedMachineDefinition<State, Command, Result, Query = null, Answer = State> extends MachineDefinition<
+  KeyedShape<State, Command, Result, Query, Answer>
+> {
+  /** The reducer that each key runs. */
+  readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
+  /** For the nodes that run this machine. */
+  readonly keyMemory?: KeyMemory;
+}
+
+export type FullKeyedDefinition<State, Command, Result, Query, Answer> = MachineDefinition<
+  FullKeyedShape<State, Command, Result, Query, Answer>
+> &
+  Pick<KeyedMachineDefinition<State, Command, Result, Query, Answer>, "reducer" | "keyMemory">;
+
+export function withAllQueries<State, Command, Result, Query, Answer>(
+  definition: KeyedMachineDefinition<State, Command, Result, Query, Answer>,
+): FullKeyedDefinition<State, Command, Result, Query, Answer> {
+  return definition as never;
+}

@@ -1,0 +1,86 @@
+import { cbor, checkInt, checkTuple, concatenate, encodePreparedAsView } from "@quorate/base";
+import { corruptImage, recordImage, recordViewRestore } from "../../contract/record-image.ts";
+import type { Image, Restore } from "../../contract/state-machine.ts";
+import { decodeKeyHead, encodeKeyHead, type KeyHead } from "./key-head.ts";
+import type { KeyStates } from "./key-states.ts";
+import type { FrozenKeyStates } from "./state-cells.ts";
+import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
+
+/**
+ * An image is a list of records:
+ *
+ * - the number of keys; or, if there are proofs (from log version 3 on), this number and the proofs
+ * - the initial state
+ * - for each key, in key order: its head, then its state
+ */
+
+const checkCount = checkInt(0, Number.MAX_SAFE_INTEGER);
+const checkHead = checkTuple(checkCount, checkUpgradeProofs);
+const headCodec = cbor((value) => checkHead(typeof value === "number" ? [value, []] : value));
+
+/** What an image has besides the keys. */
+export interface KeyedHead {
+  /** The encoded state of every key that is not stored. */
+  readonly initial: Uint8Array;
+  readonly proofs: readonly UpgradeProof[];
+}
+
+export function keyedImage<State>(head: KeyedHead, states: FrozenKeyStates<State>): Image {
+  return recordImage(imageRecords(head, states), () => states.release());
+}
+
+function* imageRecords<State>({ initial, proofs }: KeyedHead, states: FrozenKeyStates<State>): Generator<Uint8Array> {
+  yield encodePreparedAsView(proofs.length === 0 ? states.size : [states.size, proofs]);
+  yield initial;
+  for (const stored of states.keys()) {
+    yield encodeKeyHead(stored);
+    yield states.bytesOf(stored);
+  }
+}
+
+/** Yields the two records of each key as one. Releases `states` at the end, or when `return` is called. */
+export function keyedParts<State>(states: FrozenKeyStates<State>): IterableIterator<readonly [string, Uint8Array]> {
+  const keys = states.keys();
+  // A generator would not notice a `return` before its first `next`.
+  const parts: Required<Omit<IterableIterator<readonly [string, Uint8Array]>, "throw">> = {
+    [Symbol.iterator]: () => parts,
+    next() {
+      const { done, value } = keys.next();
+      if (done === true) return parts.return();
+      return { value: [value.key, concatenate([encodeKeyHead(value), states.bytesOf(value)])] };
+    },
+    return() {
+      states.release();
+      return { done: true, value: undefined };
+    },
+  };
+  return parts;
+}
+
+/** Returns a reader that adds the keys of an image to `states`, and at the end calls `make`. */
+export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head: KeyedHead) => M): Restore<M> {
+  let keysLeft = -1;
+  let proofs: readonly UpgradeProof[] = [];
+  let initial: Uint8Array | null = null;
+  let keyHead: KeyHead | null = null;
+  let lastKey = "";
+  return recordViewRestore(
+    (bytes) => {
+      if (keysLeft < 0) [keysLeft, proofs] = headCodec.decode(bytes);
+      else if (initial === null) initial = bytes.slice();
+      else if (keyHead === null) keyHead = decodeKeyHead(bytes);
+      else {
+        const { key } = keyHead;
+        if (key <= lastKey || keysLeft === 0) throw corruptImage("its keys are out of order, or more than it says");
+        states.restore(key, keyHead, bytes);
+        keyHead = null;
+        lastKey = key;
+        keysLeft -= 1;
+      }
+    },
+    () => {
+      if (keysLeft !== 0 || initial === null) throw corruptImage("it has fewer keys than it says");
+      return make({ initial, proofs });
+    },
+  );
+}

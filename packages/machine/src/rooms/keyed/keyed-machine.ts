@@ -1,0 +1,527 @@
+import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
+import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { DATE_BASE_MS } from "../../system/date/due-dates.ts";
+import type { LogServices } from "../reducer/room.ts";
+import { StateWatches } from "../reducer/state-watches.ts";
+import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
+import type {
+  At,
+  EnterKey,
+  Image,
+  MachineContext,
+  PostponeFailure,
+  StateMachine,
+  Watcher,
+} from "../../contract/state-machine.ts";
+import type { KeyedConvertCommand, FullKeyedDefinition, KeyedPageQuery, FullKeyedShape } from "./definition.ts";
+import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
+import type { KeyStates } from "./key-states.ts";
+import { listKeys, listOutdatedKeys } from "./key-lists.ts";
+import { readPage } from "./key-pages.ts";
+import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
+import { isRoomEdit, recordOfRoom, type RoomEdit, type RoomEditResult, roomOfRecord } from "./room-edits.ts";
+import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
+import { RoomShards } from "./room-shards.ts";
+import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
+import {
+  checkUpgradeProofs,
+  findUnprovenKeys,
+  neededProofs,
+  proveUpgrades,
+  requireUpgrades,
+  type UpgradeProof,
+  type Upgrader,
+} from "./upgrade-proofs.ts";
+
+/**
+ * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
+ * before the next command for their key.
+ */
+const FIRED_MAX = 1_000;
+
+/** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
+const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
+
+/** What a keyed machine consists of. */
+export interface KeyedMachineParts<State, Command, Result, Query, Answer> {
+  readonly definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
+  readonly context: MachineContext;
+  readonly reducer: TimedReducer<State, Command, Result, Query, Answer>;
+  readonly states: KeyStates<State>;
+  readonly warn: (what: string) => void;
+}
+
+/** The result of a conversion, and what it depends on. */
+interface Conversion<State> {
+  readonly from: State;
+  readonly version: number;
+  readonly logVersion: number | undefined;
+  readonly result: TimedState<State>;
+}
+
+/** One small state machine for each key. */
+export class KeyedMachine<State, Command, Result, Query, Answer> implements StateMachine<
+  FullKeyedShape<State, Command, Result, Query, Answer>
+> {
+  readonly #definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
+  readonly #context: MachineContext & LogServices;
+  readonly #group: number;
+  readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
+  readonly #states: KeyStates<State>;
+  /** The state of every key that is not in `#states`, in the format of `#version`. */
+  #initial: State;
+  #initialBytes: Uint8Array;
+  #proofs: readonly UpgradeProof[];
+  /** The version in force. */
+  #version: number;
+  readonly #watches = new Map<string, StateWatches<State>>();
+  readonly #feed: RoomFeed<State>;
+  /** For busy keys of an older version, by `StoredKey.decoded`. */
+  readonly #conversions = new WeakMap<object, Conversion<State>>();
+  /** The key of the last command, and its content before that command, for `undo`. */
+  #lastKey = "";
+  #lastContent: KeyState<State> | undefined;
+  #unsend: (() => void) | null = null;
+
+  /** @throws QuorateError `LOG_OLDER` if this release cannot convert some of the keys. */
+  constructor(parts: KeyedMachineParts<State, Command, Result, Query, Answer>, head: KeyedHead, version: number) {
+    this.#definition = parts.definition;
+    this.#context = parts.context;
+    this.#group = parts.context.group ?? 1;
+    this.#reducer = parts.reducer;
+    this.#states = parts.states;
+    this.#initialBytes = head.initial;
+    this.#initial = parts.reducer.decode(head.initial);
+    this.#proofs = head.proofs;
+    this.#version = version;
+    this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek: (stored) => this.#peek(stored) });
+    parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
+    requireUpgrades(this.#upgrader(), head.proofs);
+    const warning = findUnprovenKeys(this.#upgrader(), head.proofs);
+    if (warning !== null) parts.warn(warning);
+  }
+
+  apply([key, command]: readonly [string, Command], at: At): Result {
+    if (key === "")
+      return (
+        isRoomEdit(command) ? this.#edit(command, at) : this.#convertKeys(command as KeyedConvertCommand[1])
+      ) as Result;
+    const stored = this.#states.get(key);
+    const before = this.#read(stored);
+    const state = this.#stateOf(stored, before);
+    const [next, result] = this.#reducer.apply(
+      state,
+      command,
+      atInRoom(at, this.#group, before?.extras ?? NO_EXTRAS),
+      key,
+      before?.dueMs,
+    );
+    this.#lastKey = key;
+    this.#lastContent = before;
+    // A key whose state is still the initial one needs no memory.
+    if (before !== undefined || next.state !== state) {
+      const sessions = before?.sessions ?? NO_SESSIONS;
+      const keepsSessions =
+        at.session === 0 || !this.#reducer.handlesSessionEnd(at.version) || sessions.includes(at.session);
+      const nextSessions = keepsSessions ? sessions : [...sessions, at.session].sort((one, other) => one - other);
+      this.#set(key, stored, before, this.#contentOf(next, before, nextSessions, at));
+    }
+    this.#unsend = this.#reducer.send(next, at);
+    return result;
+  }
+
+  undo(): void {
+    const stored = this.#states.get(this.#lastKey);
+    this.#set(this.#lastKey, stored, this.#read(stored), this.#lastContent);
+    this.#unsend?.();
+    this.#unsend = null;
+  }
+
+  forgetUndo(): void {
+    this.#lastKey = "";
+    this.#lastContent = undefined;
+    this.#unsend = null;
+    this.#states.byPosition.endBatch();
+  }
+
+  needsMemory([key, command]: readonly [string, Command], at: At): boolean {
+    if (key === "") return !isRoomEdit(command) || command.record !== null;
+    const stored = this.#states.get(key);
+    const state = this.#stateOf(stored, this.#read(stored));
+    const [{ state: next }] = this.#reducer.apply(
+      state,
+      command,
+      atInRoom(at, this.#group, stored?.extras ?? NO_EXTRAS),
+      key,
+    );
+    if (next === undefined || next === state) return false;
+    return stored === undefined || this.#reducer.weigh(next) > this.#reducer.weigh(state);
+  }
+
+  dueMs(): number {
+    const dueMs = this.#states.due.dueMs(this.#reservedTest());
+    if (dueMs === Infinity || !this.#context.date) return dueMs;
+    const [first] = this.#states.due.from(DATE_BASE_MS, this.#reservedTest());
+    return Math.min(dueMs, this.#reducer.inLogTime(first?.[0] ?? Infinity));
+  }
+
+  advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
+    const keys = this.#states.due.readDue(at.logTimeMs, FIRED_MAX, this.#reservedTest());
+    if (this.#context.date) {
+      for (const [dueMs, key] of this.#states.due.from(DATE_BASE_MS, this.#reservedTest())) {
+        if (keys.length === FIRED_MAX || !this.#reducer.isDue(dueMs, at)) break;
+        keys.push(key);
+      }
+    }
+    updateEach(keys, (key) => this.#catchUp(key, at, enter, postpone));
+  }
+
+  dueMsFor([key]: readonly [string, Command]): number {
+    const stored = this.#states.get(key);
+    return stored === undefined ? Infinity : this.#reducer.inLogTime(logDueMs(stored));
+  }
+
+  advanceFor([key]: readonly [string, Command], at: At, enter?: EnterKey): void {
+    this.#catchUp(key, at, enter);
+  }
+
+  sessionEnded(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
+    const isReserved = this.#reservedTest();
+    updateEach(this.#states.keysOf(session), (key) => {
+      const stored = this.#states.get(key)!;
+      const before = this.#states.read(stored);
+      const others = before.sessions.filter((each) => each !== session);
+      const sessions = others.length === 0 ? NO_SESSIONS : others;
+      const ended = [sessionInRoom(session, this.#group, before.extras), false] as const;
+      if (isReserved?.(key) !== true) return this.#endSession(key, { ...before, sessions }, ended, at, enter, postpone);
+      const extras = { ...before.extras, ended: [...before.extras.ended, ended] };
+      this.#set(key, stored, before, { ...before, sessions, extras });
+    });
+  }
+
+  shardable(): RoomShards<State> {
+    return new RoomShards({
+      states: this.#states,
+      group: this.#group,
+      machine: this.#definition.name,
+      log: this.#context,
+      stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
+      apply: (state, command, ...rest) => this.#reducer.apply(state, command as Command, ...rest),
+      proofs: () => neededProofs(this.#proofs, this.#states),
+      addProofs: (proofs) => this.#addProofs(proofs),
+      wake: (key) => {
+        this.#watches.get(key)?.wake();
+        this.#feed.noteChange(key, this.#states.get(key) === undefined);
+      },
+      endWatches: (span) => {
+        this.#feed.noteMove(span);
+        for (const [key, watches] of this.#watches) if (hasKey(span, routingKeyOfRoom(key))) watches.wake();
+      },
+    });
+  }
+
+  upgradeInput(version: number): Uint8Array {
+    // A release knows the initial state of its newest version only.
+    const initial =
+      version === this.#definition.version ? [encodeCopy(this.#reducer, this.#reducer.initialState())] : [];
+    return upgradeInputCodec.encode([initial, proveUpgrades(this.#upgrader(), this.#initial, this.#version, version)]);
+  }
+
+  /**
+   * Replaces only the initial state. Converting all keys in one step would take too long, so `#convert`
+   * converts the state of a key when it is next used.
+   */
+  upgrade({ version }: At, input?: Uint8Array): void {
+    const [[initial], proofs] = input === undefined ? [[], []] : upgradeInputCodec.decode(input);
+    // Decode the state anew, as a restore does. `apply` compares it by reference with the next state
+    // of a key, and `upgrade` and `apply` of the reducer may both return the same constant.
+    this.#initialBytes = initial ?? encodeCopy(this.#reducer, this.#reducer.upgrade(this.#initial, version).state);
+    this.#initial = this.#reducer.decode(this.#initialBytes);
+    // The leader may have made the input before an earlier version came into force.
+    this.#addProofs(proofs);
+    this.#version = version;
+    for (const watches of this.#watches.values()) watches.wake();
+    this.#feed.noteUnknownChanges();
+  }
+
+  entriesLost(): void {
+    this.#feed.noteUnknownChanges();
+  }
+
+  oldestVersion(): number {
+    return Math.min(this.#version, ...this.#states.versions.keys());
+  }
+
+  query(
+    query: FullKeyedShape<State, Command, Result, Query, Answer>["query"],
+    at: At,
+  ): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
+    switch (query.kind) {
+      case "ask":
+        return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query, query.key) };
+      case "peek": {
+        const answer = this.#reducer.query(this.#currentState(query.key), query.query, query.key);
+        return { kind: "peek", answer, isStored: this.#states.get(query.key) !== undefined };
+      }
+      case "page":
+        return this.#readPage(query, at);
+      case "ranking":
+        return this.#feed.ranking.read(this.#states, query, at.revision);
+      case "list":
+        return listKeys(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
+      case "outdated":
+        return listOutdatedKeys(this.#states, this.#version, query);
+    }
+  }
+
+  watch(key: string | FeedRequest, wake: () => void): Watcher<State> {
+    // The public types know only the watch of one room.
+    if (typeof key !== "string") return this.#feed.watch(key, wake) as Watcher<State>;
+    const watches = this.#watches.get(key) ?? new StateWatches<State>();
+    this.#watches.set(key, watches);
+    const span = spanOfKey(routingKeyOfRoom(key));
+    const { pull, close } = watches.open(() => {
+      // After a move, the client continues at the new owner.
+      this.#context.ranges?.requireOwned(this.#definition.name, span);
+      return this.#currentState(key);
+    }, wake);
+    return {
+      pull,
+      close: () => {
+        close();
+        if (watches.size === 0 && this.#watches.get(key) === watches) this.#watches.delete(key);
+      },
+    };
+  }
+
+  image(): Image {
+    const head = { initial: this.#initialBytes, proofs: neededProofs(this.#proofs, this.#states) };
+    return keyedImage(head, this.#states.cells.freeze());
+  }
+
+  parts(): Iterable<readonly [key: string, bytes: Uint8Array]> {
+    return keyedParts(this.#states.cells.freeze());
+  }
+
+  #read(stored: StoredKey<State> | undefined): KeyState<State> | undefined {
+    return stored === undefined ? undefined : this.#states.read(stored);
+  }
+
+  #currentState(key: string): State {
+    const stored = this.#states.get(key);
+    return this.#stateOf(stored, this.#read(stored));
+  }
+
+  /** For scans, which must not make all rooms busy. */
+  #peek(stored: StoredKey<State>): State {
+    return this.#stateOf(stored, { ...stored, state: this.#states.cells.peek(stored) });
+  }
+
+  /** Returns the state of a key in the format of the version in force. */
+  #stateOf(stored: StoredKey<State> | undefined, content: KeyState<State> | undefined): State {
+    return content === undefined ? this.#initial : this.#convert(stored!, content).state;
+  }
+
+  /** Returns a stored state and its due time, converted to the version in force. */
+  #convert({ decoded }: StoredKey<State>, content: KeyState<State>): TimedState<State> {
+    const version = this.#version;
+    if (content.version === version) return content;
+    const { logVersion } = this.#context;
+    const known = decoded === null ? undefined : this.#conversions.get(decoded);
+    if (known?.version === version && known.logVersion === logVersion && Object.is(known.from, content.state))
+      return known.result;
+    const result = this.#upgradeState(content, content.version, version);
+    if (decoded !== null) this.#conversions.set(decoded, { from: content.state, version, logVersion, result });
+    return result;
+  }
+
+  #upgradeState(timed: TimedState<State>, from: number, to: number): TimedState<State> {
+    let converted = timed;
+    for (let version = from + 1; version <= to; version++) converted = this.#reducer.upgrade(converted.state, version);
+    return converted;
+  }
+
+  #upgrader(): Upgrader<State> {
+    const { name, version, versionMin = version, reducer } = this.#definition;
+    return {
+      name,
+      versionMin,
+      hasUpgrade: reducer.upgrade !== undefined,
+      states: this.#states,
+      convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to).state,
+    };
+  }
+
+  #edit({ replaceRoom: key, record, overwrites }: RoomEdit, at: At): RoomEditResult {
+    this.forgetUndo();
+    const stored = this.#states.get(key);
+    if (record === null && stored === undefined) return "absent";
+    if ((record?.[1] ?? at.version) !== at.version) return "other-version";
+    const next = record === null ? undefined : roomOfRecord(record, this.#reducer, at);
+    if (stored !== undefined && !overwrites) {
+      return record !== null && sameBytes(encodeCopy(this.#reducer, this.#peek(stored)), record[0]) ? "done" : "exists";
+    }
+    this.#set(key, stored, this.#read(stored), next);
+    return "done";
+  }
+
+  /** Stores keys in the version in force. Returns those for which `upgrade` threw. */
+  #convertKeys({ convert: keys }: KeyedConvertCommand[1]): readonly string[] {
+    const failed: string[] = [];
+    const changes: (() => void)[] = [];
+    for (const key of new Set(keys)) {
+      const stored = this.#states.get(key);
+      if (stored === undefined || stored.version === this.#version || this.#reservedTest()?.(key) === true) continue;
+      try {
+        const before = this.#states.read(stored);
+        const next = this.#contentOf(this.#convert(stored, before), before, before.sessions, before);
+        changes.push(() => this.#set(key, stored, before, next));
+      } catch (error) {
+        if (isResourceFailure(error)) throw error;
+        failed.push(key);
+      }
+    }
+    // Only now, because a command that throws must not have changed anything.
+    for (const change of changes) change();
+    this.forgetUndo();
+    return failed;
+  }
+
+  /** Returns the test for the keys that must not change now (rule 30); undefined if there are none. */
+  #reservedTest(): ((key: string) => boolean) | undefined {
+    const { ranges } = this.#context;
+    if (ranges?.hasReserved !== true) return undefined;
+    return (key) => ranges.isReserved(this.#definition.name, routingKeyOfRoom(key));
+  }
+
+  /** Runs what is due for `key`: first the ends of sessions that had to wait, then the timer. */
+  #catchUp(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
+    for (let stored = this.#states.get(key); stored !== undefined; stored = this.#states.get(key)) {
+      const [first, ...ended] = stored.extras.ended;
+      if (first === undefined)
+        return this.#reducer.isDue(logDueMs(stored), at) ? this.#fire(key, at, enter, postpone) : undefined;
+      const content = { ...this.#states.read(stored), extras: { ...stored.extras, ended } };
+      this.#endSession(key, content, first, at, enter, postpone);
+    }
+  }
+
+  /** @param before - the content of the key without the session. */
+  #endSession(
+    key: string,
+    before: KeyState<State>,
+    [session, isMove]: EndedSession,
+    at: At,
+    enter: EnterKey | undefined,
+    postpone: PostponeFailure | undefined,
+  ): void {
+    // Remove the session first, so that the key does not keep it if `upgrade` or `sessionEnded`
+    // throws.
+    this.#set(key, this.#states.get(key), before, before);
+    enter?.(key);
+    postponing(postpone, () => {
+      const stored = this.#states.get(key);
+      const roomAt = atInRoom(isMove ? { ...at, isMove } : at, this.#group, before.extras);
+      const next = this.#reducer.sessionEnded(this.#stateOf(stored, before), session, roomAt, key);
+      this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
+      this.#reducer.send(next, at);
+    });
+  }
+
+  /** Fires the timer of `key`, which is due. */
+  #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
+    const before = this.#states.read(this.#states.get(key)!);
+    // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
+    // next command or the end of a session.
+    this.#set(key, this.#states.get(key), before, { ...before, dueMs: Infinity });
+    enter?.(key);
+    postponing(postpone, () => {
+      const stored = this.#states.get(key)!;
+      const current = this.#convert(stored, before);
+      const roomAt = atInRoom(at, this.#group, before.extras);
+      // The conversion to a newer version may have moved the due time.
+      const next = this.#reducer.isDue(current.dueMs, roomAt)
+        ? this.#reducer.fire(current.state, roomAt, key)
+        : current;
+      this.#set(key, stored, before, this.#contentOf(next, before, before.sessions, at));
+      this.#reducer.send(next, at);
+    });
+  }
+
+  /** A state of undefined removes the key. */
+  #contentOf(
+    { state, dueMs }: TimedState<State>,
+    before: KeyState<State> | undefined,
+    sessions: readonly number[],
+    at: Pick<At, "revision">,
+  ): KeyState<State> | undefined {
+    if (state === undefined) return undefined;
+    const hasRevisions = (this.#context.logVersion ?? REVISIONS_SINCE) >= REVISIONS_SINCE;
+    const revision =
+      before !== undefined && Object.is(state, before.state) ? before.revision : hasRevisions ? at.revision : 0;
+    return { state, dueMs, version: this.#version, sessions, revision, extras: before?.extras ?? NO_EXTRAS };
+  }
+
+  #addProofs(proofs: readonly UpgradeProof[]): void {
+    const added = proofs.filter(([step]) => this.#proofs.every(([known]) => known !== step));
+    this.#proofs = neededProofs([...this.#proofs, ...added], this.#states).sort(([one], [other]) => one - other);
+  }
+
+  #readPage(query: KeyedPageQuery<Query>, at: At): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
+    const { content } = query;
+    const { rooms, next } = readPage(this.#definition.name, this.#states, this.#context.ranges ?? null, query);
+    const values = (content === "keys" ? [] : rooms).map((stored) => {
+      const state = this.#peek(stored);
+      if (content === "records")
+        return recordOfRoom(encodeCopy(this.#reducer, state), stored, this.#group, at) as Answer;
+      return typeof content === "string" ? state : this.#reducer.query(state, content.query, stored.key);
+    });
+    return { kind: "page", keys: rooms.map(({ key }) => key), values, next };
+  }
+
+  #set(
+    key: string,
+    stored: StoredKey<State> | undefined,
+    before: KeyState<State> | undefined,
+    next: KeyState<State> | undefined,
+  ): void {
+    const isSameState = Object.is(next?.state, before?.state);
+    this.#states.set(key, stored, next, isSameState);
+    if (isSameState) return;
+    if (this.#watches.size > 0) this.#watches.get(key)?.wake();
+    if (next === undefined || this.#feed.isWatched) this.#feed.noteChange(stored?.key ?? key, next === undefined);
+  }
+}
+
+export function encodeCopy<State>(reducer: { encode(state: State): Uint8Array }, state: State): Uint8Array {
+  return new Uint8Array(reducer.encode(state));
+}
+
+/** Calls `step`, which changes nothing if it throws. */
+function postponing(postpone: PostponeFailure | undefined, step: () => void): void {
+  try {
+    step();
+  } catch (error) {
+    if (postpone === undefined || !isResourceFailure(error)) throw error;
+    postpone(error);
+  }
+}
+
+/**
+ * Calls `step` for each key. If `step` throws for one key, the other keys are still updated. The
+ * first error is thrown at the end, so that it is reported.
+ *
+ * If the process ran out of memory or stack, the error is thrown immediately, because other replicas
+ * may succeed.
+ */
+function updateEach(keys: readonly string[], step: (key: string) => void): void {
+  const errors: unknown[] = [];
+  for (const key of keys) {
+    try {
+      step(key);
+    } catch (error) {
+      if (isResourceFailure(error)) throw error;
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
+}

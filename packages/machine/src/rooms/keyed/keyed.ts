@@ -1,0 +1,190 @@
+import {
+  argument,
+  cbor,
+  type Check,
+  checkInt,
+  checkList,
+  checkText,
+  checkTuple,
+  expectInt,
+  expectTuple,
+} from "@quorate/base";
+import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@quorate/ranges";
+import type { Access, Shardable } from "../../contract/shardable.ts";
+import type { ReducerMachineDefinition } from "../reducer/definition.ts";
+import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
+import { TimedReducer } from "../reducer/timed-reducer.ts";
+import type { MachineContext } from "../../contract/state-machine.ts";
+import {
+  CONVERTS_SINCE,
+  KEY_LENGTH_MAX,
+  KEY_LIST_MAX,
+  type FullKeyedDefinition,
+  type KeyedConvertCommand,
+  type KeyedMachineDefinition,
+  type KeyedOptions,
+  type FullKeyedShape,
+} from "./definition.ts";
+import { restoreKeyStates } from "./image.ts";
+import { BusyKeys } from "./key-memory.ts";
+import { KeyStates } from "./key-states.ts";
+import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
+import { checkRoomEdit, isRoomEdit } from "./room-edits.ts";
+import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
+import { StateCells, type StateCodec } from "./state-cells.ts";
+
+/**
+ * Under earlier log versions, an encoding loses shared references. Their entries must replay to the
+ * results that were acknowledged, so the keys that they change stay decoded.
+ */
+const LOSSLESS_SINCE = 3;
+
+const checkKeyLength = checkText(KEY_LENGTH_MAX);
+const checkPositions = checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS);
+const OPTIONS = { options: argument.exactOptions({ endsSessionsOnMove: argument.flag }) };
+
+function spanOfRoom(key: string): Span {
+  return spanOfKey(routingKeyOfRoom(key));
+}
+
+function spansOfCommand([key, command]: readonly [string, unknown]): readonly Access[] {
+  if (key !== "") return [{ span: spanOfRoom(key), writes: true }];
+  return isRoomEdit(command) ? [{ span: spanOfRoom(command.replaceRoom), writes: true }] : [];
+}
+
+function checkKey(value: unknown): string {
+  if (value === "") throw new TypeError("expected a key, not an empty text");
+  return checkKeyLength(value);
+}
+
+/**
+ * Makes many small state machines out of one: each key, such as the name of a chat room or the id
+ * of a game, has a state of its own. You need not create a key. It begins with the initial state,
+ * and takes memory only once a command has changed that state. To remove a key, return `undefined`
+ * from `apply` as the next state.
+ *
+ * Everything that `fromReducer` offers works for each key: results, queries, watches, timers and
+ * versions. When a session ends, `sessionEnded` is called for each stored key to which the session
+ * has sent a command.
+ *
+ * When a new version comes into force, the stored states keep their old format. `upgrade` converts
+ * the state of a key only when the key is next used. By then, several newer versions may have come
+ * into force. `upgrade` is then called once for each of them, in order. A release that has lost a
+ * conversion which a stored state needs does not start: run `quorate upgrade convert` before. If `upgrade` throws for a key, commands for this key
+ * fail with `MACHINE_FAULT`, and its timer does not fire.
+ *
+ * @param machine - a machine made by `fromReducer`. A log can have either that machine or the keyed
+ * one, not both: they have the same name.
+ */
+export function keyed<State, Command, Result, Query, Answer>(
+  machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
+  options: KeyedOptions = {},
+): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
+  argument.checkArguments("keyed", OPTIONS, [options]);
+  const { name, version, versionMin, reducer: definition, codecs } = machine;
+  const checkCommand = createCommandCheck(definition);
+  const busyKeys = new BusyKeys();
+  const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
+    const reducer = new TimedReducer(definition, context);
+    const codec: StateCodec<State> = {
+      encode: (state) => reducer.encode(state),
+      decode: (bytes) => reducer.decode(bytes),
+      weigh: (state) => reducer.weigh(state),
+      isLossless: () => (context.logVersion ?? LOSSLESS_SINCE) >= LOSSLESS_SINCE,
+    };
+    const states = new KeyStates(new StateCells(codec, busyKeys, context.resultBytesMax));
+    return { definition: keyedDefinition, context, reducer, states, warn: (what) => busyKeys.warn(what) };
+  };
+  const keyedDefinition: FullKeyedDefinition<State, Command, Result, Query, Answer> = {
+    name,
+    version,
+    ...(versionMin === undefined ? {} : { versionMin }),
+    versionFor: ([key, command]) => (key === "" ? 1 : (machine.versionFor?.(command) ?? version)),
+    logVersionFor: ([key]) => (key === "" ? CONVERTS_SINCE : 1),
+    reducer: definition,
+    keyMemory: busyKeys,
+    codecs: {
+      command: cbor((value) => {
+        const [key, command] = expectTuple(value, 2);
+        return key === ""
+          ? [key, (isRoomEdit(command) ? checkRoomEdit(command) : checkConvert(command)) as Command]
+          : [checkKey(key), checkCommand(command)];
+      }),
+      result: codecs.result,
+      query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
+      answer: cbor((value) => value as FullKeyedShape<State, Command, Result, Query, Answer>["answer"]),
+      watch: cbor(checkWatch),
+      event: codecs.event,
+    },
+    positions: {
+      ofCommand: ([key, command]) =>
+        key !== "" ? positionOf(key) : isRoomEdit(command) ? positionOf(command.replaceRoom) : null,
+      ofQuery: (query) => ("key" in query ? positionOf(query.key) : null),
+      ofWatch: (key: string | FeedRequest) => (typeof key === "string" ? positionOf(key) : null),
+    },
+    sharding: {
+      spansOfCommand,
+      spansOfQuery: (query) => ("key" in query ? [spanOfRoom(query.key)] : []),
+      spansOfWatch: (key: string | FeedRequest) => (typeof key === "string" ? [spanOfRoom(key)] : spansOfFeed(key)),
+      endsSessionsOnMove: options.endsSessionsOnMove ?? false,
+      shardable: (rooms) =>
+        (rooms as KeyedMachine<State, Command, Result, Query, Answer>).shardable() as Shardable<
+          FullKeyedShape<State, Command, Result, Query, Answer>
+        >,
+    },
+    create(context) {
+      const parts = createParts(context);
+      const initial = encodeCopy(parts.reducer, parts.reducer.initialState());
+      return new KeyedMachine(parts, { initial, proofs: [] }, version);
+    },
+    restore(context, versionInForce) {
+      const parts = createParts(context);
+      return restoreKeyStates(parts.states, (head) => new KeyedMachine(parts, head, versionInForce));
+    },
+  };
+  return keyedDefinition as KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+}
+
+/** The public types know only the watch of one room. */
+function checkWatch(value: unknown): string {
+  return typeof value === "object" && value !== null ? (checkFeedRequest(value) as never) : checkKey(value);
+}
+
+function checkConvert(value: unknown): KeyedConvertCommand[1] {
+  const { convert } = (value ?? {}) as { readonly convert?: unknown };
+  if (convert === undefined) checkKey("");
+  return { convert: checkList(checkKey, KEY_LIST_MAX)(convert) };
+}
+
+function createKeyedQueryCheck<Query>(
+  check: Check<Query>,
+): Check<FullKeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
+  return (value) => {
+    const { kind, key, query, after, limit, positions, prefix, content, afterRevision } = (value ?? {}) as Readonly<
+      Record<string, unknown>
+    >;
+    if (kind === "ask" || kind === "peek") return { kind, key: checkKey(key), query: check(query) };
+    if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
+    if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
+    if (kind === "ranking")
+      return {
+        kind,
+        after: checkKeyLength(after),
+        afterRevision: expectInt(afterRevision, 0, Number.MAX_SAFE_INTEGER),
+      };
+    if (kind === "page") {
+      return {
+        kind,
+        positions: checkPositions(positions),
+        prefix: checkKeyLength(prefix),
+        after: checkKeyLength(after),
+        limit: expectInt(limit, 1, KEY_LIST_MAX),
+        content:
+          content === "keys" || content === "states" || content === "records"
+            ? content
+            : { query: check((content as { readonly query: unknown }).query) },
+      };
+    }
+    throw new TypeError(`expected a query of kind "ask", "peek", "list", "page" or "outdated", not ${String(kind)}`);
+  };
+}

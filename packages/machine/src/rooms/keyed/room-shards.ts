@@ -1,0 +1,256 @@
+import {
+  checkBoolean,
+  checkBytes,
+  checkInt,
+  checkList,
+  checkNullable,
+  checkNumber,
+  checkText,
+  checkTuple,
+  compareKeys,
+  decodeTuple,
+  encodeTuple,
+} from "@quorate/base";
+import {
+  isOneKey,
+  positionsOfSpan,
+  roomOfRoutingKey,
+  routingKeyOfRoom,
+  type Span,
+  spanOfPositions,
+} from "@quorate/ranges";
+import { inLogTime } from "../../system/date/due-dates.ts";
+import { type Effect, effectLists } from "../../system/effects/messages.ts";
+import type { Draft, Measured, Shardable } from "../../contract/shardable.ts";
+import type { LogServices } from "../reducer/room.ts";
+import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
+import type { At, Shape } from "../../contract/state-machine.ts";
+import { KEY_LENGTH_MAX } from "./definition.ts";
+import type { KeyStates } from "./key-states.ts";
+import { atInRoom, checkClockOffset, checkEnded, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
+import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
+import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
+
+/** The rough memory of a room besides its key and state. */
+const ROOM_BYTES = 200;
+/** Matches the bounds at which a range of rooms may begin or end. */
+const POSITION_BOUND = /^(?:|~|[0-9a-f]{4}\/)$/u;
+
+const checkKey = checkText(KEY_LENGTH_MAX);
+const checkNatural = checkInt(0, Number.MAX_SAFE_INTEGER);
+/**
+ * For each room: its key, whether it was deleted on the way, and its version, due time and state. The
+ * empty key has the effects in place of a state.
+ */
+const checkChanges = checkList(
+  checkTuple(checkKey, checkBoolean, checkNatural, decodeDueMs, checkNullable(checkBytes(Infinity))),
+  Infinity,
+);
+/**
+ * The log time, the proofs, and for each room: key, version, due time, revision, offset, ended sessions,
+ * state. Then the date, and what `EffectOutbox.pack` returned.
+ */
+const checkExport = checkTuple(
+  checkNumber(0, Number.MAX_VALUE),
+  checkUpgradeProofs,
+  checkList(
+    checkTuple(checkKey, checkNatural, decodeDueMs, checkNatural, checkClockOffset, checkEnded, checkBytes(Infinity)),
+    Infinity,
+  ),
+  checkNullable(checkNatural),
+  checkNullable(checkBytes(Infinity)),
+);
+
+/** What {@link RoomShards} needs from its keyed machine. */
+export interface Rooms<State> {
+  readonly states: KeyStates<State>;
+  readonly group: number;
+  readonly machine: string;
+  readonly log: LogServices;
+  /** Returns the state in the version in force; the initial one for undefined. */
+  stateOf(stored: StoredKey<State> | undefined): State;
+  apply(state: State, command: unknown, at: At, key: string, dueMs?: number): readonly [TimedState<State>, unknown];
+  proofs(): readonly UpgradeProof[];
+  addProofs(proofs: readonly UpgradeProof[]): void;
+  /** Wakes the watches of a key. */
+  wake(key: string): void;
+  /** Ends the watches of the keys in a span that the log no longer owns. */
+  endWatches(span: Span): void;
+}
+
+/** A room within a transaction. */
+interface RoomDraft<State> {
+  /** Undefined if the room is not stored. */
+  stored: StoredKey<State> | undefined;
+  readonly first: State;
+  /** Null until a command has run. */
+  next: TimedState<State> | null;
+  wasDeleted: boolean;
+  readonly effects: Effect[];
+}
+
+/** Lets the rooms of one machine take part in transactions and moves. */
+export class RoomShards<State> implements Shardable<Shape> {
+  readonly #rooms: Rooms<State>;
+  readonly #states: KeyStates<State>;
+
+  constructor(rooms: Rooms<State>) {
+    this.#rooms = rooms;
+    this.#states = rooms.states;
+  }
+
+  stage(at: At, run: (draft: Draft<Shape>) => void): Uint8Array {
+    const drafts = new Map<string, RoomDraft<State>>();
+    run({ apply: (command) => this.#applyToDraft(drafts, command as readonly [string, unknown], at) });
+    const changes = [];
+    for (const [key, { stored, first, next, wasDeleted }] of drafts) {
+      const { state, dueMs } = next!;
+      if (!wasDeleted && Object.is(state, first) && (stored === undefined || stored.dueMs === dueMs)) continue;
+      const isAbsent = state === undefined || (wasDeleted && Object.is(state, this.#rooms.stateOf(undefined)));
+      const bytes = isAbsent ? null : new Uint8Array(this.#states.cells.codec.encode(state));
+      changes.push([key, wasDeleted, at.version, encodeDueMs(dueMs), bytes]);
+    }
+    const effects = [...drafts.values()].flatMap((draft) => draft.effects);
+    if (effects.length > 0) changes.push(["", false, 0, null, effectLists.encode(effects)]);
+    return encodeTuple(changes);
+  }
+
+  #applyToDraft(drafts: Map<string, RoomDraft<State>>, [key, command]: readonly [string, unknown], at: At): unknown {
+    if (key === "") throw new TypeError("a transaction cannot convert keys");
+    const rooms = this.#rooms;
+    const stored = this.#states.get(key);
+    const draft = drafts.get(key) ?? {
+      stored,
+      first: rooms.stateOf(stored),
+      next: null,
+      wasDeleted: false,
+      effects: [],
+    };
+    drafts.set(key, draft);
+    const last = draft.next === null ? draft.first : draft.next.state;
+    const state = last === undefined ? rooms.stateOf(undefined) : last;
+    const extras = draft.wasDeleted ? NO_EXTRAS : (stored?.extras ?? NO_EXTRAS);
+    const [next, result] = rooms.apply(
+      state,
+      command,
+      atInRoom(at, rooms.group, extras),
+      key,
+      (draft.next ?? stored)?.dueMs,
+    );
+    if (next.effects !== undefined) draft.effects.push(...next.effects);
+    draft.next = next;
+    draft.wasDeleted ||= next.state === undefined;
+    return result;
+  }
+
+  commit(changes: Uint8Array, { revision }: At): void {
+    for (const [key, wasDeleted, version, dueMs, bytes] of checkChanges(decodeTuple(changes))) {
+      if (key === "") {
+        this.#rooms.log.outbox!.add(effectLists.decode(bytes!), revision);
+        continue;
+      }
+      const stored = this.#states.get(key);
+      // Sessions may have ended since the room was staged, so only now take them over.
+      const { sessions = NO_SESSIONS, extras = NO_EXTRAS } = (wasDeleted ? undefined : stored) ?? {};
+      this.#states.set(key, stored, undefined, false);
+      if (bytes !== null) this.#states.restore(key, { dueMs, version, sessions, revision, extras }, bytes);
+      this.#rooms.wake(key);
+    }
+  }
+
+  isOverdue(span: Span, logTimeMs: number): boolean {
+    for (const [, rooms] of this.#positions(span))
+      if (rooms.some((stored) => inLogTime(logDueMs(stored), this.#rooms.log.date) <= logTimeMs)) return true;
+    return false;
+  }
+
+  measure(span: Span, keysMax: number, bytesMax: number): Measured {
+    const measured = { keys: 0, bytes: 0, revision: 0, end: span.end };
+    for (const [place, rooms] of this.#positions(span)) {
+      if (measured.keys >= keysMax || measured.bytes >= bytesMax) return { ...measured, end: place.from };
+      for (const stored of rooms) {
+        measured.keys += 1;
+        measured.bytes += ROOM_BYTES + stored.key.length + this.#states.cells.sizeOf(stored);
+        measured.revision = Math.max(measured.revision, stored.revision);
+      }
+    }
+    return measured;
+  }
+
+  size(): Pick<Measured, "keys" | "bytes"> {
+    const { size, cells } = this.#states;
+    return { keys: size, bytes: size === 0 ? 0 : size * ROOM_BYTES + cells.bytes };
+  }
+
+  findPinned(span: Span): Span | null {
+    for (const [place, rooms] of this.#positions(span))
+      if (rooms.some(({ sessions }) => sessions.length > 0)) return place;
+    return null;
+  }
+
+  exportSpan(span: Span, { logTimeMs }: At): Uint8Array {
+    if (!POSITION_BOUND.test(span.from) || !POSITION_BOUND.test(span.end))
+      throw new TypeError("a range of rooms must begin and end at a position");
+    const rooms = this.#list(span).map((stored) => {
+      const { key, version, dueMs, revision, sessions, extras } = stored;
+      const left = sessions.map((session) => [sessionInRoom(session, this.#rooms.group, extras), true]);
+      return [
+        key,
+        version,
+        encodeDueMs(dueMs),
+        revision,
+        extras.clockOffsetMs,
+        [...extras.ended, ...left],
+        this.#states.cells.copyBytes(stored),
+      ];
+    });
+    const { machine, log } = this.#rooms;
+    const luggage = log.outbox?.pack(machine, span) ?? null;
+    return encodeTuple([logTimeMs, this.#rooms.proofs(), rooms, log.date?.nowMs ?? null, luggage]);
+  }
+
+  importSpan(_span: Span, exported: Uint8Array, at: At): void {
+    const [leftMs, proofs, rooms, dateMs, luggage] = checkExport(decodeTuple(exported));
+    const { date, outbox } = this.#rooms.log;
+    if ((dateMs !== null && !date) || (luggage !== null && !outbox))
+      throw new TypeError("this group does not have dates and effects yet");
+    if (rooms.some(([key]) => this.#states.get(key) !== undefined))
+      throw new TypeError("a room to import exists already");
+    for (const [key, version, dueMs, revision, offsetMs, ended, bytes] of rooms) {
+      // The clock continues where it stopped. Rounding up keeps it from going back; `|| 0` removes −0.
+      const extras = { clockOffsetMs: Math.ceil(leftMs + (offsetMs ?? 0) - at.logTimeMs) || 0, ended };
+      this.#states.restore(key, { dueMs, version, sessions: NO_SESSIONS, revision, extras }, bytes);
+    }
+    this.#rooms.addProofs(proofs);
+    if (dateMs !== null) date!.raiseTo(dateMs);
+    if (luggage !== null) outbox!.unpack(luggage, at.revision);
+  }
+
+  dropSpan(span: Span): void {
+    for (const stored of this.#list(span)) this.#states.set(stored.key, stored, undefined, false);
+    this.#rooms.endWatches(span);
+  }
+
+  #list(span: Span): StoredKey<State>[] {
+    return [...this.#positions(span)].flatMap(([, rooms]) => rooms);
+  }
+
+  /** Yields the positions of `span` that have rooms, each with its rooms in key order. */
+  *#positions(span: Span): Generator<readonly [Span, readonly StoredKey<State>[]]> {
+    const states = this.#states;
+    if (isOneKey(span)) {
+      const stored = states.get(roomOfRoutingKey(span.from));
+      if (stored !== undefined && routingKeyOfRoom(stored.key) === span.from) yield [span, [stored]];
+      return;
+    }
+    const { from, end } = positionsOfSpan(span);
+    for (let position = from; position < end; position++) {
+      const keys = states.byPosition.keysAt(position);
+      if (keys === undefined) continue;
+      yield [
+        spanOfPositions({ from: position, end: position + 1 }),
+        keys.toSorted(compareKeys).map((key) => states.get(key)!),
+      ];
+    }
+  }
+}

@@ -1,0 +1,58 @@
+import { checkState, QuorateError, refuseAsync } from "@quorate/base";
+import type { ReducerDefinition } from "./definition.ts";
+import { isSloppyFunction } from "./sloppy-mode.ts";
+
+const sloppyDefinitions = new WeakSet<object>();
+
+/**
+ * Checks the argument of `fromReducer`, and throws the errors that `fromReducer` lists.
+ *
+ * @param isCallerSloppy - whether the code that defines the machine is outside of strict mode.
+ */
+export function checkDefinition<State, Command, Result, Query, Answer>(
+  definition: ReducerDefinition<State, Command, Result, Query, Answer>,
+  isCallerSloppy: boolean,
+): void {
+  const { name, initial, apply, sessionEnded, timer } = definition;
+  refuseAsync(name, definition, ["apply", "query", "sessionEnded", "upgrade", "checkCommand", "versionFor"]);
+  if (timer !== undefined) refuseAsync(name, timer, ["dueMs", "dueDateMs", "fire"]);
+  for (const field of ["dates", "effects"] as const)
+    if (typeof (definition[field] ?? false) !== "boolean") throw badField(name, `"${field}" must be true or false`);
+  // This also freezes `initial`. A reducer may use it as a default, and must not change it either.
+  checkState(initial, new WeakMap());
+  checkSessionEndedSince(definition);
+  if (isCallerSloppy || [apply, sessionEnded, timer?.fire].some(isSloppyFunction)) sloppyDefinitions.add(definition);
+}
+
+/** Whether an assignment to a frozen state may be ignored in the functions of `definition`. */
+export function isSloppy(definition: object): boolean {
+  return sloppyDefinitions.has(definition);
+}
+
+/**
+ * Checks the field `sessionEndedSince`. A release that supports several versions must have it. An
+ * older release may lack `sessionEnded`, and the replicas of both releases must do the same.
+ *
+ * @throws QuorateError `BAD_OPTION` if the field is missing or invalid.
+ */
+function checkSessionEndedSince<State, Command, Result, Query, Answer>({
+  name,
+  version,
+  versionMin = version,
+  sessionEnded,
+  sessionEndedSince = versionMin < version ? undefined : version,
+}: ReducerDefinition<State, Command, Result, Query, Answer>): void {
+  if (sessionEnded === undefined) return;
+  if (sessionEndedSince === undefined) {
+    throw badField(
+      name,
+      `it supports versions ${versionMin} to ${version}, and does not say which of them have "sessionEnded". Set "sessionEndedSince" to the first version that has it, or to 1 if the machine has always had it`,
+    );
+  }
+  if (!Number.isSafeInteger(sessionEndedSince) || sessionEndedSince < 1 || sessionEndedSince > version)
+    throw badField(name, `"sessionEndedSince" is ${sessionEndedSince}. Set it to an integer from 1 to ${version}`);
+}
+
+function badField(name: string, what: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `Defining machine "${name}": ${what}.`);
+}

@@ -1,0 +1,170 @@
+import { cbor, checkNull, decodeCbor, encodeCbor, type RequiresEncodable, requireSynchronous } from "@quorate/base";
+import { recordImage, recordRestore, corruptImage } from "../../contract/record-image.ts";
+import type { At, Image, MachineContext, StateMachine, Watcher } from "../../contract/state-machine.ts";
+import { checkDefinition } from "./check-definition.ts";
+import type {
+  ReducerDateTimer,
+  ReducerDefinition,
+  ReducerMachineDefinition,
+  ReducerShape,
+  ReducerTimer,
+} from "./definition.ts";
+import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
+import { hasSloppyCaller } from "./sloppy-mode.ts";
+import { StateWatches } from "./state-watches.ts";
+import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed-reducer.ts";
+
+/**
+ * Makes a replicated state machine from a reducer over an immutable state. You need not write code
+ * for watches, snapshots and restarts.
+ *
+ * Each event of a watch contains the whole state. So does the answer to a query, if there is no
+ * `query` function. If the state has more than 4 MiB, such watches and queries fail, but commands
+ * still work.
+ *
+ * A state behaves the same before and after a restart. Two references to one object stay references
+ * to one object. An object is copied when it enters the state, so no part of a state is identical to a
+ * constant of your program, and a `Buffer` becomes a `Uint8Array`.
+ *
+ * The compiler refuses states, commands and results with functions, symbols or class instances.
+ *
+ * @throws TypeError if `initial` cannot be encoded, with the path to the invalid part.
+ * @throws QuorateError `BAD_OPTION` if a function is `async`, or `sessionEndedSince` is missing or
+ * invalid.
+ */
+export function fromReducer<State, Command, Result, Query = null, Answer = State>(
+  given: ReducerDefinition<State, Command, Result, Query, Answer, ReducerTimer<State> | ReducerDateTimer<State>> &
+    RequiresEncodable<[State, Command, Result, Query, Answer]>,
+): ReducerMachineDefinition<State, Command, Result, Query, Answer> {
+  const definition = given as ReducerDefinition<State, Command, Result, Query, Answer>;
+  const { name, version, versionMin = version } = definition;
+  checkDefinition(definition, hasSloppyCaller(fromReducer));
+  const reducerOf = (context: MachineContext): TimedReducer<State, Command, Result, Query, Answer> =>
+    new TimedReducer(definition, context);
+  return {
+    name,
+    version,
+    versionMin,
+    versionFor: (command) => requireSynchronous("versionFor", definition.versionFor?.(command)) ?? version,
+    reducer: definition,
+    codecs: {
+      command: cbor(createCommandCheck(definition)),
+      result: cbor((value) => value as Result),
+      query: cbor(createQueryCheck(definition)),
+      answer: cbor((value) => value as Answer),
+      watch: cbor(checkNull),
+      event: cbor((value) => value as State),
+    },
+    create: (context) => {
+      const reducer = reducerOf(context);
+      return new ReducerMachine(reducer, reducer.initial());
+    },
+    restore: (context) => {
+      const reducer = reducerOf(context);
+      const records: Uint8Array[] = [];
+      return recordRestore(
+        (bytes) => records.push(bytes),
+        () => {
+          const [state, dueMs] = records;
+          if (state === undefined || dueMs === undefined) throw corruptImage("it lacks the state or its timer");
+          return new ReducerMachine(reducer, {
+            state: reducer.decode(state),
+            dueMs: decodeDueMs(decodeCbor(dueMs)),
+          });
+        },
+      );
+    },
+  };
+}
+
+class ReducerMachine<State, Command, Result, Query, Answer> implements StateMachine<
+  ReducerShape<State, Command, Result, Query, Answer>
+> {
+  readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
+  readonly #watches = new StateWatches<State>();
+  #current: TimedState<State>;
+  /** The state before the last command, for `undo`. */
+  #previous: TimedState<State>;
+  #unsend: (() => void) | null = null;
+
+  constructor(reducer: TimedReducer<State, Command, Result, Query, Answer>, initial: TimedState<State>) {
+    this.#reducer = reducer;
+    this.#current = initial;
+    this.#previous = initial;
+  }
+
+  apply(command: Command, at: At): Result {
+    const [next, result] = this.#reducer.apply(this.#current.state, command, at, "", this.#current.dueMs);
+    this.#previous = this.#current;
+    this.#replaceState(next);
+    this.#unsend = this.#reducer.send(next, at);
+    return result;
+  }
+
+  forgetUndo(): void {
+    this.#unsend = null;
+    this.#previous = this.#current;
+  }
+
+  undo(): void {
+    this.#replaceState(this.#previous);
+    this.#unsend?.();
+    this.#unsend = null;
+  }
+
+  needsMemory(command: Command, at: At): boolean {
+    const { state } = this.#current;
+    const [next] = this.#reducer.apply(state, command, at);
+    return this.#reducer.weigh(next.state) > this.#reducer.weigh(state);
+  }
+
+  dueMs(): number {
+    return this.#reducer.inLogTime(this.#current.dueMs);
+  }
+
+  advance(at: At, enter?: (key: string) => void): void {
+    const { state } = this.#current;
+    // Turn the timer off first. If `fire` throws, the timer then stays off until the next command
+    // or the end of a session.
+    this.#current = { state, dueMs: Infinity };
+    enter?.("");
+    this.#replaceState(this.#reducer.fire(state, at));
+    this.#reducer.send(this.#current, at);
+  }
+
+  sessionEnded(session: number, at: At): void {
+    if (!this.#reducer.handlesSessionEnd(at.version)) return;
+    this.#replaceState(this.#reducer.sessionEnded(this.#current.state, session, at));
+    this.#reducer.send(this.#current, at);
+  }
+
+  upgrade(at: At): void {
+    this.#replaceState(this.#reducer.upgrade(this.#current.state, at.version));
+  }
+
+  query(query: Query): Answer {
+    return this.#reducer.query(this.#current.state, query);
+  }
+
+  watch(_request: null, wake: () => void): Watcher<State> {
+    return this.#watches.open(() => this.#current.state, wake);
+  }
+
+  image(): Image {
+    return recordImage(this.#records(this.#current));
+  }
+
+  /**
+   * Yields the records of an image. The state is immutable, so later steps cannot change the image.
+   */
+  *#records({ state, dueMs }: TimedState<State>): Generator<Uint8Array> {
+    yield new Uint8Array(this.#reducer.encode(state));
+    yield encodeCbor(encodeDueMs(dueMs));
+  }
+
+  #replaceState(next: TimedState<State>): void {
+    const isChanged = next.state !== this.#current.state;
+    this.#current = next;
+    if (isChanged) this.#watches.wake();
+  }
+}

@@ -1,0 +1,118 @@
+import { checkNullable, checkNumber, checkText, checkTuple, type Codec, encodeCbor, tupleCodec } from "@quorate/base";
+import type { LogDate } from "../../system/date/due-dates.ts";
+import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
+import { notReady } from "../../contract/refuse.ts";
+import type { MachineDefinition, Shape } from "../../contract/state-machine.ts";
+import { MACHINE_NAME_LENGTH_MAX } from "../../contract/versions.ts";
+import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
+
+/** What a log offers besides `MachineContext`, once it has `quorate.date` or `quorate.effects`. */
+export interface LogServices {
+  readonly date?: LogDate | null;
+  readonly outbox?: EffectOutbox | null;
+}
+
+/** The fields of a reducer that say what it needs. */
+interface Needs {
+  readonly name: string;
+  readonly dates?: boolean;
+  readonly effects?: boolean;
+  readonly timer?: { readonly dueDateMs?: unknown };
+  readonly query?: unknown;
+}
+
+/** These limits decide results, so they must be the same in all releases. */
+const EFFECT_BYTES_MAX = 32 << 10;
+const CALL_EFFECTS_MAX = 1_000;
+const KEY_LENGTH_MAX = 512;
+const MACHINE_NAME = /^[^@\uD800-\uDFFF]+$/u;
+const QUEUE_NAME = /^[^/\uD800-\uDFFF]+$/u;
+const QUEUE_NAME_LENGTH_MAX = 128;
+
+export const jobCodec: Codec<readonly [json: string, dueDateMs: number | null]> = tupleCodec(
+  checkTuple(checkText(Infinity), checkNullable(checkNumber(0, Number.MAX_SAFE_INTEGER))),
+);
+
+/** Returns what a machine needs from its log. Only reducers need anything. */
+export function needsOf(definition: MachineDefinition<Shape>): Record<"dates" | "datedQueries" | "effects", boolean> {
+  const { reducer } = definition as { readonly reducer?: Needs };
+  const dates = reducer !== undefined && usesDates(reducer);
+  return { dates, datedQueries: dates && reducer.query !== undefined, effects: reducer?.effects === true };
+}
+
+function usesDates({ dates, timer }: Needs): boolean {
+  return dates === true || timer?.dueDateMs !== undefined;
+}
+
+/** The `room` argument of one reducer in one log. All calls share it, so that a reducer which ignores it pays nothing. */
+export class CallRoom implements Room {
+  readonly #needs: Needs;
+  readonly #log: LogServices;
+  #key = "";
+  #maySend = false;
+  #effects: Effect[] | null = null;
+
+  constructor(needs: Needs, log: LogServices) {
+    this.#needs = needs;
+    this.#log = log;
+  }
+
+  begin(key: string, maySend: boolean): this {
+    this.#key = key;
+    this.#maySend = maySend;
+    this.#effects = null;
+    return this;
+  }
+
+  /** Returns the effects of the call; null if it has none. */
+  end(): readonly Effect[] | null {
+    this.#maySend = false;
+    return this.#effects;
+  }
+
+  get key(): string {
+    return this.#key;
+  }
+
+  get dateMs(): number {
+    if (!usesDates(this.#needs)) throw this.#lacksField("dateMs", "dates");
+    const dateMs = this.#log.date?.nowMs ?? null;
+    if (dateMs !== null) return dateMs;
+    notReady("the date is not known yet: all nodes must run this release, and the clocks of a majority must agree");
+  }
+
+  readonly send = <Command>(target: RoomTarget<Command> | string, key: string, command: Command): void => {
+    const machine = typeof target === "string" ? target : target?.positions === undefined ? "" : target.name;
+    if (machine.length > MACHINE_NAME_LENGTH_MAX || !MACHINE_NAME.test(machine))
+      throw new TypeError("room.send: the target must be a machine made by keyed(), or its name.");
+    if (typeof key !== "string" || key.length < 1 || key.length > KEY_LENGTH_MAX)
+      throw new TypeError(`room.send: the key must be a string of 1 to ${KEY_LENGTH_MAX} characters.`);
+    this.#add("send", machine, key, encodeCbor([key, command]));
+  };
+
+  readonly addJob = (queue: string, data: unknown, options: RoomJobOptions = {}): void => {
+    if (typeof queue !== "string" || queue.length > QUEUE_NAME_LENGTH_MAX || !QUEUE_NAME.test(queue))
+      throw new TypeError(`room.addJob: the queue must have 1 to ${QUEUE_NAME_LENGTH_MAX} characters, and no slash.`);
+    const json = JSON.stringify(data) as string | undefined;
+    if (json === undefined) throw new TypeError("room.addJob: the data must be a value that JSON can represent.");
+    const { dueDateMs = null, ...others } = options;
+    if (Object.keys(others).length > 0 || (dueDateMs !== null && !(Number.isSafeInteger(dueDateMs) && dueDateMs >= 0)))
+      throw new TypeError("room.addJob: the only option is dueDateMs, a whole number of milliseconds since 1970.");
+    this.#add("addJob", QUEUE, queue, jobCodec.encode([json, dueDateMs]));
+  };
+
+  #add(method: string, machine: string, key: string, bytes: Uint8Array): void {
+    if (this.#needs.effects !== true) throw this.#lacksField(method, "effects");
+    if (!this.#maySend) throw new TypeError(`room.${method} works only during "apply", "fire" and "sessionEnded".`);
+    if (bytes.length > EFFECT_BYTES_MAX)
+      throw new TypeError(`room.${method}: the effect has ${bytes.length} bytes, and ${EFFECT_BYTES_MAX} are allowed.`);
+    if (this.#effects?.length === CALL_EFFECTS_MAX)
+      throw new TypeError(`room.${method}: one call may have at most ${CALL_EFFECTS_MAX} effects.`);
+    if ((this.#log.outbox ?? null) === null) notReady("effects work once all nodes run this release");
+    (this.#effects ??= []).push({ channel: channelOf([this.#needs.name, this.#key, machine, key]), bytes });
+  }
+
+  #lacksField(member: string, field: string): TypeError {
+    return new TypeError(`To use room.${member}, add "${field}: true" to the reducer "${this.#needs.name}".`);
+  }
+}

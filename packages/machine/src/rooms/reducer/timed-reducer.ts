@@ -1,0 +1,314 @@
+import {
+  checkNullable,
+  checkNumber,
+  ignoreRejection,
+  ignoreRejectionsIn,
+  isResourceFailure,
+  requireSynchronous,
+  VALUE_WEIGHT,
+  weightOf,
+} from "@quorate/base";
+import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../../system/date/due-dates.ts";
+import type { Effect } from "../../system/effects/messages.ts";
+import { findUnreadiness, refuse } from "../../contract/refuse.ts";
+import type { At, MachineContext } from "../../contract/state-machine.ts";
+import {
+  encodeState,
+  FROZEN_STATES,
+  type Guard,
+  SEALED_STATES,
+  sealedForm,
+  type StateRules,
+  weighState,
+} from "../state/state-rules.ts";
+import { isSloppy } from "./check-definition.ts";
+import type { AnyReducerDefinition } from "./definition.ts";
+import { CallRoom, type LogServices } from "./room.ts";
+
+/** A state, and the log time at which its timer fires. */
+export interface TimedState<State> {
+  readonly state: State;
+  /** Infinity if the timer does not run. See `DATE_BASE_MS` for dates. */
+  readonly dueMs: number;
+  /** Whoever keeps the state must pass these to `send`. */
+  readonly effects?: readonly Effect[];
+}
+
+const checkDueMs = checkNullable(checkNumber(-Number.MAX_VALUE, Number.MAX_VALUE));
+
+/**
+ * Converts a due time to the value that an image contains: null for Infinity, otherwise the same
+ * number.
+ */
+export function encodeDueMs(dueMs: number): number | null {
+  return dueMs === Infinity ? null : dueMs;
+}
+
+/** Returns the due time that `encodeDueMs` converted to `value`. */
+export function decodeDueMs(value: unknown): number {
+  return checkDueMs(value) ?? Infinity;
+}
+
+/** The machines reuse one `At` for all steps, but a reducer may store it in its state. */
+function copyAt(at: At): At {
+  return { ...at };
+}
+
+/** The first version of the log that has `SEALED_STATES`, and in which a late timer fires again. */
+const SEALED_SINCE = 3;
+/** A timer that is still due after this many firings continues in the next clock step. */
+const FIRINGS_MAX = 100;
+/**
+ * A timer may fire this often without moving its due time, and once more for each value of the state,
+ * which could be a deadline.
+ */
+const STALLED_FIRINGS_MIN = 1_000;
+/** A timer that needs the date, or space for its effects, fires again after this time. */
+const POSTPONED_MS = 1_000;
+const BACKLOG_FULL = "too many effects wait for delivery. Try again later, or see: quorate effect list";
+const TIMER_POSTPONED =
+  "its overdue timer waits for the date, or for space for its effects. Try again later, or see: quorate status";
+
+/**
+ * Runs the functions of a reducer for one log. A state that cannot be encoded is refused immediately:
+ * otherwise the next checkpoint would fail on every replica.
+ */
+export class TimedReducer<State, Command, Result, Query, Answer> {
+  readonly #definition: AnyReducerDefinition<State, Command, Result, Query, Answer>;
+  readonly #log: Pick<MachineContext, "logVersion"> & LogServices;
+  readonly #room: CallRoom;
+  /** The guard for the functions that return a state. Others cannot lose a change. */
+  readonly #stepGuard: Guard;
+
+  constructor(
+    definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
+    log: Pick<MachineContext, "logVersion"> & LogServices,
+  ) {
+    this.#definition = definition;
+    this.#log = log;
+    this.#room = new CallRoom(definition, log);
+    this.#stepGuard = isSloppy(definition) ? "all" : "small";
+  }
+
+  get #rules(): StateRules {
+    return (this.#log.logVersion ?? SEALED_SINCE) < SEALED_SINCE ? FROZEN_STATES : SEALED_STATES;
+  }
+
+  /** Returns whether the end of a session can change the state while `version` is in force. */
+  handlesSessionEnd(version: number): boolean {
+    const { sessionEnded, sessionEndedSince = 1 } = this.#definition;
+    return sessionEnded !== undefined && version >= sessionEndedSince;
+  }
+
+  /** Returns the state of a new log or key. */
+  initialState(): State {
+    return this.#rules.keep(this.#definition.initial);
+  }
+
+  /** Starts the timer of a state that no function of the reducer has returned. */
+  timed(state: State, version: number): TimedState<State> {
+    return this.#withDueTime(state, version);
+  }
+
+  initial(): TimedState<State> {
+    return this.#withDueTime(this.initialState(), this.#definition.version);
+  }
+
+  /** Converts a due time to log time, if it is a date. */
+  inLogTime(dueMs: number): number {
+    return inLogTime(dueMs, this.#log.date);
+  }
+
+  isDue(dueMs: number, at: At): boolean {
+    return isDate(dueMs) ? dueMs - DATE_BASE_MS <= (this.#log.date?.nowMs ?? -1) : dueMs <= at.logTimeMs;
+  }
+
+  /** Stores the effects of a state that is kept. Returns the function that takes them back, if there are any. */
+  send({ effects }: TimedState<State>, at: At): (() => void) | null {
+    return effects === undefined ? null : this.#log.outbox!.add(effects, at.revision);
+  }
+
+  /** @param dueMs - the due time that is stored with `state`. */
+  apply(
+    state: State,
+    command: Command,
+    at: At,
+    key: string = "",
+    dueMs: number = Infinity,
+  ): readonly [TimedState<State>, Result] {
+    if (dueMs <= at.logTimeMs + POSTPONED_MS && dueMs > at.logTimeMs) this.#refuseIfPostponed(state, at);
+    const rules = this.#rules;
+    if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
+    const loan = rules.lend(state, this.#stepGuard);
+    const returned = this.#definition.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
+    try {
+      loan.check("apply", returned);
+      if (rules === SEALED_STATES && !Array.isArray(returned))
+        throw new TypeError(`"apply" must return an array of the next state and the result.`);
+      const [next, result] = returned;
+      const timed = this.#withEffects(this.#withDueTime(loan.keep(next), at.version));
+      if (timed.effects !== undefined && this.#log.outbox!.isFull(timed.effects, false)) refuse(BACKLOG_FULL);
+      return [timed, result];
+    } catch (error) {
+      ignoreRejectionsIn(returned);
+      throw error;
+    }
+  }
+
+  /** A client must not buy after the end of a sale. Deliveries go on, because the timer may be waiting for them. */
+  #refuseIfPostponed(state: State, at: At): void {
+    const { date, outbox } = this.#log;
+    if ((!date && !outbox) || outbox?.isDelivering === true) return;
+    if (this.isDue(this.#withDueTime(state, at.version).dueMs, at)) refuse(TIMER_POSTPONED);
+  }
+
+  /**
+   * Fires the timer until it is no longer due. The state that is returned may still be due, if the
+   * timer is far behind, or if it failed after some progress.
+   *
+   * @throws what the timer threw, or a TypeError if it makes no progress.
+   */
+  fire(state: State, at: At, key: string = ""): TimedState<State> {
+    try {
+      const fired = this.#fireWhileDue(state, at, key);
+      if (fired.effects === undefined || !this.#log.outbox!.isFull(fired.effects, true)) return fired;
+    } catch (error) {
+      if (findUnreadiness(error) === null) throw error;
+    }
+    return { state, dueMs: at.logTimeMs + POSTPONED_MS };
+  }
+
+  #fireWhileDue(state: State, at: At, key: string): TimedState<State> {
+    let current = this.#fireOnce(state, at, key);
+    if (!this.isDue(current.dueMs, at)) return current;
+    if (this.#rules === FROZEN_STATES) throw this.#stalled(current, at);
+    let reached = this.#withDueTime(state, at.version);
+    const first = reached;
+    let stallsLeft = this.#stallsMax(state);
+    for (let firings = 1; this.isDue(current.dueMs, at); firings++) {
+      if (current.dueMs > reached.dueMs) {
+        if (firings >= FIRINGS_MAX) break;
+        reached = current;
+        stallsLeft = this.#stallsMax(current.state);
+      } else if (current.state === state || --stallsLeft < 0) {
+        // If there was progress, keep it. The next clock step then stalls at once, and reports it.
+        if (reached !== first) return reached;
+        throw this.#stalled(current, at);
+      }
+      ({ state } = current);
+      try {
+        current = this.#fireOnce(state, at, key, current.effects);
+      } catch (error) {
+        if (isResourceFailure(error)) throw error;
+        // Keep the earlier firings. The next clock step meets the error first, and reports it.
+        break;
+      }
+    }
+    return current;
+  }
+
+  sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
+    if (!this.handlesSessionEnd(at.version)) return this.#withDueTime(state, at.version);
+    const end = (lent: State): State =>
+      this.#definition.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true));
+    return this.#withEffects(this.#step("sessionEnded", state, at, end));
+  }
+
+  /** Converts a state from the previous version to `version`. */
+  upgrade(state: State, version: number): TimedState<State> {
+    if (this.#definition.upgrade === undefined) return this.#withDueTime(state, version);
+    // If `upgrade` throws, all replicas stop. So it gets a copy, which it may change.
+    const next = this.#definition.upgrade(this.#rules.thaw(state), version);
+    try {
+      return this.#withDueTime(this.#rules.keep(requireSynchronous("upgrade", next)), version);
+    } catch (error) {
+      ignoreRejectionsIn(next);
+      throw error;
+    }
+  }
+
+  query(state: State, query: Query, key: string = ""): Answer {
+    if (this.#definition.query === undefined) return state as unknown as Answer;
+    const loan = this.#rules.lend(state, "small");
+    const answer = this.#definition.query(loan.state, query, this.#room.begin(key, false));
+    try {
+      return loan.check("query", answer);
+    } catch (error) {
+      ignoreRejectionsIn(answer);
+      throw error;
+    }
+  }
+
+  /** Returns the same bytes on every replica. Use them at once, or copy them. */
+  encode(state: State): Uint8Array {
+    return encodeState(state);
+  }
+
+  decode(bytes: Uint8Array): State {
+    return this.#rules.decode(bytes) as State;
+  }
+
+  /** Returns the rough size of a state in bytes, in constant time from log version 3 on. */
+  weigh(state: State): number {
+    return weighState(state);
+  }
+
+  #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
+    const { timer } = this.#definition;
+    if (timer === undefined) return { state, dueMs: Infinity };
+    const fire = (lent: State): State => timer.fire(lent, copyAt(at), this.#room.begin(key, true));
+    return this.#withEffects(this.#step("fire", state, at, fire), earlier);
+  }
+
+  /** Adds the effects of the call that has just returned. */
+  #withEffects(timed: TimedState<State>, earlier?: readonly Effect[]): TimedState<State> {
+    const effects = this.#room.end();
+    if (effects === null && earlier === undefined) return timed;
+    return { ...timed, effects: [...(earlier ?? []), ...(effects ?? [])] };
+  }
+
+  #stallsMax(state: State): number {
+    return STALLED_FIRINGS_MIN + weightOf(sealedForm(state)) / VALUE_WEIGHT;
+  }
+
+  /** Without this error, the leader would propose one clock step after another for this timer. */
+  #stalled({ dueMs }: TimedState<State>, { logTimeMs }: At): TypeError {
+    const due = isDate(dueMs) ? `the date ${dueMs - DATE_BASE_MS}` : dueMs;
+    return new TypeError(
+      `The timer of "${this.#definition.name}" fired at log time ${logTimeMs}, and the new state is still due at ${due}. Return a state that is due later.`,
+    );
+  }
+
+  #step(name: string, state: State, { version }: At, call: (lent: State) => State): TimedState<State> {
+    const loan = this.#rules.lend(state, this.#stepGuard);
+    const next = call(loan.state);
+    try {
+      return this.#withDueTime(loan.keep(loan.check(name, next)), version);
+    } catch (error) {
+      ignoreRejectionsIn(next);
+      throw error;
+    }
+  }
+
+  #withDueTime(state: State, version: number): TimedState<State> {
+    const { name, timer } = this.#definition;
+    if (state === undefined || timer === undefined) return { state, dueMs: Infinity };
+    const loan = this.#rules.lend(state, "bytes");
+    if (timer.dueDateMs !== undefined) {
+      const dateMs = loan.check("dueDateMs", ignoreRejection(timer.dueDateMs(loan.state, { version }))) ?? Infinity;
+      if (dateMs !== Infinity && !Number.isFinite(dateMs))
+        throw new TypeError(
+          `dueDateMs of "${name}" returned ${String(dateMs)}. Return a number, or Infinity for never.`,
+        );
+      if (timer.dueMs === undefined) return { state, dueMs: dueMsOfDate(dateMs) };
+      if (dateMs !== Infinity) {
+        const other = loan.check("dueMs", ignoreRejection(timer.dueMs(loan.state, { version }))) ?? Infinity;
+        if (other === Infinity) return { state, dueMs: dueMsOfDate(dateMs) };
+        throw new TypeError(`dueMs and dueDateMs of "${name}" both returned a time. One of them must return Infinity.`);
+      }
+    }
+    const dueMs = loan.check("dueMs", ignoreRejection(timer.dueMs!(loan.state, { version }))) ?? Infinity;
+    if (dueMs === Infinity || Number.isFinite(dueMs)) return { state, dueMs };
+    throw new TypeError(`dueMs of "${name}" returned ${String(dueMs)}. Return a log time, or Infinity for never.`);
+  }
+}

@@ -1,0 +1,102 @@
+import {
+  cannotEncode,
+  flawOfObject,
+  flawOfPrimitive,
+  flawOfProperty,
+  isObject,
+  keyOfPart,
+  levelsOf,
+  partsOf,
+  seal,
+  unifyNans,
+  VALUE_DEPTH_MAX,
+  withParts,
+} from "@quorate/base";
+import { ObjectMap } from "./object-map.ts";
+
+/**
+ * Returns `value` as a sealed state: exactly what decoding its encoding would give. Sealed parts are
+ * kept, and all others are copied. Two references to one object stay references to one object.
+ *
+ * @param replacements - the sealed objects to use in place of others. The copies are added to it.
+ * @throws TypeError with the path to the part that cannot be encoded.
+ */
+export function adopt<T>(value: T, replacements?: ObjectMap<object | null>): T {
+  if (isObject(value)) return new Adoption(replacements ?? new ObjectMap()).visit(value) as T;
+  const flaw = flawOfPrimitive(value);
+  if (flaw !== null) throw cannotEncode([], flaw);
+  return value;
+}
+
+class Adoption {
+  /** Null while the parts of the object are being visited. */
+  readonly #replacements: ObjectMap<object | null>;
+  /** The objects that are being visited, and the index of the current part of each. */
+  readonly #parents: object[] = [];
+  readonly #indexes: number[] = [];
+
+  constructor(replacements: ObjectMap<object | null>) {
+    this.#replacements = replacements;
+  }
+
+  visit(object: object): object {
+    let sealed: object | null | undefined = object;
+    let levels = levelsOf(object);
+    if (levels === 0) {
+      sealed = this.#replacements.get(object);
+      if (sealed === null) this.#refuse("a cycle");
+      levels = sealed ? levelsOf(sealed) : 1;
+    }
+    if (this.#parents.length + levels > VALUE_DEPTH_MAX) this.#refuse(`more than ${VALUE_DEPTH_MAX} levels`);
+    return sealed ?? this.#copy(object);
+  }
+
+  #copy(object: object): object {
+    this.#refuse(flawOfObject(object));
+    const place = this.#replacements.add(object, null);
+    const level = this.#parents.push(object) - 1;
+    const isPlain = Object.getPrototypeOf(object) === Object.prototype;
+    const copy = isPlain ? this.#copyFields(object as Record<string, unknown>, level) : this.#copyParts(object, level);
+    this.#parents.pop();
+    this.#replacements.values[place] = copy;
+    return copy;
+  }
+
+  #copyFields(object: Record<string, unknown>, level: number): object {
+    const keys = Object.keys(object);
+    // First, so that no getter runs.
+    for (let index = 0; index < keys.length; index++) {
+      this.#indexes[level] = index;
+      this.#refuse(flawOfProperty(object, keys[index]!));
+    }
+    const copy: Record<string, unknown> = {};
+    const parts = new Array<unknown>(keys.length);
+    for (let index = 0; index < keys.length; index++) {
+      const key = keys[index]!;
+      copy[key] = parts[index] = this.#visitPart(object[key], level, index);
+    }
+    return seal(copy, parts);
+  }
+
+  #copyParts(object: object, level: number): object {
+    const parts = partsOf(object);
+    for (let index = 0; index < parts.length; index++) parts[index] = this.#visitPart(parts[index], level, index);
+    const isFloats = object instanceof Float32Array || object instanceof Float64Array;
+    return seal(withParts(isFloats ? unifyNans(object) : object, parts), parts);
+  }
+
+  #visitPart(part: unknown, level: number, index: number): unknown {
+    this.#indexes[level] = index;
+    if (isObject(part)) return this.visit(part);
+    this.#refuse(flawOfPrimitive(part));
+    return part;
+  }
+
+  #refuse(flaw: string | null): void {
+    if (flaw === null) return;
+    throw cannotEncode(
+      this.#parents.map((parent, level) => keyOfPart(parent, this.#indexes[level]!)),
+      flaw,
+    );
+  }
+}

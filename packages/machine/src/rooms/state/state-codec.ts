@@ -1,0 +1,94 @@
+/**
+ * The bytes of a sealed state. Without shared references, they are those of `encodeCbor`. Otherwise:
+ *
+ * - the byte `LINKED`, with which no CBOR value begins
+ * - the number of links, in 32 bits (big-endian, as the following numbers)
+ * - for each link: the index of a repeated reference, and the index of the first one
+ * - the CBOR of the state, with an empty array for each repeated reference
+ *
+ * An index counts the objects that come before in the CBOR.
+ */
+import {
+  decodeCbor,
+  encodePreparedAsView,
+  isDatePrototype,
+  isObject,
+  partsOf,
+  seal,
+  SpecialValue,
+  withParts,
+} from "@quorate/base";
+import { corruptImage } from "../../contract/record-image.ts";
+
+const LINKED = 0xff;
+const HEAD_BYTES = 5;
+const LINK_BYTES = 8;
+
+/** Use the result at once, or copy it: it may be a view of a buffer of cbor-x. */
+export function encodeSealed(state: unknown): Uint8Array {
+  const indexes = new Map<object, number>();
+  const links: number[] = [];
+  let count = 0;
+  const flatten = (value: unknown): unknown => {
+    if (!isObject(value))
+      return Number.isNaN(value) || Object.is(value, -0) ? new SpecialValue(value as number) : value;
+    const first = indexes.get(value);
+    if (first !== undefined) {
+      links.push(count++, first);
+      return [];
+    }
+    indexes.set(value, count++);
+    if (isDatePrototype(Object.getPrototypeOf(value))) return new SpecialValue(value as Date);
+    const parts = partsOf(value);
+    return replaceEach(parts, flatten) ? withParts(value, parts) : value;
+  };
+  const tree = encodePreparedAsView(flatten(state));
+  if (links.length === 0) return tree;
+  const bytes = new Uint8Array(HEAD_BYTES + links.length * 4 + tree.length);
+  const view = new DataView(bytes.buffer);
+  view.setUint8(0, LINKED);
+  view.setUint32(1, links.length / 2);
+  links.forEach((index, place) => view.setUint32(HEAD_BYTES + place * 4, index));
+  bytes.set(tree, bytes.length - tree.length);
+  return bytes;
+}
+
+/** Returns a sealed state that shares no memory with `bytes`. */
+export function decodeSealed(bytes: Uint8Array): unknown {
+  const links = readLinks(bytes);
+  const objects: (object | undefined)[] = [];
+  const revive = (value: unknown): unknown => {
+    if (!isObject(value)) return value;
+    const index = objects.push(undefined) - 1;
+    const first = links?.get(index);
+    if (first !== undefined) {
+      if (objects[first] === undefined) throw corruptImage("a state refers to a part that it does not have");
+      return objects[first];
+    }
+    const parts = partsOf(value);
+    return (objects[index] = seal(replaceEach(parts, revive) ? withParts(value, parts) : value, parts));
+  };
+  return revive(decodeCbor(links === null ? bytes : bytes.subarray(HEAD_BYTES + links.size * LINK_BYTES)));
+}
+
+function readLinks(bytes: Uint8Array): ReadonlyMap<number, number> | null {
+  if (bytes[0] !== LINKED) return null;
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const end = bytes.length < HEAD_BYTES ? Infinity : HEAD_BYTES + view.getUint32(1) * LINK_BYTES;
+  if (end > bytes.length) throw corruptImage("a state ends too early");
+  const links = new Map<number, number>();
+  for (let at = HEAD_BYTES; at < end; at += LINK_BYTES) links.set(view.getUint32(at), view.getUint32(at + 4));
+  return links;
+}
+
+/** Returns whether a part is different afterwards. */
+function replaceEach(parts: unknown[], replace: (part: unknown) => unknown): boolean {
+  let isChanged = false;
+  for (let index = 0; index < parts.length; index++) {
+    const part = replace(parts[index]);
+    if (Object.is(part, parts[index])) continue;
+    parts[index] = part;
+    isChanged = true;
+  }
+  return isChanged;
+}

@@ -1,0 +1,128 @@
+import {
+  checkState,
+  decodeCbor,
+  encodePreparedAsView,
+  hasBytes,
+  isObject,
+  isSealed,
+  type KnownContainers,
+  prepareState,
+  requireSynchronous,
+  weightOf,
+} from "@quorate/base";
+import { adopt } from "./adopt.ts";
+import { type Copied, Decoy } from "./decoy.ts";
+import { decodeSealed, encodeSealed } from "./state-codec.ts";
+
+/**
+ * A state up to this weight, a few objects, is always handed out as a decoy. That costs a microsecond.
+ * Most states begin this small, so it also reveals changes by libraries that are not in strict mode.
+ * Changing the number changes results, and needs a new version of the log.
+ */
+const DECOY_WEIGHT_MAX = 256;
+
+/** How much of a state is copied to notice changes: `small` means all of a small state, else `bytes`. */
+export type Guard = Copied | "small";
+
+/** A state that a function of a reducer may look at. */
+export interface Loan<State> {
+  readonly state: State;
+  /**
+   * Returns `returned`, which the function `name` returned.
+   *
+   * @throws TypeError if it is a promise, or if the function changed the state.
+   */
+  check<T>(name: string, returned: T): T;
+  /** Returns the state to keep for `next`; the original one if the function returned what it got. */
+  keep(next: State): State;
+}
+
+/** How states are protected, kept and encoded. The version of the log selects the rules. */
+export interface StateRules {
+  lend<State>(state: State, guard: Guard): Loan<State>;
+  /** @throws TypeError if `state` cannot be encoded. */
+  keep<State>(state: State): State;
+  /** Returns a copy that is not frozen. */
+  thaw<State>(state: State): State;
+  decode(bytes: Uint8Array): unknown;
+}
+
+/** Parts of unsealed states that are known to be encodable. They are frozen, so one check is enough. */
+const known: KnownContainers = new WeakMap();
+/** The sealed form of each state that was kept under the old rules. */
+const sealedForms = new WeakMap<object, unknown>();
+
+/** Encodes a state of either rules. Use the result at once, or copy it. */
+export function encodeState(state: unknown): Uint8Array {
+  return isObject(state) && isSealed(state) ? encodeSealed(state) : encodePreparedAsView(prepareState(state, known));
+}
+
+/** Returns the rough size of a state of either rules, in bytes. */
+export function weighState(state: unknown): number {
+  return isObject(state) && !isSealed(state) ? encodeState(state).length : weightOf(state);
+}
+
+/**
+ * Replicas may disagree on which parts of an old state are shared, depending on when they restored it.
+ * Its encoding shares nothing, so they agree on the sealed form.
+ */
+export function sealedForm<State>(state: State): State {
+  if (!isObject(state) || isSealed(state)) return state;
+  if (!sealedForms.has(state)) sealedForms.set(state, decodeSealed(encodeState(state)));
+  return sealedForms.get(state) as State;
+}
+
+class SealedLoan<State> implements Loan<State> {
+  readonly state: State;
+  readonly #original: State;
+  readonly #decoy: Decoy<State> | null = null;
+
+  constructor(original: State, guard: Guard) {
+    const sealed = sealedForm(original);
+    if (isObject(sealed)) {
+      if (guard === "all" || (guard === "small" && weightOf(sealed) <= DECOY_WEIGHT_MAX))
+        this.#decoy = new Decoy(sealed, "all");
+      else if (hasBytes(sealed)) this.#decoy = new Decoy(sealed, "bytes");
+    }
+    this.#original = original;
+    this.state = this.#decoy?.state ?? sealed;
+  }
+
+  check<T>(name: string, returned: T): T {
+    this.#decoy?.requireUnchanged(name);
+    return requireSynchronous(name, returned);
+  }
+
+  keep(next: State): State {
+    return isObject(next) && next === this.state ? this.#original : adopt(next, this.#decoy?.originals);
+  }
+}
+
+/** A state behaves the same before and after it was encoded, and no function can change it. */
+export const SEALED_STATES: StateRules = {
+  lend: (state, guard) => new SealedLoan(state, guard),
+  keep: (state) => adopt(state),
+  thaw: (state) => new Decoy(sealedForm(state), "all").state,
+  decode: decodeSealed,
+};
+
+/** The states that `checkState` has frozen. `known` lacks those that contain a `Date`, −0 or NaN. */
+const frozenStates = new WeakSet<object>();
+
+function freeze<State>(state: State): State {
+  if (isObject(state) && frozenStates.has(state)) return state;
+  const frozen = checkState(state, known);
+  if (isObject(frozen)) frozenStates.add(frozen);
+  return frozen;
+}
+
+/**
+ * The rules of log versions 1 and 2, whose entries must replay to the results that were acknowledged:
+ * the objects of the reducer are frozen in place, and an encoding shares nothing.
+ */
+export const FROZEN_STATES: StateRules = {
+  lend: (state) => ({ state: freeze(state), check: requireSynchronous, keep: freeze }),
+  keep: freeze,
+  thaw: <State>(state: State) => decodeCbor(encodeState(state)) as State,
+  decode: decodeCbor,
+};

@@ -1,0 +1,207 @@
+import { refuseAsync } from "@quorate/base";
+import type { SupportedMachine } from "../contract/composite.ts";
+import { DATE_MACHINE } from "./date/date-machine.ts";
+import type { LogDate } from "./date/due-dates.ts";
+import type { EffectsMachine } from "./effects/effects-machine.ts";
+import { EFFECTS_MACHINE } from "./effects/messages.ts";
+import { RANGES_MACHINE } from "./transactions/commands.ts";
+import type { RangesState } from "./transactions/ranges-state.ts";
+import type { Shardable } from "../contract/shardable.ts";
+import { readWholeImage } from "../contract/record-image.ts";
+import { noMachine, unusableMachine } from "../contract/refusals.ts";
+import { SESSION_MACHINE, SESSION_SUPPORT } from "../session/command.ts";
+import type { SessionTable } from "../session/table.ts";
+import type {
+  LockKeeper,
+  MachineContext,
+  MachineDefinition,
+  PositionOwner,
+  Restore,
+  Shape,
+  StateMachine,
+} from "../contract/state-machine.ts";
+import { supportedBy, versionError } from "../contract/versions.ts";
+
+const EMPTY: Uint8Array = new Uint8Array(0);
+const MACHINE_METHODS = [
+  "apply",
+  "undo",
+  "dueMs",
+  "advance",
+  "dueMsFor",
+  "advanceFor",
+  "sessionEnded",
+  "upgrade",
+  "query",
+  "watch",
+  "image",
+] as const;
+
+/** A state machine that is part of a log. */
+export interface ActiveMachine {
+  readonly definition: MachineDefinition<Shape>;
+  readonly machine: StateMachine<Shape>;
+  readonly shardable: Shardable<Shape> | null;
+  /** The version in force. Only `ActiveMachines` changes it. */
+  version: number;
+}
+
+/**
+ * The state machines that are part of a log. The log decides which ones these are, not the
+ * definitions in the program, so replicas that run different releases have the same machines.
+ */
+export class ActiveMachines implements MachineContext {
+  /**
+   * The machines that this program supports. The list includes "session", the reserved name for the
+   * session table.
+   */
+  readonly supported: readonly SupportedMachine[];
+  /** Versions in force by name, in the order in which the machines joined the log. */
+  readonly versions: Map<string, number> = new Map<string, number>();
+  /** The machines, in the order in which they handle clock steps and ended sessions. */
+  readonly all: ActiveMachine[] = [];
+  readonly table: SessionTable;
+  readonly group: number;
+  /** The state of `RANGES_MACHINE`; null if the log does not have it. */
+  ranges: RangesState | null = null;
+  /** See `LogServices`. */
+  date: LogDate | null = null;
+  outbox: EffectsMachine | null = null;
+  /** Set by the log that these machines belong to. */
+  position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
+  restoredRevision = 0;
+  /** See `Composite.timeline`. */
+  timeline = 0;
+  locksFromMs = 0;
+  /** Whether a failover has lost the whole log, and there has been no machine to tell yet. */
+  hasLostAll = false;
+  readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
+  readonly #byName = new Map<string, ActiveMachine>();
+  #lockKeeper: LockKeeper | null = null;
+  #positionOwner: PositionOwner | null = null;
+
+  constructor(definitions: readonly MachineDefinition<Shape>[], table: SessionTable, group: number = 1) {
+    this.group = group;
+    this.table = table;
+    this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
+    this.supported = [SESSION_SUPPORT, ...definitions.map(supportedBy)];
+  }
+
+  get resultBytesMax(): number {
+    return this.table.limits.resultBytesMax;
+  }
+
+  get logVersion(): number {
+    return this.versions.get(SESSION_MACHINE) ?? SESSION_SUPPORT.versionMax;
+  }
+
+  find(name: string): ActiveMachine | undefined {
+    return this.#byName.get(name);
+  }
+
+  /** Returns the machine `name`. Throws the error of `noMachine` if the log does not have it. */
+  get(name: string): ActiveMachine {
+    const active = this.#byName.get(name);
+    if (active === undefined) throw noMachine(name, [...this.versions.keys()]);
+    return active;
+  }
+
+  /**
+   * Returns the initial state of machine `name` as bytes (its image). The batch that adds the
+   * machine to a log contains this image. The image of "session" is empty, because a new log has no
+   * sessions. Every replica that supports `logVersion` can read the image.
+   */
+  initialImage(name: string, logVersion: number = this.logVersion): Uint8Array {
+    const definition = this.#definitions.get(name);
+    if (definition === undefined) return EMPTY;
+    const machine = definition.create({
+      logVersion,
+      resultBytesMax: this.resultBytesMax,
+      holdsLock: (lock, token) => this.holdsLock(lock, token),
+      sessionLives: (session) => this.sessionLives(session),
+    });
+    refuseAsync(name, machine, MACHINE_METHODS);
+    return readWholeImage(machine.image());
+  }
+
+  /** @throws QuorateError `BAD_OPTION` if a machine cannot create or encode its initial state. */
+  checkInitialStates(): void {
+    for (const name of this.#definitions.keys()) {
+      try {
+        this.initialImage(name);
+      } catch (cause) {
+        throw unusableMachine(name, cause);
+      }
+    }
+  }
+
+  /**
+   * Starts to restore machine `name` from an image that was made at `version`. The `end` method of
+   * the returned object adds the restored machine to `all`. Returns null for "session", which has
+   * no image of its own.
+   *
+   * @throws QuorateError `LOG_NEWER`, `LOG_OLDER` or `UNKNOWN_MACHINE` if this program does not
+   * support that version.
+   */
+  restore(name: string, version: number): Restore<void> | null {
+    this.#requireSupport(name, version);
+    const definition = this.#definitions.get(name);
+    if (definition === undefined) {
+      this.versions.set(name, version);
+      return null;
+    }
+    const restore = definition.restore(this, version);
+    return {
+      push: (chunk) => restore.push(chunk),
+      end: () => this.#add(definition, restore.end(), version),
+    };
+  }
+
+  /**
+   * Brings `version` of machine `name` into force, and returns the machine. `version` must be one
+   * above the version that is in force now. Returns undefined for "session", which has no
+   * `ActiveMachine`. Throws the same errors as `restore`.
+   */
+  upgradeTo(name: string, version: number): ActiveMachine | undefined {
+    this.#requireSupport(name, version);
+    this.versions.set(name, version);
+    const active = this.#byName.get(name);
+    if (active !== undefined) active.version = version;
+    return active;
+  }
+
+  #requireSupport(name: string, version: number): void {
+    const error = versionError(
+      name,
+      version,
+      this.supported.find((machine) => machine.name === name),
+    );
+    if (error !== null) throw error;
+  }
+
+  holdsLock(lock: string, token: number): boolean {
+    return this.#lockKeeper !== null && this.#lockKeeper.holdsLock(lock, token);
+  }
+
+  sessionLives(session: number): boolean {
+    return this.table.isAlive(session);
+  }
+
+  /** Returns whether this log owns the keys at `position`; always true for null, which is no key. */
+  owns(position: number | null): boolean {
+    return position === null || this.#positionOwner === null || this.#positionOwner.ownsPosition(position);
+  }
+
+  #add(definition: MachineDefinition<Shape>, machine: StateMachine<Shape>, version: number): void {
+    const active = { definition, machine, version, shardable: definition.sharding?.shardable(machine) ?? null };
+    this.all.push(active);
+    this.#byName.set(definition.name, active);
+    this.versions.set(definition.name, version);
+    if (definition.lockKeeper !== undefined) this.#lockKeeper = definition.lockKeeper(machine);
+    if (definition.positionOwner !== undefined) this.#positionOwner = definition.positionOwner(machine);
+    if (definition.name === DATE_MACHINE) this.date = machine as unknown as LogDate;
+    if (definition.name === EFFECTS_MACHINE) this.outbox = machine as unknown as EffectsMachine;
+    if (definition.name === RANGES_MACHINE && "join" in machine)
+      this.ranges = (machine.join as (log: this) => RangesState)(this);
+  }
+}

@@ -1,0 +1,328 @@
+import { checkList, checkNull, checkTuple, messageCodec, tupleCodec } from "@quorate/base";
+import { hasKey, routingKeyOfRoom, type Span } from "@quorate/ranges";
+import type { Settlement } from "../../contract/composite.ts";
+import { checkGroup, checkId, checkMs, checkNatural } from "../transactions/fields.ts";
+import type { RangesState } from "../transactions/ranges-state.ts";
+import { corruptImage, recordImage, recordRestore } from "../../contract/record-image.ts";
+import type { At, Image, MachineContext, MachineDefinition, StateMachine } from "../../contract/state-machine.ts";
+import {
+  checkChannel,
+  type Delivery,
+  type Effect,
+  type EffectOutbox,
+  EFFECTS_MACHINE,
+  type EffectsAnswer,
+  effectsAnswers,
+  type EffectsCommand,
+  effectsCommands,
+  effectsQueries,
+  type EffectsQuery,
+  type EffectsResult,
+  effectsResults,
+  type PendingEffect,
+  pendingField,
+  QUEUE,
+  routeOf,
+} from "./messages.ts";
+import { Outbox } from "./outbox.ts";
+import { Receipts } from "./receipts.ts";
+
+export interface EffectsShape {
+  command: EffectsCommand;
+  result: EffectsResult;
+  query: EffectsQuery;
+  answer: EffectsAnswer;
+  watch: null;
+  event: null;
+}
+
+/** Applies a command within the present step, without a session. */
+export type ApplyCommand = (address: string, command: Uint8Array, isKeyed: boolean) => Settlement;
+
+export interface EffectsOptions {
+  /** Called within a step, or after a restore, if the leader of `group` may have work. It must only set a flag. */
+  readonly onWork: (group: number) => void;
+  /** Must be deterministic, and add no job if it returns an error. */
+  readonly addJob: (queue: string, job: Uint8Array, apply: ApplyCommand) => Settlement;
+}
+
+/** The effects of one channel that are sent together. */
+const RUN_EFFECTS_MAX = 32;
+const ANSWER_BYTES_MAX = 256 << 10;
+const ANSWER_IDS_MAX = 4_000;
+/**
+ * Timers and deliveries may fill the backlog to these multiples of its limit. A delivery that causes effects
+ * must find space when timers have taken all that they may, or the backlog would never drain.
+ */
+const TIMER_FACTOR = 2;
+const DELIVERY_FACTOR = 4;
+/** A delivery that was skipped is turned away for this long, so that its sender learns of it. */
+const SKIPPED_MS = 60_000;
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+const DONE = effectsResults.encode("done");
+
+const checkLastIds = checkList(checkTuple(checkChannel, checkNatural), Infinity);
+const checkSources = checkList(checkTuple(checkGroup, checkNatural, checkLastIds), Infinity);
+const checkExpiries = checkList(checkTuple(checkId, checkMs), Infinity);
+/** The first record of an image: last id, pauses, receipts and skipped deliveries. Each further one is an effect. */
+const headCodec = tupleCodec(checkTuple(checkNatural, checkExpiries, checkSources, checkExpiries));
+const pendingCodec = messageCodec(pendingField);
+/** What moves with rooms: the group that they leave, the last effect of each of their channels, and their receipts. */
+const luggageCodec = tupleCodec(checkTuple(checkGroup, checkLastIds, checkSources));
+const nothing = tupleCodec(checkNull);
+
+/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 50). */
+export function effectsMachine(options: EffectsOptions): MachineDefinition<EffectsShape> {
+  return {
+    name: EFFECTS_MACHINE,
+    version: 1,
+    codecs: {
+      command: effectsCommands,
+      result: effectsResults,
+      query: effectsQueries,
+      answer: effectsAnswers,
+      watch: nothing,
+      event: nothing,
+    },
+    create: (log) => new EffectsMachine(log, options),
+    restore(log) {
+      const machine = new EffectsMachine(log, options);
+      let count = 0;
+      return recordRestore(
+        (bytes) => (count++ === 0 ? machine.restoreHead(bytes) : machine.restoreEffect(bytes)),
+        () => {
+          if (count === 0) throw corruptImage("it lacks the head of its effects");
+          options.onWork(log.group ?? 1);
+          return machine;
+        },
+      );
+    },
+  };
+}
+
+export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox {
+  readonly #log: MachineContext;
+  readonly #group: number;
+  readonly #options: EffectsOptions;
+  readonly #outbox = new Outbox();
+  readonly #receipts = new Receipts();
+  /** The log time at which each pause expires. */
+  #pauses = new Map<string, number>();
+  /** The same for skipped deliveries, by `GROUP:ID`. */
+  #skipped = new Map<string, number>();
+  /** The delivery that runs, or whose call has failed and waits to be skipped. */
+  #delivery: Delivery | null = null;
+
+  constructor(log: MachineContext, options: EffectsOptions) {
+    this.#log = log;
+    this.#group = log.group ?? 1;
+    this.#options = options;
+  }
+
+  get isDelivering(): boolean {
+    return this.#delivery !== null;
+  }
+
+  isFull(effects: readonly Effect[], isTimer: boolean): boolean {
+    return this.#outbox.isFull(effects, isTimer ? TIMER_FACTOR : this.isDelivering ? DELIVERY_FACTOR : 1);
+  }
+
+  add(effects: readonly Effect[], revision: number): () => void {
+    const outbox = this.#outbox;
+    const { lastId } = outbox;
+    const ranges = this.#ranges;
+    const wasEntangled = ranges?.isEntangled === true;
+    const ids = effects.map((effect) => outbox.add(effect, null, revision));
+    this.#entangle();
+    this.#wake();
+    return () => {
+      for (const id of ids) outbox.remove(id);
+      outbox.lastId = lastId;
+      // A replica that skips the command must reach the same state.
+      if (ranges !== null) ranges.isEntangled = wasEntangled;
+    };
+  }
+
+  pack(machine: string, span: Span): Uint8Array {
+    const moves = (name: string, key: string): boolean => name === machine && hasKey(span, routingKeyOfRoom(key));
+    const sent = [...this.#outbox.channels].flatMap(([channel, ids]) => {
+      const [name, key] = routeOf(channel);
+      return moves(name, key) ? [[channel, ids.at(-1)!] as const] : [];
+    });
+    const received = this.#receipts.copy((channel) => {
+      const [, , name, key] = routeOf(channel);
+      return moves(name, key);
+    });
+    // The order of the channels depends on when this replica was restored.
+    return luggageCodec.encode([this.#group, sent.sort((one, other) => one[1] - other[1]), received]);
+  }
+
+  unpack(luggage: Uint8Array, revision: number): void {
+    const [group, sent, received] = luggageCodec.decode(luggage);
+    for (const [channel, id] of sent) this.#outbox.add({ channel, bytes: NO_BYTES }, { group, id }, revision);
+    this.#receipts.merge(received);
+    this.#wake();
+  }
+
+  /** Whether the log must pass `command` to `deliver`, instead of `apply`. */
+  isDue(command: EffectsCommand, logTimeMs: number): command is Delivery {
+    return command.kind === "deliver" && this.#judge(command, logTimeMs) === "due";
+  }
+
+  /** If the target refuses or throws, this machine stays as it was. */
+  deliver(delivery: Delivery, apply: ApplyCommand): Settlement {
+    const { group, id, channel, bytes, version } = delivery;
+    const [, , machine, key] = routeOf(channel);
+    this.#delivery = delivery;
+    const settlement =
+      machine === QUEUE ? this.#options.addJob(key, bytes, apply) : apply(`${machine}@${version}`, bytes, true);
+    this.#delivery = null;
+    const { error, revision, logTimeMs } = settlement;
+    if (error !== "" && (error !== "TOO_LARGE" || revision === 0)) return settlement;
+    if (this.#receipts.add(group, channel, id)) this.#wake();
+    this.#entangle();
+    return { error: "", bytes: DONE, revision, logTimeMs };
+  }
+
+  /** Must be called when the replicas skip the call of a command. If that was a delivery, it is not simply repeated. */
+  noteSkipped(logTimeMs: number): void {
+    if (this.#delivery === null) return;
+    for (const [name, untilMs] of this.#skipped) if (untilMs <= logTimeMs) this.#skipped.delete(name);
+    this.#skipped.set(nameOf(this.#delivery), logTimeMs + SKIPPED_MS);
+    this.#delivery = null;
+  }
+
+  apply(command: EffectsCommand, { logTimeMs }: At): EffectsResult {
+    const outbox = this.#outbox;
+    if (command.kind === "pause") this.#pauses.set(command.id, logTimeMs + command.ttlMs);
+    else if (command.kind === "resume") return this.#pauses.delete(command.id) ? "done" : "absent";
+    else if (command.kind === "retry" || command.kind === "drop") {
+      if ((outbox.get(command.id)?.failures ?? 0) === 0) return "absent";
+      if (command.kind === "retry") outbox.release(command.id);
+      else outbox.remove(command.id);
+    } else if (command.kind === "deliver") return this.#judge(command, logTimeMs) as EffectsResult;
+    else if (this.#isPaused) return "later";
+    else if (command.kind === "forget") this.#receipts.forget(command.group, command.asOf, command.ids);
+    else {
+      outbox.removeUpTo(command.doneTo);
+      if (command.failure !== null) outbox.fail(command.failure, logTimeMs);
+    }
+    this.#wake();
+    return "done";
+  }
+
+  needsMemory({ kind }: EffectsCommand): boolean {
+    return kind === "deliver";
+  }
+
+  dueMs(): number {
+    return this.#pauses.size === 0 ? this.#outbox.dueMs() : Math.min(this.#outbox.dueMs(), ...this.#pauses.values());
+  }
+
+  advance({ logTimeMs }: At): void {
+    for (const [id, untilMs] of this.#pauses) if (untilMs <= logTimeMs) this.#pauses.delete(id);
+    this.#outbox.releaseDue(logTimeMs);
+    this.#wake();
+  }
+
+  query(query: EffectsQuery, { revision }: At): EffectsAnswer {
+    const outbox = this.#outbox;
+    const { size: pending, failedCount: failed } = outbox;
+    const answer = { pending, failed, sources: this.#receipts.groups, effects: [], ids: [] };
+    switch (query.kind) {
+      case "next":
+        return { ...answer, effects: fillAnswer(this.#nextEffects(new Set(query.busy), query)) };
+      case "list": {
+        const isListed = ({ id, failures }: PendingEffect): boolean =>
+          id > query.after && (failures > 0 || !query.onlyFailed);
+        return { ...answer, effects: fillAnswer([...outbox.values()].filter(isListed)) };
+      }
+      case "receipts":
+        return { ...answer, ids: this.#receipts.idsOf(query.group, ANSWER_IDS_MAX) };
+      case "finished": {
+        const usedTo = Math.max(outbox.lastId, revision);
+        return { ...answer, ids: query.ids.filter((id) => id <= usedTo && outbox.get(id) === undefined) };
+      }
+    }
+  }
+
+  image(): Image {
+    const receipts = this.#receipts.copy(() => true);
+    const head = headCodec.encode([this.#outbox.lastId, [...this.#pauses], receipts, [...this.#skipped]]);
+    return recordImage(encodeRecords(head, [...this.#outbox.values()]));
+  }
+
+  restoreHead(bytes: Uint8Array): void {
+    const [lastId, pauses, sources, skipped] = headCodec.decode(bytes);
+    this.#outbox.lastId = lastId;
+    this.#pauses = new Map(pauses);
+    this.#skipped = new Map(skipped);
+    this.#receipts.merge(sources);
+  }
+
+  restoreEffect(bytes: Uint8Array): void {
+    this.#outbox.restore(pendingCodec.decode(bytes));
+  }
+
+  get #ranges(): RangesState | null {
+    return (this.#log.ranges as RangesState | null | undefined) ?? null;
+  }
+
+  get #isPaused(): boolean {
+    return this.#pauses.size > 0 || (this.#ranges?.pauses.size ?? 0) > 0;
+  }
+
+  #judge(delivery: Delivery, logTimeMs: number): EffectsResult | "due" {
+    const verdict = this.#isPaused ? "later" : this.#receipts.judge(delivery);
+    if (verdict !== "due") return verdict === "applied" ? "done" : verdict;
+    return this.#skipped.size > 0 && (this.#skipped.get(nameOf(delivery)) ?? 0) > logTimeMs ? "skipped" : "due";
+  }
+
+  /** From now on, a backup needs a pause (rule 43). */
+  #entangle(): void {
+    const ranges = this.#ranges;
+    if (ranges !== null) ranges.isEntangled = true;
+  }
+
+  #wake(): void {
+    this.#options.onWork(this.#group);
+  }
+
+  /** Channels that have failed have a limit of their own, so that neither kind holds up the other. */
+  *#nextEffects(busy: ReadonlySet<number>, limits: { limit: number; retryLimit: number }): Generator<PendingEffect> {
+    const outbox = this.#outbox;
+    for (const [channels, limit, length] of [
+      [outbox.fresh, limits.limit, RUN_EFFECTS_MAX],
+      [outbox.retrying, limits.retryLimit, 1],
+    ] as const) {
+      let count = 0;
+      for (const channel of channels) {
+        if (count >= limit) break;
+        const ids = outbox.channels.get(channel)!;
+        if (busy.has(ids[0]!)) continue;
+        count += 1;
+        for (const id of ids.slice(0, length)) yield outbox.get(id)!;
+      }
+    }
+  }
+}
+
+function nameOf({ group, id }: Delivery): string {
+  return `${group}:${id}`;
+}
+
+function fillAnswer(effects: Iterable<PendingEffect>): PendingEffect[] {
+  const page: PendingEffect[] = [];
+  let bytes = 0;
+  for (const effect of effects) {
+    page.push(effect);
+    bytes += effect.bytes.length + effect.channel.length + effect.reason.length;
+    if (bytes >= ANSWER_BYTES_MAX) break;
+  }
+  return page;
+}
+
+function* encodeRecords(head: Uint8Array, effects: readonly PendingEffect[]): Generator<Uint8Array> {
+  yield head;
+  for (const effect of effects) yield pendingCodec.encode(effect);
+}

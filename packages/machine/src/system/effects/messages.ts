@@ -1,0 +1,193 @@
+/** The messages of `quorate.effects`. */
+import {
+  type Check,
+  checkBoolean,
+  checkList,
+  checkText,
+  checkTuple,
+  type Codec,
+  type Conversion,
+  expectText,
+  listField,
+  messageCodec,
+  nameField,
+  objectField,
+  unionField,
+} from "@quorate/base";
+import type { Span } from "@quorate/ranges";
+import { checkAnyBytes, checkGroup, checkId, checkMs, checkNatural, nullableField } from "../transactions/fields.ts";
+
+export const EFFECTS_MACHINE = "quorate.effects";
+/** The target machine of a job, whose key is then the name of the queue. */
+export const QUEUE = "";
+
+/** A sender and a target. A machine without keys has the empty key. */
+export type Route = readonly [fromMachine: string, fromKey: string, toMachine: string, toKey: string];
+
+export interface Effect {
+  /** The route as text. The effects of one channel are delivered in order. */
+  readonly channel: string;
+  /** The encoded command or job. */
+  readonly bytes: Uint8Array;
+}
+
+export interface EffectId {
+  readonly group: number;
+  readonly id: number;
+}
+
+export interface PendingEffect extends Effect {
+  /** Rises within a group, and is never used again, even after a restore. */
+  readonly id: number;
+  /** Set for a barrier, which has no bytes: the last effect that the sender left in its previous group. */
+  readonly awaits: EffectId | null;
+  /** The failed attempts to deliver it, and why the last one failed. */
+  readonly failures: number;
+  readonly reason: string;
+  /** The log time of the next attempt; 0 if it need not wait. */
+  readonly retryMs: number;
+}
+
+export interface Delivery extends Effect, EffectId {
+  readonly kind: "deliver";
+  /** The revision of `group` at which the effect was pending. */
+  readonly asOf: number;
+  /** The effect before it in its channel at that revision; 0 if there was none. */
+  readonly after: number;
+  /** The version of the target that the command needs. Replicas with older code could not tell. */
+  readonly version: number;
+}
+
+export interface Failure {
+  readonly id: number;
+  readonly reason: string;
+  readonly pauseMs: number;
+}
+
+export type EffectsCommand =
+  | Delivery
+  /** Removes the effect `doneTo` and those before it in its channel; 0 removes none. */
+  | { readonly kind: "settle"; readonly doneTo: number; readonly failure: Failure | null }
+  /** Deletes the receipts of effects that `group` no longer had at its revision `asOf`. */
+  | { readonly kind: "forget"; readonly group: number; readonly asOf: number; readonly ids: readonly number[] }
+  | { readonly kind: "retry"; readonly id: number }
+  | { readonly kind: "drop"; readonly id: number }
+  /** For backups of the main group. Keyed groups pause by `quorate.ranges`. */
+  | { readonly kind: "pause"; readonly id: string; readonly ttlMs: number }
+  | { readonly kind: "resume"; readonly id: string };
+
+/**
+ * `later`: send it again. `absent`: there is no such failed effect or pause. `skipped`: the replicas have
+ * just skipped a copy of this delivery, so another one might stop them again.
+ */
+export type EffectsResult = "done" | "later" | "absent" | "skipped";
+
+export type EffectsQuery =
+  /** The first effects of channels that need not wait, except those that begin with one of `busy`. */
+  | { readonly kind: "next"; readonly busy: readonly number[]; readonly limit: number; readonly retryLimit: number }
+  | { readonly kind: "list"; readonly after: number; readonly onlyFailed: boolean }
+  | { readonly kind: "receipts"; readonly group: number }
+  /** Which of these effects were delivered or dropped. */
+  | { readonly kind: "finished"; readonly ids: readonly number[] };
+
+export interface EffectsAnswer {
+  readonly pending: number;
+  readonly failed: number;
+  /** The groups for whose effects this one has receipts. */
+  readonly sources: readonly number[];
+  readonly effects: readonly PendingEffect[];
+  readonly ids: readonly number[];
+}
+
+export function channelOf(route: Route): string {
+  return JSON.stringify(route);
+}
+
+const anyText = checkText(Infinity);
+const checkRoute = checkTuple(anyText, anyText, anyText, anyText);
+
+export function routeOf(channel: string): Route {
+  return checkRoute(JSON.parse(channel));
+}
+
+export const checkChannel: Check<string> = (value) => {
+  routeOf(expectText(value, Infinity));
+  return value as string;
+};
+const checkIds = checkList(checkNatural, Infinity);
+/** Decoded bytes may be a view of a whole batch. */
+const ownBytes: Check<Uint8Array> = (value) => checkAnyBytes(value).slice();
+
+export const pendingField: Conversion<PendingEffect> = objectField<PendingEffect>({
+  id: checkNatural,
+  channel: anyText,
+  bytes: ownBytes,
+  awaits: nullableField(objectField<EffectId>({ group: checkGroup, id: checkNatural })),
+  failures: checkNatural,
+  reason: anyText,
+  retryMs: checkMs,
+});
+
+export const effectLists: Codec<readonly Effect[]> = messageCodec(
+  listField(objectField<Effect>({ channel: anyText, bytes: ownBytes }), Infinity),
+);
+
+const failureField = objectField<Failure>({ id: checkNatural, reason: checkText(1_000), pauseMs: checkNatural });
+
+export const effectsCommands: Codec<EffectsCommand> = messageCodec(
+  unionField<EffectsCommand>({
+    deliver: [
+      1,
+      {
+        group: checkGroup,
+        id: checkNatural,
+        asOf: checkNatural,
+        after: checkNatural,
+        version: checkNatural,
+        channel: checkChannel,
+        bytes: checkAnyBytes,
+      },
+    ],
+    settle: [2, { doneTo: checkNatural, failure: nullableField(failureField) }],
+    forget: [3, { group: checkGroup, asOf: checkNatural, ids: checkIds }],
+    retry: [4, { id: checkNatural }],
+    drop: [5, { id: checkNatural }],
+    pause: [6, { id: checkId, ttlMs: checkNatural }],
+    resume: [7, { id: checkId }],
+  }),
+);
+
+export const effectsResults: Codec<EffectsResult> = messageCodec(
+  nameField({ done: 1, later: 2, absent: 3, skipped: 4 }),
+);
+
+export const effectsQueries: Codec<EffectsQuery> = messageCodec(
+  unionField<EffectsQuery>({
+    next: [1, { busy: checkIds, limit: checkNatural, retryLimit: checkNatural }],
+    list: [2, { after: checkNatural, onlyFailed: checkBoolean }],
+    receipts: [3, { group: checkGroup }],
+    finished: [4, { ids: checkIds }],
+  }),
+);
+
+export const effectsAnswers: Codec<EffectsAnswer> = messageCodec(
+  objectField<EffectsAnswer>({
+    pending: checkNatural,
+    failed: checkNatural,
+    sources: checkIds,
+    effects: listField(pendingField, Infinity),
+    ids: checkIds,
+  }),
+);
+
+/** Where a log keeps effects until they are delivered. */
+export interface EffectOutbox {
+  /** Whether the present command is an effect. */
+  readonly isDelivering: boolean;
+  isFull(effects: readonly Effect[], isTimer: boolean): boolean;
+  /** Returns the function that takes them back, within the same step. */
+  add(effects: readonly Effect[], revision: number): () => void;
+  /** Returns what must move with the rooms of a span (rule 49). */
+  pack(machine: string, span: Span): Uint8Array;
+  unpack(luggage: Uint8Array, revision: number): void;
+}

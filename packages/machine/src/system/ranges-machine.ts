@@ -1,0 +1,153 @@
+import { type Check, checkNull, tupleCodec } from "@quorate/base";
+import type { PositionRange } from "@quorate/ranges";
+import type { ActiveMachines } from "./active-machines.ts";
+import { decodeCommand } from "./command-decoding.ts";
+import {
+  ATTEMPTS_SINCE,
+  type Part,
+  RANGES_MACHINE,
+  type RangesCommand,
+  rangesCommands,
+  type RangesResult,
+  rangesResults,
+} from "./transactions/commands.ts";
+import {
+  type OwnedPositions,
+  rangesAnswers,
+  rangesQueries,
+  type RangesQuery,
+  type RangesReport,
+} from "./transactions/queries.ts";
+import { rangesImage, restoreRanges } from "./transactions/ranges-image.ts";
+import { RangesState } from "./transactions/ranges-state.ts";
+import { report } from "./transactions/reports.ts";
+import type { At, Image, MachineDefinition, StateMachine } from "../contract/state-machine.ts";
+import { machineNameOf } from "../contract/versions.ts";
+
+export { RANGES_MACHINE } from "./transactions/commands.ts";
+export type { OwnedPositions } from "./transactions/queries.ts";
+
+/** The message types of `rangesMachine`. */
+export interface RangesShape {
+  command: RangesCommand;
+  result: RangesResult;
+  query: RangesQuery;
+  answer: OwnedPositions | RangesReport;
+  watch: never;
+  event: null;
+}
+
+const refuseAll: Check<never> = () => {
+  throw new TypeError(`machine "${RANGES_MACHINE}" accepts no such message`);
+};
+
+/**
+ * Defines the machine that stores which keys a group owns. The log then refuses requests for all
+ * other keys. Otherwise, a client with an outdated map could create a second copy of a key in
+ * another group.
+ *
+ * - 1: The positions never change.
+ * - 2: Transactions and moves (docs/protocol-transactions.md).
+ *
+ * @param owned - the positions of a new log. An existing log ignores this argument.
+ */
+export function rangesMachine(owned: readonly PositionRange[]): MachineDefinition<RangesShape> {
+  const initial = owned.map(({ from, end }) => [from, end] as const);
+  return {
+    name: RANGES_MACHINE,
+    version: ATTEMPTS_SINCE,
+    versionMin: 1,
+    versionFor: () => ATTEMPTS_SINCE,
+    codecs: {
+      command: rangesCommands,
+      result: rangesResults,
+      query: rangesQueries,
+      answer: rangesAnswers,
+      watch: tupleCodec(refuseAll),
+      event: tupleCodec(checkNull),
+    },
+    create: () => new RangesMachine(new RangesState(initial), ATTEMPTS_SINCE),
+    restore: (_context, version) => restoreRanges(version, (state) => new RangesMachine(state, version)),
+    // `create` and `restore` return no other machine.
+    positionOwner: (machine) => machine as RangesMachine,
+  };
+}
+
+/** Its commands call other machines, so the log applies them by `RangesStep`, not by `apply`. */
+class RangesMachine implements StateMachine<RangesShape> {
+  readonly #state: RangesState;
+  #machines: ActiveMachines | null = null;
+  readonly #owned: OwnedPositions;
+  #version: number;
+
+  constructor(state: RangesState, version: number) {
+    this.#state = state;
+    this.#owned = state.ownership.initial;
+    this.#version = version;
+  }
+
+  /** Called when the machine becomes part of a log. */
+  join(machines: ActiveMachines): RangesState {
+    this.#machines = machines;
+    // As in `upgrade`, for a log that began without this machine. During a restore, the revision is 0.
+    this.#state.readsFrom = Math.max(this.#state.readsFrom, machines.position.revision);
+    return this.#state;
+  }
+
+  ownsPosition(position: number): boolean {
+    return this.#owned.some(([from, end]) => from <= position && position < end);
+  }
+
+  apply(command: RangesCommand): RangesResult {
+    return refuseAll(command);
+  }
+
+  /** Whatever finishes an attempt must get through, or its keys would stay reserved. */
+  needsMemory(command: RangesCommand, at: At): boolean {
+    if (command.kind === "upload" || command.kind === "import") return true;
+    if (command.kind !== "reserve" && (command.kind !== "decide" || command.abort !== null)) return false;
+    return command.parts.some((part) => this.#partNeedsMemory(part, at));
+  }
+
+  dueMs(): number {
+    return this.#state.dueMs();
+  }
+
+  advance({ logTimeMs }: At): void {
+    this.#state.expire(logTimeMs);
+  }
+
+  entriesLost({ revision }: At, lastRevision: number): void {
+    if (this.#version < ATTEMPTS_SINCE) return;
+    this.#state.close({ at: revision, lastRevision, mayLackEntries: true, mayLackReceipts: false });
+  }
+
+  upgrade({ version, revision }: At): void {
+    this.#version = version;
+    // Until this batch, a change left no revision in its room.
+    this.#state.readsFrom = revision;
+  }
+
+  query(query: RangesQuery, at: At): OwnedPositions | RangesReport {
+    return query === null ? this.#owned : report(this.#state, this.#machines!, query, at);
+  }
+
+  image(): Image {
+    return rangesImage(this.#state, this.#version, this.#machines?.position.revision ?? 0);
+  }
+
+  #partNeedsMemory(part: Part, at: At): boolean {
+    if (part.kind === "read") return false;
+    const machines = this.#machines!;
+    const active = machines.find(machineNameOf(part.address));
+    if (active === undefined || active.shardable === null) return false;
+    try {
+      const decoded = decodeCommand(active, part.command, machines.logVersion);
+      if ("reason" in decoded) return false;
+      return active.machine.needsMemory?.(decoded.command, { ...at, session: 0, version: active.version }) ?? true;
+    } catch {
+      // After the earlier parts, this one may succeed and grow.
+      return true;
+    }
+  }
+}

@@ -1,0 +1,47 @@
+import { QuorateError } from "@quorate/base";
+import type { Settlement } from "../../contract/composite.ts";
+import { clipReason, reasonInMessage } from "../../contract/refuse.ts";
+import type { Abort, AbortCause } from "./commands.ts";
+
+/** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
+export const RESERVED_WORDS = "a transaction or a move has reserved the key";
+/** What a query throws if it must wait. One object serves all, because the replica catches it. */
+export const KEY_RESERVED: QuorateError = new QuorateError(
+  "OVERLOADED",
+  "not-applied",
+  `Cannot read yet: ${RESERVED_WORDS}.`,
+);
+
+const PASSING_CAUSES: ReadonlySet<AbortCause> = new Set(["blocked", "moved", "changed", "late", "silent"]);
+const utf8Encoder = new TextEncoder();
+
+/** Whether another attempt may succeed. */
+export function mayPass({ cause }: Abort): boolean {
+  return PASSING_CAUSES.has(cause);
+}
+
+/** Returns the abort of the earlier part, which a transaction in one group would have met first. */
+export function earlierAbort<A extends Abort>(one: A | null, other: A | null): A | null {
+  return one === null || (other !== null && other.part < one.part) ? other : one;
+}
+
+/** An abort as a replica sees it. `thrown` may differ between replicas, so it is never stored. */
+export interface LocalAbort extends Abort {
+  readonly thrown?: string;
+}
+
+/** An abort is a refusal, so that `settle` reports its request as not applied. */
+export function abortSettlement({ cause, part, reason, thrown }: LocalAbort, logTimeMs: number): Settlement {
+  const bytes = utf8Encoder.encode(`${cause} ${part} ${reason}`);
+  return { error: "REFUSED", bytes, revision: 0, logTimeMs, ...(thrown === undefined ? {} : { reason: thrown }) };
+}
+
+/** Returns the abort if `error` stems from `abortSettlement`; otherwise null. */
+export function readAbort({ code, message, detail }: QuorateError): Abort | null {
+  // A client adds a full stop to the message.
+  const text = String(detail["reason"] ?? reasonInMessage(message));
+  const match = code === "REFUSED" ? /^(\S+) (\d+) (.*)$/su.exec(text) : null;
+  return match === null
+    ? null
+    : { cause: match[1] as AbortCause, part: Number(match[2]), reason: clipReason(match[3]!) };
+}

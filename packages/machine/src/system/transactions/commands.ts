@@ -1,0 +1,380 @@
+/** The commands of `quorate.ranges` 2. docs/protocol-transactions.md has the protocol. */
+import {
+  checkBoolean,
+  checkInt,
+  checkList,
+  checkNullable,
+  checkText,
+  type Code,
+  type Codec,
+  type Conversion,
+  listField,
+  messageCodec,
+  objectField,
+  optionalField,
+  unionField,
+} from "@quorate/base";
+import type { Span } from "@quorate/ranges";
+import {
+  boundField,
+  checkAddress,
+  checkAnyBytes,
+  checkGroup,
+  checkId,
+  checkMs,
+  checkNatural,
+  nullableField,
+  spanField,
+} from "./fields.ts";
+
+/** Applications may have machines of their own, so this must not be a short name. */
+export const RANGES_MACHINE = "quorate.ranges";
+/** The first version with commands. */
+export const ATTEMPTS_SINCE = 2;
+export const RANGES_ADDRESS: string = `${RANGES_MACHINE}@${ATTEMPTS_SINCE}`;
+/** The address of a {@link CommitRequest}. No machine has it: the leader turns the call into commands. */
+export const COMMIT_ADDRESS = "quorate.commit";
+
+export const PARTS_MAX = 1_000;
+/** Maximum size of a transaction, and of its results. */
+export const TRANSACTION_BYTES_MAX: number = 3 << 20;
+/** Maximum number of keys in the checked reads of a transaction. */
+export const READ_KEYS_MAX = 10_000;
+/** How long a first attempt may take before its participants ask the coordinator to abort it. */
+export const PATIENCE_MS_MIN = 2_000;
+export const PATIENCE_MS_MAX = 60_000;
+
+/** One try of a transaction or a move. */
+export interface Attempt {
+  readonly id: string;
+  readonly coordinator: number;
+  /** A revision that the coordinator had reached when the attempt began. */
+  readonly beganAt: number;
+  readonly patienceMs: number;
+  /** Set in a cluster with a standby: a commit leaves receipts, and a move a kept slice. */
+  readonly hasStandby?: boolean;
+}
+
+/** A request that has had conflicts. The lowest `sinceMs` wins, then the lowest id. */
+export interface Claimant {
+  readonly id: string;
+  /** The client's wall clock at its first try. */
+  readonly sinceMs: number;
+}
+
+/** `index` is the place of the part in its transaction. */
+export type Part =
+  | {
+      readonly kind: "command";
+      readonly index: number;
+      readonly address: string;
+      readonly command: Uint8Array;
+      /** The encoded result that the command must have or, if `isNegated`, must not have. */
+      readonly expected: Uint8Array | null;
+      readonly isNegated: boolean;
+    }
+  | {
+      readonly kind: "read";
+      readonly index: number;
+      readonly machine: string;
+      readonly span: Span;
+      readonly keys: number;
+      readonly revision: number;
+    };
+
+/**
+ * Why an attempt has aborted. An error code is final, like the last three words. After the others,
+ * another attempt may succeed.
+ */
+export type AbortCause =
+  /** By an intent, an older claim, a pause or a repair. */
+  | "blocked"
+  | "moved"
+  /** A read no longer holds. */
+  | "changed"
+  /** A participant has asked for the outcome before `decide`. */
+  | "late"
+  /** A participant did not answer. */
+  | "silent"
+  /** A result is not the expected one. */
+  | "unmet"
+  | "refused"
+  /** A slice has keys with living sessions. */
+  | "pinned"
+  /** A move must wait until the standby has caught up. */
+  | "standby"
+  | Code;
+
+export interface Abort {
+  readonly cause: AbortCause;
+  readonly part: number;
+  readonly reason: string;
+}
+
+export interface MachineSpan {
+  readonly machine: string;
+  readonly span: Span;
+}
+
+/** The keys that a transaction changes in one group. */
+export interface GroupWrites {
+  readonly group: number;
+  readonly spans: readonly MachineSpan[];
+}
+
+/** A commit of which a loss has left some changes, but not all (standby rule 13). */
+export interface HalfTransaction {
+  readonly id: string;
+  readonly applied: readonly GroupWrites[];
+  readonly lost: readonly GroupWrites[];
+}
+
+/** What `reserve` or `reserve-slice` has returned in one group. */
+export interface Vote {
+  readonly group: number;
+  readonly revision: number;
+}
+
+export interface PartResult {
+  readonly index: number;
+  readonly bytes: Uint8Array;
+}
+
+/** The outcome of an attempt. */
+export interface Verdict {
+  /** The revision of the decision; 0 aborts. */
+  readonly committedAt: number;
+  /** Those of all groups, if the commit leaves receipts. */
+  readonly writes?: readonly GroupWrites[] | undefined;
+}
+
+/** The first four abort with the error `REFUSED` (see `readAbort`). */
+export type RangesCommand =
+  | {
+      readonly kind: "reserve";
+      readonly attempt: Attempt;
+      readonly claimant: Claimant | null;
+      readonly parts: readonly Part[];
+    }
+  | {
+      readonly kind: "decide";
+      readonly attempt: Attempt;
+      readonly claimant: Claimant | null;
+      readonly parts: readonly Part[];
+      readonly votes: readonly Vote[];
+      readonly results: readonly PartResult[];
+      /** The first part at which a participant has aborted. */
+      readonly abort: Abort | null;
+      /** Those of the participants, if the attempt has a standby. */
+      readonly writes?: readonly GroupWrites[];
+    }
+  | {
+      readonly kind: "reserve-slice";
+      readonly attempt: Attempt;
+      readonly claimant: Claimant | null;
+      readonly slice: MachineSpan;
+      readonly endsSessions: boolean;
+    }
+  /** Decides a move. The export consists of the first `uploaded` bytes of the uploads, and `rest`. */
+  | {
+      readonly kind: "import";
+      readonly attempt: Attempt;
+      readonly slice: MachineSpan;
+      readonly source: Vote;
+      readonly version: number;
+      readonly uploaded: number;
+      readonly rest: Uint8Array;
+    }
+  | { readonly kind: "upload"; readonly id: string; readonly offset: number; readonly bytes: Uint8Array }
+  | ({ readonly kind: "resolve"; readonly id: string } & Verdict)
+  | { readonly kind: "inquire"; readonly attempt: Attempt }
+  | { readonly kind: "forget"; readonly ids: readonly string[] }
+  | { readonly kind: "claim"; readonly claimant: Claimant; readonly spans: readonly MachineSpan[] }
+  | { readonly kind: "unclaim"; readonly id: string }
+  | { readonly kind: "pause"; readonly id: string; readonly ttlMs: number }
+  | { readonly kind: "resume"; readonly id: string }
+  /** The standby has all entries of the commits of `coordinator` up to this revision. */
+  | { readonly kind: "release"; readonly coordinator: number; readonly upTo: number }
+  /** The standby has the import of this kept slice. */
+  | { readonly kind: "release-slice"; readonly id: string }
+  /** The first keyed group stores these for the report of a repair, because they may not fit into the catalog. */
+  | { readonly kind: "add-halves"; readonly halves: readonly HalfTransaction[] }
+  | { readonly kind: "clear-halves" }
+  /** See `Closing`. By default, `lastRevision` is the present one. */
+  | { readonly kind: "close"; readonly lastRevision: number | null; readonly mayLackEntries: boolean }
+  /** Opens the group if it was closed at `closedAt`. The intents that `commits` does not name abort. */
+  | {
+      readonly kind: "repair";
+      readonly closedAt: number;
+      readonly commits: readonly { readonly id: string; readonly committedAt: number }[];
+      readonly assignments: readonly (Span & { readonly machine: string; readonly group: number })[];
+    };
+
+export type RangesResult =
+  | { readonly kind: "done" }
+  /** Nothing has changed: the group is paused or closed, or the pause to resume has expired. */
+  | { readonly kind: "declined" }
+  | { readonly kind: "reserved"; readonly results: readonly PartResult[]; readonly writes?: readonly GroupWrites[] }
+  /** `version` is that of the machine in force. */
+  | { readonly kind: "slice-reserved"; readonly version: number }
+  | {
+      readonly kind: "committed";
+      readonly id: string;
+      readonly votes: readonly Vote[];
+      readonly results: readonly PartResult[];
+      /** See `Verdict.writes`. */
+      readonly writes?: Verdict["writes"];
+    }
+  /** Only in replies of the driver. */
+  | { readonly kind: "aborted"; readonly abort: Abort }
+  | ({ readonly kind: "verdict" } & Verdict);
+
+export interface GroupParts {
+  readonly group: number;
+  readonly parts: readonly Part[];
+}
+
+/** What a client sends to `COMMIT_ADDRESS`. The reply is a {@link RangesResult}. */
+export type CommitRequest =
+  | {
+      readonly kind: "commit";
+      /** The first group is the coordinator. */
+      readonly groups: readonly GroupParts[];
+      readonly claimant: Claimant | null;
+      readonly patienceMs: number;
+      /** The hash of a key that it changes outside of the coordinator. Attempts with the same one take turns. */
+      readonly line?: number | undefined;
+    }
+  | Extract<RangesCommand, { kind: "claim" | "unclaim" }>;
+
+const checkIndex = checkInt(0, PARTS_MAX - 1);
+const checkPatience = checkInt(1, PATIENCE_MS_MAX);
+export const attemptField: Conversion<Attempt> = objectField<Attempt>({
+  id: checkId,
+  coordinator: checkGroup,
+  beganAt: checkNatural,
+  patienceMs: checkPatience,
+  hasStandby: optionalField(checkBoolean),
+});
+const claimantField = objectField<Claimant>({ id: checkId, sinceMs: checkMs });
+const claimant = nullableField(claimantField);
+export const machineSpanField: Conversion<MachineSpan> = objectField<MachineSpan>({
+  machine: checkAddress,
+  span: spanField,
+});
+export const writesField: Conversion<readonly GroupWrites[]> = listField(
+  objectField<GroupWrites>({ group: checkGroup, spans: listField(machineSpanField, Infinity) }),
+  PARTS_MAX,
+);
+const writes = optionalField(writesField);
+export const halfField: Conversion<HalfTransaction> = objectField<HalfTransaction>({
+  id: checkId,
+  applied: writesField,
+  lost: writesField,
+});
+const voteField = objectField<Vote>({ group: checkGroup, revision: checkNatural });
+const votes = listField(voteField, PARTS_MAX);
+const results = listField(objectField<PartResult>({ index: checkIndex, bytes: checkAnyBytes }), PARTS_MAX);
+const abortField = objectField<Abort>({
+  cause: (item) => checkId(item) as AbortCause,
+  part: checkIndex,
+  reason: checkText(4_000),
+});
+const parts = listField(
+  unionField<Part>({
+    command: [
+      1,
+      {
+        index: checkIndex,
+        address: checkAddress,
+        command: checkAnyBytes,
+        expected: checkNullable(checkAnyBytes),
+        isNegated: checkBoolean,
+      },
+    ],
+    read: [
+      2,
+      {
+        index: checkIndex,
+        machine: checkAddress,
+        span: spanField,
+        keys: checkInt(0, READ_KEYS_MAX),
+        revision: checkNatural,
+      },
+    ],
+  }),
+  PARTS_MAX,
+);
+const claim = [9, { claimant: claimantField, spans: listField(machineSpanField, PARTS_MAX) }] as const;
+const unclaim = [10, { id: checkId }] as const;
+
+export const rangesCommands: Codec<RangesCommand> = messageCodec(
+  unionField<RangesCommand>({
+    reserve: [1, { attempt: attemptField, claimant, parts }],
+    decide: [2, { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes }],
+    "reserve-slice": [3, { attempt: attemptField, claimant, slice: machineSpanField, endsSessions: checkBoolean }],
+    import: [
+      4,
+      {
+        attempt: attemptField,
+        slice: machineSpanField,
+        source: voteField,
+        version: checkNatural,
+        uploaded: checkNatural,
+        rest: checkAnyBytes,
+      },
+    ],
+    upload: [5, { id: checkId, offset: checkNatural, bytes: checkAnyBytes }],
+    resolve: [6, { id: checkId, committedAt: checkNatural, writes }],
+    inquire: [7, { attempt: attemptField }],
+    forget: [8, { ids: checkList(checkId, PARTS_MAX) }],
+    claim,
+    unclaim,
+    pause: [11, { id: checkId, ttlMs: checkPatience }],
+    resume: [12, { id: checkId }],
+    release: [13, { coordinator: checkGroup, upTo: checkNatural }],
+    "release-slice": [14, { id: checkId }],
+    "add-halves": [22, { halves: listField(halfField, Infinity) }],
+    "clear-halves": [23, {}],
+    close: [20, { lastRevision: checkNullable(checkNatural), mayLackEntries: checkBoolean }],
+    repair: [
+      21,
+      {
+        closedAt: checkNatural,
+        commits: listField(objectField({ id: checkId, committedAt: checkNatural }), Infinity),
+        assignments: listField(
+          objectField({ machine: checkAddress, from: boundField, end: boundField, group: checkGroup }),
+          Infinity,
+        ),
+      },
+    ],
+  }),
+);
+
+export const rangesResults: Codec<RangesResult> = messageCodec(
+  unionField<RangesResult>({
+    done: [1, {}],
+    declined: [2, {}],
+    reserved: [3, { results, writes }],
+    "slice-reserved": [4, { version: checkNatural }],
+    committed: [5, { id: checkId, votes, results, writes }],
+    aborted: [6, { abort: abortField }],
+    verdict: [7, { committedAt: checkNatural, writes }],
+  }),
+);
+
+export const commitRequests: Codec<CommitRequest> = messageCodec(
+  unionField<CommitRequest>({
+    commit: [
+      1,
+      {
+        groups: listField(objectField<GroupParts>({ group: checkGroup, parts }), PARTS_MAX),
+        claimant,
+        patienceMs: checkPatience,
+        line: optionalField(checkNatural),
+      },
+    ],
+    claim,
+    unclaim,
+  }),
+);

@@ -1,0 +1,233 @@
+import { encodeWithin, reasonOf, type RequestId, sameBytes } from "@quorate/base";
+import type { ActiveMachine, ActiveMachines } from "../active-machines.ts";
+import { decodeCommand, keyOf, keyOfEncoded } from "../command-decoding.ts";
+import { CallFailure, type MachineCall, type MachineCalls, skippedCall } from "../../contract/machine-calls.ts";
+import { findRefusal, findUnreadiness } from "../../contract/refuse.ts";
+import type { At, Shape } from "../../contract/state-machine.ts";
+import { machineNameOf, machineVersionOf } from "../../contract/versions.ts";
+import { earlierAbort, type LocalAbort } from "./aborts.ts";
+import {
+  type AbortCause,
+  type Claimant,
+  type Part,
+  type PartResult,
+  READ_KEYS_MAX,
+  TRANSACTION_BYTES_MAX,
+} from "./commands.ts";
+import { accessesOf, type MachineChanges, type RangesState } from "./ranges-state.ts";
+import type { Draft } from "../../contract/shardable.ts";
+import type { MachineAccess } from "./span-index.ts";
+
+/** What the commands of `quorate.ranges` need from the log that applies them. */
+export interface StepHost {
+  readonly position: { revision: number; readonly logTimeMs: number };
+  readonly machines: ActiveMachines;
+  readonly calls: MachineCalls;
+  at(active: ActiveMachine): At;
+  /** Begins a call, and returns false if it must be skipped. */
+  begin(machine: string, during: MachineCall["during"], key: string, request: RequestId): boolean;
+  noteChange(machine: string): void;
+  advanceFor(active: ActiveMachine, command: unknown): void;
+  reportFault(call: MachineCall, request: RequestId, error: unknown): void;
+}
+
+/** Thrown to end an attempt. */
+export class Aborted extends Error {
+  readonly abort: LocalAbort;
+
+  constructor(abort: LocalAbort) {
+    super();
+    this.abort = abort;
+  }
+}
+
+/** Thrown instead of a skipped call of a part. Nothing else may change then, as after a failed call. */
+export class SkippedPart extends Error {}
+
+interface DecodedPart {
+  readonly part: Part;
+  readonly active: ActiveMachine;
+  /** Undefined for a read. */
+  readonly command: unknown;
+}
+
+/** Runs the parts of a transaction that one group has, without changing their keys. */
+export class Staging {
+  readonly accesses: MachineAccess[] = [];
+  readonly results: PartResult[] = [];
+  readonly changes: MachineChanges[] = [];
+  /** The index of the part that runs, or ran last. */
+  part = 0;
+  readonly #host: StepHost;
+  readonly #state: RangesState;
+  readonly #request: RequestId;
+  #decoded: readonly DecodedPart[] = [];
+  #resultBytesLeft: number;
+
+  constructor(host: StepHost, state: RangesState, request: RequestId) {
+    this.#host = host;
+    this.#state = state;
+    this.#request = request;
+    this.#resultBytesLeft = Math.min(TRANSACTION_BYTES_MAX, host.machines.resultBytesMax);
+  }
+
+  /** Decodes the parts, and checks that their keys are free. Throws `Aborted` if not. */
+  admit(parts: readonly Part[], claimant: Claimant | null): void {
+    this.#decoded = parts.map((part) => this.#decode(part));
+    this.part = parts[0]?.index ?? 0;
+    const cause = findObstacle(this.#host, this.#state, this.accesses, claimant);
+    if (cause !== null) throw this.#aborted(cause, cause === "blocked" ? nameBlocker(this.#state, this.accesses) : "");
+  }
+
+  /** Takes a revision, and runs the parts. Throws `Aborted` for the first that fails. */
+  run(): void {
+    for (const { part, active, command } of this.#decoded)
+      if (part.kind === "command") this.#host.advanceFor(active, command);
+    this.#host.position.revision++;
+    this.#checkReads();
+    let abort: LocalAbort | null = null;
+    const commands = this.#decoded.filter(({ part }) => part.kind === "command");
+    for (const active of new Set(commands.map((each) => each.active)))
+      abort = earlierAbort(
+        abort,
+        this.#stage(
+          active,
+          commands.filter((each) => each.active === active),
+        ),
+      );
+    if (abort !== null) throw new Aborted(abort);
+  }
+
+  /** Reports the skipped call of the present part, and returns the abort that follows. */
+  skip(call: MachineCall): LocalAbort {
+    return this.#fault(call, skippedCall());
+  }
+
+  #decode(part: Part): DecodedPart {
+    this.part = part.index;
+    const address = part.kind === "read" ? part.machine : part.address;
+    const active = findShardable(this.#host.machines, address, part.index);
+    const { name, sharding } = active.definition;
+    if (part.kind === "read") {
+      this.accesses.push({ machine: name, span: part.span, writes: false });
+      return { part, active, command: undefined };
+    }
+    const { calls, machines } = this.#host;
+    if (!calls.begin(name, "checkCommand", "", this.#request)) throw new SkippedPart();
+    let decoded: ReturnType<typeof decodeCommand>;
+    try {
+      decoded = decodeCommand(active, part.command, machines.logVersion);
+    } catch (cause) {
+      throw new CallFailure({ ...calls.current, key: keyOfEncoded(active, part.command) }, cause);
+    }
+    if ("reason" in decoded)
+      throw new Aborted({ cause: "BAD_COMMAND", part: part.index, reason: "", thrown: decoded.reason });
+    for (const access of accessesOf(name, sharding!.spansOfCommand(decoded.command))) this.accesses.push(access);
+    return { part, active, command: decoded.command };
+  }
+
+  /** Rule 37. A changed or added key is newer than the read, and a deleted one lowers the count. */
+  #checkReads(): void {
+    let keysLeft = READ_KEYS_MAX;
+    for (const { part, active } of this.#decoded) {
+      if (part.kind !== "read") continue;
+      this.part = part.index;
+      if ((keysLeft -= part.keys) < 0) throw this.#aborted("TOO_LARGE", `it has read more than ${READ_KEYS_MAX} keys`);
+      const { keys, revision } = active.shardable!.measure(part.span, part.keys + 1, Infinity);
+      if (keys !== part.keys || revision > part.revision) throw this.#aborted("changed");
+      if (part.revision < this.#state.readsFrom) throw this.#aborted("changed");
+    }
+  }
+
+  #stage(active: ActiveMachine, parts: readonly DecodedPart[]): LocalAbort | null {
+    try {
+      const bytes = active.shardable!.stage(this.#host.at(active), (draft) => {
+        for (const part of parts) this.#apply(draft, part);
+      });
+      this.changes.push({ machine: active.definition.name, bytes });
+      return null;
+    } catch (error) {
+      if (error instanceof SkippedPart || error instanceof CallFailure) throw error;
+      return error instanceof Aborted ? error.abort : this.#explain(error);
+    }
+  }
+
+  #apply(draft: Draft<Shape>, { part, active, command }: DecodedPart): void {
+    if (part.kind !== "command") return;
+    this.part = part.index;
+    const { name, codecs } = active.definition;
+    if (!this.#host.begin(name, "apply", keyOf(active, command), this.#request)) throw new SkippedPart();
+    let bytes: Uint8Array | null;
+    try {
+      bytes = encodeWithin(codecs.result, draft.apply(command), this.#resultBytesLeft);
+    } catch (error) {
+      // A reducer can throw anything, also an object on which `instanceof` throws.
+      throw new Aborted(this.#explain(error));
+    }
+    if (bytes === null) throw this.#aborted("TOO_LARGE", "its results are too large");
+    if (part.expected !== null && sameBytes(bytes, part.expected) === part.isNegated) throw this.#aborted("unmet");
+    this.#resultBytesLeft -= bytes.length;
+    this.results.push({ index: part.index, bytes });
+  }
+
+  #explain(thrown: unknown): LocalAbort {
+    const { calls } = this.#host;
+    calls.refuseResourceFailure(thrown);
+    const [reason, lack] = [findRefusal(thrown), findUnreadiness(thrown)];
+    if (lack !== null) return { cause: "NOT_ACTIVE", part: this.part, reason: lack };
+    return reason === null ? this.#fault(calls.current, thrown) : { cause: "refused", part: this.part, reason };
+  }
+
+  #fault(call: MachineCall, error: unknown): LocalAbort {
+    this.#host.reportFault(call, this.#request, error);
+    return { cause: "MACHINE_FAULT", part: this.part, reason: "", thrown: reasonOf(error) };
+  }
+
+  #aborted(cause: AbortCause, reason: string = ""): Aborted {
+    return new Aborted({ cause, part: this.part, reason });
+  }
+}
+
+/** Returns the machine of an address. Throws `Aborted` unless it can take part in an attempt. */
+export function findShardable(machines: ActiveMachines, address: string, part: number): ActiveMachine {
+  const name = machineNameOf(address);
+  const active = machines.find(name);
+  if (active === undefined)
+    throw new Aborted({ cause: "UNKNOWN_MACHINE", part, reason: `there is no machine "${name}"` });
+  if (machineVersionOf(address) > active.version)
+    throw new Aborted({
+      cause: "NOT_ACTIVE",
+      part,
+      reason: `it needs ${address}, and version ${active.version} is in force`,
+    });
+  if (active.shardable === null)
+    throw new Aborted({ cause: "BAD_COMMAND", part, reason: `machine "${name}" has no keys` });
+  return active;
+}
+
+/** Returns why an attempt cannot have these spans now; null if it can. Nothing waits in a log (rule 31). */
+export function findObstacle(
+  { machines, position }: StepHost,
+  state: RangesState,
+  accesses: readonly MachineAccess[],
+  claimant: Claimant | null,
+): "moved" | "blocked" | null {
+  if (state.isClosed) return "blocked";
+  if (!accesses.every(({ machine, span }) => state.ownership.owns(machine, span))) return "moved";
+  if (state.blocks(accesses) || state.claims.outrank(claimant, accesses)) return "blocked";
+  // Otherwise, overlapping readers could hold a timer back for ever.
+  const delaysTimer = ({ machine, span }: MachineAccess): boolean =>
+    state.intents.conflicts(machine, span, true).length > 0 &&
+    machines.get(machine).shardable!.isOverdue(span, position.logTimeMs);
+  return accesses.some(delaysTimer) ? "blocked" : null;
+}
+
+/** The text stays the same as long as one intent or claim is in the way. Clients then try less often. */
+function nameBlocker({ intents, claims }: RangesState, accesses: readonly MachineAccess[]): string {
+  const revision = accesses
+    .flatMap(({ machine, span, writes }) => intents.conflicts(machine, span, writes))
+    .reduce((oldest, { holder }) => Math.min(oldest, holder.revision), Infinity);
+  if (revision < Infinity) return `reserved at revision ${revision}`;
+  const sinceMs = claims.oldestMs(accesses);
+  return sinceMs < Infinity ? `claimed by a request of time ${sinceMs}` : "";
+}

@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { connect, fromReducer, keyed, startTestCluster } from "quorate";
+import { exampleFolder } from "../docs/run-examples.ts";
+import { quorate } from "../quorate/command.ts";
+
+const MACHINE = `import { fromReducer, keyed, refuse } from "quorate";
+export const notes = keyed(fromReducer({ name: "notes", version: 1, effects: true, initial: "", apply(text, command, at, room) {
+  if (command === "bad") refuse("no bad notes");
+  if (command === "send") for (const note of ["bad", "good"]) room.send("notes", "b", note);
+  return [command, null];
+} }));`;
+
+test("an operator sees a failed effect in the status, lists it, retries it and drops it", async () => {
+  await using folder = exampleFolder();
+  const file = join(folder.path, "notes.mjs");
+  writeFileSync(file, MACHINE);
+  await using cluster = await startTestCluster({ nodes: 1, groups: 2, machines: [file] });
+  await using q = connect(cluster.endpoints);
+  const run = (...args: string[]) => quorate([...args, "--endpoints", cluster.endpoints.join()]);
+  const notes = q.keyed(keyed(fromReducer({ name: "notes", version: 1, initial: "", apply: (text) => [text, null] })));
+  await notes.at("a").call("send");
+  let rows: { effect: string; content: string; reason: string }[] = [];
+  while (rows.length === 0) rows = JSON.parse((await run("effect", "list", "--json")).stdout);
+  const { effect, content, reason } = rows[0]!;
+  assert.deepEqual([rows.length, content], [1, "'bad'"]);
+  assert.match(reason, /no bad notes/);
+  const status = await run("status");
+  assert.match(status.stdout + status.stderr, /effects: 1 failed, of 2 pending/);
+  assert.match((await run("effect", "list", "--all")).stdout, /notes "a" +notes "b" +'good'/);
+  assert.equal((await run("effect", "retry", effect)).stdout, `effect ${effect} is tried again\n`);
+  assert.equal((await run("effect", "drop", effect)).stdout, `effect ${effect} was dropped\n`);
+  for await (const text of notes.at("b").watch()) if (text === "good") break;
+  assert.match((await run("effect", "drop", effect)).stderr, /there is no failed effect/);
+});

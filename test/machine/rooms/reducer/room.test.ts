@@ -1,0 +1,124 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeCbor } from "@quorate/base";
+import { jobCodec, needsOf, routeOf } from "@quorate/machine";
+import { CallRoom } from "../../../../packages/machine/src/rooms/reducer/room.ts";
+import { findUnreadiness } from "../../../../packages/machine/src/contract/refuse.ts";
+
+const SERVICES = { outbox: {}, date: { nowMs: 7 } };
+const roomOf = (needs = { effects: true }, log = SERVICES) =>
+  new CallRoom({ name: "m", ...needs }, log).begin("from", true);
+const long = (length: number) => "x".repeat(length);
+const isNotReady = (error: unknown) => findUnreadiness(error) !== null;
+
+test("effects name their sender and target, and belong to one call", () => {
+  const room = roomOf();
+  room.send({ name: "target", positions: {} }, "to", 1);
+  room.addJob("queue", { a: 1 }, { dueDateMs: 5 });
+  const [command, job] = room.end();
+  assert.deepEqual(
+    [routeOf(command.channel), decodeCbor(command.bytes)],
+    [
+      ["m", "from", "target", "to"],
+      ["to", 1],
+    ],
+  );
+  assert.deepEqual(
+    [routeOf(job.channel), jobCodec.decode(job.bytes)],
+    [
+      ["m", "from", "", "queue"],
+      ['{"a":1}', 5],
+    ],
+  );
+  assert.equal(room.begin("next", true).end(), null);
+});
+
+for (const [method, message, good, bad] of [
+  [
+    "send",
+    /target must be/,
+    [[long(48), "k"]],
+    [
+      [long(49), "k"],
+      ["", "k"],
+      ["m@2", "k"],
+      [{ name: "plain" }, "k"],
+      [undefined, "k"],
+    ],
+  ],
+  [
+    "send",
+    /key must be/,
+    [
+      ["m", "k"],
+      ["m", long(512)],
+    ],
+    [
+      ["m", ""],
+      ["m", long(513)],
+      ["m", 7],
+    ],
+  ],
+  ["send", /32768 are allowed/, [["m", "k", long(32_762)]], [["m", "k", long(32_763)]]],
+  [
+    "addJob",
+    /queue must have/,
+    [[long(128), 1]],
+    [
+      [long(129), 1],
+      ["", 1],
+      ["a/b", 1],
+      [7, 1],
+    ],
+  ],
+  ["addJob", /data must be/, [["q", null]], [["q", undefined]]],
+  [
+    "addJob",
+    /only option is dueDateMs/,
+    [
+      ["q", 1, {}],
+      ["q", 1, { dueDateMs: 0 }],
+    ],
+    [
+      ["q", 1, { delayMs: 1 }],
+      ["q", 1, { dueDateMs: -1 }],
+      ["q", 1, { dueDateMs: 0.5 }],
+    ],
+  ],
+] as const) {
+  test(`room.${method} checks its arguments: ${message.source}`, () => {
+    for (const values of good) roomOf()[method](...values);
+    for (const values of bad) assert.throws(() => roomOf()[method](...values), message);
+  });
+}
+
+test("one call may have 1,000 effects", () => {
+  const room = roomOf();
+  for (let count = 0; count < 1_000; count++) room.addJob("q", 1);
+  assert.throws(() => room.addJob("q", 1), /at most 1000 effects/);
+});
+
+test("effects need the field of the reducer, a call that may change the state, and a log that has them", () => {
+  const ended = roomOf();
+  ended.end();
+  for (const room of [ended, roomOf().begin("query", false)])
+    assert.throws(() => room.send("m", "k", 1), /works only during/);
+  assert.throws(() => roomOf({}).send("m", "k", 1), /add "effects: true"/);
+  assert.throws(() => roomOf(undefined, {}).send("m", "k", 1), isNotReady);
+});
+
+test("the date needs the field of the reducer or a date timer, and a log that knows it", () => {
+  assert.deepEqual([roomOf({ dates: true }).dateMs, roomOf({ timer: { dueDateMs() {} } }).dateMs], [7, 7]);
+  assert.throws(() => roomOf({ timer: {} }).dateMs, /add "dates: true"/);
+  assert.throws(() => roomOf({ dates: true }, { date: { nowMs: null } }).dateMs, isNotReady);
+});
+
+test("a machine needs only what its reducer declares", () => {
+  const needed = (reducer) =>
+    Object.entries(needsOf({ reducer }))
+      .flatMap(([name, is]) => (is ? name : []))
+      .join();
+  const query = () => 0;
+  const reducers = [undefined, { query }, { dates: true }, { dates: true, query }, { effects: true }];
+  assert.deepEqual(reducers.map(needed), ["", "", "dates", "dates,datedQueries", "effects"]);
+});

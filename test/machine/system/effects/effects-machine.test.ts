@@ -1,0 +1,321 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeCbor, encodeCbor } from "@quorate/base";
+import { EFFECTS_MACHINE, effectsCommands, effectsMachine, fromReducer, keyed, QUEUE, routeOf } from "@quorate/machine";
+import { EffectsMachine } from "../../../../packages/machine/src/system/effects/effects-machine.ts";
+import { channelOf, pendingField } from "../../../../packages/machine/src/system/effects/messages.ts";
+import { messageCodec } from "../../../../packages/base/src/message-codec.ts";
+import { MailGroup, mailer } from "./mail.ts";
+import { decide, overflow, reserve, resolve, sliceOf, write } from "../../keyed-group.ts";
+import { imageBytes } from "../../log-of-machines.ts";
+
+const codec = messageCodec(pendingField);
+const AT = { revision: 1, logTimeMs: 0 } as never;
+
+/** Each letter is an effect in the channel of this name; a capital one has failed. Ids count from 1. */
+function machineOf(letters: string, size = 0): EffectsMachine {
+  const machine = new EffectsMachine({} as never, {} as never);
+  for (const [index, letter] of letters.split("").entries()) {
+    const channel = channelOf(["m", "sender", "m", letter.toLowerCase()]);
+    const fields = { bytes: new Uint8Array(size), awaits: null, reason: "", retryMs: 0 };
+    machine.restoreEffect(codec.encode({ ...fields, id: index + 1, channel, failures: Number(letter < "a") }));
+  }
+  return machine;
+}
+
+function next(machine: EffectsMachine, limit: number, retryLimit: number, busy: number[] = []): number[] {
+  return machine.query({ kind: "next", limit, retryLimit, busy }, AT).effects.map(({ id }) => id);
+}
+
+test("fresh and failed channels each have their own limit, which busy channels do not use up", () => {
+  const machine = machineOf("aabcDdE");
+  assert.deepEqual(next(machine, 9, 9), [1, 2, 3, 4, 5, 7]);
+  assert.deepEqual(next(machine, 2, 1), [1, 2, 3, 5]);
+  assert.deepEqual(next(machine, 0, 2), [5, 7]);
+  assert.deepEqual(next(machine, 1, 0), [1, 2]);
+  assert.deepEqual(next(machine, 1, 1, [1, 5]), [3, 7]);
+});
+
+test("an answer has at most 32 effects of a channel, and ends after 256 KiB", () => {
+  assert.equal(next(machineOf("a".repeat(40)), 9, 9).length, 32);
+  const large = machineOf("abc", 128 << 10);
+  assert.deepEqual(next(large, 9, 9), [1, 2]);
+  assert.equal(large.query({ kind: "list", after: 0, onlyFailed: false }, AT).effects.length, 2);
+});
+
+const HELLO = { to: "b", say: "x" };
+const fail = (id: number, pauseMs = 50) => ({ kind: "settle", doneTo: 0, failure: { id, reason: "no", pauseMs } });
+
+/** Returns a group in which room `a` has sent one effect, and its delivery. */
+function groupWith(command = HELLO, setup = {}) {
+  const group = new MailGroup(setup);
+  group.call("a", command);
+  return { group, delivery: group.deliveries()[0] };
+}
+
+test("rules 47 and 48: an effect is applied once, however often it is delivered", () => {
+  const { group, delivery } = groupWith();
+  assert.equal(group.effect({ ...delivery, after: 1 }), "later");
+  assert.equal(group.effect(delivery), "done");
+  group.restart();
+  assert.deepEqual([group.effect(delivery), group.seen("b")], ["done", "x"]);
+  const { sources, ids } = group.effects({ kind: "receipts", group: 2 });
+  assert.deepEqual([sources, ids], [[2], [delivery.id]]);
+  group.effect({ kind: "forget", group: 2, asOf: group.revision, ids });
+  assert.deepEqual([group.effect(delivery), group.effects().sources], ["later", []]);
+});
+
+for (const [what, command, fields, error] of [
+  ["refuses", { say: "refuse" }, {}, "REFUSED"],
+  ["throws", { say: "boom" }, {}, "MACHINE_FAULT"],
+  ["does not exist", { machine: "other" }, {}, "UNKNOWN_MACHINE"],
+  ["has no keys", { machine: "notes" }, {}, "UNKNOWN_MACHINE"],
+  ["is too old", {}, { version: 2 }, "NOT_ACTIVE"],
+  ["takes the command back", { say: "x".repeat(2_000) }, {}, "TOO_LARGE"],
+] as const) {
+  test(`an effect whose target ${what} fails with ${error}, and leaves no receipt`, () => {
+    const { delivery } = groupWith({ ...HELLO, ...command });
+    const target = new MailGroup({ limits: { resultBytesMax: 1_000 } });
+    assert.deepEqual([target.effect({ ...delivery, ...fields }), target.effects().sources], [error, []]);
+  });
+}
+
+test("a job goes to a machine without keys, and counts as applied even if its result was dropped", () => {
+  const group = new MailGroup({ machines: [] });
+  const channel = channelOf(["rooms", "a", QUEUE, "notes"]);
+  const job = { kind: "deliver", group: 3, id: 1, asOf: 1, after: 0, version: 1, channel, bytes: encodeCbor("job") };
+  assert.deepEqual([group.effect(job), group.log.notes().notes], ["done", [[0, "job"]]]);
+  const dropped = { error: "TOO_LARGE", revision: 5, logTimeMs: 0 };
+  const machine = new EffectsMachine({}, { addJob: () => dropped, onWork() {} });
+  assert.deepEqual([machine.deliver(job, null).error, machine.isDue(job, 0)], ["", false]);
+});
+
+test("the leader is woken by each change that may give it work, and a backup then needs a pause", () => {
+  const [source, target] = [new MailGroup(), new MailGroup()];
+  const wakes = (group: MailGroup, change: () => unknown) => {
+    group.woken.length = 0;
+    change();
+    return group.woken.length > 0;
+  };
+  assert.equal(
+    wakes(source, () => source.call("a", "x")),
+    false,
+  );
+  assert.equal(source.status().isEntangled, false);
+  for (const count of [1, 2])
+    assert.ok(
+      wakes(source, () => source.call("a", HELLO)),
+      `effect ${count}`,
+    );
+  assert.deepEqual(
+    source.deliveries().map((delivery) => wakes(target, () => target.effect(delivery))),
+    [true, false],
+  );
+  assert.ok(wakes(source, () => source.effect(fail(source.deliveries()[0].id))));
+  assert.ok(wakes(source, () => source.log.pass(50)));
+  assert.ok(wakes(source, () => source.restart()));
+  assert.deepEqual([source.woken, source.status().isEntangled, target.status().isEntangled], [[2], true, true]);
+});
+
+for (const [kind, machine, command] of [
+  ["keyed", keyed(fromReducer(mailer)), (result: string) => ["a", { ...HELLO, result }]],
+  ["plain", fromReducer(mailer), (result: string) => ({ ...HELLO, result })],
+] as const) {
+  test(`${kind}: a command that is taken back leaves no trace of its effects`, () => {
+    const setup = { machines: [machine], limits: { resultBytesMax: 500 } };
+    const [group, other] = [new MailGroup(setup), new MailGroup(setup)];
+    const sectionsOf = (each: MailGroup) =>
+      each.composite
+        .freezeMachines(true)
+        .slice(0, -1)
+        .map(({ image }) => imageBytes(image));
+    assert.equal(group.send("rooms", encodeCbor(command("x".repeat(500)))).error, "TOO_LARGE");
+    other.log.renew(other.session, 1);
+    assert.deepEqual(sectionsOf(group), sectionsOf(other));
+    assert.deepEqual([group.send("rooms", encodeCbor(command(""))).error, group.effects().pending], ["", 1]);
+  });
+}
+
+test("the effects of a transaction are stored when it commits", () => {
+  const group = new MailGroup();
+  group.run(reserve("1", [write("a", HELLO), write("c", HELLO)]));
+  group.run(decide("2", [write("d", HELLO), write("d", "refuse")]));
+  assert.equal(group.effects().pending, 0);
+  group.run(resolve("1"));
+  assert.deepEqual(
+    group.deliveries().map(({ channel }) => routeOf(channel)[1]),
+    ["a", "c"],
+  );
+});
+
+test("a failed effect is listed, waits for its pause, and only then can an operator retry or drop it", () => {
+  const { group, delivery } = groupWith();
+  const { id } = delivery;
+  group.call("c", HELLO);
+  const idsOf = (query) => group.effects(query).effects.map((effect) => effect.id);
+  const listed = (after: number, onlyFailed: boolean) => idsOf({ kind: "list", after, onlyFailed });
+  const retrying = () => idsOf({ kind: "next", busy: [], limit: 0, retryLimit: 9 });
+  assert.deepEqual(
+    [group.effect({ kind: "retry", id }), group.effect({ kind: "drop", id }), group.effect({ kind: "drop", id: 99 })],
+    Array(3).fill("absent"),
+  );
+  group.effect(fail(id));
+  group.restart();
+  assert.deepEqual([listed(0, true), listed(id, false), retrying(), group.composite.dueMs()], [[id], [id + 1], [], 50]);
+  assert.deepEqual([group.effect({ kind: "retry", id }), retrying()], ["done", [id]]);
+  assert.deepEqual([group.effect({ kind: "drop", id }), listed(0, false)], ["done", [id + 1]]);
+});
+
+test("an effect is finished once it is settled, but an id that may still be used is not", () => {
+  const { group, delivery } = groupWith();
+  const finished = (...ids: number[]) => group.effects({ kind: "finished", ids }).ids;
+  assert.deepEqual(finished(delivery.id), []);
+  group.effect({ kind: "settle", doneTo: delivery.id, failure: null });
+  assert.deepEqual(finished(delivery.id, group.revision, group.revision + 1), [delivery.id, group.revision]);
+});
+
+for (const [kind, run] of [
+  ["main", (group: MailGroup, command) => group.effect(command)],
+  ["keyed", (group: MailGroup, command) => group.run(command)],
+] as const) {
+  test(`rule 50: a paused ${kind} group neither applies, finishes nor forgets effects until the pause expires`, () => {
+    const { group, delivery } = groupWith();
+    const commands = [
+      delivery,
+      { kind: "settle", doneTo: delivery.id, failure: null },
+      { kind: "forget", group: 2, asOf: 1, ids: [] },
+    ];
+    const results = () => commands.map((command) => group.effect(command));
+    run(group, { kind: "pause", id: "p", ttlMs: 100 });
+    group.restart();
+    group.log.pass(99);
+    assert.deepEqual([results(), group.composite.dueMs()], [["later", "later", "later"], 100]);
+    group.log.pass(1);
+    assert.deepEqual(results(), ["done", "done", "done"]);
+  });
+}
+
+test("a pause of the main group can be resumed once", () => {
+  const { group, delivery } = groupWith();
+  group.effect({ kind: "pause", id: "p", ttlMs: 100 });
+  const resume = { kind: "resume", id: "p" };
+  assert.deepEqual(
+    [resume, resume, delivery].map((command) => group.effect(command)),
+    ["done", "absent", "done"],
+  );
+});
+
+test("rule 28: a delivery that the replicas have skipped is turned away for a minute", () => {
+  const group = new MailGroup();
+  for (const say of ["overflow", "overflow"]) group.call("a", { to: "b", say });
+  const [first, second] = group.deliveries();
+  const skip = (run: () => unknown) => assert.throws(run, (failure) => (failure.resume([failure.call.index]), true));
+  skip(() => group.call("c", "overflow"));
+  skip(() => group.effect(first));
+  group.log.pass(59_999);
+  skip(() => group.effect(second));
+  group.restart();
+  assert.deepEqual([group.effect(first), group.effect(second)], ["skipped", "skipped"]);
+  group.log.pass(1);
+  assert.throws(() => group.effect(first), { code: "OUT_OF_RESOURCES" });
+});
+
+test("expired notes of skipped deliveries leave the state", () => {
+  const imageAfter = (...ids: number[]) => {
+    const machine = new EffectsMachine({}, {});
+    for (const id of ids) {
+      assert.throws(() => machine.deliver({ group: 2, id, channel: channelOf(["m", "a", "m", "b"]) }, overflow));
+      machine.noteSkipped(id * 60_000);
+      assert.equal(machine.isDelivering, false);
+    }
+    return imageBytes(machine.image());
+  };
+  assert.deepEqual(imageAfter(1, 2), imageAfter(2));
+});
+
+test("timers may fill a channel to twice its limit, and deliveries to four times", () => {
+  const machine = new EffectsMachine({}, { onWork() {} });
+  const effect = { channel: channelOf(["m", "a", "m", "b"]), bytes: new Uint8Array(0) };
+  const fullFor = () => {
+    const full = [machine.isFull([effect], false), machine.isFull([effect], true)];
+    machine.deliver(
+      { ...effect, group: 2, id: 1 },
+      () => (full.push(machine.isFull([effect], false)), { error: "REFUSED" }),
+    );
+    return full.map(Number).join("");
+  };
+  const levels = [1, 2, 3, 4].map(() => (machine.add(Array(1_000).fill(effect), 0), fullFor()));
+  assert.deepEqual(levels, ["100", "110", "110", "111"]);
+});
+
+test("rule 49: receipts move with their room, and its pending effects leave barriers", () => {
+  const [source, target] = [new MailGroup(), new MailGroup({ group: 3 })];
+  for (const [from, to] of ["ac", "ab", "ac", "ca", "cd"]) source.call(from, { to, say: "x" });
+  const deliveries = source.deliveries();
+  for (const delivery of deliveries.slice(3)) source.effect(delivery);
+  target.woken.length = 0;
+  source.move(sliceOf("a"), target);
+  assert.ok(target.woken.length > 0);
+  assert.deepEqual(
+    target.effects().effects.map(({ awaits }) => awaits),
+    [1, 2].map((index) => ({ group: 2, id: deliveries[index].id })),
+  );
+  assert.deepEqual(target.effects({ kind: "receipts", group: 2 }).ids, [deliveries[3].id]);
+  assert.deepEqual([target.effect(deliveries[3]), target.seen("a")], ["done", "<sent><sent><sent>x"]);
+});
+
+test("rule 49: the effects of a room with the same key in another machine do not move", () => {
+  const machines = ["rooms", "halls"].map((name) => keyed(fromReducer({ ...mailer, name })));
+  const [source, target] = [2, 3].map((group) => new MailGroup({ group, machines }));
+  source.call("a", HELLO);
+  source.move(sliceOf("a", "halls"), target);
+  assert.equal(target.effects().pending, 0);
+});
+
+test("with full memory, only deliveries are refused", () => {
+  const { group, delivery } = groupWith();
+  const needsMemory = (command) =>
+    group.composite.needsMemory({ session: 1, number: 1 }, EFFECTS_MACHINE, effectsCommands.encode(command));
+  assert.deepEqual([delivery, fail(1)].map(needsMemory), [true, false]);
+});
+
+test("an image without its head is refused", () => {
+  assert.throws(
+    () =>
+      effectsMachine({ onWork() {} })
+        .restore({}, 1)
+        .end(),
+    { code: "LOG_CORRUPT" },
+  );
+});
+
+test("a failed effect is offered again when its pause is over", () => {
+  const { group, delivery } = groupWith();
+  group.effect(fail(delivery.id));
+  group.log.pass(50);
+  assert.equal(group.effects({ kind: "next", busy: [], limit: 0, retryLimit: 1 }).effects.length, 1);
+});
+
+test("rule 47: after a restart, no id is used again, also if one step has sent many effects", () => {
+  const group = new MailGroup();
+  group.run(decide("t", Array(5).fill(write("a", HELLO))));
+  const last = group.deliveries().at(-1).id;
+  group.restart();
+  group.call("a", HELLO);
+  assert.equal(group.deliveries().at(-1).id, last + 1);
+});
+
+test("an answer ends as soon as it has 256 KiB", () => {
+  const size = (128 << 10) - channelOf(["m", "sender", "m", "a"]).length;
+  assert.deepEqual(
+    [size, size - 1].map((each) => next(machineOf("abc", each), 9, 9).length),
+    [2, 3],
+  );
+});
+
+test("only the built-in machine takes a command for a delivery", () => {
+  const { delivery } = groupWith();
+  const imitation = fromReducer({ name: "imitation", version: 1, initial: 0, apply: (state) => [state, "own"] });
+  const other = new MailGroup({ machines: [imitation] });
+  assert.equal(decodeCbor(other.send("imitation", encodeCbor(delivery)).bytes), "own");
+});

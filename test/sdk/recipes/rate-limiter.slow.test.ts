@@ -1,0 +1,130 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { connect, type Quorate, QuorateError, type RateLimiter, rateLimiter, startTestCluster } from "quorate";
+
+import { killLeader } from "../../quorate/kill-leader.ts";
+
+test("all processes together never get more than the limit in any period, also while a leader dies", async () => {
+  await using cluster = await startTestCluster();
+  await using first = connect(cluster.endpoints);
+  await using second = connect(cluster.endpoints);
+  const limiters = [first, second].map((quorate) => rateLimiter(quorate, "mails", { limit: 5, periodMs: 300 }));
+  // A grant is a key that lives for one period, so the keys at each revision are the grants of the
+  // period before it.
+  const failed = new AbortController();
+  const changes = first.kv.watch({ prefix: "quorate/rates/mails/grants/" }, { signal: failed.signal });
+  await changes.started();
+  const asking = Promise.all(Array.from({ length: 24 }, (_, index) => limiters[index % 2]!.acquire()));
+  asking.catch(() => failed.abort());
+  const living = new Map<string, number>();
+  let granted = 0;
+  let killed = 0;
+  for await (const event of changes) {
+    if (event.kind !== "changes") continue;
+    for (const change of event.changes) {
+      if (change.kind === "delete") living.delete(change.key);
+      else {
+        living.set(change.key, Number(change.entry.text));
+        granted += Number(change.entry.text);
+      }
+    }
+    const sum = [...living.values()].reduce((all, each) => all + each, 0);
+    assert.ok(sum <= 5, `${sum} grants within one period`);
+    if (killed === 0) killed = await killLeader(cluster, second);
+    if (granted === 24) break;
+  }
+  await asking;
+});
+
+test("a caller learns at once that the limit is reached, and can stop waiting", async () => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  await using quorate = connect(cluster.endpoints);
+  const limiter = rateLimiter(quorate, "calls", { limit: 2, periodMs: 3_600_000 });
+  const answers = await Promise.all([1, 2, 3].map(() => limiter.tryAcquire()));
+  assert.deepEqual(answers, [true, true, false]);
+  const stop = new AbortController();
+  const waiting = limiter.acquire({ signal: stop.signal });
+  assert.equal(await limiter.tryAcquire(), false);
+  stop.abort();
+  await assert.rejects(waiting, { code: "ABORTED" });
+});
+
+test("a limiter for each request, in many processes, counts exactly with about one write each", async (t) => {
+  await using cluster = await startTestCluster({ nodes: 1 });
+  await using quorate = connect(cluster.endpoints);
+  const { kv } = quorate;
+  let transactions = 0;
+  /** Limiters on different objects `kv` share nothing, as in different processes. */
+  const newProcess = () =>
+    ({ kv: { transaction: () => (transactions++, kv.transaction()), watch: kv.watch.bind(kv) } }) as unknown as Quorate;
+  const limit = { limit: 100, periodMs: 3_600_000 };
+  const burst = async (name: string, count: number, processOf: () => Quorate): Promise<number> => {
+    transactions = 0;
+    const asking = Array.from({ length: count }, () => rateLimiter(processOf(), name, limit).tryAcquire());
+    return (await Promise.all(asking)).filter(Boolean).length;
+  };
+
+  await t.test("one process", async () => {
+    const one = newProcess();
+    assert.equal(await burst("ann", 120, () => one), 100);
+    assert.ok(transactions <= 4, `${transactions} reads and writes`);
+  });
+
+  await t.test("a process for each request", async () => {
+    assert.equal(await burst("ben", 60, newProcess), 60);
+    assert.equal(transactions, 2 * 60);
+    assert.equal(await burst("ben", 60, newProcess), 40);
+    assert.ok(transactions <= 2 * 60 + 20, `${transactions} reads and writes`);
+  });
+
+  await t.test("a client of an older release takes capacity between the read and the write", async () => {
+    assert.equal(await burst("cat", 1, newProcess), 1);
+    let count = 0;
+    const transaction = () => {
+      if (++count === 2) {
+        void kv.put("quorate/rates/cat/turn", "");
+        void kv.put("quorate/rates/cat/grants/7", "98");
+      }
+      return kv.transaction();
+    };
+    const racing = { kv: { transaction } } as unknown as Quorate;
+    assert.equal(await burst("cat", 5, () => racing), 1);
+  });
+
+  await t.test("callers that gave up have used nothing", async () => {
+    const stop = new AbortController();
+    const waiting = rateLimiter(quorate, "dan", limit).acquire({ signal: stop.signal });
+    stop.abort();
+    await assert.rejects(waiting, { code: "ABORTED" });
+    assert.equal(await burst("dan", 101, () => quorate), 100);
+  });
+});
+
+/** Returns a rate limiter of one action, whose transactions get these answers. */
+function limiterWithAnswers(answers: readonly unknown[]): RateLimiter {
+  const rest = [...answers];
+  const commit = (): Promise<unknown> => {
+    const answer = rest.shift();
+    return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer);
+  };
+  const transaction = { do: () => transaction, commit };
+  const kv = { transaction: () => transaction };
+  return rateLimiter({ kv } as unknown as Quorate, "calls", { limit: 1, periodMs: 1_000 });
+}
+
+const lastAnswer = new Error("the nodes serve again");
+
+test("a caller keeps waiting while the restarted nodes do not serve yet", async () => {
+  const starting = new QuorateError("NOT_FORMED", "not-applied", "this node does not serve yet");
+  await assert.rejects(limiterWithAnswers([starting, lastAnswer]).acquire(), lastAnswer);
+});
+
+test("a caller keeps waiting while its token is missing, if the cluster has answered before", async () => {
+  const denial = new QuorateError("DENIED", "not-applied", "no node knows this token", { refused: "client" });
+  await assert.rejects(limiterWithAnswers([denial, lastAnswer]).acquire(), denial);
+  const grants = { kind: "range", entries: [{ text: "1" }] };
+  const limitReached = { results: [{ kind: "range", entries: [] }, grants], revision: 1 };
+  const limiter = limiterWithAnswers([limitReached, denial, lastAnswer]);
+  assert.equal(await limiter.tryAcquire(), false);
+  await assert.rejects(limiter.acquire(), lastAnswer);
+});

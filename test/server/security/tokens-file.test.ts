@@ -1,0 +1,57 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+
+import { readTokens } from "../../../packages/server/src/security/tokens-file.ts";
+import { BIN, quorate } from "../../quorate/command.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "quorate-tokens-"));
+const file = join(folder, "tokens.json");
+const hash = "ab".repeat(32);
+after(() => rmSync(folder, { recursive: true }));
+
+test("a tokens file is read as PowerShell saves it", () => {
+  const entry = { Name: "web", SHA256: hash.toUpperCase(), read: ["A/"], admin: "False" };
+  writeFileSync(file, `\uFEFF${JSON.stringify({ comment: "by hand", tokens: [entry] })}\r\n`, "utf16le");
+  assert.deepEqual(readTokens(file), [
+    { name: "web", sha256: hash, read: ["A/"], write: [], lock: [], machines: [], metrics: false, admin: false },
+  ]);
+});
+
+test("a wrong entry is named with its line and field, and a pasted token is not shown", () => {
+  const cases: [string, RegExp][] = [
+    [`"name": "b", "sha256": "${hash}"`, /"a" and "b" are the same token/],
+    [`"name": "a", "sha256": "${"0".repeat(64)}"`, /two tokens have the name "a"/],
+    [`"name": "b", "sha256": "quorate_secret"`, /"tokens\[1\]\.sha256": must be the 64 hexadecimal digits[^_]*$/],
+    [`"name": "b", "sha256": "${hash}", "machine": ["rooms"]`, /the field "machine" is unknown/],
+    [`"name": "b", "sha256": "${hash}", "read": ""`, /"tokens\[1\]\.read": must be a list/],
+    [`"name": "b" /* note */`, /cannot have comments/],
+  ];
+  for (const [fields, message] of cases) {
+    writeFileSync(file, `{"tokens": [{"name": "a", "sha256": "${hash}"},\n{${fields}}]}`);
+    assert.throws(() => readTokens(file), { code: "BAD_OPTION", message });
+    assert.throws(() => readTokens(file), /tokens\.json, line 2/);
+  }
+});
+
+test("commands at the same time lose no token, and a short write loses none", async () => {
+  rmSync(file, { force: true });
+  const add = (name: string) => ["token", "add", name, "--admin", "--tokens", file];
+  await Promise.all(["a", "b", "c"].map((name) => quorate(add(name))));
+  assert.deepEqual(
+    readTokens(file)
+      .map(({ name }) => name)
+      .toSorted(),
+    ["a", "b", "c"],
+  );
+  if (process.platform !== "linux") return;
+  const before = readFileSync(file, "utf8");
+  const { status, stdout, stderr } = spawnSync("prlimit", ["--fsize=512", process.execPath, BIN, ...add("d")], {
+    encoding: "utf8",
+  });
+  assert.deepEqual([status, stdout, readFileSync(file, "utf8"), readdirSync(folder)], [1, "", before, ["tokens.json"]]);
+  assert.match(stderr, /NOT_WRITABLE/);
+});

@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { pathToFileURL } from "node:url";
+import { connect, freePorts, operation, type Quorate } from "quorate";
+import { BIN } from "../quorate/command.ts";
+
+const folder = await mkdtemp(join(tmpdir(), "quorate-heap-"));
+after(() => rm(folder, { recursive: true, force: true }));
+
+const file = join(folder, "machines.mjs");
+await writeFile(
+  file,
+  `import { fromReducer, keyed } from ${JSON.stringify(new URL("../dist/index.js", pathToFileURL(BIN)).href)};
+  const items = (seed) => Array.from({ length: 400 }, (_, index) => ({ seed, text: JSON.stringify(String(index).padEnd(1000)) }));
+  const list = (name) =>
+    fromReducer({ name, version: 1, initial: [], apply: (all, seed) => [seed === null ? [] : [...all, items(seed)], true] });
+  export const rooms = keyed(fromReducer({ name: "rooms", version: 1, initial: "", apply: (_, text) => [text ?? undefined, true] }));
+  export const plain = list("plain");
+  export const busy = keyed(list("busy"));`,
+);
+const { rooms, plain, busy } = await import(pathToFileURL(file).href);
+
+interface Load {
+  write(q: Quorate, index: number): Promise<unknown>;
+  clear(q: Quorate, count: number): Promise<unknown>;
+}
+
+const upTo = (count: number): number[] => Array.from({ length: count }, (_none, index) => index);
+const LOADS: Record<string, Load> = {
+  "many rooms": {
+    write: (q, index) => q.keyed(rooms).at(`room-${index}`).call("x".repeat(200_000)),
+    clear: (q, count) => Promise.all(upTo(count).map((index) => q.keyed(rooms).at(`room-${index}`).call(null))),
+  },
+  "busy rooms": {
+    write: (q, index) =>
+      q
+        .keyed(busy)
+        .at(`room-${index >> 3}`)
+        .call(index),
+    clear: (q, count) => Promise.all(upTo(count >> 3).map((index) => q.keyed(busy).at(`room-${index}`).call(null))),
+  },
+  "a machine without keys": {
+    write: (q, index) => q.machine(plain).call(index),
+    clear: (q) => q.machine(plain).call(null),
+  },
+  "the key-value store": {
+    write: (q, index) =>
+      q.kv
+        .transaction()
+        .do(...upTo(400).map((each) => operation.put(`k/${index}/${each}/`.padEnd(900, "k"), "")))
+        .commit(),
+    async clear(q, count) {
+      for (const index of upTo(count)) await q.kv.deleteRange({ prefix: `k/${index}/` });
+      await q.kv.compact((await q.kv.status()).lastRevision);
+    },
+  },
+};
+
+for (const [name, { write, clear }] of Object.entries(LOADS)) {
+  test(
+    `a heap that is filled by ${name}: the node refuses, restarts, and accepts writes once data is deleted`,
+    { timeout: 120_000 },
+    async (t) => {
+      const [port] = await freePorts(1);
+      const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
+      const options = [...serve, "--data", join(folder, name), "--machine", file];
+      let log = "";
+      const start = async () => {
+        const child = spawn(process.execPath, ["--max-old-space-size=80", BIN, ...options]);
+        t.after(() => child.kill("SIGKILL"));
+        child.stderr.on("data", (bytes) => (log += bytes));
+        await Promise.race([once(child.stdout, "data"), once(child, "close").then(() => assert.fail(log))]);
+        return child;
+      };
+      const first = await start();
+      const q = connect([`127.0.0.1:${port}`]);
+      t.after(() => q.close());
+      const isAccepted = (call: Promise<unknown>) =>
+        call.then(
+          () => true,
+          (error) => error.code !== "MEMORY_FULL" && assert.fail(`${error.message}\n${log}`),
+        );
+      let count = 0;
+      while (await isAccepted(write(q, count))) count++;
+      first.kill("SIGKILL");
+      await once(first, "close");
+      assert.match(log, /memory-full/);
+      await start();
+      await clear(q, count);
+      // A refused probe costs less than a refused write of the load.
+      while (!(await isAccepted(q.kv.put("probe", ""))));
+      while (!(await isAccepted(write(q, 0))));
+      assert.doesNotMatch(log, /Warning/);
+    },
+  );
+}
