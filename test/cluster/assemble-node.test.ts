@@ -26,6 +26,7 @@ function assemble(options: object = {}, { disk, faults } = fakeDisk()) {
     hooks: {
       beforeOpen: (replicaOptions) => (opened.push(replicaOptions), replicaOptions),
       serve: (replica) => servedOf(replica, false),
+      onBug: note("bug"),
       ...{ onFailed: note("failed"), onGroupFailed: note("group"), onError: note("error"), onWaiting: note("waiting") },
     },
   } as never);

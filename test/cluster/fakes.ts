@@ -20,6 +20,7 @@ import {
 } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
+import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
 import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
 import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
 
@@ -27,6 +28,9 @@ const TIMERS_MAX = 1_000;
 
 export const NO_BYTES = new Uint8Array(0);
 export const nothing = (): void => undefined;
+
+/** A bug fails the test, as a rejection that nobody handles. */
+export const bugs = new Bugs({ nowMs: () => Infinity }, ({ cause }) => void Promise.reject(cause));
 
 export function failure(code: Code, outcome: QuorateError["outcome"] = "not-applied"): QuorateError {
   return new QuorateError(code, outcome, `failed with ${code}`);

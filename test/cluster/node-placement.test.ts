@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeReportCodec, stepCodec, TOPICS } from "@quorate/placement";
 import { NodePlacement } from "../../packages/cluster/src/node-placement.ts";
-import { failure, fakeCluster, fakeReplica, gate, inTurn, NO_BYTES, nodeReportOf, TestClock } from "./fakes.ts";
+import { bugs, failure, fakeCluster, fakeReplica, gate, inTurn, NO_BYTES, nodeReportOf, TestClock } from "./fakes.ts";
 
 /** Node 3, which has a replica of group 2. Its controller gets no answer. */
 function start() {
   const [clock, cluster] = [new TestClock(), fakeCluster()];
   const relay = (answer: Promise<unknown>, done) => void answer.then((value) => done(null, value), done);
   const placement = new NodePlacement({
+    bugs,
     ...{ node: 3, clock, machines: [], replicas: () => [fakeReplica()] },
     connect: () => ({
       machine: () => ({ read: gate }),

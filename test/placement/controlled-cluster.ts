@@ -46,6 +46,7 @@ export class ControlledCluster {
 
   startController(node: number): void {
     const controller = new PlacementController({
+      explain: (error) => (error as Error).message,
       node,
       clock: this.time.clock(() => this.controllers.get(node) === controller),
       connect: () => {

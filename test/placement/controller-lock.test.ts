@@ -12,6 +12,7 @@ async function startControl(): Promise<{ world: ServedCluster; controller: Place
   const clock = world.cluster.time.clock();
   const catalog = { nodes: [], groups: [{ firstMembers: [] }], inMainGroup: [] };
   const controller = new PlacementController({
+    explain: (error) => (error as Error).message,
     node: 1,
     clock,
     connect: () => {

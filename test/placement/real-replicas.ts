@@ -54,6 +54,7 @@ export class RealReplicas {
     for (let id = 1; id <= nodes; id++) this.#start(id);
     this.cluster.time.until("all groups have leaders", () => this.#leaders().length === groups);
     this.controller = new PlacementController({
+      explain: (error) => (error as Error).message,
       node: 1,
       clock: this.cluster.time.clock(),
       connect: () => this.#client,

@@ -27,9 +27,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...haltsIn(answers),
         ...groupProblemsIn(answers),
         ...rangeProblemsIn(answers),
-        ...answers.flatMap(({ node, standbyProblem = "" }) =>
-          standbyProblem === "" ? [] : [`node ${node}: ${standbyProblem}`],
-        ),
+        ...backgroundProblemsIn(answers),
         ...lostVotesIn(answers),
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
@@ -90,6 +88,14 @@ function rangeProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
       rangeProblem === "" ? [] : [`ranges on node ${node}: ${rangeProblem}`],
     ),
   ];
+}
+
+function backgroundProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, standbyProblem = "", transactionProblem = "", effectProblem = "", bug = "" }) =>
+    [...new Set([standbyProblem, transactionProblem, effectProblem, bug])]
+      .filter((problem) => problem !== "")
+      .map((problem) => `node ${node}: ${problem}`),
+  );
 }
 
 function haltsIn(answers: readonly NodeAnswer[]): readonly string[] {

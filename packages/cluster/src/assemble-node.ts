@@ -16,6 +16,7 @@ import { MachineErrors } from "./machine-errors.ts";
 import { changeMembers } from "./member-change.ts";
 import { memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
+import { Bugs } from "./runtime/bugs.ts";
 import { answerTopics } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
@@ -41,6 +42,7 @@ export function assembleNode(options: AssembleNodeOptions): AssembledNode {
 
 /** The host with its replicas, the keyed groups, the placement and the client port of one node. */
 export class AssembledNode {
+  readonly bugs: Bugs;
   readonly machines: GroupMachines;
   readonly keyedGroups: KeyedGroups;
   readonly placement: NodePlacement;
@@ -65,6 +67,7 @@ export class AssembledNode {
   constructor(options: AssembleNodeOptions) {
     const { clock, hooks } = options;
     this.#options = options;
+    const bugs = (this.bugs = new Bugs(clock, hooks.onBug));
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
     const standbyCheck = (this.#standbyCheck = new StandbyCheck({
       clock,
@@ -74,6 +77,7 @@ export class AssembledNode {
     }));
     this.transactions = new NodeTransactions({
       clock,
+      bugs,
       standbyCheck,
       seed: random48Bits(options.seed, "attempts"),
       definitions: () => this.machines.definitions,
@@ -82,7 +86,7 @@ export class AssembledNode {
       mainReplica: () => this.#replica,
       connect: () => this.connectInProcess(),
     });
-    const parts = { node: options.id, clock, warn: (what: string) => hooks.onWarning?.(what) };
+    const parts = { node: options.id, clock, bugs, warn: (what: string) => hooks.onWarning?.(what) };
     this.effects = new NodeEffects({
       ...parts,
       machines: options.machines,
@@ -191,6 +195,8 @@ export class AssembledNode {
       ...parts,
       ...this.dates.status(),
       ...this.effects.status(),
+      ...this.transactions.status(),
+      ...(this.bugs.count === 0 ? {} : { bugs: this.bugs.count, bug: this.bugs.last }),
     };
     return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups);
   }
@@ -244,6 +250,15 @@ export class AssembledNode {
   #createClientPort(): ClientPort {
     const { cluster, id, peers, clock, seed, portLimits, hooks } = this.#options;
     const { relayObserver: observer } = hooks;
+    const topics = {
+      ...groupTopics(this.keyedGroups),
+      ...this.placement.topics,
+      ...this.standby.topics,
+      ...this.#standbyCheck.topics,
+      ...this.ranges.topics,
+      ...this.transactions.topics,
+      ...this.dates.topics,
+    };
     return createClientPort({
       cluster,
       node: id,
@@ -255,15 +270,7 @@ export class AssembledNode {
       relays: { carrier: () => this.#host, seed, ...(observer === undefined ? {} : { observer }) },
       status: () => this.status(),
       changeMembers: (change, done) => changeMembers(id, this.#replica, peers.status(), change, done),
-      answerNodeRequest: answerTopics({
-        ...groupTopics(this.keyedGroups),
-        ...this.placement.topics,
-        ...this.standby.topics,
-        ...this.#standbyCheck.topics,
-        ...this.ranges.topics,
-        ...this.transactions.topics,
-        ...this.dates.topics,
-      }),
+      answerNodeRequest: answerTopics(topics, this.bugs),
       clock,
       limits: portLimits,
     });
@@ -275,6 +282,7 @@ export class AssembledNode {
       node: id,
       disk,
       clock,
+      bugs: this.bugs,
       zone,
       site,
       groupCount: groups,
@@ -312,6 +320,7 @@ export class AssembledNode {
       node: id,
       cluster,
       clock,
+      bugs: this.bugs,
       hasSite: site !== undefined,
       connectArbiter,
       ask: (node, topic, content) => this.placement.ask(node, topic, content),
@@ -328,6 +337,7 @@ export class AssembledNode {
     return new NodeRanges({
       node: id,
       clock,
+      bugs: this.bugs,
       limits: rangeLimits,
       groups: this.keyedGroups,
       definitions: this.machines.definitions,
@@ -343,6 +353,7 @@ export class AssembledNode {
     return new NodePlacement({
       node: id,
       clock,
+      bugs: this.bugs,
       machines: this.machines.composeMainGroup().machines,
       repairAfterMs,
       replicas: () => this.#replicas,

@@ -56,6 +56,8 @@ export interface NodeHooks {
   readonly onGroupFailed: (error: QuorateError) => void;
   /** Called with an error that the node survives: a machine threw, a replica is halted, or a checkpoint failed. */
   readonly onError: (error: QuorateError) => void;
+  /** Called at a limited rate with a bug of Quorate that the node survives. Its `cause` has the stack. */
+  readonly onBug: (bug: QuorateError) => void;
   /** Called each time a machine throws. `onError` gets these faults at a limited rate. */
   readonly onMachineFault?: (group: number, fault: MachineFault) => void;
   /** Called with a sentence about an option that has no effect. */

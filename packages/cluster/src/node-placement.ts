@@ -19,7 +19,8 @@ import {
 } from "@quorate/placement";
 import type { LiveReplica, Quorate } from "@quorate/sdk";
 import { toLiveReplicas } from "./groups/live-replicas.ts";
-import type { AnswerTopic } from "./runtime/node-requests.ts";
+import type { Bugs } from "./runtime/bugs.ts";
+import { type AnswerTopic, decodeContent } from "./runtime/node-requests.ts";
 import type { NodeHooks } from "./node-options.ts";
 import { CatchUp } from "./groups/catch-up.ts";
 
@@ -40,6 +41,7 @@ export interface NodePlacementContext {
   /** The id of this node. */
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   /** The state machines that this program supports. */
   readonly machines: readonly SupportedMachine[];
   /** See `NodeOptions.repairAfterMs`. */
@@ -69,7 +71,7 @@ export class NodePlacement {
   #host: Host | null = null;
 
   constructor(context: NodePlacementContext) {
-    const { node, clock, repairAfterMs, connect } = context;
+    const { node, clock, bugs, repairAfterMs, connect } = context;
     this.#context = context;
     this.#catchUp = new CatchUp(node);
     this.#roundTrips = new RoundTripMeter(clock, (to, topic, content) => this.ask(to, topic, content));
@@ -81,6 +83,7 @@ export class NodePlacement {
         return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
       },
       ask: (to, topic, content) => this.ask(to, topic, content),
+      explain: (error) => bugs.triage("placement controller", error).message,
       ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
     });
   }
@@ -129,14 +132,14 @@ export class NodePlacement {
       if (this.#reporter !== null) return nodeReportCodec.encode(this.#reporter.report());
       throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#context.node} does not serve yet`);
     },
-    [TOPICS.step]: (content) => this.#startStep(stepCodec.decode(content)),
+    [TOPICS.step]: (content) => this.#startStep(decodeContent(stepCodec, content)),
     [TOPICS.placement]: (content) =>
-      placementStatusCodec.encode(this.#controller.status(explainedGroupCodec.decode(content))),
+      placementStatusCodec.encode(this.#controller.status(decodeContent(explainedGroupCodec, content))),
     [TOPICS.roundTrips]: async (content) =>
-      roundTripCodecs.answer.encode(await this.#roundTrips.measure(roundTripCodecs.request.decode(content))),
+      roundTripCodecs.answer.encode(await this.#roundTrips.measure(decodeContent(roundTripCodecs.request, content))),
     [TOPICS.echo]: () => new Uint8Array(0),
     [TOPICS.forward]: (bytes) => {
-      const { node, topic, content } = forwardedRequestCodec.decode(bytes);
+      const { node, topic, content } = decodeContent(forwardedRequestCodec, bytes);
       return this.ask(node, topic, content);
     },
   };

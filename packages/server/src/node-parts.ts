@@ -227,6 +227,7 @@ export class NodeParts {
       },
       onGroupFailed: (error) => this.#report(error),
       onError: (error) => this.#report(error),
+      onBug: (bug) => this.#report(bug),
       onWarning: (what) => observation.emit({ kind: "nodes-differ", what }),
       onWaiting: (reason) => {
         const what = [reason, ...this.#describeUnresolvedPeers()].join("; ");
@@ -320,6 +321,7 @@ export class NodeParts {
       ranges: this.#node.ranges.counts,
       transactions: this.#node.transactions,
       effects: this.#node.effects.backlog,
+      bugs: this.#node.bugs.count,
       clockProblems: this.#node.dates.problemCount,
       wantedVoters: this.#node.keyedGroups.catalog?.sites?.replicas,
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),

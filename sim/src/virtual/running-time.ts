@@ -12,7 +12,10 @@ export class TimeLimitError extends Error {}
 
 /** Virtual time that advances whenever no promise callback is pending. */
 export class RunningTime extends VirtualTime {
-  /** Called if a step throws, or at the limit. Time then stands still. A rejection that nobody handles fails a test. */
+  /**
+   * Called if a node reports a bug. Also called if a step throws, or at the limit, and time then stands still.
+   * A rejection that nobody handles fails a test.
+   */
   onError: (error: unknown) => void = (error) => void Promise.reject(error as Error);
   readonly #limitMs: number;
   /** Each is called after every step, and returns whether it is done. */

@@ -23,6 +23,7 @@ import { servedOf } from "../world/node-replicas.ts";
 import type { SimulatedNetwork } from "../world/network.ts";
 import { Process } from "../world/process.ts";
 import type { ListeningSide } from "../world/socket-pair.ts";
+import type { RunningTime } from "./running-time.ts";
 import type { End, Traffic } from "./traffic.ts";
 
 type AssembleNodeOptions = Parameters<typeof assembleNode>[0];
@@ -38,6 +39,7 @@ const SMALL_FILES = {
 
 /** The parts of `VirtualWorld` that a node uses. */
 interface NodeWorld extends DiskWorld {
+  readonly time: RunningTime;
   readonly network: SimulatedNetwork;
   readonly traffic: Traffic;
   readonly nodes: Map<string, VirtualNode>;
@@ -257,6 +259,7 @@ export class VirtualNode implements End {
         onFailed: (error) => this.failures.push(error),
         onGroupFailed: (error) => this.failures.push(error),
         onError: (error) => this.errors.push(error),
+        onBug: ({ cause }) => world.time.onError(cause),
         onWarning: (what) => this.warnings.push(what),
         wrapOwnDial: (dial) => world.traffic.wrapDial(dial, this, process, (endpoint) => world.nodes.get(endpoint)),
         ...hooks,

@@ -191,6 +191,7 @@ export class NodeProcess {
       onGroupFailed: (error) => this.#fail(error),
       // Disk faults make checkpoints fail, and `onMachineFault` reports the other errors.
       onError: () => undefined,
+      onBug: ({ cause }) => this.#fail(cause),
       onMachineFault: (_group, fault) => this.replicas.reportFault(fault),
       wrapOwnDial: (dial) =>
         observedDial(placement?.observeController(dial, `${node}/${start}`) ?? dial, observer, node),

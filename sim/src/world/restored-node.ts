@@ -66,6 +66,7 @@ export async function startRestoredNode(
       onFailed: fail,
       onGroupFailed: fail,
       onError: fail,
+      onBug: fail,
     },
   });
   try {

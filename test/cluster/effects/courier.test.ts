@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { EFFECTS_MACHINE } from "@quorate/machine";
 import { Courier } from "../../../packages/cluster/src/effects/courier.ts";
-import { failure, fakeCluster, fakeReplica, gate, inTurn, membershipOf, TestClock } from "../fakes.ts";
+import { bugs, failure, fakeCluster, fakeReplica, gate, inTurn, membershipOf, TestClock } from "../fakes.ts";
 
 const channelTo = (machine: string, key: string): string => JSON.stringify(["carts", "a", machine, key]);
 const CHANNEL = channelTo("stock", "k");
@@ -24,6 +24,7 @@ function start(effects: ReturnType<typeof effect>[], { state = {}, machines = []
     log.effects = log.effects.filter((each) => each.channel !== channel || (failed === null && each.id > doneTo));
   };
   const context = {
+    bugs,
     ...{ node: 1, clock, client: cluster.ownClient, machines },
     standbyCheck: { isStored: async () => log.isStored },
     onFailure: (group, { id }, reason) => log.failures.push([group, id, reason]),

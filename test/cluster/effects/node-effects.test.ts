@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
 import { NodeEffects } from "../../../packages/cluster/src/effects/node-effects.ts";
-import { callback, failure, fakeCluster, fakeReplica, inTurn, NO_BYTES, TestClock } from "../fakes.ts";
+import { bugs, callback, failure, fakeCluster, fakeReplica, inTurn, NO_BYTES, TestClock } from "../fakes.ts";
 
 function start(machines: object[] = [{ name: "plain" }, { name: "carts", reducer: { effects: true } }]) {
   const clock = new TestClock();
   const cluster = fakeCluster();
   const warnings: string[] = [];
   const warn = (what: string) => warnings.push(what);
-  const effects = new NodeEffects({ node: 1, clock, machines, connect: cluster.connect, warn } as never);
+  const effects = new NodeEffects({ bugs, node: 1, clock, machines, connect: cluster.connect, warn } as never);
   const open = (group: number, answer: object = {}) => {
     const replica = fakeReplica({ group });
     replica.on.next = answer;

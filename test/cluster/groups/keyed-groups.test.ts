@@ -6,6 +6,7 @@ import { GroupsFile } from "../../../packages/cluster/src/groups/groups-file.ts"
 import { KeyedGroups } from "../../../packages/cluster/src/groups/keyed-groups.ts";
 import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";
 import {
+  bugs,
   catalogOf,
   diskOf,
   failure,
@@ -58,6 +59,7 @@ async function begin(catalog: object, setup: Message = {}) {
     catalog: Object.assign(catalog, { revision: 5 }),
   };
   const groups = new KeyedGroups({
+    bugs,
     ...{ node: 1, clock, disk, zone: "", groupCount: null, upgradesAutomatically: true, connect: cluster.connect },
     ...{ machines: { keyedNames, composeKeyedGroup: nothing }, warn: (what: string) => node.warnings.push(what) },
     ...{ beforeOpen: (options: unknown) => options, observe: (opened: unknown) => opened, report: nothing },

@@ -53,7 +53,7 @@ test("where the forwards lead nowhere, a lookup begins at the initial owner, and
     [{ 4: [at(5, "leaving"), at(5, "leaving"), at(5, "forwarded")] }, [5, "4 4! 4! 5!"]],
     [{ 4: [failure("DEADLINE"), at(4)], 2: [{}] }, [4, "4 2 4!"]],
     [{ 4: [failure("CLOSED")], 2: [{}] }, ["NO_LEADER", "4 2 4! 2!"]],
-    [{ 4: [new TypeError("a bug")], 2: [{}] }, ["TypeError", "4 2 4! 2!"]],
+    [{ 4: [new TypeError("a bug")], 2: [{}] }, ["TypeError", "4"]],
   ] as const)
     assert.deepEqual(await start(answers as never, listing("m", 4)).locate(), expected);
 });

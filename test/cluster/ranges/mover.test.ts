@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RANGE_LIMITS } from "@quorate/placement";
 import { KEYSPACE_MACHINE, RANGES_MAX } from "@quorate/ranges";
 import { Mover } from "../../../packages/cluster/src/ranges/mover.ts";
-import { catalogOf, fakeCluster, gate, inTurn, type Message, TestClock } from "../fakes.ts";
+import { bugs, catalogOf, fakeCluster, gate, inTurn, type Message, TestClock } from "../fakes.ts";
 import { placeOf } from "./fake-ranges.ts";
 
 const moveOf = (id: number, more: object = {}) => ({
@@ -32,6 +32,7 @@ function start(moves: ReturnType<typeof moveOf>[], results: unknown[] = [], rang
     clock.after(50, () => (world.moves = world.moves.filter((move) => move.id !== id)));
   };
   const mover = new Mover({
+    bugs,
     ...{ clock, client: cluster.ownClient, signal: stop.signal, limits: { ...RANGE_LIMITS, moveRetryMs: 1_000 } },
     ...{ catalog: () => catalogOf(4, { moves: world.moves, ...ranges }), countCommands: () => 0 },
     leads: (group: number) => world.led.includes(group),

@@ -4,7 +4,7 @@ import { catalogMachine } from "@quorate/catalog";
 import { RANGES_MACHINE } from "@quorate/machine";
 import { RANGE_TOPICS } from "@quorate/placement";
 import { NodeRanges } from "../../../packages/cluster/src/ranges/node-ranges.ts";
-import { catalogOf, failure, fakeReplica, gate, nothing, TestClock } from "../fakes.ts";
+import { bugs, catalogOf, failure, fakeReplica, gate, nothing, TestClock } from "../fakes.ts";
 import { fakeRanges, groupOf, placeOf } from "./fake-ranges.ts";
 
 const moveTo = (id: number, to: number) => ({
@@ -27,7 +27,16 @@ function start(mainState: object = {}, catalog: object | null = catalogOf(2)) {
     onCatalog: nothing,
   };
   cluster.on.places = { places: [placeOf("", "~", 7)] };
-  const context = { node: 1, clock, limits: {}, groups, connect: cluster.connect, ask: cluster.ask, moveSlice: gate };
+  const context = {
+    bugs,
+    node: 1,
+    clock,
+    limits: {},
+    groups,
+    connect: cluster.connect,
+    ask: cluster.ask,
+    moveSlice: gate,
+  };
   const ranges = new NodeRanges(context as never);
   ranges.start(main as never);
   return { clock, cluster, main, groups, ranges };

@@ -6,7 +6,7 @@ import { type GroupRanges, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs } from "@quor
 import { ALL_KEYS, KEYSPACE_MACHINE, positionBound } from "@quorate/ranges";
 import { RangeController } from "../../../packages/cluster/src/ranges/range-controller.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
-import { catalogOf, gate, TestClock } from "../fakes.ts";
+import { bugs, catalogOf, gate, TestClock } from "../fakes.ts";
 import { addMetaTable, fakeRanges, groupOf, keyspace, rooms, segmentsOf } from "./fake-ranges.ts";
 
 const limits = { ...RANGE_LIMITS, splitBytes: 1_000, mergeBytes: 100, rangeRoundMs: 2_000, moveRetryMs: 10_000 };
@@ -35,6 +35,7 @@ function start(groups: readonly GroupRanges[], ranges: object = {}) {
     return { kind: "ranges", refusal: cluster.refusal, revision: 1 };
   };
   const controller = new RangeController({
+    bugs,
     clock,
     limits,
     client: { use: (work: (quorate: unknown) => unknown) => work({ machine: () => ({ call }) }) } as never,
@@ -152,6 +153,7 @@ function startWithTables(groups: readonly object[], ranges: object = {}, moreLim
   const [clock, { cluster, world }] = [new TestClock(), fakeRanges(groups, ranges)];
   const rows = addMetaTable(cluster);
   const controller = new RangeController({
+    bugs,
     ...{ clock, limits: { ...limits, ...moreLimits }, client: cluster.ownClient, ask: cluster.ask },
     ...{ catalogIfLeading: () => world.catalog, signal: new AbortController().signal },
   } as never);

@@ -1,20 +1,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { answerTopics } from "../../../packages/cluster/src/runtime/node-requests.ts";
-import { failure, NO_BYTES } from "../fakes.ts";
+import { checkBytes, tupleCodec } from "@quorate/base";
+import { Bugs } from "../../../packages/cluster/src/runtime/bugs.ts";
+import { answerTopics, decodeContent } from "../../../packages/cluster/src/runtime/node-requests.ts";
+import { failure, NO_BYTES, nothing, TestClock } from "../fakes.ts";
 
-test("the sender of a node request gets the error of its topic, and any other fault with an unknown outcome", async () => {
-  const answer = answerTopics({
+test("the sender of a node request gets the error of its topic, and only a fault of the node counts as a bug", async () => {
+  const topics = {
     refusing: () => Promise.reject(failure("NO_LEADER")),
     faulty: () => assert.fail("oops"),
-  });
-  for (const [topic, expected] of [
-    ["refusing", ["NO_LEADER", "not-applied"]],
-    ["faulty", ["BAD_COMMAND", "unknown"]],
-    ["absent", ["BAD_COMMAND", "not-applied"]],
-  ] as const)
-    assert.deepEqual(
-      await new Promise((resolve) => answer(topic, NO_BYTES, (error) => resolve([error!.code, error!.outcome]))),
-      expected,
-    );
+    malformed: (content: Uint8Array) => decodeContent(tupleCodec(checkBytes(9)), content),
+  };
+  for (const { topic, ...expected } of [
+    { topic: "refusing", code: "NO_LEADER", outcome: "not-applied", bugCount: 0 },
+    { topic: "faulty", code: "ASSERTION", outcome: "unknown", bugCount: 1 },
+    { topic: "malformed", code: "BAD_COMMAND", outcome: "not-applied", bugCount: 0 },
+    { topic: "absent", code: "BAD_COMMAND", outcome: "not-applied", bugCount: 0 },
+  ]) {
+    const bugs = new Bugs(new TestClock(), nothing);
+    const { code, outcome } = await new Promise((resolve) => answerTopics(topics, bugs)(topic, NO_BYTES, resolve));
+    assert.deepEqual({ code, outcome, bugCount: bugs.count }, expected);
+  }
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { failOverHere } from "../../../packages/cluster/src/standby/decide.ts";
 import { STANDBY_TOPICS, surveyCodec, timelineOf } from "../../../packages/cluster/src/standby/messages.ts";
-import { diskOf, failure, fakeCluster, fakeReplica, inTurn, nodeOf, TestClock } from "../fakes.ts";
+import { bugs, diskOf, failure, fakeCluster, fakeReplica, inTurn, nodeOf, TestClock } from "../fakes.ts";
 import { DECISION, fakeArbiter, FIRST, holdingsOf, MARK, membersOf, NODES, sitesCatalog, USUAL } from "./fake-sites.ts";
 
 const LOSS = { group: 1, why: "it is out of sync", revision: 5, silentMs: null };
@@ -40,6 +40,7 @@ async function decide(setup: object = {}) {
     at in surveys ? surveyCodec.encode(surveyOf(at)) : failure("NO_REPLICA");
   [clock.wallAheadMs, arbiter.answer] = [wallMs, answer];
   const context = {
+    bugs,
     ...{ node, clock, signal, ask: cluster.ask, arbiter: () => arbiter },
     host: { leaders: () => new Map(leaders.map((group) => [group, 1])) },
     main: fakeReplica({ membership: { members } }),

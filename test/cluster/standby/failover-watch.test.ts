@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { QuorateError } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { bugs } from "../fakes.ts";
 import { FailoverWatch } from "../../../packages/cluster/src/standby/failover-watch.ts";
 import { FakeClock } from "../../client/fake-clock.ts";
 
@@ -37,6 +39,7 @@ function start(node: 1 | 2, settings: object = {}) {
     standby: { primary: "east", standby: "west", mode: "protection", failoverAfterMs: 8_000, ...settings },
   };
   const context = {
+    bugs,
     node,
     clock,
     main,
@@ -117,7 +120,7 @@ test("a slow arbiter gets one request at a time, and a silent one is reported on
   for (const count of [1, 2]) {
     locks.get("east")!.abort();
     locks.clear();
-    world.answer = () => Promise.reject(new Error("timed out"));
+    world.answer = () => Promise.reject(new QuorateError("DEADLINE", "unknown", "timed out"));
     await pass(3);
     assert.equal(watch.problem, "the arbiter arbiter:7401 does not answer: timed out");
     world.answer = () => slow;
@@ -190,7 +193,7 @@ test("only the open leader adopts a new record, and only of the arbiter in the s
 
 test("a node that stops does not complain of its arbiter", async () => {
   const { world, stop, warnings, pass } = start(1);
-  world.answer = () => Promise.reject(new Error("closed"));
+  world.answer = () => Promise.reject(new QuorateError("CLOSED", "unknown", "closed"));
   stop.abort();
   await pass(1);
   assert.deepEqual(warnings, []);

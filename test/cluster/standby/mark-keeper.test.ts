@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { standbyReportCodec, TOPICS } from "@quorate/placement";
 import { MarkKeeper } from "../../../packages/cluster/src/standby/mark-keeper.ts";
-import { failure, fakeCluster, fakeReplica, gate, TestClock } from "../fakes.ts";
+import { bugs, failure, fakeCluster, fakeReplica, gate, TestClock } from "../fakes.ts";
 import { fakeArbiter, fakeHost, membersOf } from "./fake-sites.ts";
 
 /** The progress of a leader whose latest request has this number. */
@@ -25,6 +25,7 @@ function start(state: string, terms: object = {}, record: object = {}) {
   host.silences = [4, 5].map((node) => ({ node, silentMs: 0 }));
   cluster.on[TOPICS.standby] = failure("NO_REPLICA");
   const keeper = new MarkKeeper({
+    bugs,
     ...{ node: 1, clock, host, main, signal: stop.signal, ask: cluster.ask },
     ...{ replicas: () => replicas, arbiter: () => arbiter, warn: (what: string) => warnings.push(what) },
   } as never);

@@ -11,6 +11,7 @@ import {
 } from "../../../packages/cluster/src/standby/messages.ts";
 import { NodeStandby } from "../../../packages/cluster/src/standby/node-standby.ts";
 import {
+  bugs,
   diskOf,
   failure,
   fakeCluster,
@@ -35,6 +36,7 @@ function start({ state = {}, timeline = {}, options = {}, serves = true } = {}) 
   const [replicas, opened] = [[main], [] as number[]];
   main.on.catalog = sitesCatalog();
   const standby = new NodeStandby({
+    bugs,
     ...{
       node: 4,
       cluster: "shop",

@@ -7,7 +7,7 @@ import {
   timelineOf,
 } from "../../../packages/cluster/src/standby/messages.ts";
 import { Participant } from "../../../packages/cluster/src/standby/participant.ts";
-import { diskOf, failure, fakeCluster, TestClock } from "../fakes.ts";
+import { bugs, diskOf, failure, fakeCluster, TestClock } from "../fakes.ts";
 import { DECISION, fakeHost, FIRST, holdingsOf, sitesCatalog, USUAL } from "./fake-sites.ts";
 
 const LOSSY = { ...DECISION, marks: [] };
@@ -18,7 +18,15 @@ function start(groupCount = 0) {
   const warnings: string[] = [];
   const [four, five] = [4, 5].map((node) => {
     const host = fakeHost(node);
-    const context = { node, clock, host, signal: stop.signal, ask: cluster.ask, warn: (what) => warnings.push(what) };
+    const context = {
+      bugs,
+      node,
+      clock,
+      host,
+      signal: stop.signal,
+      ask: cluster.ask,
+      warn: (what) => warnings.push(what),
+    };
     const restart = () =>
       new Participant({ ...context, readCatalog: async () => sitesCatalog({}, groupCount) } as never);
     return Object.assign(restart(), { host, restart });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RANGES_MACHINE } from "@quorate/machine";
 import { CleanUp } from "../../../packages/cluster/src/transactions/clean-up.ts";
 import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
-import { catalogOf, failure, fakeCluster, fakeReplica, gate, TestClock, track } from "../fakes.ts";
+import { bugs, catalogOf, failure, fakeCluster, fakeReplica, gate, TestClock, track } from "../fakes.ts";
 
 const ATTEMPT = { id: "a", coordinator: 3, beganAt: 1, patienceMs: 2_000 };
 const INTENT = { intents: [{ attempt: ATTEMPT, revision: 4, slice: null }] };
@@ -17,6 +17,7 @@ function start(unfinished: object, state: object = {}) {
   replica.on.unfinished = unfinished;
   cluster.on = { inquire: { kind: "verdict", committedAt: 9 }, catalog: catalogOf(4) };
   const cleanUp = new CleanUp({
+    bugs,
     clock,
     calls: new GroupCalls(clock, cluster.connect),
     releases: { tryRound: (...all: unknown[]) => node.rounds.push(all) },

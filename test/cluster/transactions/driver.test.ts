@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { rangesResults } from "@quorate/machine";
 import { Driver } from "../../../packages/cluster/src/transactions/driver.ts";
 import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
-import { aborting, callback, failure, fakeCluster, NO_BYTES, TestClock } from "../fakes.ts";
+import { bugs, aborting, callback, failure, fakeCluster, NO_BYTES, TestClock } from "../fakes.ts";
 
 const ATTEMPT = { id: "a", coordinator: 2, beganAt: 1, patienceMs: 2_000 };
 const CLAIMANT = { id: "c", sinceMs: 1 };
@@ -17,6 +17,7 @@ async function drive({ groups = [2, 3, 4], reserve = reserved, decided = committ
   const run = { counted: [] as string[], finished: [] as unknown[], decide: null };
   cluster.on.reserve = reserve;
   const context = {
+    bugs,
     calls: new GroupCalls(clock, cluster.connect),
     cleanUp: { finishCommit: (...all: unknown[]) => run.finished.push(all) },
     count: (outcome: string) => run.counted.push(outcome),

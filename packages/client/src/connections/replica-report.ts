@@ -88,6 +88,12 @@ export interface ReplicaReport {
   /** The undelivered effects of the groups that this node leads, and how many of them have failed. */
   readonly effectsPending?: number;
   readonly effectsFailed?: number;
+  /** Why this node cannot deliver effects, or cannot finish a transaction whose driver has stopped. */
+  readonly effectProblem?: string;
+  readonly transactionProblem?: string;
+  /** How many bugs of Quorate the process has survived, and the last of them. Both are missing if there was none. */
+  readonly bugs?: number;
+  readonly bug?: string;
   /** The wrong clocks that this node has noticed, one line for each. */
   readonly clockProblems?: string;
   /** The peers whose host names do not resolve on this node, one line for each. */

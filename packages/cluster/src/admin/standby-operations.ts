@@ -3,9 +3,10 @@ import { catalogMachine, type CatalogState, type StandbyCommand, type StandbySet
 import { describeStandby, readStandbyReports, readStandbyStatus, type StandbyStatus } from "@quorate/placement";
 import { isTransient, type Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
+import { unlessBug } from "../runtime/bugs.ts";
 import { refuseOlderNodes } from "./site-settings.ts";
 import { delay } from "../runtime/timers.ts";
-import { messageOf, refusal } from "../standby/context.ts";
+import { refusal } from "../standby/context.ts";
 import {
   addressesCodec,
   arbiterIdCodec,
@@ -56,7 +57,7 @@ export class StandbyOperator {
         this.#ask(node, STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses }), TRY_ARBITER_MS_MAX).catch(
           (error: unknown) => {
             throw refusal(
-              `the standby was not changed, because node ${node} cannot use the arbiter: ${messageOf(error)}`,
+              `the standby was not changed, because node ${node} cannot use the arbiter: ${unlessBug(error).message}`,
             );
           },
         ),
@@ -193,7 +194,7 @@ export class StandbyOperator {
     for (; this.#clock.nowMs() < endMs; await delay(this.#clock, POLL_MS)) {
       const state = await catalog
         .read("without-groups", this.#limit)
-        .catch((error: unknown) => void (why = messageOf(error)));
+        .catch((error: unknown) => void (why = unlessBug(error).message));
       if (state?.timeline?.number === timeline) return;
     }
     throw new QuorateError("DEADLINE", "unknown", `timeline ${timeline} is open, but ${why}. See: quorate site status`);

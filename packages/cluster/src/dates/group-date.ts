@@ -1,6 +1,7 @@
 import { checkInt, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
 import { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type Reply, type SetDate } from "@quorate/machine";
+import type { Bugs } from "../runtime/bugs.ts";
 import { type MajorityBounds, type MajorityClock, seconds, WRONG_MS } from "./majority-clock.ts";
 
 /** The node request that asks the leader of a group for a step with the present date. */
@@ -15,6 +16,7 @@ const JUMP_MS = 500;
 export interface GroupDateContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly majority: MajorityClock;
   readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
   /** Returns a number that no other request without a session has. */
@@ -136,14 +138,15 @@ export class GroupDate {
     if (this.#waiting !== null) return void this.#waiting.push(done);
     const waiting = (this.#waiting = [done]);
     const beganMs = this.#context.clock.nowMs();
-    this.#attempt().then(
-      (confirmation) => {
-        if (this.#waiting !== waiting) return;
-        this.#confirmation = confirmation;
-        this.#steppedMs = beganMs;
-        this.#finish(waiting, "set");
-      },
-      (error: QuorateError) => this.#finish(waiting, error.code === "BAD_COMMAND" ? "again" : error),
+    const attempt = async (): Promise<void> => {
+      const confirmation = await this.#attempt();
+      if (this.#waiting !== waiting) return;
+      this.#confirmation = confirmation;
+      this.#steppedMs = beganMs;
+      this.#finish(waiting, "set");
+    };
+    this.#context.bugs.guard("dates", attempt, (error) =>
+      this.#finish(waiting, error.code === "BAD_COMMAND" ? "again" : error),
     );
   }
 

@@ -1,4 +1,5 @@
 import { checkNumber, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
+import type { Bugs } from "../runtime/bugs.ts";
 
 /** The node request for the reading of one node's wall clock. */
 export const WALL_CLOCK_TOPIC = "wall-clock";
@@ -30,6 +31,7 @@ interface Sample extends DateBounds {
 export interface MajorityClockContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   /** Sends a request to a node, with a time limit. */
   readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
   readonly warn: (what: string) => void;
@@ -63,15 +65,14 @@ export class MajorityClock {
       };
       const cancelTimer = this.#context.clock.after(PATIENCE_MS, () => {
         isImpatient = true;
-        decide();
+        this.#context.bugs.guard("dates", decide, reject);
       });
-      for (const node of nodes) {
-        void this.#sample(node).then((sample) => {
-          if (sample !== null) samples.push(sample);
-          unanswered -= 1;
-          decide();
-        });
-      }
+      const add = (sample: Sample | null): void => {
+        if (sample !== null) samples.push(sample);
+        unanswered -= 1;
+        decide();
+      };
+      for (const node of nodes) this.#context.bugs.guard("dates", () => this.#sample(node).then(add), reject);
     });
   }
 

@@ -13,7 +13,7 @@ import {
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
-import type { AnswerTopic } from "../runtime/node-requests.ts";
+import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { repeat } from "../runtime/timers.ts";
 import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
 import { MajorityClock, type MajorityClockContext, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
@@ -53,7 +53,7 @@ export class NodeDates {
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [WALL_CLOCK_TOPIC]: () => wallClockCodec.encode(this.#context.clock.wallMs()),
     [DATE_STEP_TOPIC]: async (content) => {
-      const group = groupCodec.decode(content);
+      const group = decodeContent(groupCodec, content);
       const date = this.#groups.get(group);
       if (date === undefined) throw noLeader(group);
       await date.stepForFollower();
@@ -81,7 +81,9 @@ export class NodeDates {
     if (this.#commanded.size === 0) return served;
     const date = new GroupDate(this.#groupContext, replica);
     this.#groups.set(replica.group, date);
-    this.#stopTicking ??= repeat(this.#context.clock, TICK_MS, () => this.#tick());
+    this.#stopTicking ??= repeat(this.#context.clock, TICK_MS, () =>
+      this.#context.bugs.guard("dates", () => this.#tick()),
+    );
     date.confirm();
     const submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
       if (!this.#commanded.has(machineNameOf(machine)) || !date.holdsCommands)
@@ -117,7 +119,7 @@ export class NodeDates {
     for (const [group, date] of this.#groups) {
       if (date.isStopped) this.#groups.delete(group);
       else date.confirm();
-      if (checks) void date.check();
+      if (checks) this.#context.bugs.guard("dates", () => date.check());
     }
     // Only leaders compare clocks, so no other node would notice that a problem has ended.
     if (![...this.#groups.values()].some(({ leads }) => leads)) this.#groupContext.majority.problems.clear();

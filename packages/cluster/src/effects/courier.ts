@@ -19,6 +19,7 @@ import {
   type Shape,
 } from "@quorate/machine";
 import type { Quorate } from "@quorate/sdk";
+import { type Bugs, unlessBug } from "../runtime/bugs.ts";
 import type { OwnClient } from "../runtime/own-client.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
@@ -56,6 +57,7 @@ const SKIPPED: Omit<Failure, "id"> = {
 export interface CourierContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly client: OwnClient;
   readonly standbyCheck: StandbyCheck;
   readonly machines: readonly MachineDefinition<Shape>[];
@@ -68,6 +70,8 @@ type Outcome = EffectsResult | QuorateError;
 export class Courier {
   /** As last seen; 0 unless this node leads. */
   backlog: Pick<EffectsAnswer, "pending" | "failed"> = { pending: 0, failed: 0 };
+  /** Why the last round failed, other than by the failure of an effect; empty if it did not. */
+  problem = "";
   readonly #context: CourierContext;
   readonly #replica: Replica;
   /** The first effect of each channel that is being delivered. */
@@ -86,6 +90,7 @@ export class Courier {
     replica.followLeader((leader) => {
       this.#leads = leader === context.node;
       this.backlog = { pending: 0, failed: 0 };
+      this.problem = "";
       this.wake();
     });
   }
@@ -94,7 +99,10 @@ export class Courier {
   wake(): void {
     if (this.#isWoken || !this.#leads || this.#isClosed) return;
     this.#isWoken = true;
-    this.#context.clock.endOfTurn(() => this.#look());
+    this.#context.clock.endOfTurn(() => {
+      this.#isWoken = false;
+      this.#guard(() => this.#look());
+    });
   }
 
   close(): void {
@@ -102,8 +110,18 @@ export class Courier {
     for (const cancel of this.#timers) cancel();
   }
 
+  #guard(look: () => void): void {
+    this.#context.bugs.guard("courier", look, (error) => {
+      this.problem = this.#describe(error);
+      this.#after(LATER_MS, () => this.wake());
+    });
+  }
+
+  #describe({ message }: QuorateError): string {
+    return `the effects of group ${this.#replica.group} are delayed: ${message}`;
+  }
+
   #look(): void {
-    this.#isWoken = false;
     const busy = [...this.#busy.values()];
     const retries = busy.filter(({ failures }) => failures > 0).length;
     const query = effectsQueries.encode({
@@ -114,7 +132,7 @@ export class Courier {
     });
     this.#replica.read("stale", 0, EFFECTS_MACHINE, query, (error, reply) => {
       if (!this.#leads || this.#isClosed) return;
-      if (error === null) return this.#begin(effectsAnswers.decode(reply.bytes), reply.revision);
+      if (error === null) return this.#guard(() => this.#begin(effectsAnswers.decode(reply.bytes), reply.revision));
       const state = this.#replica.state();
       if (state.error !== null) this.backlog = { pending: 0, failed: 0 };
       else if (state.versions.has(EFFECTS_MACHINE)) this.#after(LATER_MS, () => this.wake());
@@ -123,6 +141,7 @@ export class Courier {
 
   #begin({ pending, failed, sources, effects }: EffectsAnswer, asOf: number): void {
     this.backlog = { pending, failed };
+    if (pending === 0) this.problem = "";
     const runs = new Map<string, PendingEffect[]>();
     for (const effect of effects) runs.set(effect.channel, [...(runs.get(effect.channel) ?? []), effect]);
     for (const [channel, run] of runs) {
@@ -147,7 +166,10 @@ export class Courier {
 
   /** What `work` does not finish is still in the log, so the next look finds it again. */
   async #work(work: (quorate: Quorate) => Promise<boolean>): Promise<void> {
-    const isFinished = this.#leads && (await this.#context.client.use(work).catch(toOutcome)) === true;
+    const { client, bugs } = this.#context;
+    const outcome = this.#leads && (await client.use(work).catch((error: unknown) => bugs.triage("courier", error)));
+    const isFinished = outcome === true;
+    if (this.#leads) this.problem = outcome instanceof QuorateError ? this.#describe(outcome) : "";
     if (!isFinished && !this.#isClosed) await new Promise<void>((resolve) => this.#after(LATER_MS, resolve));
   }
 
@@ -162,7 +184,7 @@ export class Courier {
       run.map(({ id, channel, bytes, awaits }, index) => {
         const after = run[index - 1]?.id ?? 0;
         const delivery = { kind: "deliver", group, id, asOf, after, channel, bytes } as const;
-        return (awaits === null ? this.#send(quorate, delivery) : this.#await(quorate, awaits)).catch(toOutcome);
+        return (awaits === null ? this.#send(quorate, delivery) : this.#await(quorate, awaits)).catch(unlessBug);
       }),
     );
     // The target applies an effect only after those before it.
@@ -228,11 +250,6 @@ function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8
     // The target says what is wrong with the command, once all of its replicas run the same code.
     return target.version;
   }
-}
-
-function toOutcome(error: unknown): QuorateError {
-  if (error instanceof QuorateError) return error;
-  throw error;
 }
 
 /** Returns null if the effect can simply be sent again. */

@@ -4,6 +4,7 @@ import type { Replica } from "@quorate/log";
 import { EFFECTS_MACHINE, type MachineDefinition, needsOf, type PendingEffect, type Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { Quorate } from "@quorate/sdk";
+import type { Bugs } from "../runtime/bugs.ts";
 import { OwnClient } from "../runtime/own-client.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
@@ -15,6 +16,7 @@ const WARNING_PAUSE_MS = 10_000;
 export interface NodeEffectsContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly standbyCheck: StandbyCheck;
   readonly connect: () => Quorate;
@@ -32,11 +34,12 @@ export class NodeEffects {
   #isClosed = false;
 
   constructor(context: NodeEffectsContext) {
-    const { node, clock, machines, standbyCheck, connect } = context;
+    const { node, clock, bugs, machines, standbyCheck, connect } = context;
     this.#context = context;
     this.#courierContext = {
       node,
       clock,
+      bugs,
       machines,
       standbyCheck,
       client: new OwnClient(clock, connect),
@@ -53,7 +56,13 @@ export class NodeEffects {
 
   status(): StatusFields {
     const { pending, failed } = this.backlog;
-    return this.#couriers.size === 0 ? {} : { effectsPending: pending, effectsFailed: failed };
+    if (this.#couriers.size === 0) return {};
+    const problem = [...this.#couriers.values()].find((courier) => courier !== null && courier.problem !== "")?.problem;
+    return {
+      effectsPending: pending,
+      effectsFailed: failed,
+      ...(problem === undefined ? {} : { effectProblem: problem }),
+    };
   }
 
   /** Must be called when a replica is open. Returns `served`, which confirms a delivery only when the standby has it. */

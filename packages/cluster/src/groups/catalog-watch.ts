@@ -1,6 +1,6 @@
 import { catalogMachine, type CatalogState } from "@quorate/catalog";
 import type { Replica } from "@quorate/log";
-import type { Watcher } from "@quorate/machine";
+import type { Reply, Watcher } from "@quorate/machine";
 
 /** The state of the catalog in one replica. */
 export interface ReadCatalog {
@@ -39,13 +39,14 @@ export class CatalogWatch {
         resolve(error === null ? watcher : null),
       ),
     );
-    return new Promise((resolve) => {
-      this.#replica.read("stale", 0, name, codecs.query.encode(null), (error, reply) => {
-        if (error === null) this.#last = { state: codecs.answer.decode(reply.bytes), revision: reply.revision };
-        else this.close();
-        resolve(this.#last);
-      });
-    });
+    const reply = await new Promise<Reply | null>((resolve) =>
+      this.#replica.read("stale", 0, name, codecs.query.encode(null), (error, read) =>
+        resolve(error === null ? read : null),
+      ),
+    );
+    if (reply === null) this.close();
+    else this.#last = { state: codecs.answer.decode(reply.bytes), revision: reply.revision };
+    return this.#last;
   }
 
   close(): void {

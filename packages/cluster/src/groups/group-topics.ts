@@ -1,5 +1,5 @@
 import { GROUP_MAP_TOPIC } from "@quorate/client";
-import type { AnswerTopic } from "../runtime/node-requests.ts";
+import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { ACTIVATE_TOPIC, activateGroups, activationCodecs } from "./group-upgrades.ts";
 import type { KeyedGroups } from "./keyed-groups.ts";
 
@@ -8,7 +8,7 @@ export function groupTopics(groups: KeyedGroups): Readonly<Record<string, Answer
   return {
     [GROUP_MAP_TOPIC]: () => groups.encodeMap(),
     [ACTIVATE_TOPIC]: async (content) => {
-      const force = activationCodecs.force.decode(content);
+      const force = decodeContent(activationCodecs.force, content);
       groups.activateMachines();
       return activationCodecs.groups.encode(await activateGroups(groups.replicas, force));
     },

@@ -6,6 +6,7 @@ import { machineAddress } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import type { Bugs } from "../runtime/bugs.ts";
 import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
 import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
 import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
@@ -14,6 +15,7 @@ import { GroupsFile, type SavedGroups } from "./groups-file.ts";
 
 /** What {@link KeyedGroups} needs from its node. */
 export interface KeyedGroupsContext extends GroupReplicasContext {
+  readonly bugs: Bugs;
   readonly disk: Disk;
   /** The failure domain of this node; empty if it is not set. */
   readonly zone: string;
@@ -25,6 +27,8 @@ export interface KeyedGroupsContext extends GroupReplicasContext {
   /** Returns a new client that is connected to this node without a network. */
   readonly connect: () => Quorate;
 }
+
+const DUTY = "keyed groups";
 
 /**
  * Milliseconds between two checks while the catalog does not change. `urgent` is used for `URGENT_MS` after the start
@@ -76,8 +80,8 @@ export class KeyedGroups {
   #saved: SavedGroups | null = null;
   /** The revision at which the last command to the catalog was applied. */
   #commandRevision = 0;
-  /** Why the last command to the catalog failed; empty if it succeeded. */
-  #callError = "";
+  /** Why a check, or its command to the catalog, failed; empty once a command has succeeded. */
+  #lastError = "";
   /** Until this time, the catalog is checked every `CHECK_MS.urgent`. */
   #urgentUntilMs = 0;
   #endPause: () => void = () => undefined;
@@ -214,7 +218,7 @@ export class KeyedGroups {
     if (entry === null) return "the leader of the main group has not registered itself yet";
     if (entry.keyed.length < this.#context.machines.keyedNames.length)
       return "they are new to this cluster. To use them, run: quorate upgrade activate";
-    return explainMissingGroups(this.#catalog.state, entry, membership.members.voters) || this.#callError;
+    return explainMissingGroups(this.#catalog.state, entry, membership.members.voters) || this.#lastError;
   }
 
   /** Stops everything except the replicas, which the host closes. */
@@ -242,17 +246,30 @@ export class KeyedGroups {
 
   async #followCatalog(): Promise<void> {
     const { signal } = this.#closing;
+    const note = (error: unknown): void => {
+      this.#lastError = this.#context.bugs.triage(DUTY, error).message;
+    };
     while (!signal.aborted) {
-      await this.#update();
-      const command = this.#nextCommand();
-      if (command !== null && !signal.aborted) await this.#call(command);
-      await this.#save();
-      this.#replicas.findStopped();
-      // A host that has failed closes the watch, and `#update` never reads it again.
-      const isChanged = this.#watch?.hasChanged === true && this.#host!.status().state === "formed";
-      if (!signal.aborted && !isChanged) await this.#pause(command === null);
+      try {
+        await this.#check();
+      } catch (error) {
+        note(error);
+        if (!signal.aborted) await this.#pause(false);
+      }
     }
+    await this.#save().catch(note);
+  }
+
+  async #check(): Promise<void> {
+    const { signal } = this.#closing;
+    await this.#update();
+    const command = this.#nextCommand();
+    if (command !== null && !signal.aborted) await this.#call(command);
     await this.#save();
+    this.#replicas.findStopped();
+    // A host that has failed closes the watch, and `#update` never reads it again.
+    const isChanged = this.#watch?.hasChanged === true && this.#host!.status().state === "formed";
+    if (!signal.aborted && !isChanged) await this.#pause(command === null);
   }
 
   /** Checks the catalog immediately, and then often for `URGENT_MS`. */
@@ -282,7 +299,9 @@ export class KeyedGroups {
    */
   #update(): Promise<void> {
     // `start` and the loop may both call this, and the watch serves one reader at a time.
-    this.#updated = this.#updated.then(() => this.#updateNow());
+    const update = (): Promise<void> => this.#updateNow();
+    // The caller of an earlier update has got its error.
+    this.#updated = this.#updated.then(update, update);
     return this.#updated;
   }
 
@@ -386,11 +405,11 @@ export class KeyedGroups {
       const address = machineAddress(catalogMachine, command);
       const reply = await quorate.client.call(address, catalogMachine.codecs.command.encode(command), options);
       this.#commandRevision = reply.revision;
-      this.#callError = "";
+      this.#lastError = "";
       this.#urgentUntilMs = this.#context.clock.nowMs() + URGENT_MS;
     } catch (error) {
       // The next check sends the command again. Until then, the status of the node shows the error.
-      this.#callError = error instanceof Error ? error.message : String(error);
+      this.#lastError = this.#context.bugs.triage(DUTY, error).message;
     } finally {
       await quorate.close();
     }

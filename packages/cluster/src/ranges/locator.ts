@@ -18,6 +18,7 @@ import {
 import type { Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
 import type { KnownGroups } from "../groups/known-groups.ts";
+import { unlessBug } from "../runtime/bugs.ts";
 import { delay } from "../runtime/timers.ts";
 import { findMetaRow } from "./meta-table.ts";
 import { type OwnClient, queryGroup } from "../runtime/own-client.ts";
@@ -101,7 +102,9 @@ export class Locator {
     for (; this.#clock.nowMs() < endMs; level = "linearizable") {
       const errors: unknown[] = [];
       for (const start of starts) {
-        const place = await follow(quorate, request, start, level).catch((error: unknown) => void errors.push(error));
+        const place = await follow(quorate, request, start, level).catch(
+          (error: unknown) => void errors.push(unlessBug(error)),
+        );
         if (place?.state === "owned") return { ...place.span, group: place.group, revision: place.revision };
         if (place?.state === "leaving") break;
       }

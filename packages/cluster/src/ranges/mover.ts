@@ -12,6 +12,7 @@ import type { Abort } from "@quorate/machine";
 import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import type { Bugs } from "../runtime/bugs.ts";
 import { delay } from "../runtime/timers.ts";
 import { MovePace } from "./move-pace.ts";
 import { changeRanges, type OwnClient, queryGroup } from "../runtime/own-client.ts";
@@ -32,6 +33,7 @@ export type MoveSlice = (order: {
 /** What {@link Mover} needs from its node. */
 export interface MoverContext {
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly limits: RangeLimits;
   readonly client: OwnClient;
   readonly catalog: () => CatalogState | null;
@@ -92,29 +94,35 @@ export class Mover {
   }
 
   async #work(): Promise<void> {
-    const { clock, client, catalog, leads, signal, limits } = this.#context;
+    const { clock, bugs, catalog, signal } = this.#context;
     this.#isActive = true;
     while (!signal.aborted && (catalog()?.ranges?.moves.length ?? 0) > 0) {
-      const ranges = rangesOf(catalog()!);
-      this.#ended = this.#ended.filter((id) => ranges.moves.some((move) => move.id === id));
-      const own = runnableMoves(ranges).filter(({ id, to }) => !this.#ended.includes(id) && leads(to));
-      if (!own.some(({ id }) => id === this.#run?.move.id))
-        this.#run = own[0] === undefined ? null : begin(own[0], clock, limits);
-      const run = this.#run;
-      const beganMs = clock.nowMs();
       let restMs = POLL_MS;
       try {
-        if (run !== null) {
-          await client.use((quorate) => this.#step(quorate, run));
-          restMs = run.pace.endSlice(clock.nowMs() - beganMs);
-        }
+        restMs = await this.#round();
       } catch (error) {
-        run!.problem = error instanceof Error ? error.message : String(error);
+        const { message } = bugs.triage("mover", error);
+        if (this.#run !== null) this.#run.problem = message;
       }
-      if (!signal.aborted) await delay(clock, run?.problem === PAUSED ? PAUSED_MS : restMs);
+      if (!signal.aborted) await delay(clock, this.#run?.problem === PAUSED ? PAUSED_MS : restMs);
     }
     this.#run = null;
     this.#isActive = false;
+  }
+
+  /** Returns the pause before the next round, in milliseconds. */
+  async #round(): Promise<number> {
+    const { clock, client, catalog, leads, limits } = this.#context;
+    const ranges = rangesOf(catalog()!);
+    this.#ended = this.#ended.filter((id) => ranges.moves.some((move) => move.id === id));
+    const own = runnableMoves(ranges).filter(({ id, to }) => !this.#ended.includes(id) && leads(to));
+    if (!own.some(({ id }) => id === this.#run?.move.id))
+      this.#run = own[0] === undefined ? null : begin(own[0], clock, limits);
+    const run = this.#run;
+    if (run === null) return POLL_MS;
+    const beganMs = clock.nowMs();
+    await client.use((quorate) => this.#step(quorate, run));
+    return run.pace.endSlice(clock.nowMs() - beganMs);
   }
 
   async #step(quorate: Quorate, run: Run): Promise<void> {

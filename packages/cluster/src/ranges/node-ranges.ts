@@ -6,7 +6,8 @@ import type { MachineDefinition, Shape } from "@quorate/machine";
 import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
 import type { LiveRanges, Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
-import type { AnswerTopic } from "../runtime/node-requests.ts";
+import type { Bugs } from "../runtime/bugs.ts";
+import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { Locator } from "./locator.ts";
 import { Mover, type MoveSlice } from "./mover.ts";
 import { OwnClient } from "../runtime/own-client.ts";
@@ -17,6 +18,7 @@ import { RangeReporter } from "./range-reporter.ts";
 export interface NodeRangesContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly limits: Partial<RangeLimits>;
   readonly groups: KeyedGroups;
   readonly definitions: readonly MachineDefinition<Shape>[];
@@ -51,9 +53,15 @@ export class NodeRanges {
   #main: Replica | null = null;
 
   constructor(context: NodeRangesContext) {
-    const { clock, groups, connect, definitions, ask, moveSlice } = context;
+    const { clock, bugs, groups, connect, definitions, ask, moveSlice } = context;
     const client = new OwnClient(clock, connect);
-    const shared = { clock, client, limits: { ...RANGE_LIMITS, ...context.limits }, signal: this.#closing.signal };
+    const shared = {
+      clock,
+      bugs,
+      client,
+      limits: { ...RANGE_LIMITS, ...context.limits },
+      signal: this.#closing.signal,
+    };
     this.#context = context;
     this.#client = client;
     this.#locator = new Locator(clock, groups, client);
@@ -118,14 +126,14 @@ export class NodeRanges {
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [LOCATE_TOPIC]: async (content) =>
-      locateCodecs.answer.encode(await this.#locator.locate(locateCodecs.request.decode(content))),
+      locateCodecs.answer.encode(await this.#locator.locate(decodeContent(locateCodecs.request, content))),
     [RANGE_TOPICS.report]: async (content) => {
       const { node, busyMs } = this.#context;
-      const groups = await this.reporter.report(rangeCodecs.measures.decode(content));
+      const groups = await this.reporter.report(decodeContent(rangeCodecs.measures, content));
       return rangeCodecs.report.encode({ node, busyMs: busyMs(), groups, moves: this.#mover.progress });
     },
     [RANGE_TOPICS.survey]: async (content) =>
-      rangeCodecs.segments.encode(await this.reporter.survey(rangeCodecs.survey.decode(content))),
+      rangeCodecs.segments.encode(await this.reporter.survey(decodeContent(rangeCodecs.survey, content))),
   };
 
   #catalogIfLeading(): CatalogState | null {

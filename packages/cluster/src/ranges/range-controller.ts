@@ -11,6 +11,7 @@ import {
 } from "@quorate/placement";
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import type { Bugs } from "../runtime/bugs.ts";
 import { writeMetaTable } from "./meta-table.ts";
 import { changeRanges, type OwnClient } from "../runtime/own-client.ts";
 import {
@@ -27,6 +28,7 @@ import { repairGroups } from "./repair.ts";
 /** What {@link RangeController} needs from its node. */
 export interface RangeControllerContext {
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly limits: RangeLimits;
   readonly client: OwnClient;
   readonly ask: AskNode;
@@ -83,16 +85,17 @@ export class RangeController {
   }
 
   async #run(): Promise<void> {
-    const { catalogIfLeading, limits, ask } = this.#context;
-    const catalog = catalogIfLeading();
+    const { catalogIfLeading, limits, ask, bugs } = this.#context;
+    let catalog: CatalogState | null = null;
     this.#isWanted = false;
     this.#isRunning = true;
     try {
+      catalog = catalogIfLeading();
       if (catalog === null || catalog.groups.length === 0) [this.#history, this.#metaRows] = [null, ""];
       else await this.#runRound(await readRangeView(catalog, ask, false));
       this.problem = "";
     } catch (error) {
-      this.problem = error instanceof Error ? error.message : String(error);
+      this.problem = bugs.triage("range controller", error).message;
     }
     this.#isRunning = false;
     const roundMs = Math.max(SOON_MS, limits.rangeRoundMs, (catalog?.groups.length ?? 0) * ROUND_MS_PER_GROUP);

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError, sameBytes } from "@quorate/base";
+import { type Clock, QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { nameArbiter } from "@quorate/catalog";
 import { operation } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
@@ -106,7 +106,7 @@ export class Arbiter {
 
   /** Returns null if there is no record that counts. */
   #decode({ value, revision }: Seen): ArbiterRecord | null {
-    const found = value === null ? null : arbiterRecordCodec.decode(value);
+    const found = value === null ? null : this.#decodeRecord(value);
     const record = found !== null && revision < found.voidFrom ? found : null;
     // An arbiter that has begun anew may have given the id of this client's session to another one.
     if (this.#recordId !== undefined && this.#recordId !== record?.id && !this.#isClosed) {
@@ -115,6 +115,16 @@ export class Arbiter {
     }
     this.#recordId = record?.id;
     return record;
+  }
+
+  /** Any client of the arbiter may have written the key. */
+  #decodeRecord(value: Uint8Array): ArbiterRecord {
+    try {
+      return arbiterRecordCodec.decode(value);
+    } catch (cause) {
+      const why = `its key ${this.#name} holds no record that this release can read: ${reasonOf(cause)}`;
+      throw new QuorateError("BAD_OPTION", "not-applied", why);
+    }
   }
 
   /** Compares and returns values, because an arbiter that begins anew uses its revisions and sessions again. */

@@ -2,12 +2,14 @@ import { type Clock, QuorateError } from "@quorate/base";
 import type { CatalogState, StandbyCommand } from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
 import type { AskNode } from "@quorate/placement";
+import type { Bugs } from "../runtime/bugs.ts";
 import type { Arbiter } from "./arbiter.ts";
 
 /** What the parts in this folder need from their node, once it serves. */
 export interface StandbyContext {
   readonly node: number;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly host: Host;
   readonly main: Replica;
   /** Aborted when the node stops. */
@@ -26,10 +28,6 @@ export interface StandbyContext {
 
 export function refusal(why: string): QuorateError {
   return new QuorateError("BAD_OPTION", "not-applied", why);
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** Returns how long ago this process last heard any of `members`; null if it never has. */

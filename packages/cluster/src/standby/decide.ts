@@ -3,7 +3,7 @@ import { addressesOfArbiter, type CatalogState, PARTICIPANTS_MAX } from "@quorat
 import { isSameTimeline } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { delay } from "../runtime/timers.ts";
-import { messageOf, refusal, type StandbyContext } from "./context.ts";
+import { refusal, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge, limitParticipants } from "./judge.ts";
 import {
   type ArbiterRecord,
@@ -92,9 +92,10 @@ async function isAnswering(context: StandbyContext, arbiter: string, { isForced 
     await context.arbiter(arbiter).read();
     return true;
   } catch (error) {
+    const { message } = context.bugs.triage("failover", error);
     if (isForced) return false;
     throw refusal(
-      `the arbiter ${arbiter} does not answer, so nothing keeps the primary from continuing alone: ${messageOf(error)}. ` +
+      `the arbiter ${arbiter} does not answer, so nothing keeps the primary from continuing alone: ${message}. ` +
         `If the primary is certainly down, use --force --accept-loss`,
     );
   }
@@ -116,7 +117,9 @@ async function surveySite(context: StandbyContext, participant: Participant): Pr
     }),
   );
   const surveys = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
-  const failures = answers.flatMap((answer) => (answer.status === "rejected" ? [messageOf(answer.reason)] : []));
+  const failures = answers.flatMap((answer) =>
+    answer.status === "rejected" ? [context.bugs.triage("failover", answer.reason).message] : [],
+  );
   return { site, catalog, size: nodes.length, surveys, failures };
 }
 

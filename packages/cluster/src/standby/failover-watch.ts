@@ -1,9 +1,11 @@
+import { QuorateError } from "@quorate/base";
 import type { StandbySettings } from "@quorate/catalog";
 import type { HeldLock } from "@quorate/lock";
 import type { Replica } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { unlessBug } from "../runtime/bugs.ts";
 import type { Arbiter } from "./arbiter.ts";
-import { messageOf, silenceOf, type StandbyContext } from "./context.ts";
+import { silenceOf, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import type { Participant } from "./participant.ts";
 
@@ -39,9 +41,9 @@ export class FailoverWatch {
     this.#tickMs = context.clock.nowMs();
   }
 
-  /** Must be called regularly. Never rejects. */
+  /** Must be called regularly. */
   async tick(): Promise<void> {
-    const { main, host, clock, signal, warn, replicas } = this.#context;
+    const { main, host, clock, bugs, signal, warn, replicas } = this.#context;
     const { role, leader, membership } = main.state();
     const isVoter = role === "leader" || role === "follower";
     const led = new Set(host.leaders().keys());
@@ -51,12 +53,14 @@ export class FailoverWatch {
     this.#ledMs = new Map(leaderless.map(({ group }) => [group, this.#ledMs.get(group) ?? this.#tickMs]));
     this.#tickMs = clock.nowMs();
     if (this.#isBusy) return;
-    this.#isBusy = true;
     const name = this.#participant.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
-    const problem = await this.#act(name, isVoter).catch(messageOf);
+    this.#isBusy = true;
+    const problem = await this.#act(name, isVoter).catch(
+      (error: unknown) => bugs.triage("failover watch", error).message,
+    );
+    this.#isBusy = false;
     if (problem !== "" && this.problem === "" && !signal.aborted) warn(problem);
     this.problem = problem;
-    this.#isBusy = false;
   }
 
   async #act(name: string, isVoter: boolean): Promise<string> {
@@ -120,7 +124,8 @@ export class FailoverWatch {
 
   #use<T>({ addresses }: Arbiter, request: Promise<T>): Promise<T> {
     return request.catch((cause: unknown) => {
-      throw new Error(`the arbiter ${addresses} does not answer: ${messageOf(cause)}`, { cause });
+      const { code, outcome, message } = unlessBug(cause);
+      throw new QuorateError(code, outcome, `the arbiter ${addresses} does not answer: ${message}`);
     });
   }
 }

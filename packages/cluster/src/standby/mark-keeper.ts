@@ -3,9 +3,10 @@ import { isSameTimeline, type Replica } from "@quorate/log";
 import { standbyReplicasOf, type StandbyProgress, type StandbyTerms } from "@quorate/paxos";
 import { type StandbyGroupReport, standbyReportCodec, TOPICS } from "@quorate/placement";
 import { compareMarks, withMarks } from "./arbiter.ts";
-import { messageOf, silenceOf, type StandbyContext } from "./context.ts";
+import { silenceOf, type StandbyContext } from "./context.ts";
 import type { ArbiterRecord, GroupMark } from "./messages.ts";
 
+const DUTY = "mark keeper";
 /** The marks are compared with the arbiter's this often, because it may have been replaced by an empty one. */
 const VERIFY_MS = 5_000;
 /** A node that was heard this recently is back. */
@@ -49,7 +50,7 @@ export class MarkKeeper {
   tick(): void {
     const led = this.#findLed();
     const isWaiting = ({ progress }: LedGroup): boolean => progress.state === "waiting";
-    if (this.permit === null && led.some(isWaiting)) void this.#borrowPermit();
+    if (this.permit === null && led.some(isWaiting)) this.#context.bugs.guard(DUTY, () => this.#borrowPermit());
     const isNeeded = led.some((each) => isWaiting(each) || each.progress.state === "fallen-back");
     const isSilent = !this.#isStandbyBack();
     if (this.permit !== null && !isNeeded && !isSilent) this.permit = null;
@@ -71,7 +72,7 @@ export class MarkKeeper {
     const hasNews = marked.some((each) => !this.#isStored(each) || each.progress.state === "waiting");
     if (marked.length === 0 || (!isDue && !hasNews)) return;
     if (this.#isStoring) this.#mustRunAgain = true;
-    else void this.#storeAll(marked);
+    else this.#context.bugs.guard(DUTY, () => this.#storeAll(marked));
   }
 
   /** In mode `protection`, a silent standby stays in sync, and can take over, until an operator decides otherwise. */
@@ -86,13 +87,14 @@ export class MarkKeeper {
   }
 
   async #storeAll(marked: readonly LedGroup[]): Promise<void> {
-    const { clock, signal } = this.#context;
-    this.#isStoring = true;
+    const { clock, bugs, signal } = this.#context;
     const arbiters = [...new Set(marked.map(({ terms }) => terms.arbiter))];
+    this.#isStoring = true;
     const problems = await Promise.all(
       arbiters.map((name) =>
         this.#store(name).catch(
-          (error: unknown) => `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${messageOf(error)}`,
+          (error: unknown) =>
+            `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${bugs.triage(DUTY, error).message}`,
         ),
       ),
     );

@@ -6,11 +6,12 @@ import type { CallOptions } from "@quorate/machine";
 import { type AskNode, CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { AnswerTopic } from "../runtime/node-requests.ts";
+import type { Bugs } from "../runtime/bugs.ts";
+import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { repeat } from "../runtime/timers.ts";
 import { readLocally } from "../runtime/read-locally.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
-import { messageOf, refusal, type StandbyContext } from "./context.ts";
+import { refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import { FailoverWatch } from "./failover-watch.ts";
 import { MarkKeeper } from "./mark-keeper.ts";
@@ -36,6 +37,7 @@ export interface NodeStandbyOptions {
   readonly node: number;
   readonly cluster: string;
   readonly clock: Clock;
+  readonly bugs: Bugs;
   /** A node without a site runs no timer here, unless it finds a standby. */
   readonly hasSite: boolean;
   readonly connectArbiter: ConnectArbiter | undefined;
@@ -95,19 +97,20 @@ export class NodeStandby {
     };
     const hasStandby = main.state().membership.members.standby !== undefined;
     if (this.#options.hasSite || hasStandby || participant.timeline.number > 0) this.wake();
-    void participant.run();
+    context.bugs.guard("failover participant", () => participant.run());
   }
 
   /** Must be called when a leader on this node has a new request for the arbiter. */
   wake(): void {
     if (this.#parts === null || this.#closing.signal.aborted) return;
-    this.#stopTicking ??= repeat(this.#options.clock, TICK_MS, () => this.#tick(this.#parts!));
+    const { clock, bugs } = this.#options;
+    this.#stopTicking ??= repeat(clock, TICK_MS, () => bugs.guard("standby", () => this.#tick(this.#parts!)));
     // Many groups fall back at the same moment, and each run looks at all of them.
     if (this.#isRunDue) return;
     this.#isRunDue = true;
-    this.#options.clock.endOfTurn(() => {
+    clock.endOfTurn(() => {
       this.#isRunDue = false;
-      if (!this.#closing.signal.aborted) this.#parts!.keeper.run();
+      if (!this.#closing.signal.aborted) bugs.guard("mark keeper", () => this.#parts!.keeper.run());
     });
   }
 
@@ -142,20 +145,20 @@ export class NodeStandby {
     [TOPICS.standby]: () => standbyReportCodec.encode(this.#report()),
     [STANDBY_TOPICS.survey]: async () => surveyCodec.encode(await this.#started.participant.survey()),
     [STANDBY_TOPICS.detach]: async (content) =>
-      detachedCodec.encode(await this.#started.participant.detach(decisionCodec.decode(content))),
+      detachedCodec.encode(await this.#started.participant.detach(decodeContent(decisionCodec, content))),
     [STANDBY_TOPICS.failover]: async (content) => {
       const { context, participant } = this.#started;
       return failoverCodecs.result.encode(
-        await failOverHere(context, participant, failoverCodecs.request.decode(content)),
+        await failOverHere(context, participant, decodeContent(failoverCodecs.request, content)),
       );
     },
     [STANDBY_TOPICS.fallBack]: (content) => {
-      this.#started.keeper.permit = forceCodec.decode(content);
+      this.#started.keeper.permit = decodeContent(forceCodec, content);
       this.wake();
       return NOTHING;
     },
     [STANDBY_TOPICS.tryArbiter]: async (content) => {
-      const arbiter = this.#started.context.arbiter(addressesCodec.decode(content).addresses);
+      const arbiter = this.#started.context.arbiter(decodeContent(addressesCodec, content).addresses);
       if ((await arbiter.findEndpoints()).some((endpoint) => this.#options.endpoints().includes(endpoint)))
         throw refusal("it is a node of this cluster. The arbiter must be another cluster, at a third place");
       return arbiterIdCodec.encode({ id: (await arbiter.read()).id });
@@ -185,16 +188,19 @@ export class NodeStandby {
 
   #tick(parts: Parts): void {
     const { keeper, watch, participant } = parts;
+    const { bugs } = this.#options;
     // The main group may lose its standby before the others do.
     if (this.#isConcerned(parts) || this.#arbiters.size > 0 || keeper.permit !== null) {
-      keeper.tick();
-      void watch.tick();
+      bugs.guard("mark keeper", () => keeper.tick());
+      bugs.guard("failover watch", () => watch.tick());
     }
     const { isOpen, number } = participant.timeline;
     if (isOpen && number > this.#finishedTimeline && !this.#isFinishing) {
       this.#isFinishing = true;
       void this.#finish(parts)
-        .catch((error: unknown) => `the catalog has not recorded the failover: ${messageOf(error)}`)
+        .catch(
+          (error: unknown) => `the catalog has not recorded the failover: ${bugs.triage("standby", error).message}`,
+        )
         .then((problem) => {
           this.#finishProblem = problem;
           this.#isFinishing = false;

@@ -1,7 +1,7 @@
 import { nameNodes, QuorateError } from "@quorate/base";
 import { isSameTimeline, type Timeline } from "@quorate/log";
 import { delay } from "../runtime/timers.ts";
-import { messageOf, refusal, silenceOf, type StandbyContext } from "./context.ts";
+import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge } from "./judge.ts";
 import {
   type Decision,
@@ -15,6 +15,7 @@ import {
   timelineOf,
 } from "./messages.ts";
 
+const DUTY = "failover participant";
 /** Pauses between two attempts to continue a failover. They double from the first value to the second. */
 const PAUSE_MS = { first: 20, most: 500 };
 
@@ -69,7 +70,7 @@ export class Participant {
       );
     });
     const detached = this.detached!;
-    void this.run();
+    this.#context.bugs.guard(DUTY, () => this.run());
     return detached;
   }
 
@@ -79,7 +80,7 @@ export class Participant {
     this.#isRunning = true;
     const { clock, signal } = this.#context;
     for (let pauseMs = PAUSE_MS.first; !this.timeline.isOpen && !signal.aborted;) {
-      const problem = await this.#takeStep().catch(messageOf);
+      const problem = await this.#takeStep().catch((error: unknown) => this.#explain(error));
       this.problem = problem === "" ? "" : `the failover waits, because ${problem}`;
       if (problem !== "") await delay(clock, pauseMs);
       pauseMs = Math.min(2 * pauseMs, PAUSE_MS.most);
@@ -98,8 +99,8 @@ export class Participant {
           : detachedCodec.decode(await ask(node, STANDBY_TOPICS.detach, decisionCodec.encode(decision))),
       ),
     );
-    const failed = answers.find((answer) => answer.status === "rejected");
-    if (failed !== undefined) return messageOf(failed.reason);
+    const [failure] = answers.flatMap((answer) => (answer.status === "rejected" ? [this.#explain(answer.reason)] : []));
+    if (failure !== undefined) return failure;
     const all = answers.flatMap((answer) => (answer.status === "fulfilled" ? [answer.value] : []));
     const accepting = all.find((each) => each.decision.acceptsLoss);
     if (accepting !== undefined) await this.detach(accepting.decision);
@@ -109,6 +110,10 @@ export class Participant {
       decision,
       all.map(({ holdings }) => holdings!),
     );
+  }
+
+  #explain(error: unknown): string {
+    return this.#context.bugs.triage(DUTY, error).message;
   }
 
   /** Returns why the next step is not possible yet; empty if it has taken one. */

@@ -2,7 +2,7 @@ import { checkInt, checkOneOf, type Clock, type Codec, QuorateError, tupleCodec 
 import type { Replica } from "@quorate/log";
 import { probeRead } from "@quorate/net";
 import type { AskNode } from "@quorate/placement";
-import type { AnswerTopic } from "../runtime/node-requests.ts";
+import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { waitForStandby } from "./wait-for-standby.ts";
 
 const TOPIC = "standby-has";
@@ -30,7 +30,7 @@ export class StandbyCheck {
   }
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [TOPIC]: async (content) => answerCodec.encode(await this.#answer(groupCodec.decode(content))),
+    [TOPIC]: async (content) => answerCodec.encode(await this.#answer(decodeContent(groupCodec, content))),
   };
 
   /**

@@ -9,6 +9,7 @@ import {
   rangesQueries,
   type RangesReport,
 } from "@quorate/machine";
+import type { Bugs } from "../runtime/bugs.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import type { GroupCalls } from "../runtime/group-calls.ts";
 import type { Releases } from "./releases.ts";
@@ -20,6 +21,7 @@ const UNFINISHED_QUERY = rangesQueries.encode({ kind: "unfinished", limit: PARTS
 
 export interface CleanUpContext {
   readonly clock: Clock;
+  readonly bugs: Bugs;
   readonly calls: GroupCalls;
   readonly releases: Releases;
   readonly findReplica: (group: number) => Replica | undefined;
@@ -39,11 +41,19 @@ export class CleanUp {
   readonly #running = new Set<string>();
   /** The commits that all participants have resolved, by coordinator. */
   readonly #resolved = new Map<number, string[]>();
+  /** By group: why the last try to finish an attempt failed. */
+  readonly #problems = new Map<number, string>();
   #cancelTimer: (() => void) | null = null;
   #isClosed = false;
 
   constructor(context: CleanUpContext) {
     this.#context = context;
+  }
+
+  /** Why an attempt stays unfinished in a group that this node leads; empty if none does. */
+  get problem(): string {
+    const [problem = ""] = this.#problems.values();
+    return problem;
   }
 
   flag(group: number): void {
@@ -78,18 +88,33 @@ export class CleanUp {
 
   #check(): void {
     this.#cancelTimer = null;
-    for (const [group, ids] of this.#resolved)
-      while (ids.length > 0) void this.#context.calls.tryCall(group, { kind: "forget", ids: ids.splice(0, PARTS_MAX) });
+    const { calls } = this.#context;
+    for (const [group, ids] of this.#resolved) {
+      while (ids.length > 0) {
+        const forget = { kind: "forget", ids: ids.splice(0, PARTS_MAX) } as const;
+        this.#guard(group, () => calls.tryCall(group, forget));
+      }
+    }
     const groups = [...this.#flagged];
     this.#flagged.clear();
-    for (const group of groups) {
-      const replica = this.#context.findReplica(group);
-      if (replica === undefined) this.#firstSeenMs.delete(group);
-      replica?.read("stale", 0, RANGES_MACHINE, UNFINISHED_QUERY, (error, reply) => {
-        if (error === null) this.#finishOld(replica, decodeReport("unfinished", reply.bytes));
-        else if (replica.state().error === null && replica.state().versions.has(RANGES_MACHINE)) this.flag(group);
-      });
-    }
+    for (const group of groups) this.#guard(group, () => this.#checkGroup(group));
+  }
+
+  #guard(group: number, work: () => unknown): void {
+    this.#context.bugs.guard("clean-up", work, ({ message }) => {
+      this.#problems.set(group, message);
+      this.flag(group);
+    });
+  }
+
+  #checkGroup(group: number): void {
+    const replica = this.#context.findReplica(group);
+    if (replica === undefined) this.#firstSeenMs.delete(group);
+    if (replica === undefined || replica.state().openBallot === 0) this.#problems.delete(group);
+    replica?.read("stale", 0, RANGES_MACHINE, UNFINISHED_QUERY, (error, reply) => {
+      if (error === null) this.#guard(group, () => this.#finishOld(replica, decodeReport("unfinished", reply.bytes)));
+      else if (replica.state().error === null && replica.state().versions.has(RANGES_MACHINE)) this.flag(group);
+    });
   }
 
   #finishOld(replica: Replica, unfinished: Extract<RangesReport, { kind: "unfinished" }>): void {
@@ -99,18 +124,27 @@ export class CleanUp {
     const ids = [...intents.map(({ attempt }) => attempt.id), ...outcomes.map(({ id }) => id)];
     const seenMs = new Map(ids.map((id) => [id, this.#firstSeenMs.get(group)?.get(id) ?? nowMs]));
     this.#firstSeenMs.set(group, seenMs);
+    if (ids.length === 0) this.#problems.delete(group);
     const mayRelease = releasable !== null || keptSlices.length > 0;
     if (ids.length === 0 && !mayRelease) return;
     this.flag(group);
     if (replica.state().openBallot === 0) return;
-    if (mayRelease) void this.#context.releases.tryRound(group, releasable, keptSlices);
+    if (mayRelease) this.#guard(group, () => this.#context.releases.tryRound(group, releasable, keptSlices));
     const finish = (id: string, patienceMs: number, run: () => Promise<boolean>): void => {
       const name = `${group} ${id}`;
       if (nowMs - seenMs.get(id)! < patienceMs || this.#running.has(name)) return;
       this.#running.add(name);
-      void run().then((isFinished) => {
-        this.#running.delete(name);
-        if (isFinished) this.#context.onRecovered();
+      this.#guard(group, async () => {
+        if (await run().finally(() => this.#running.delete(name))) {
+          this.#problems.delete(group);
+          return this.#context.onRecovered();
+        }
+        this.#problems.set(
+          group,
+          `group ${group} cannot finish attempt ${id}, because one of its groups does not answer`,
+        );
+        // The next check drops the problem if somebody else has finished the attempt meanwhile.
+        this.flag(group);
       });
     };
     for (const { attempt } of intents)

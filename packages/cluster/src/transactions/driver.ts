@@ -17,15 +17,18 @@ import {
   type Reply,
   type Vote,
 } from "@quorate/machine";
+import type { Bugs } from "../runtime/bugs.ts";
 import type { CleanUp } from "./clean-up.ts";
 import { abortOf, type GroupCalls } from "../runtime/group-calls.ts";
 
+const DUTY = "transaction driver";
 /** The outcome of the call is unknown, because an earlier copy may have been applied. This copy was not. */
 const NEVER_APPLIES: ReadonlySet<Code> = new Set<Code>(["SESSION_ENDED", "RELEASED"]);
 
 export type Commit = Extract<CommitRequest, { kind: "commit" }>;
 
 export interface DriverContext {
+  readonly bugs: Bugs;
   readonly calls: GroupCalls;
   readonly cleanUp: CleanUp;
   /** Submits a command to the coordinator once, under the client's request id (rule 32). */
@@ -50,6 +53,7 @@ export class Driver {
   readonly #attempt: Attempt;
   readonly #commit: Commit;
   readonly #ballots: Ballots = { votes: [], results: [], writes: [], holders: [], abort: null };
+  #isAnswered = false;
 
   constructor(context: DriverContext, attempt: Attempt, commit: Commit) {
     this.#context = context;
@@ -58,10 +62,24 @@ export class Driver {
   }
 
   /** @param mayReserve - false if the attempt cannot commit anyway. */
-  run(mayReserve: boolean, done: Done<Reply>): void {
+  run(mayReserve: boolean, answer: Done<Reply>): void {
+    const done: Done<Reply> = (error, reply) => {
+      if (this.#isAnswered) return;
+      this.#isAnswered = true;
+      answer(error, reply);
+    };
+    this.#guard(done, () => this.#run(mayReserve, done));
+  }
+
+  /** After a bug, the client learns that the outcome is unknown, and the clean-up finishes the attempt. */
+  #guard(done: Done<Reply>, work: () => unknown): void {
+    this.#context.bugs.guard(DUTY, work, (error) => done(error, undefined as never));
+  }
+
+  #run(mayReserve: boolean, done: Done<Reply>): Promise<void> | void {
     const others = this.#commit.groups.slice(1);
     if (others.length > 0 && mayReserve)
-      return void Promise.all(others.map((each) => this.#reserve(each))).then(() => this.#decide(done));
+      return Promise.all(others.map((each) => this.#reserve(each))).then(() => this.#decide(done));
     if (others.length > 0) this.#ballots.abort = { cause: "blocked", part: 0, reason: "" };
     this.#decide(done);
   }
@@ -81,7 +99,7 @@ export class Driver {
       ballots.results.push(...result.results);
       ballots.writes.push(...(result.writes ?? []));
     } catch (error) {
-      const abort = abortOf(error, group, parts[0]!.index);
+      const abort = abortOf(this.#context.bugs.triage(DUTY, error), group, parts[0]!.index);
       if (abort.cause === "silent") ballots.holders.push(group);
       ballots.abort = earlierAbort(ballots.abort, abort);
     }
@@ -102,29 +120,29 @@ export class Driver {
       ...(this.#ballots.writes.length > 0 ? { writes: fitWrites(this.#ballots.writes) } : {}),
     } as const;
     this.#context.submit(decide, (error, reply) => {
-      if (error !== null) return this.#handleError(error, done);
-      this.#handleCommit(reply);
+      if (error !== null) return this.#guard(done, () => this.#handleError(error, done));
+      this.#context.bugs.guard(DUTY, () => this.#handleCommit(reply));
       done(null, reply);
     });
   }
 
-  #handleCommit({ bytes, revision }: Reply): void {
+  #handleCommit({ bytes, revision }: Reply): Promise<unknown> | void {
     const { calls, cleanUp, count } = this.#context;
     const { id, coordinator } = this.#attempt;
     const participants = this.#ballots.holders;
     const commit = readCommit(bytes);
     // The stored result may be that of another driver for the same call (rule 32).
-    if (commit?.id !== id) return void calls.resolve(participants, id, 0).then(() => this.#unclaim());
+    if (commit?.id !== id) return calls.resolve(participants, id, 0).then(() => this.#unclaim());
     count("committed");
     if (participants.length > 0)
-      void cleanUp.finishCommit(coordinator, { id, revision, participants, writes: commit.writes });
+      return cleanUp.finishCommit(coordinator, { id, revision, participants, writes: commit.writes });
   }
 
   #handleError(error: QuorateError, done: Done<Reply>): void {
-    const { calls, count } = this.#context;
+    const { bugs, calls, count } = this.#context;
     // If `decide` may still be applied, only the coordinator can tell the participants (rule 33).
     if (error.outcome === "not-applied" || NEVER_APPLIES.has(error.code))
-      void calls.resolve(this.#ballots.holders, this.#attempt.id, 0);
+      bugs.guard(DUTY, () => calls.resolve(this.#ballots.holders, this.#attempt.id, 0));
     const abort = readAbort(error);
     if (abort === null) return done(error, undefined as never);
     count(abort.cause);
@@ -136,7 +154,7 @@ export class Driver {
     const { claimant, groups } = this.#commit;
     if (claimant === null) return;
     for (const { group } of groups.slice(1))
-      void this.#context.calls.tryCall(group, { kind: "unclaim", id: claimant.id });
+      this.#context.bugs.guard(DUTY, () => this.#context.calls.tryCall(group, { kind: "unclaim", id: claimant.id }));
   }
 }
 

@@ -1,4 +1,5 @@
 import { type Clock, QuorateError, reasonOf } from "@quorate/base";
+import type { StatusFields } from "@quorate/client";
 import type { Done, Replica } from "@quorate/log";
 import {
   ATTEMPTS_SINCE,
@@ -18,7 +19,8 @@ import {
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { AnswerTopic } from "../runtime/node-requests.ts";
+import type { Bugs } from "../runtime/bugs.ts";
+import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
@@ -31,6 +33,7 @@ import { type MoveRequest, type MoveResult, SliceMove } from "../ranges/slice-mo
 
 export interface NodeTransactionsContext {
   readonly clock: Clock;
+  readonly bugs: Bugs;
   /** A random integer, new at each start. */
   readonly seed: number;
   readonly definitions: () => readonly MachineDefinition<Shape>[];
@@ -60,13 +63,14 @@ export class NodeTransactions {
   #attemptCount = 0;
 
   constructor(context: NodeTransactionsContext) {
-    const { clock, connect } = context;
+    const { clock, bugs, connect } = context;
     this.#context = context;
     this.#calls = new GroupCalls(clock, connect);
     this.#lines = new Lines(clock);
     this.#releases = new Releases(clock, this.#calls, context.standbyCheck);
     this.#cleanUp = new CleanUp({
       clock,
+      bugs,
       releases: this.#releases,
       calls: this.#calls,
       findReplica: (group) => this.#replicas.get(group),
@@ -77,11 +81,16 @@ export class NodeTransactions {
   get topics(): Readonly<Record<string, AnswerTopic>> {
     return {
       [FREEZE_TOPIC]: (content) => {
-        const group = freezeCodec.decode(content);
+        const group = decodeContent(freezeCodec, content);
         const replica = group === MAIN_GROUP ? this.#context.mainReplica() : this.#replicas.get(group);
         return freezeReplica(replica ?? undefined, group);
       },
     };
+  }
+
+  status(): StatusFields {
+    const { problem } = this.#cleanUp;
+    return problem === "" ? {} : { transactionProblem: problem };
   }
 
   /** Must be called when a replica of `group` has something to clean up. */
@@ -175,7 +184,8 @@ export class NodeTransactions {
     // The others would hold their keys while the driver waits for a group that does not exist.
     const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
     const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
-    new Driver({ calls: this.#calls, cleanUp: this.#cleanUp, submit, count }, attempt, request).run(mayReserve, done);
+    const context = { bugs: this.#context.bugs, calls: this.#calls, cleanUp: this.#cleanUp, submit, count };
+    new Driver(context, attempt, request).run(mayReserve, done);
   }
 
   #createId(): string {

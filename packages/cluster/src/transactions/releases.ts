@@ -26,11 +26,14 @@ export class Releases {
   async tryRound(group: number, releasable: Releasable | null, slices: readonly KeptSlice[]): Promise<void> {
     if (this.#clock.nowMs() < (this.#nextMs.get(group) ?? -Infinity)) return;
     this.#nextMs.set(group, Infinity);
-    await Promise.all([
-      releasable !== null && this.#releaseReceipts(group, releasable),
-      ...slices.map(({ id, target }) => this.releaseSlice(id, group, target)),
-    ]);
-    this.#nextMs.set(group, this.#clock.nowMs() + ROUND_MS + ROUND_MS_PER_GROUP * (releasable?.groups.length ?? 0));
+    try {
+      await Promise.all([
+        releasable !== null && this.#releaseReceipts(group, releasable),
+        ...slices.map(({ id, target }) => this.releaseSlice(id, group, target)),
+      ]);
+    } finally {
+      this.#nextMs.set(group, this.#clock.nowMs() + ROUND_MS + ROUND_MS_PER_GROUP * (releasable?.groups.length ?? 0));
+    }
   }
 
   /** The source must have resolved the move. */

@@ -53,6 +53,8 @@ export interface ControllerOptions {
    */
   readonly connect: () => ControllerClient;
   readonly ask: AskNode;
+  /** Returns the text of an error for the status, and reports the error if it is a bug. */
+  readonly explain: (error: unknown) => string;
   /** See `View.repairAfterMs`. */
   readonly repairAfterMs?: number;
 }
@@ -150,7 +152,7 @@ export class PlacementController {
       if (this.#control !== null) await this.#runRound(this.#control);
       this.#problem = "";
     } catch (error) {
-      this.#problem = messageOf(error);
+      this.#problem = this.#options.explain(error);
     }
     if (this.#isClosed) await this.#endControl();
     else this.start();
@@ -215,7 +217,7 @@ export class PlacementController {
       await ask(sent.step.leader, TOPICS.step, stepCodec.encode(sent.step));
       sent.refusal = "";
     } catch (error) {
-      sent.refusal = messageOf(error);
+      sent.refusal = this.#options.explain(error);
     }
   }
 
@@ -232,8 +234,4 @@ export class PlacementController {
 function needsControl({ groups, nodes, sites }: CatalogState): boolean {
   if (groups.length > 0 || sites !== undefined) return true;
   return nodes.some(({ state, site }) => state === "drained" || state === "leaving" || site !== undefined);
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -24,6 +24,7 @@ export interface MetricSources {
   readonly ranges: RangeCounts;
   readonly transactions: Pick<NodeTransactions, "outcomes" | "recovered">;
   readonly effects: { readonly pending: number; readonly failed: number };
+  readonly bugs: number;
   readonly clockProblems: number;
   /** The state of each replica of a keyed group. */
   readonly keyedReplicas: readonly ReplicaState[];
@@ -175,6 +176,12 @@ export const METRICS: readonly Metric[] = [
     type: "counter",
     help: "Events of this node by kind. It also writes them to standard error.",
     read: ({ observation }) => samplesBy("event", observation.eventCounts),
+  },
+  {
+    name: "quorate_bugs_total",
+    type: "counter",
+    help: "Unexpected errors in the background work of this node. Each is a bug in Quorate, and the log has its stack.",
+    read: ({ bugs }) => singleSample(bugs),
   },
   {
     name: "quorate_leader",

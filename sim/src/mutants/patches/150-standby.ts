@@ -90,7 +90,7 @@ export const standbyBugs: readonly Mutant[] = [
     "150a",
     "A participant opens before all have reported.",
     ["Y2", "Y3"],
-    [PARTICIPANT, "if (failed !== undefined)", "if (failed !== undefined && answers.length === 0)"],
+    [PARTICIPANT, "if (failure !== undefined)", "if (failure !== undefined && answers.length === 0)"],
     [PARTICIPANT, "all[index]!.holdings === null", "all[index]?.holdings === null"],
   ),
   bug(
