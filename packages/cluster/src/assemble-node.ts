@@ -20,6 +20,7 @@ import { Bugs } from "./runtime/bugs.ts";
 import { answerTopics } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
+import type { Warn } from "./runtime/warnings.ts";
 import { NodeStandby } from "./standby/node-standby.ts";
 import { StandbyCheck } from "./standby/standby-check.ts";
 import { statusFields } from "./status-fields.ts";
@@ -55,6 +56,7 @@ export class AssembledNode {
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
   readonly #standbyCheck: StandbyCheck;
+  readonly #warn: Warn = (kind, what) => this.#options.hooks.onWarning?.(kind, what);
   #host: Host | null = null;
   #replica: Replica | null = null;
   /** The replica of the main group as clients reach it. */
@@ -86,7 +88,7 @@ export class AssembledNode {
       mainReplica: () => this.#replica,
       connect: () => this.connectInProcess(),
     });
-    const parts = { node: options.id, clock, bugs, warn: (what: string) => hooks.onWarning?.(what) };
+    const parts = { node: options.id, clock, bugs, warn: this.#warn };
     this.effects = new NodeEffects({
       ...parts,
       machines: options.machines,
@@ -292,7 +294,7 @@ export class AssembledNode {
       observe: (replica) =>
         this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, this.#serve(replica))),
       connect: () => this.connectInProcess(),
-      warn: (what) => hooks.onWarning?.(what),
+      warn: this.#warn,
       report: hooks.onGroupFailed,
     });
   }
@@ -315,7 +317,7 @@ export class AssembledNode {
   }
 
   #createStandby(): NodeStandby {
-    const { id, cluster, clock, site, peers, connectArbiter, hooks } = this.#options;
+    const { id, cluster, clock, site, peers, connectArbiter } = this.#options;
     return new NodeStandby({
       node: id,
       cluster,
@@ -328,7 +330,7 @@ export class AssembledNode {
       replicas: () => this.#replicas,
       openGroup: (group) => this.keyedGroups.openUnknown(group),
       connect: () => this.connectInProcess(),
-      warn: (what) => hooks.onWarning?.(what),
+      warn: this.#warn,
     });
   }
 

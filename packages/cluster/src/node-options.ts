@@ -5,6 +5,7 @@ import type { MachineCall, MachineFault } from "@quorate/machine";
 import type { ClientPortOptions, PeerTransport, ServedReplica } from "@quorate/net";
 import type { RangeLimits, startStep } from "@quorate/placement";
 import type { GroupMachinesOptions } from "./groups/group-machines.ts";
+import type { Warn } from "./runtime/warnings.ts";
 import type { ConnectArbiter } from "./standby/arbiter.ts";
 
 /** Options of `assembleNode`. Those without a comment are described at `NodeOptions` of `createNode`. */
@@ -60,8 +61,7 @@ export interface NodeHooks {
   readonly onBug: (bug: QuorateError) => void;
   /** Called each time a machine throws. `onError` gets these faults at a limited rate. */
   readonly onMachineFault?: (group: number, fault: MachineFault) => void;
-  /** Called with a sentence about an option that has no effect. */
-  readonly onWarning?: (what: string) => void;
+  readonly onWarning?: Warn;
   /** Called each second until the node serves. `isNew` says whether the reason has changed. */
   readonly onWaiting?: (what: string, isNew: boolean) => void;
   /** Returns more fields for the status of the node. */

@@ -228,7 +228,7 @@ export class NodeParts {
       onGroupFailed: (error) => this.#report(error),
       onError: (error) => this.#report(error),
       onBug: (bug) => this.#report(bug),
-      onWarning: (what) => observation.emit({ kind: "nodes-differ", what }),
+      onWarning: (kind, what) => observation.emit({ kind, what }),
       onWaiting: (reason) => {
         const what = [reason, ...this.#describeUnresolvedPeers()].join("; ");
         const isNew = what !== lastWhat;

@@ -95,6 +95,7 @@ export class VirtualNode implements End {
   readonly failures: QuorateError[] = [];
   /** Errors that the node survived. */
   readonly errors: QuorateError[] = [];
+  /** Each begins with its kind and a colon. */
   readonly warnings: string[] = [];
   /** `stop()` and `resume()` pause it. Null while the node is down. */
   process: Process | null = null;
@@ -260,7 +261,7 @@ export class VirtualNode implements End {
         onGroupFailed: (error) => this.failures.push(error),
         onError: (error) => this.errors.push(error),
         onBug: ({ cause }) => world.time.onError(cause),
-        onWarning: (what) => this.warnings.push(what),
+        onWarning: (kind, what) => this.warnings.push(`${kind}: ${what}`),
         wrapOwnDial: (dial) => world.traffic.wrapDial(dial, this, process, (endpoint) => world.nodes.get(endpoint)),
         ...hooks,
       },

@@ -11,6 +11,12 @@ export function startClocks(aheadMs: Record<number, number> = { 2: 0, 3: 0 }, de
     if (at in delayMs) await delay(clock, delayMs[at]!);
     return at in aheadMs ? wallClockCodec.encode(clock.wallMs() + aheadMs[at]!) : failure("NO_REPLICA");
   };
-  const context = { bugs, node: 1, clock, ask: cluster.ask, warn: (what: string) => void warnings.push(what) };
+  const context = {
+    bugs,
+    node: 1,
+    clock,
+    ask: cluster.ask,
+    warn: (_kind: string, what: string) => void warnings.push(what),
+  };
   return { clock, cluster, warnings, aheadMs, context };
 }

@@ -8,7 +8,7 @@ function start(machines: object[] = [{ name: "plain" }, { name: "carts", reducer
   const clock = new TestClock();
   const cluster = fakeCluster();
   const warnings: string[] = [];
-  const warn = (what: string) => warnings.push(what);
+  const warn = (_kind: string, what: string) => warnings.push(what);
   const effects = new NodeEffects({ bugs, node: 1, clock, machines, connect: cluster.connect, warn } as never);
   const open = (group: number, answer: object = {}) => {
     const replica = fakeReplica({ group });

@@ -61,7 +61,10 @@ async function begin(catalog: object, setup: Message = {}) {
   const groups = new KeyedGroups({
     bugs,
     ...{ node: 1, clock, disk, zone: "", groupCount: null, upgradesAutomatically: true, connect: cluster.connect },
-    ...{ machines: { keyedNames, composeKeyedGroup: nothing }, warn: (what: string) => node.warnings.push(what) },
+    ...{
+      machines: { keyedNames, composeKeyedGroup: nothing },
+      warn: (_kind: string, what: string) => node.warnings.push(what),
+    },
     ...{ beforeOpen: (options: unknown) => options, observe: (opened: unknown) => opened, report: nothing },
     ...context,
   } as never);

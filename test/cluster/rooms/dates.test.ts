@@ -74,7 +74,7 @@ test("one wrong clock does not move the date, whether it leads or not, and is re
     assert.match(leader.assembled.status().clockProblems!, problem);
     node.clocks.jumpWallClock(-ms);
   }
-  assert.ok(leader.warnings.some((warning) => warning.includes("Correct it")));
+  assert.ok(leader.warnings.some((warning) => /^clock-wrong: .*Correct it/u.test(warning)));
 
   third!.kill();
   leader.clocks.jumpWallClock(YEAR_MS);

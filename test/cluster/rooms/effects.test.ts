@@ -99,7 +99,7 @@ test("a failed effect is kept, reported and retried, holds back only its channel
   const leader = await cluster.leader(2);
   const { effectsPending, effectsFailed } = leader.assembled.status();
   assert.deepEqual([effectsPending, effectsFailed], [4, 2]);
-  assert.match(leader.warnings.join(), /effect 2:\d+ from sales .* was not delivered/);
+  assert.match(leader.warnings.join(), /effect-failed: effect 2:\d+ from sales .* was not delivered/);
 
   await inbox.call("open");
   assert.equal(await callEffects(q, 2, { kind: "drop", id: first!.id + 1 }, {}), "absent");

@@ -51,7 +51,7 @@ function start(node: 1 | 2, settings: object = {}) {
     changeCatalog: async ({ kind, id }) => known.actions.push(`${kind} ${id}`),
     replicas: () => [main],
     arbiter: () => arbiter,
-    warn: (what: string) => warnings.push(what),
+    warn: (_kind: string, what: string) => warnings.push(what),
     readCatalog: async () => catalog,
   };
   const participant = {

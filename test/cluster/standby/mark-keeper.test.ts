@@ -27,7 +27,7 @@ function start(state: string, terms: object = {}, record: object = {}) {
   const keeper = new MarkKeeper({
     bugs,
     ...{ node: 1, clock, host, main, signal: stop.signal, ask: cluster.ask },
-    ...{ replicas: () => replicas, arbiter: () => arbiter, warn: (what: string) => warnings.push(what) },
+    ...{ replicas: () => replicas, arbiter: () => arbiter, warn: (_kind: string, what: string) => warnings.push(what) },
   } as never);
   /** Returns the number of requests that a tick after `ms` has sent to the arbiter. */
   const tick = async (ms = 0): Promise<number> => {

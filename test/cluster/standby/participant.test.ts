@@ -25,7 +25,7 @@ function start(groupCount = 0) {
       host,
       signal: stop.signal,
       ask: cluster.ask,
-      warn: (what) => warnings.push(what),
+      warn: (_kind: string, what) => warnings.push(what),
     };
     const restart = () =>
       new Participant({ ...context, readCatalog: async () => sitesCatalog({}, groupCount) } as never);

@@ -2,6 +2,7 @@ import { checkInt, type Clock, type Codec, QuorateError, tupleCodec } from "@quo
 import type { Done, Replica } from "@quorate/log";
 import { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type Reply, type SetDate } from "@quorate/machine";
 import type { Bugs } from "../runtime/bugs.ts";
+import type { Warn } from "../runtime/warnings.ts";
 import { type MajorityBounds, type MajorityClock, seconds, WRONG_MS } from "./majority-clock.ts";
 
 /** The node request that asks the leader of a group for a step with the present date. */
@@ -21,7 +22,7 @@ export interface GroupDateContext {
   readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
   /** Returns a number that no other request without a session has. */
   readonly nextNonce: () => number;
-  readonly warn: (what: string) => void;
+  readonly warn: Warn;
 }
 
 /** What the leader knows after it has set the date. Both are offsets from its monotonic clock. */
@@ -170,7 +171,7 @@ export class GroupDate {
     if (reading === null) return { runningMs: null, wallMs };
     const [runningMs, dateMs] = reading;
     const stands = `the date of group ${group} is ${seconds(dateMs - runningMs)} ahead of the clocks. It stands still until they reach it, or until: quorate date reset`;
-    if (dateMs - runningMs > DATE_AHEAD_MS && this.problem === "") this.#context.warn(stands);
+    if (dateMs - runningMs > DATE_AHEAD_MS && this.problem === "") this.#context.warn("date-stopped", stands);
     this.problem = dateMs - runningMs > DATE_AHEAD_MS ? stands : "";
     return { runningMs: runningMs - clock.nowMs(), wallMs };
   }

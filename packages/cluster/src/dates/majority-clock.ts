@@ -1,5 +1,6 @@
 import { checkNumber, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 import type { Bugs } from "../runtime/bugs.ts";
+import type { Warn } from "../runtime/warnings.ts";
 
 /** The node request for the reading of one node's wall clock. */
 export const WALL_CLOCK_TOPIC = "wall-clock";
@@ -34,7 +35,7 @@ export interface MajorityClockContext {
   readonly bugs: Bugs;
   /** Sends a request to a node, with a time limit. */
   readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
-  readonly warn: (what: string) => void;
+  readonly warn: Warn;
 }
 
 /** Reads the wall clocks of several nodes, so that no minority of them decides the date (rule 45). */
@@ -113,7 +114,7 @@ export class MajorityClock {
 
   #note(node: number, problem: string | null): void {
     if (problem === null) return void this.problems.delete(node);
-    if (!this.problems.has(node)) this.#context.warn(problem);
+    if (!this.problems.has(node)) this.#context.warn("clock-wrong", problem);
     this.problems.set(node, problem);
   }
 }

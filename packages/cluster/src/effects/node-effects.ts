@@ -6,6 +6,7 @@ import type { ServedReplica } from "@quorate/net";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "../runtime/bugs.ts";
 import { OwnClient } from "../runtime/own-client.ts";
+import type { Warn } from "../runtime/warnings.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";
@@ -20,7 +21,7 @@ export interface NodeEffectsContext {
   readonly machines: readonly MachineDefinition<Shape>[];
   readonly standbyCheck: StandbyCheck;
   readonly connect: () => Quorate;
-  readonly warn: (what: string) => void;
+  readonly warn: Warn;
 }
 
 /** Delivers the effects of the groups that this node leads. It does nothing for a log without `quorate.effects`. */
@@ -120,6 +121,7 @@ export class NodeEffects {
     this.#warnedMs = nowMs;
     const [from, to] = nameEnds(channel);
     this.#context.warn(
+      "effect-failed",
       `effect ${group}:${id} from ${from} to ${to} was not delivered (${reason}). It is kept. See: quorate effect list`,
     );
   }

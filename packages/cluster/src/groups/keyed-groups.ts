@@ -7,6 +7,7 @@ import type { ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "../runtime/bugs.ts";
+import type { Warn } from "../runtime/warnings.ts";
 import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
 import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
 import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
@@ -22,8 +23,7 @@ export interface KeyedGroupsContext extends GroupReplicasContext {
   readonly site: string | undefined;
   /** The option `NodeOptions.groups`; null if it is not set. */
   readonly groupCount: number | null;
-  /** Called with a sentence about an option that has no effect. */
-  readonly warn: (what: string) => void;
+  readonly warn: Warn;
   /** Returns a new client that is connected to this node without a network. */
   readonly connect: () => Quorate;
 }
@@ -316,6 +316,7 @@ export class KeyedGroups {
     const count = initialCountOf(this.#knownGroups.map);
     if (this.#openedCount === 0 && groupCount !== null && groupCount !== count)
       warn(
+        "option-ignored",
         `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${count} initial groups. To add groups, run: quorate group add`,
       );
     if (this.#openedCount < this.#knownGroups.groups.length) this.#openGroups(this.#knownGroups, incarnation);

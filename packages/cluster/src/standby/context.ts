@@ -3,6 +3,7 @@ import type { CatalogState, StandbyCommand } from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
 import type { AskNode } from "@quorate/placement";
 import type { Bugs } from "../runtime/bugs.ts";
+import type { Warn } from "../runtime/warnings.ts";
 import type { Arbiter } from "./arbiter.ts";
 
 /** What the parts in this folder need from their node, once it serves. */
@@ -22,8 +23,7 @@ export interface StandbyContext {
   /** @param name - its addresses, or its name in the members of a group. */
   arbiter(name: string): Arbiter;
   readonly ask: AskNode;
-  /** Writes a sentence to the node's log. */
-  warn(what: string): void;
+  readonly warn: Warn;
 }
 
 export function refusal(why: string): QuorateError {

@@ -59,7 +59,7 @@ export class FailoverWatch {
       (error: unknown) => bugs.triage("failover watch", error).message,
     );
     this.#isBusy = false;
-    if (problem !== "" && this.problem === "" && !signal.aborted) warn(problem);
+    if (problem !== "" && this.problem === "" && !signal.aborted) warn("failover-impossible", problem);
     this.problem = problem;
   }
 

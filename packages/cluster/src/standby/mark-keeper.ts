@@ -101,7 +101,7 @@ export class MarkKeeper {
     this.#isStoring = false;
     if (signal.aborted) return;
     const problem = problems.find((each) => each !== "") ?? "";
-    if (problem !== "" && this.problem === "") this.#context.warn(problem);
+    if (problem !== "" && this.problem === "") this.#context.warn("marks-not-stored", problem);
     this.problem = problem;
     this.#verifyMs = clock.nowMs() + VERIFY_MS;
     if (!this.#mustRunAgain) return;

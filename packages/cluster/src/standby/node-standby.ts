@@ -10,6 +10,7 @@ import type { Bugs } from "../runtime/bugs.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { repeat } from "../runtime/timers.ts";
 import { readLocally } from "../runtime/read-locally.ts";
+import type { Warn } from "../runtime/warnings.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
 import { refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
@@ -49,7 +50,7 @@ export interface NodeStandbyOptions {
   openGroup(group: number): void;
   /** Returns a new client that is connected to this node without a network. */
   connect(): Quorate;
-  warn(what: string): void;
+  readonly warn: Warn;
 }
 
 interface Parts {

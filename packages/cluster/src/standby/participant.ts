@@ -63,7 +63,7 @@ export class Participant {
         throw refusal(`node ${node} is no participant of this failover`);
       if (!canContinue({ timeline, pausedFor: timeline.isOpen ? null : detached!.decision }, decision))
         throw refusal(`node ${node} is in timeline ${timeline.number} of another failover`);
-      this.#context.warn(`a failover to site ${decision.site} begins timeline ${decision.number}`);
+      this.#context.warn("failover-begun", `a failover to site ${decision.site} begins timeline ${decision.number}`);
       return withNotes(
         { ...timelineOf(decision), isOpen: false, takeover: null, notes: "" },
         { decision, holdings: null },

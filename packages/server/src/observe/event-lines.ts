@@ -11,6 +11,8 @@ interface EventLine<E> {
   readonly text: (event: E) => string;
 }
 
+const WARNING: EventLine<{ readonly what: string }> = { level: "warn", text: ({ what }) => what };
+
 function joinIds(nodes: readonly number[]): string {
   return nodes.length === 0 ? "none" : nodes.join(", ");
 }
@@ -87,7 +89,14 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
     text: ({ at }) =>
       `the certificate of this node expires at ${at}, or its authority does: run quorate certs --renew, which says if you need a new authority`,
   },
-  "nodes-differ": { level: "warn", text: ({ what }) => what },
+  "nodes-differ": WARNING,
+  "option-ignored": WARNING,
+  "effect-failed": WARNING,
+  "clock-wrong": WARNING,
+  "date-stopped": WARNING,
+  "marks-not-stored": WARNING,
+  "failover-impossible": WARNING,
+  "failover-begun": WARNING,
   "version-activated": {
     level: "info",
     text: ({ machine, version }) => `version ${version} of state machine ${machine} is in force`,

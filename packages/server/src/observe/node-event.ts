@@ -69,6 +69,20 @@ export type NodeEvent =
    * a state machine or has lower limits. `what` says what to change.
    */
   | { readonly kind: "nodes-differ"; readonly what: string }
+  /** An option of this node has no effect. */
+  | { readonly kind: "option-ignored"; readonly what: string }
+  /** An effect was not delivered, and is kept. There is at most one event in 10 s. */
+  | { readonly kind: "effect-failed"; readonly what: string }
+  /** The wall clock of a node differs from the majority, or no majority agrees. */
+  | { readonly kind: "clock-wrong"; readonly what: string }
+  /** The date of a group is ahead of the clocks, and stands still. */
+  | { readonly kind: "date-stopped"; readonly what: string }
+  /** The arbiter does not store whether the standby is in sync, so this site cannot continue alone. */
+  | { readonly kind: "marks-not-stored"; readonly what: string }
+  /** An automatic failover is not possible: the arbiter does not answer, or writes may be lost. */
+  | { readonly kind: "failover-impossible"; readonly what: string }
+  /** This node takes part in a failover. */
+  | { readonly kind: "failover-begun"; readonly what: string }
   /** A version of a state machine came into force. */
   | { readonly kind: "version-activated"; readonly machine: string; readonly version: number }
   /** An error that the node survives, as `onError` gets it. */

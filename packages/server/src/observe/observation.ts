@@ -29,9 +29,10 @@ const CERTIFICATE_REPORT_INTERVAL_MS = 86_400_000;
 
 /**
  * Error codes of refusals that cause no event, because they are part of normal work: a client finds
- * the leader by asking the nodes in turn.
+ * the leader by asking the nodes in turn, and follows keys that have moved. `REFUSED` is the answer of a
+ * state machine, or the abort of a transaction.
  */
-const ORDINARY_REFUSALS: ReadonlySet<string> = new Set(["NO_LEADER", "NOT_FORMED"]);
+const ORDINARY_REFUSALS: ReadonlySet<string> = new Set(["NO_LEADER", "NOT_FORMED", "REFUSED", "WRONG_GROUP"]);
 
 /** The parts of a node that an {@link Observation} checks once a second. */
 export interface PolledNode {

@@ -1,0 +1,12 @@
+/** The names of the events in the node's log (docs/monitoring.md). `NodeEvent` of the server describes them. */
+export type WarningKind =
+  | "option-ignored"
+  | "effect-failed"
+  | "clock-wrong"
+  | "date-stopped"
+  | "marks-not-stored"
+  | "failover-impossible"
+  | "failover-begun";
+
+/** Writes a sentence to the node's log. */
+export type Warn = (kind: WarningKind, what: string) => void;

@@ -1,0 +1,28 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { QuorateError } from "@quorate/base";
+import { KEY_RESERVED } from "@quorate/machine";
+import type { NodeEvent } from "../../../packages/server/src/observe/node-event.ts";
+import { Observation } from "../../../packages/server/src/observe/observation.ts";
+import { aborting, failure, NO_BYTES, nothing } from "../../cluster/fakes.ts";
+
+test("a reached limit is a warning, but conflicts and moved keys are not", (t) => {
+  t.mock.timers.enable({ apis: ["setInterval"] });
+  const events: NodeEvent[] = [];
+  const observation = new Observation(1, {} as never, (event) => events.push(event));
+  const errors: QuorateError[] = [aborting("changed"), KEY_RESERVED, failure("WRONG_GROUP"), failure("OVERLOADED")];
+  for (const error of errors) {
+    const replica = { read: (_level, _revision, _machine, _query, done) => done(error) };
+    observation.requests.observe(replica as never, null).read("stale", 0, "kv", NO_BYTES, nothing);
+  }
+  observation.start({
+    host: { status: () => ({ diskFull: false, differences: [] }) },
+    transport: { status: () => [] },
+    replica: () => null,
+    counters: () => ({}),
+    certificateEndsMs: () => null,
+  } as never);
+  t.mock.timers.tick(1_000);
+  observation.stop();
+  assert.deepEqual(events, [{ kind: "refused", reason: "OVERLOADED", count: 1 }]);
+});
