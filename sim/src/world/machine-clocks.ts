@@ -83,6 +83,11 @@ export class MachineClocks {
     };
   }
 
+  /** Lets the current step take `ms` milliseconds longer, as a slow state machine does. */
+  spend(ms: number): void {
+    this.#aheadMs += ms;
+  }
+
   /**
    * How much time the slow clock readings of the current step took, in milliseconds. The clocks
    * already include this time, but true time does not advance during a step.

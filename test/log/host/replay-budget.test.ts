@@ -6,13 +6,14 @@ import { Turns } from "../turns.ts";
 
 const KIB = 1024;
 
-/** Returns a budget of 1,000 KiB. For each group from 1: the KiB of its entries to replay, and of its snapshot. */
-function createBudget(...sizes: (readonly [number, number])[]) {
+/** Returns a budget of 1,000 KiB. For each group from 1: the KiB of its entries to replay and of its snapshot, and the ms of the replay. */
+function createBudget(...sizes: (readonly [number, number, number?])[]) {
   const clock = new Turns();
   const requests: number[] = [];
-  const replicas = sizes.map(([replayKib], index) => ({
+  const replicas = sizes.map(([replayKib, , replayMs = 0], index) => ({
     group: index + 1,
     replayBytes: replayKib * KIB,
+    replayMs,
     requestCheckpoint: () => requests.push(index + 1),
   }));
   const limits = { ...LOG_LIMITS, replayBytesMax: 1_000 * KIB };
@@ -57,4 +58,17 @@ test("after three seconds with at most 64 KiB each, groups with a quarter of the
 test("a quiet node within its budget takes no checkpoint", () => {
   const check = createBudget([1_000, 0]);
   for (let second = 0; second < 5; second++) assert.deepEqual(check(), []);
+});
+
+test("once the replay of all groups takes over a second, those whose snapshot is cheap by comparison take a checkpoint", () => {
+  const group = (snapshotKib: number, replayMs: number) => [1, snapshotKib, replayMs] as const;
+  for (const { what, groups, requests } of [
+    { what: "within the limit", groups: [group(0, 500), group(0, 500)], requests: [] },
+    { what: "above it together", groups: [group(0, 500), group(0, 501), group(0, 1)], requests: [1, 2] },
+    { what: "a large state is not rewritten for that", groups: [group(64 * 1024, 2_000)], requests: [] },
+    { what: "nor does it shelter a small one", groups: [group(1024 * 1024, 0), group(9, 1_001)], requests: [2] },
+  ])
+    assert.deepEqual(createBudget(...groups)(), requests, what);
+  const quiet = createBudget(group(64 * 1024, 2_000));
+  assert.deepEqual([quiet(), quiet(), quiet()], [[], [], [1]], "a quiet node has time for a large state");
 });

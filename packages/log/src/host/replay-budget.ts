@@ -16,10 +16,14 @@ const QUIET_INTERVALS = 3;
 /** Applying a byte of the log again takes at least as long as restoring this many bytes of a snapshot. */
 const REPLAY_COST = 4;
 
+/** Each millisecond of applying entries pays for this many bytes of a snapshot, which take a fraction of that time. */
+const SNAPSHOT_BYTES_PER_MS = 16 * 1024;
+
 /**
  * Limits the log entries that the next start must read into memory and apply again: those that no
  * snapshot covers yet. Without this limit, each of many groups could have a few such entries, and
- * the node would need more memory to start than it needs to run.
+ * the node would need more memory to start than it needs to run. Both their bytes and the time
+ * that it took to apply them are limited, because a small command may be slow.
  *
  * If there are too many, this class requests checkpoints. It begins with the groups whose checkpoint
  * saves most, compared with the size of their snapshot.
@@ -48,7 +52,7 @@ export class ReplayBudget {
     this.#replicas = replicas;
   }
 
-  /** Requests checkpoints if the next start would have to read too many entries. */
+  /** Requests checkpoints if the next start would have to read too many entries, or take too long to apply them. */
   requestCheckpoints(): void {
     const nowMs = this.#clock.nowMs();
     if (nowMs < this.#nextCheckMs) return;
@@ -59,7 +63,23 @@ export class ReplayBudget {
     const isQuiet = bytes >= this.#lastBytes && bytes - this.#lastBytes <= QUIET_BYTES_MAX;
     this.#quietIntervals = isQuiet ? this.#quietIntervals + 1 : 0;
     this.#lastBytes = bytes;
-    if (bytes <= this.#limits.replayBytesMax) return;
+    if (bytes > this.#limits.replayBytesMax) this.#limitBytes(bytes);
+    this.#limitTime();
+  }
+
+  /** Each group pays for its own snapshot, so a large idle group does not raise the limit of a small busy one. */
+  #limitTime(): void {
+    let ms = 0;
+    for (const { replayMs } of this.#replicas.values()) ms += replayMs;
+    if (ms <= this.#limits.replayMsMax) return;
+    const bytesPerMs = SNAPSHOT_BYTES_PER_MS * (this.#quietIntervals >= QUIET_INTERVALS ? REPLAY_COST : 1);
+    for (const replica of this.#replicas.values())
+      if (replica.replayMs * bytesPerMs >= this.#snapshots.fileBytes(replica.group) + SNAPSHOT_BYTES_MIN)
+        replica.requestCheckpoint(replica.appliedTo);
+  }
+
+  #limitBytes(allBytes: number): void {
+    let bytes = allBytes;
     let snapshotBytes = 0;
     const candidates = [...this.#replicas.values()].map((replica) => {
       const costBytes = this.#snapshots.fileBytes(replica.group);

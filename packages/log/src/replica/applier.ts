@@ -35,6 +35,8 @@ export class Applier {
   entriesSinceCheckpoint = 0;
   /** Size of the entries applied since the last checkpoint started, in bytes. */
   bytesSinceCheckpoint = 0;
+  /** How long it took to apply these entries. `EngineRounds` measures it. */
+  msSinceCheckpoint = 0;
   /** Number of commands applied since the replica started, including those of sessions. */
   commandsApplied = 0;
   /** How many batches were void, that is, changed nothing on any replica (rule 9). */
@@ -86,6 +88,7 @@ export class Applier {
     this.lastBatch = { slot, origin: orderState.tookEffect ? orderState.origin : 0 };
     this.entriesSinceCheckpoint = 0;
     this.bytesSinceCheckpoint = 0;
+    this.msSinceCheckpoint = 0;
   }
 
   /** Replaces the state with an equal one, which lacks the changes of an entry that has failed. */

@@ -174,6 +174,7 @@ export class Checkpoints {
     this.#isRequested = false;
     applier.entriesSinceCheckpoint = 0;
     applier.bytesSinceCheckpoint = 0;
+    applier.msSinceCheckpoint = 0;
     context.observer?.checkpointing(head, applier.composite);
     return this.#capture(head);
   }

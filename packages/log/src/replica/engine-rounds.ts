@@ -161,6 +161,7 @@ export class EngineRounds {
   #applyAll({ chosen }: Output, nowMs: number): boolean {
     const { context, engine, applier, queue, fail } = this.#parts;
     queue.add(chosen);
+    const beganMs = queue.next === undefined ? nowMs : context.clock.nowMs();
     try {
       if (!queue.run(nowMs)) return false;
     } catch (thrown) {
@@ -170,6 +171,7 @@ export class EngineRounds {
       fail(logCorrupt(`group ${context.group}, slot ${applier.appliedTo + 1}`, 0, thrown.message, thrown));
       return false;
     }
+    applier.msSinceCheckpoint += context.clock.nowMs() - beganMs;
     engine.applied(applier.appliedTo);
     return true;
   }

@@ -68,6 +68,11 @@ export class GroupReplica implements Replica {
     return this.#failure === null ? this.#parts.applier.replayBytes : 0;
   }
 
+  /** How long it took to apply those entries; 0 if the replica has stopped. */
+  get replayMs(): number {
+    return this.#failure === null ? this.#parts.applier.msSinceCheckpoint : 0;
+  }
+
   /** Why this replica serves no requests now; null if it does. */
   get #refusal(): QuorateError | null {
     const { repair, view } = this.#parts;
@@ -118,8 +123,13 @@ export class GroupReplica implements Replica {
   snapshot(slot: number, position: number, minRevision: number, done: Done<SnapshotChunk>): void {
     const { callbacks, clock, wake } = this.#context;
     if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
-    if (slot > 0) return this.#readSnapshot(slot, position, done);
-    this.#parts.snapshotRequests.add(minRevision, position, clock.nowMs(), done);
+    const holding: Done<SnapshotChunk> = (error, chunk) => {
+      if (error === null && this.#failure === null && position + chunk.bytes.length < chunk.bytesTotal)
+        this.#parts.checkpoints.held.holdForNextPart(chunk.slot);
+      done(error, chunk);
+    };
+    if (slot > 0) return this.#readSnapshot(slot, position, holding);
+    this.#parts.snapshotRequests.add(minRevision, position, clock.nowMs(), holding);
     wake();
   }
 

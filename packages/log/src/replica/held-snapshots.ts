@@ -4,6 +4,8 @@ import type { ReplicaContext } from "./replica-context.ts";
 
 /** A backup that has not fetched its snapshot by then is taken to have failed. */
 const HOLD_MS = 3_600_000;
+/** The same for the time between two parts of a download. */
+const NEXT_PART_MS = 60_000;
 
 /** The state at one slot, before it is written. */
 export interface CapturedState {
@@ -20,7 +22,7 @@ export class HeldSnapshots {
   readonly #context: ReplicaContext;
   /** The readers that wait for a file, by slot. */
   readonly #unwritten = new Map<number, (() => void)[]>();
-  readonly #releases = new Map<number, () => void>();
+  readonly #releases = new Map<number, { readonly untilMs: number; readonly release: () => void }>();
 
   constructor(context: ReplicaContext) {
     this.#context = context;
@@ -36,15 +38,27 @@ export class HeldSnapshots {
     const readers = this.#unwritten.get(slot);
     if (readers === undefined) return;
     this.#unwritten.delete(slot);
-    const { snapshots, clock, group } = this.#context;
-    const release = snapshots.retain(group, slot);
-    this.release(slot);
-    const cancel = clock.after(HOLD_MS, () => this.release(slot), true);
-    this.#releases.set(slot, () => {
-      cancel();
-      release();
-    });
+    this.#hold(slot, HOLD_MS);
     for (const read of readers) read();
+  }
+
+  /** Keeps a file that is being downloaded. Otherwise, newer checkpoints would restart a slow download again and again. */
+  holdForNextPart(slot: number): void {
+    this.#hold(slot, NEXT_PART_MS);
+  }
+
+  #hold(slot: number, ms: number): void {
+    const { snapshots, clock, group } = this.#context;
+    const untilMs = clock.nowMs() + ms;
+    if (untilMs < (this.#releases.get(slot)?.untilMs ?? -Infinity)) return;
+    const releaseFile = snapshots.retain(group, slot);
+    this.release(slot);
+    const cancel = clock.after(ms, () => this.release(slot), true);
+    const release = (): void => {
+      cancel();
+      releaseFile();
+    };
+    this.#releases.set(slot, { untilMs, release });
   }
 
   whenSettled(slot: number, read: () => void): void {
@@ -54,7 +68,7 @@ export class HeldSnapshots {
   }
 
   release(slot: number): void {
-    this.#releases.get(slot)?.();
+    this.#releases.get(slot)?.release();
     this.#releases.delete(slot);
   }
 
