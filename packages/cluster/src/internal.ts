@@ -18,6 +18,7 @@ export { changeSiteSettings } from "./admin/site-settings.ts";
 export { delay } from "./runtime/timers.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
+export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callGroup, queryGroup } from "./runtime/own-client.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { MemoryDisk } from "@quorate/log";
 import { restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../../sim/src/clients/backup-file.ts";
-import { createCluster } from "../virtual-cluster.ts";
+import { createCluster, startCluster } from "../virtual-cluster.ts";
 import { accounts, keysIn, MACHINES, startBank, stepOf } from "./accounts.ts";
 
 test("a restored backup finishes a decided transaction, and aborts an undecided one", async (t) => {
@@ -37,4 +37,48 @@ test("a restored backup finishes a decided transaction, and aborts an undecided 
   const balances = await Promise.all([a.key, b.key, ...others].map((key) => rooms.at(key).call(0)));
   assert.deepEqual(balances, [70, 30, 0, 0, 0]);
   assert.ok(node.assembled.transactions.recovered >= 2);
+});
+
+for (const hasTransactions of [true, false]) {
+  test(`silent nodes do not delay a backup ${hasTransactions ? "with" : "without"} a pause`, async (t) => {
+    const { cluster, world, q, a, b } = await startBank(t, { nodes: 7 });
+    const transfer = () => q.atomic().call(a, -1).call(b, 1).commit();
+    if (hasTransactions) await transfer();
+    const groupsOn = (node) => [2, 3, 4].filter((group) => node.replica(group) !== undefined);
+    const silent = cluster.nodes.reduce(
+      (chosen, node) => {
+        const sharesGroup = chosen.flatMap(groupsOn).some((group) => groupsOn(node).includes(group));
+        return sharesGroup || chosen.length === 3 ? chosen : [...chosen, node];
+      },
+      cluster.nodes.slice(0, 1),
+    );
+    assert.ok(silent.length > 1);
+    for (const node of silent) node.losePower();
+    await world.sleep(5_000);
+    const [operator, beganMs] = [cluster.connect(), world.nowMs];
+    const saved = await saveBackup(operator, operator.process.clock, cluster.endpoints, 10_000);
+    assert.ok(world.nowMs - beganMs < 2_000, `it took ${world.nowMs - beganMs} ms`);
+    const read = await openBackup(saved, operator.process.clock);
+    assert.equal((await read()).length, 4);
+  });
+}
+
+test("a slow download outlasts newer checkpoints and lost connections, and reads no byte twice", async (t) => {
+  const cluster = await startCluster(t, { nodes: 1, limits: { checkpointEntries: 5 } });
+  const { world } = cluster;
+  const [writer, operator] = [cluster.connect(), cluster.connect()];
+  for (let index = 0; index < 80; index++) await writer.kv.put(`large/${index}`, "x".repeat(50_000));
+  const parts = world.record((packet) => packet.kind === "reply" && packet.frame.kind === "snapshot");
+  const held = world.hold(
+    (packet) => packet.kind === "request" && packet.frame.kind === "snapshot" && packet.frame.position > 0,
+  );
+  const saving = saveBackup(operator, operator.process.clock, cluster.endpoints, 10_000);
+  await world.until(() => held.packets.length > 0);
+  for (let index = 0; index < 30; index++, await world.sleep(20)) await writer.kv.put("small", String(index));
+  world.resetConnections(operator);
+  await world.sleep(10);
+  held.end();
+  await saving;
+  const positions = parts.packets.map((packet) => packet["frame"].position);
+  assert.deepEqual(positions, [...new Set(positions)]);
 });

@@ -166,7 +166,8 @@ test("groups that were part of a transaction give snapshots only after they were
   await assert.rejects(q.client.snapshotPart(endpoint, { group: 2, slot: 0, position: 0, minRevision: 0 }), {
     code: "BAD_OPTION",
   });
-  const [frozen] = await Promise.all([freezeGroups(q, [2, 3, 4], "backup"), transfer(bank).commit()]);
+  const options = { clock: q.process.clock, id: "backup", sources: new Map(), timeoutMs: 5_000, misses: 0 };
+  const [frozen] = await Promise.all([freezeGroups(q, [2, 3, 4], options), transfer(bank).commit()]);
   await transfer(bank).commit();
   for (const [index, { endpoint: at, slot }] of frozen.entries())
     assert.equal((await q.client.snapshotPart(at, { group: index + 2, slot, position: 0, minRevision: 0 })).slot, slot);

@@ -1,21 +1,51 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FREEZE_TOPIC, freezeCodec, freezeGroups } from "@quorate/cluster";
-import { failure, fakeCluster } from "../fakes.ts";
+import { failure, fakeCluster, gate, nodeReportOf, TestClock } from "../fakes.ts";
 
+const frozen = ({ content }) => freezeCodec.encode(10 * freezeCodec.decode(content));
+
+/** Node 1 is silent. Node 2 leads group 1, and node 3 leads group 2. */
 function start(on: object = {}) {
-  const cluster = fakeCluster();
-  cluster.on = { [FREEZE_TOPIC]: ({ content }) => freezeCodec.encode(10 * freezeCodec.decode(content)), ...on };
-  return cluster;
+  const [cluster, clock] = [fakeCluster(), new TestClock()];
+  cluster.on = { [FREEZE_TOPIC]: frozen, ...on };
+  const sources = new Map([
+    ["node:2", nodeReportOf(2, [{ group: 1, role: "leader" }, { group: 2 }])],
+    ["node:3", nodeReportOf(3, [{ group: 1 }, { group: 2, role: "leader" }])],
+  ]);
+  const freeze = (groups: number[], misses = 0) =>
+    clock.finish(freezeGroups(cluster.quorate, groups, { clock, id: "p", sources, timeoutMs: 10_000, misses }));
+  return { cluster, clock, freeze };
 }
 
-test("all groups pause before any is frozen, and the nodes share the work (rule 43)", async () => {
-  const cluster = start();
-  assert.deepEqual(await freezeGroups(cluster.quorate, [1, 2], "p"), [
+test("all groups are reached before any pauses, and pause before their leaders freeze any (rule 43)", async () => {
+  const { cluster, clock, freeze } = start();
+  assert.deepEqual(await freeze([1, 2]), [
     { endpoint: "node:2", slot: 10 },
     { endpoint: "node:3", slot: 20 },
   ]);
-  assert.equal(cluster.trace(), "pause@1 pause@2 freeze-group@2 freeze-group@3 resume@1 resume@2");
+  assert.equal(cluster.trace(), "resume@1 resume@2 pause@1 pause@2 freeze-group@2 freeze-group@3 resume@1 resume@2");
+  assert.equal(clock.timers, 0);
+});
+
+test("no group pauses if one cannot be reached", async () => {
+  const { cluster, freeze } = start({ resume: ({ at }) => (at === 2 ? failure("DEADLINE") : undefined) });
+  await assert.rejects(freeze([1, 2]), { code: "DEADLINE" });
+  assert.deepEqual(cluster.take("pause"), []);
+});
+
+test("a pause may last longer in a slow cluster, and after a failed try", async () => {
+  for (const { roundMs, misses, ttlMs } of [
+    { roundMs: 10, misses: 0, ttlMs: 5_000 },
+    { roundMs: 3_000, misses: 0, ttlMs: 12_000 },
+    { roundMs: 10, misses: 2, ttlMs: 20_000 },
+    { roundMs: 9_000, misses: 2, ttlMs: 60_000 },
+  ]) {
+    const { cluster, clock, freeze } = start();
+    cluster.on.resume = () => new Promise<void>((resolve) => clock.after(roundMs, resolve));
+    await freeze([2], misses);
+    assert.equal(cluster.take("pause")[0].ttlMs, ttlMs);
+  }
 });
 
 test("a pause that has expired before the freeze fails the backup", async () => {
@@ -23,16 +53,22 @@ test("a pause that has expired before the freeze fails the backup", async () => 
     [1, "absent"],
     [2, { kind: "declined" }],
   ] as const)
-    await assert.rejects(freezeGroups(start({ resume }).quorate, [group], "p"), { code: "TOO_STALE" });
+    await assert.rejects(start({ resume }).freeze([group]), { code: "TOO_STALE" });
 });
 
-test("each node is asked to freeze a group, and after a failure the groups are resumed", async () => {
-  for (const [error, expected, trace] of [
-    [failure("NO_LEADER"), { code: "NO_REPLICA" }, "pause@2 freeze-group@3 freeze-group@1 freeze-group@2 resume@2"],
-    [new TypeError("a bug"), TypeError, "pause@2 freeze-group@3 resume@2"],
+test("a node that falls silent during the pause delays it by less than a second", async () => {
+  const { clock, freeze } = start({ [FREEZE_TOPIC]: (request) => (request.at === 3 ? gate() : frozen(request)) });
+  assert.deepEqual(await freeze([2]), [{ endpoint: "node:2", slot: 20 }]);
+  assert.ok(clock.nowMs() < 1_000);
+});
+
+test("each node is asked to freeze a group, silent ones last, and after a failure the groups are resumed", async () => {
+  for (const [error, expected, asked] of [
+    [failure("NO_LEADER"), { code: "NO_REPLICA" }, "freeze-group@3 freeze-group@2 freeze-group@1"],
+    [new TypeError("a bug"), TypeError, "freeze-group@3"],
   ] as const) {
-    const cluster = start({ [FREEZE_TOPIC]: error });
-    await assert.rejects(freezeGroups(cluster.quorate, [2], "p"), expected);
-    assert.equal(cluster.trace(), trace);
+    const { cluster, freeze } = start({ [FREEZE_TOPIC]: error });
+    await assert.rejects(freeze([2]), expected);
+    assert.equal(cluster.trace(), `resume@2 pause@2 ${asked} resume@2`);
   }
 });

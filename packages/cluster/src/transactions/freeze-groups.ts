@@ -1,13 +1,17 @@
-import { QuorateError } from "@quorate/base";
+import { type Clock, QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import { RANGES_ADDRESS, type RangesCommand, rangesCommands, rangesResults } from "@quorate/machine";
+import { PATIENCE_MS_MAX, RANGES_ADDRESS, type RangesCommand, rangesCommands, rangesResults } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { callEffects } from "../effects/effect-calls.ts";
 import { FREEZE_TOPIC, freezeCodec } from "./backup-images.ts";
+import { type BackupSources, rankSources } from "./backup-sources.ts";
 
-const PAUSE_MS = 5_000;
-const FREEZE_TIMEOUT_MS = 2_000;
+const PAUSE_MS_MIN = 5_000;
+/** A pause may last this many times as long as one command to all groups has taken. */
+const PAUSE_ROUNDS = 4;
+/** If a node takes longer than this part of the pause to freeze a group, the next one is asked as well. */
+const HEDGE_SHARE = 1 / 8;
 
 /** Where the snapshot of a group can be downloaded. */
 export interface FrozenGroup {
@@ -15,53 +19,39 @@ export interface FrozenGroup {
   readonly slot: number;
 }
 
+export interface FreezeOptions {
+  readonly clock: Clock;
+  /** Names the pause; new for each call. */
+  readonly id: string;
+  readonly sources: BackupSources;
+  /** The time limit for reaching each group before the pause. */
+  readonly timeoutMs: number;
+  /** The number of earlier tries that have failed. Each doubles the time that the pause may last. */
+  readonly misses: number;
+}
+
 /**
  * Freezes the states of all keyed groups so that they have each transaction fully or not at all (rule 43).
  * If the cluster has effects, `groups` must include the main group (rule 50).
  *
- * @param id - names the pause; new for each call.
  * @throws QuorateError `TOO_STALE` if a pause has expired; the error of a group that does not answer.
  */
 export async function freezeGroups(
-  { client }: Quorate,
+  quorate: Quorate,
   groups: readonly number[],
-  id: string,
+  options: FreezeOptions,
 ): Promise<readonly FrozenGroup[]> {
-  const send = async (
-    group: number,
-    command: Extract<RangesCommand, { kind: "pause" | "resume" }>,
-  ): Promise<boolean> => {
-    if (group === MAIN_GROUP)
-      return (await callEffects({ client }, group, command, { timeoutMs: PAUSE_MS })) === "done";
-    const { bytes } = await routerOf(client)
-      .callerOf(group)
-      .call(RANGES_ADDRESS, rangesCommands.encode(command), { timeoutMs: PAUSE_MS });
-    return rangesResults.decode(bytes).kind === "done";
-  };
-  const freeze = async (group: number): Promise<FrozenGroup> => {
-    const reasons: string[] = [];
-    const known = client.endpoints().map(({ endpoint }) => endpoint);
-    // Each group begins at another node, so that the nodes share the work.
-    for (const endpoint of known.map((_, index) => known[(index + group) % known.length]!)) {
-      try {
-        const answer = await client.askNode(endpoint, FREEZE_TOPIC, freezeCodec.encode(group), {
-          timeoutMs: FREEZE_TIMEOUT_MS,
-        });
-        return { endpoint, slot: freezeCodec.decode(answer) };
-      } catch (error) {
-        if (!(error instanceof QuorateError)) throw error;
-        reasons.push(error.message);
-      }
-    }
-    throw new QuorateError(
-      "NO_REPLICA",
-      "not-applied",
-      `no node froze the state of group ${group}. ${reasons.join("; ")}`,
-    );
-  };
+  const { clock, id, timeoutMs, misses } = options;
+  const beganMs = clock.nowMs();
+  // This changes nothing, but finds each leader and opens a session while no transaction waits for that.
+  await Promise.all(groups.map((group) => send(quorate, group, { kind: "resume", id }, timeoutMs)));
+  const neededMs = Math.max(PAUSE_MS_MIN, Math.ceil(PAUSE_ROUNDS * (clock.nowMs() - beganMs)));
+  const ttlMs = Math.min(PATIENCE_MS_MAX, neededMs * 2 ** misses);
+  const pause = (group: number): Promise<boolean> => send(quorate, group, { kind: "pause", id, ttlMs }, ttlMs);
+  const resume = (group: number): Promise<boolean> => send(quorate, group, { kind: "resume", id }, ttlMs);
   const freezeAndResume = async (group: number): Promise<FrozenGroup> => {
-    const frozen = await freeze(group);
-    if (await send(group, { kind: "resume", id })) return frozen;
+    const frozen = await freeze(quorate, group, ttlMs, options);
+    if (await resume(group)) return frozen;
     throw new QuorateError(
       "TOO_STALE",
       "not-applied",
@@ -70,11 +60,64 @@ export async function freezeGroups(
   };
   try {
     // No group may be frozen before all are paused.
-    await Promise.all(groups.map((group) => send(group, { kind: "pause", id, ttlMs: PAUSE_MS })));
+    await Promise.all(groups.map(pause));
     return await Promise.all(groups.map(freezeAndResume));
   } catch (error) {
     // A pause that this does not reach expires.
-    await Promise.allSettled(groups.map((group) => send(group, { kind: "resume", id })));
+    await Promise.allSettled(groups.map(resume));
     throw error;
   }
+}
+
+async function send(
+  { client }: Quorate,
+  group: number,
+  command: Extract<RangesCommand, { kind: "pause" | "resume" }>,
+  timeoutMs: number,
+): Promise<boolean> {
+  if (group === MAIN_GROUP) return (await callEffects({ client }, group, command, { timeoutMs })) === "done";
+  const caller = routerOf(client).callerOf(group);
+  const { bytes } = await caller.call(RANGES_ADDRESS, rangesCommands.encode(command), { timeoutMs });
+  return rangesResults.decode(bytes).kind === "done";
+}
+
+/** Asks the next node whenever one refuses or is slow. Not all at once, because each that succeeds writes a snapshot. */
+function freeze(
+  { client }: Quorate,
+  group: number,
+  timeoutMs: number,
+  { clock, sources }: FreezeOptions,
+): Promise<FrozenGroup> {
+  const known = client.endpoints().map(({ endpoint }) => endpoint);
+  const unasked = [...rankSources(sources, known, group)];
+  const reasons: string[] = [];
+  let cancelHedge = (): void => undefined;
+  const frozen = new Promise<FrozenGroup>((resolve, reject) => {
+    const ask = async (endpoint: string): Promise<void> => {
+      try {
+        const answer = await client.askNode(endpoint, FREEZE_TOPIC, freezeCodec.encode(group), { timeoutMs });
+        resolve({ endpoint, slot: freezeCodec.decode(answer) });
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        reasons.push(error.message);
+        askNext();
+      }
+    };
+    const askNext = (): void => {
+      cancelHedge();
+      if (reasons.length === known.length) {
+        const message = `no node froze the state of group ${group}. ${reasons.join("; ")}`;
+        return reject(new QuorateError("NO_REPLICA", "not-applied", message));
+      }
+      const endpoint = unasked.shift();
+      if (endpoint === undefined) return;
+      cancelHedge = clock.after(HEDGE_SHARE * timeoutMs, askNext);
+      ask(endpoint).catch(reject);
+    };
+    askNext();
+  });
+  return frozen.finally(() => {
+    unasked.length = 0;
+    cancelHedge();
+  });
 }

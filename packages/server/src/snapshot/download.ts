@@ -1,11 +1,14 @@
 import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import {
+  type BackupSources,
   delay,
+  findSources,
   freezeGroups,
   type FrozenGroup,
   hasEffects,
   NEEDS_PAUSE_WORDS,
+  queryGroup,
   readClusterView,
 } from "@quorate/cluster";
 import { type GroupState, showNote } from "@quorate/placement";
@@ -20,6 +23,8 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  * node that stops answering is noticed long before.
  */
 const FIRST_PART_MS_MAX = 600_000;
+
+const TIMEOUT_MS = 10_000;
 
 /** How often a save with a pause may begin. */
 const PAUSED_TRIES_MAX = 3;
@@ -36,37 +41,65 @@ export async function downloadCluster<T>(
   createId: () => string,
   write: (downloads: readonly WriteSnapshot[]) => Promise<T>,
 ): Promise<T> {
-  // Without a pause, a download can move on to another replica. So the groups are paused only if one asks for it.
-  for (let tries = 0; ; tries++) {
+  const history: History = { needsPause: false, misses: 0, avoided: new Set() };
+  for (;;) {
     try {
-      return await write(await planDownloads(quorate, clock, options, tries > 0 ? createId() : null));
+      return await write(await planDownloads(quorate, clock, options, createId(), history));
     } catch (error) {
-      if (!(error instanceof QuorateError) || tries === PAUSED_TRIES_MAX) throw error;
-      if (tries === 0 ? !error.message.includes(NEEDS_PAUSE_WORDS) : isFinal(error, options.file)) throw error;
+      if (!(error instanceof QuorateError)) throw error;
+      if (!history.needsPause && !error.message.includes(NEEDS_PAUSE_WORDS)) throw error;
+      if (history.needsPause) {
+        if (isFinal(error, options.file)) throw error;
+        if (++history.misses === PAUSED_TRIES_MAX) {
+          const lost = await explainLostMajorities(quorate, options.timeoutMs ?? TIMEOUT_MS);
+          throw lost === "" ? error : new QuorateError("NO_REPLICA", "not-applied", lost);
+        }
+      }
+      history.needsPause = true;
     }
   }
 }
 
-/** @param pauseId - unless null, the keyed groups are frozen together first, as transactions and moves require. */
+/** What the earlier tries of a save have learned. */
+interface History {
+  /** Whether the keyed groups must be frozen together, as transactions and moves require. */
+  needsPause: boolean;
+  /** The tries with a pause that have failed. */
+  misses: number;
+  /** The endpoints that have frozen a group, and then failed to send it. */
+  readonly avoided: Set<string>;
+}
+
 async function planDownloads(
   quorate: Quorate,
   clock: Clock,
   options: SaveSnapshotOptions,
-  pauseId: string | null,
+  id: string,
+  history: History,
 ): Promise<readonly WriteSnapshot[]> {
-  const { timeoutMs = 10_000 } = options;
+  const { timeoutMs = TIMEOUT_MS } = options;
   const { revision } = await quorate.kv.read("quorate/snapshot", { timeoutMs });
   const groupCount = await countKeyedGroups(quorate, timeoutMs);
   const keyedGroups = Array.from({ length: groupCount }, (_, index) => FIRST_KEYED_GROUP + index);
-  const pausesMain = pauseId !== null && (await hasEffects(quorate, MAIN_GROUP, { timeoutMs }));
+  const found = await findSources(quorate, clock, [MAIN_GROUP, ...keyedGroups], timeoutMs || TIMEOUT_MS);
+  const sources = new Map([...found].filter(([endpoint]) => !history.avoided.has(endpoint)));
+  // Without a pause, a download can move on to another replica. So the groups are paused only if one needs it.
+  history.needsPause ||= await isAnyEntangled(quorate, keyedGroups, timeoutMs || TIMEOUT_MS);
+  const { needsPause, misses } = history;
+  const pausesMain = needsPause && (await hasEffects(quorate, MAIN_GROUP, { timeoutMs }));
   const paused = pausesMain ? [...keyedGroups, MAIN_GROUP] : keyedGroups;
-  const frozen = pauseId === null ? [] : await freezeGroups(quorate, paused, pauseId);
-  const download = createDownload(quorate, clock, options, timeoutMs);
+  const frozen = needsPause ? await freezeGroups(quorate, paused, { clock, id, sources, timeoutMs, misses }) : [];
+  const download = createDownload(quorate, clock, options, sources, timeoutMs);
   const save: Download = async (group, minRevision, writer) => {
     const place = frozen[paused.indexOf(group)];
     if (place === undefined) return download(group, minRevision, writer);
-    await downloadFrom(quorate, place, { group, minRevision: 0, timeoutMs }, writer);
-    return describeSource(quorate, clock, place.endpoint, timeoutMs);
+    try {
+      await downloadFrom(quorate, clock, place, { group, minRevision: 0, timeoutMs }, writer);
+      return await describeSource(quorate, clock, place.endpoint, timeoutMs);
+    } catch (error) {
+      history.avoided.add(place.endpoint);
+      throw error;
+    }
   };
   const saveMainGroup: WriteSnapshot = async (writer) => {
     const note = await save(MAIN_GROUP, revision, writer);
@@ -86,6 +119,14 @@ async function planDownloads(
         save(group, 0, writer),
   );
   return [saveMainGroup, ...saveKeyedGroups];
+}
+
+/** Saves the download of the groups before the first that would refuse. That refusal still decides (rule 43). */
+async function isAnyEntangled(quorate: Quorate, groups: readonly number[], timeoutMs: number): Promise<boolean> {
+  const answers = await Promise.allSettled(
+    groups.map((group) => queryGroup(quorate, group, { kind: "status" }, { level: "stale", timeoutMs })),
+  );
+  return answers.some((answer) => answer.status === "fulfilled" && answer.value.isEntangled);
 }
 
 /** Returns the number of keyed groups; 0 if the cluster has none. */
@@ -128,6 +169,7 @@ function createDownload(
   quorate: Quorate,
   clock: Clock,
   { endpoints, file }: SaveSnapshotOptions,
+  sources: BackupSources,
   timeoutMs: number,
 ): Download {
   const { client } = quorate;
@@ -138,9 +180,10 @@ function createDownload(
       const refusals: QuorateError[] = [];
       // The nodes in `endpoints` may have no replica of the group. So ask all other nodes, too.
       const others = client.endpoints().map(({ endpoint }) => endpoint);
-      for (const endpoint of new Set([...endpoints.map((address) => endpointOf(address)), ...others])) {
+      const all = [...new Set([...endpoints.map((address) => endpointOf(address)), ...others])];
+      for (const endpoint of new Set([...all.filter((each) => sources.has(each)), ...all])) {
         try {
-          await downloadFrom(quorate, { endpoint, slot: 0 }, { group, minRevision, timeoutMs }, writer);
+          await downloadFrom(quorate, clock, { endpoint, slot: 0 }, { group, minRevision, timeoutMs }, writer);
           return await describeSource(quorate, clock, endpoint, timeoutMs);
         } catch (error) {
           if (!(error instanceof QuorateError) || isFinal(error, file)) throw error;
@@ -205,17 +248,31 @@ function hasMajority({ voters }: GroupState): boolean {
   return voters.filter(({ health }) => health === "running").length * 2 > voters.length;
 }
 
+/** After a lost connection, continues at the same byte, unless the node stays away for `timeoutMs`. */
 async function downloadFrom(
   { client }: Quorate,
+  clock: Clock,
   { endpoint, slot: firstSlot }: FrozenGroup,
   { group, minRevision, timeoutMs }: { group: number; minRevision: number; timeoutMs: number },
   writer: SnapshotWriter,
 ): Promise<void> {
   let slot = firstSlot;
   let position = 0;
-  for (;;) {
+  const readPart = async (): ReturnType<typeof client.snapshotPart> => {
     const limit = { timeoutMs: position === 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
-    const part = await client.snapshotPart(endpoint, { group, slot, position, minRevision }, limit);
+    for (let endMs: number | null = null; ; await delay(clock, RETRY_MS)) {
+      try {
+        return await client.snapshotPart(endpoint, { group, slot, position, minRevision }, limit);
+      } catch (error) {
+        endMs ??= clock.nowMs() + (timeoutMs || TIMEOUT_MS);
+        const isLost = error instanceof QuorateError && error.code === "NO_REPLICA";
+        // With slot 0, another node can begin at no cost.
+        if (!isLost || slot === 0 || clock.nowMs() >= endMs) throw error;
+      }
+    }
+  };
+  for (;;) {
+    const part = await readPart();
     await writer.write(part.bytes);
     slot = part.slot;
     position += part.bytes.length;

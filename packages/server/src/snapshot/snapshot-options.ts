@@ -4,7 +4,7 @@ import type { MachineDefinition, Shape } from "@quorate/machine";
 export interface SaveSnapshotOptions {
   /**
    * Addresses of replicas, as `ws://host:port` or `host:port`. They are asked in turn until one
-   * sends a snapshot.
+   * sends a snapshot, silent ones last. If transactions or moves require a pause, the leaders are asked first.
    */
   readonly endpoints: readonly string[];
   /** Path of the new file. It must not exist yet. */

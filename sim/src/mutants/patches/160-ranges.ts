@@ -124,8 +124,8 @@ export const rangeBugs: readonly Mutant[] = [
   bug("170c", "A paused group forgets a commit.", "V5 R1", [STEPS, "if (pauses.size > 0) return DECLINED;", ";"]),
   bug("171", "A backup freezes each group as soon as this group is paused.", "V5 R1", [
     FREEZE,
-    'await Promise.all(groups.map((group) => send(group, { kind: "pause", id, ttlMs: PAUSE_MS })));',
-    `if (groups.length > 0) return await Promise.all(groups.map((group) => send(group, { kind: "pause", id, ttlMs: PAUSE_MS }).then(() => freezeAndResume(group))));`,
+    "await Promise.all(groups.map(pause));",
+    "if (groups.length > 0) return await Promise.all(groups.map((group) => pause(group).then(() => freezeAndResume(group))));",
   ]),
   bug("172a", "In a repair, a slice that was being moved counts with the last revision of its source.", "V5", [
     REPAIR,

@@ -10,6 +10,9 @@ import { type StepFaults, TOO_LATE_MS } from "./step-faults.ts";
 import { PATIENT } from "./workload.ts";
 import type { Lists } from "./workloads/lists.ts";
 
+/** Long enough for elections, and shorter than a request waits for a silent node. */
+const SILENT_MS = 1_900;
+
 interface Parts {
   readonly cluster: VirtualCluster;
   readonly ghost: GroupGhost;
@@ -55,6 +58,22 @@ export async function staggerBackups(run: ScenarioRun, { cluster, ghost, stepFau
     await stepFaults.heal(run);
   }
   await client.close();
+  return saved;
+}
+
+/** Saves a backup while a node is silent. Every group keeps its majority, so nothing may wait for that node (R7). */
+export async function saveWithSilentNode(run: ScenarioRun, { cluster, lists }: Parts): Promise<Saved[]> {
+  const { world } = run;
+  const silent = run.random("silent node").pick(cluster.nodes);
+  silent.losePower();
+  await world.sleep(SILENT_MS);
+  const client = cluster.connect();
+  await lists.appendToAll(client);
+  const beganMs = world.nowMs;
+  const saved = await tryBackup(cluster, null);
+  if (saved.length === 0) run.fail("R7", `no backup succeeds while node ${silent.id} is silent`);
+  if (world.nowMs - beganMs > SILENT_MS) run.fail("R7", `a backup waits for node ${silent.id}, which is silent`);
+  await Promise.all([client.close(), silent.start()]);
   return saved;
 }
 

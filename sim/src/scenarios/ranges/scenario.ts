@@ -15,6 +15,7 @@ import {
   cutDuringMove,
   hideCommit,
   interruptRepair,
+  saveWithSilentNode,
   staggerBackups,
   stopBeforeResolve,
 } from "./rare-orders.ts";
@@ -31,7 +32,16 @@ import { createVisits, visited } from "./workloads/visits.ts";
 /** The seed picks one. A short run finds more per second of CPU time. */
 const LOADS_MS = [800, 800, 800, 800, 800, 1_200, 1_200, 3_000];
 /** What a run restores. The first three are made under load. */
-const COPIES = ["backup", "disks", "cut logs", "slow backups", "cut move", "cut commit", "none", "none"] as const;
+const COPIES = [
+  "backup",
+  "disks",
+  "cut logs",
+  "slow backups",
+  "cut move",
+  "cut commit",
+  "silent node",
+  "none",
+] as const;
 const CLEAN_UP_MS = 10_000;
 const RANGE_LIMITS = { rangeRoundMs: 500, moveRetryMs: 2_000 };
 const TINY_LIMITS = { splitBytes: 1_500, mergeBytes: 500, mergeAfterMs: 500, mergeCommandsPerSecond: 1_000 };
@@ -57,6 +67,7 @@ export const ranges: Scenario = {
     R4: "Scans and watches miss and repeat nothing.",
     R5: "`sessionEnded` runs once per room and session. No room sees one number for two sessions.",
     R6: "Under constant load on one key, a call, a transaction and a move of this key end.",
+    R7: "While each group has a majority, a backup succeeds, and does not wait for a silent node.",
     V2: "A request takes effect at most once in all groups, and its reported outcome is true.",
     V3: "The reads and conditions of a transaction hold at its commit.",
     V4: "Ten seconds after healing, no intent, outcome, claim, upload, pause or ordered move is left.",
@@ -134,6 +145,7 @@ class RangesRun {
     await this.#settle(this.#ghost);
     const parts = { cluster, ghost: this.#ghost, stepFaults: this.#stepFaults, lists: this.#lists };
     if (this.#copies === "slow backups") saved.push(...(await staggerBackups(run, parts)));
+    else if (this.#copies === "silent node") saved.push(...(await saveWithSilentNode(run, parts)));
     else if (this.#copies === "cut move") moments.push(...(await cutDuringMove(run, parts)));
     else if (this.#copies === "cut commit") moments.push(...(await stopBeforeResolve(run, parts)));
     else if (run.random("late").below(3) > 0) await arriveTooLate(run, parts);
