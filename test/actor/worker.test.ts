@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { refuse } from "@quorate/machine";
 import { actor, serveActors } from "@quorate/sdk";
+import { PROMPT } from "../../sim/src/scenarios/actors/worker-network.ts";
 import { startCluster } from "../cluster/virtual-cluster.ts";
 import { COUNTER, SESSION_MS, setUp } from "./setup.ts";
 
@@ -164,4 +166,58 @@ test("a worker does not start on a cluster without actors", async (t) => {
     code: "UNKNOWN_MACHINE",
     message: /--actors/,
   });
+});
+
+for (const [what, isSilent] of [
+  ["refuses connections", false],
+  ["never answers", true],
+] as const) {
+  test(`an actor moves to another worker if its owner lives, but ${what}`, async (t) => {
+    const { network, startWorker, startCaller } = await setUp(t, {
+      handle: (sum, by, { token }) => [sum + by, { sum: sum + by, token }],
+    });
+    await startWorker("a");
+    const { call } = startCaller();
+    const before = await call(1);
+    await Promise.all([startWorker("b"), startWorker("c")]);
+    const lost = { requestMs: Infinity, replyMs: 1, ...(isSilent ? {} : { resetMs: 1 }) };
+    network.fateOf = (url) => (url === "http://a/" ? lost : PROMPT);
+    const after = await call(1);
+    assert.equal(after.sum, 2);
+    assert.ok(after.token > before.token);
+    assert.deepEqual(await startCaller().call(1), { sum: 3, token: after.token });
+  });
+}
+
+test("an owner that other callers keep busy is not replaced for a caller that cannot reach it", async (t) => {
+  const { cluster, world, network, definition, startWorker, startCaller } = await setUp(t, {
+    handle: (sum, by, { token }) => [sum + by, token],
+  });
+  await startWorker("a");
+  const { call } = startCaller();
+  const token = await call(1);
+  await startWorker("b");
+  const client = cluster.connect();
+  const send = network.sendFrom(client.process);
+  const walled = client.actor(definition, {
+    send: (url, ...rest) => (url === "http://a/" ? Promise.reject(new Error("no route")) : send(url, ...rest)),
+  });
+  const failing = assert.rejects(walled.at("k").call(1, { timeoutMs: 3 * SESSION_MS }), { code: "NO_WORKER" });
+  for (let round = 0; round < 12; round++) {
+    await world.sleep(SESSION_MS / 4);
+    assert.equal(await call(1), token);
+  }
+  await failing;
+});
+
+test("a handler's refusal reaches the caller with its reason first, and is no error of the worker", async (t) => {
+  const { startWorker, startCaller, errors } = await setUp(t, { handle: () => refuse("sold out") });
+  await startWorker("a");
+  await assert.rejects(startCaller().call(1), {
+    code: "REFUSED",
+    outcome: "not-applied",
+    message: 'sold out. The call to "k" of the actor "counters" was refused.',
+    detail: { actor: "counters", key: "k", reason: "sold out" },
+  });
+  assert.deepEqual(errors, []);
 });

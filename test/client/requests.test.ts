@@ -65,6 +65,15 @@ test("a call is sent again after an error that this release does not know", asyn
   assert.deepEqual([result.state, numbersOf(node.sent("call"))], ["pending", [1, 1]]);
 });
 
+test("the message of a machine's refusal begins with its reason", async () => {
+  const { clock, node, call } = await clientWithSession();
+  const refused = call();
+  node.refuse(node.last("call"), "REFUSED", { ...BY_LOG, message: "Request 1: the machine refused it: sold out" });
+  await clock.settle();
+  assert.match(refused.error.message, /^sold out\. The call to .* was refused\.$/);
+  assert.equal(refused.error.detail.reason, "sold out");
+});
+
 test("a final refusal ends a request at once, and only a call that made its machine throw counts as applied", async () => {
   for (const [kind, code, outcome] of [
     ["call", "MACHINE_FAULT", "applied"],

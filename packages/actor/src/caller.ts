@@ -1,6 +1,6 @@
 import { type Clock, type Code, decodeCbor, forwardAbort, QuorateError, reasonOf, xxh32 } from "@quorate/base";
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
-import type { CallOptions } from "@quorate/machine";
+import { type CallOptions, refusedError } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
 import { type CallReply, MESSAGE_FORMAT, replyCodec, requestCodec } from "./messages.ts";
 
@@ -50,6 +50,8 @@ interface Call {
   attemptMs: number;
   /** Whether some copy may have run, or may still run. */
   isInDoubt: boolean;
+  /** The workers whose last attempt had no reply. */
+  readonly unreachable: Set<string>;
   /** Why the last attempt did not end the call. */
   obstacle: { readonly code: Code; readonly reason: string } | null;
 }
@@ -85,6 +87,7 @@ export class ActorCaller {
       stampMs: Math.max(1, Math.floor(clock.wallMs() + this.#stampOffsetMs)),
       attemptMs: definition.timeoutMs + ATTEMPT_EXTRA_MS,
       isInDoubt: false,
+      unreachable: new Set(),
       obstacle: null,
     };
     this.#open.add(call.number);
@@ -134,14 +137,17 @@ export class ActorCaller {
     let wasRestamped = false;
     while (!call.ended.aborted) {
       const untried = workers.urls.filter((url) => !tried.has(url));
+      // Behind a firewall, each attempt waits for its time limit, so the others come first.
+      const reachable = untried.filter((url) => !call.unreachable.has(url));
+      const candidates = reachable.length > 0 ? reachable : untried;
       const owner = this.#owners.get(storedKey);
-      const url = owner !== undefined && untried.includes(owner) ? owner : chooseWorker(untried, call.key);
+      const url = owner !== undefined && candidates.includes(owner) ? owner : chooseWorker(candidates, call.key);
       if (url === undefined) break;
       const isRepeat = call.isInDoubt;
       call.isInDoubt = true;
       const reply = await this.#attempt(call, url, isRepeat, workers.withdrawn(url));
       if (reply.kind === "result") {
-        if (tried.size > 0) this.#noteOwner(storedKey, url);
+        if (tried.size > 0 || call.unreachable.size > 0) this.#noteOwner(storedKey, url);
         return reply.result;
       }
       call.isInDoubt = isRepeat || ("mayBeSaved" in reply && reply.mayBeSaved);
@@ -169,6 +175,9 @@ export class ActorCaller {
     const { clock, id: caller } = this.#parts;
     const { definition, key, number, stampMs, message, attemptMs } = call;
     const [oldestOpen = number] = this.#open;
+    const owner = this.#owners.get(storedKeyOf(definition.name, key));
+    call.unreachable.delete(url);
+    const [unreachable] = owner !== undefined && call.unreachable.has(owner) ? [owner] : call.unreachable;
     const request = requestCodec.encode({
       format: MESSAGE_FORMAT,
       actor: definition.name,
@@ -177,6 +186,7 @@ export class ActorCaller {
       isRepeat,
       waitMs: Math.max(0, Math.ceil(Math.min(attemptMs, call.endMs - clock.nowMs()))),
       message,
+      ...(unreachable === undefined ? {} : { unreachable }),
     });
     const attempt = new AbortController();
     const stopForwarding = forwardAbort([call.ended, withdrawn], attempt);
@@ -189,6 +199,7 @@ export class ActorCaller {
       });
       return replyCodec.decode(reply);
     } catch (error) {
+      call.unreachable.add(url);
       const reason = `The worker at ${url} did not serve it: ${reasonOf(error)}`;
       if (!(error instanceof QuorateError) || error.outcome !== "not-applied")
         return { kind: "retry", code: "NO_WORKER", reason, mayBeSaved: true };
@@ -229,6 +240,8 @@ function chooseWorker(urls: readonly string[], key: string): string | undefined 
 function callError(call: Call, code: Code, reason: string, cause?: unknown): QuorateError {
   const { definition, key } = call;
   const outcome = call.isInDoubt ? "unknown" : "not-applied";
-  const message = `The call to ${nameActor(definition.name, key)} failed: ${reason}`;
-  return new QuorateError(code, outcome, message, { actor: definition.name, key }, null, cause);
+  const subject = `The call to ${nameActor(definition.name, key)}`;
+  const detail = { actor: definition.name, key };
+  if (code === "REFUSED") return refusedError(reason, subject, outcome, detail);
+  return new QuorateError(code, outcome, `${subject} failed: ${reason}`, detail, null, cause);
 }

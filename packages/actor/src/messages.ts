@@ -28,6 +28,8 @@ export interface CallRequest {
   /** How long the caller waits for this reply. */
   readonly waitMs: number;
   readonly message: Uint8Array;
+  /** The URL of a worker that has not answered this call. */
+  readonly unreachable?: string;
 }
 
 export type CallReply =
@@ -51,6 +53,7 @@ export const requestCodec: Codec<CallRequest> = cbor((value) => {
     isRepeat: checkBoolean(fields.isRepeat),
     waitMs: expectCount(fields.waitMs),
     message: expectBytes(fields.message, VALUE_BYTES_MAX),
+    ...(fields.unreachable === undefined ? {} : { unreachable: expectText(fields.unreachable, URL_LENGTH_MAX) }),
   };
 });
 

@@ -82,7 +82,7 @@ export {
   type Releasable,
 } from "./system/transactions/queries.ts";
 export { fitWrites, pageOfHalves } from "./system/transactions/receipts.ts";
-export { clipReason, reasonInMessage } from "./contract/refuse.ts";
+export { clipReason, findRefusal, reasonInMessage, refusedError } from "./contract/refuse.ts";
 export { encodeTimelineBatch } from "./compose/timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./system/transactions/aborts.ts";
 export { closeOffline } from "./system/transactions/close-offline.ts";

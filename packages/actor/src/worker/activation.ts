@@ -1,5 +1,6 @@
 import { decodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
 import { limitWait } from "@quorate/client";
+import { findRefusal } from "@quorate/machine";
 import { type ActorContext, type AnyActor, encodeValue, nameActor } from "../definition.ts";
 import { findResult } from "../machine/results.ts";
 import type { CallReply, CallRequest } from "../messages.ts";
@@ -120,6 +121,8 @@ export class Activation {
         if (lost?.aborted === true) return undefined as never;
         return await run({ key: this.#key, token: ownership.token, signal: stop.signal });
       } catch (cause) {
+        const refusal = name === "handle" ? findRefusal(cause) : null;
+        if (refusal !== null) throw new QuorateError("REFUSED", "not-applied", refusal);
         const error = this.#failure(name, `threw: ${reasonOf(cause)}`, cause);
         throw stop.signal.aborted ? error : this.#report(error);
       }

@@ -106,7 +106,7 @@ export class Mailbox {
       return retryReply("OVERLOADED", `The message for ${this.#name} waited too long.`);
     let activation: Activation | Owned;
     try {
-      activation = await this.#activate();
+      activation = await this.#activate(request.unreachable);
     } catch (error) {
       return this.#replyToAll(errorReply(error, false));
     }
@@ -119,9 +119,9 @@ export class Mailbox {
   }
 
   /** Returns an activation whose state is current, or the worker that owns the actor. */
-  async #activate(): Promise<Activation | Owned> {
+  async #activate(unreachable: string | undefined): Promise<Activation | Owned> {
     if (this.#activation === null) {
-      const ownership = await Ownership.acquire(this.#parts, this.#definition.name, this.#key);
+      const ownership = await Ownership.acquire(this.#parts, this.#definition.name, this.#key, unreachable);
       if (!(ownership instanceof Ownership)) return ownership;
       this.#activation = new Activation(this.#parts, this.#definition, this.#key, ownership);
     }

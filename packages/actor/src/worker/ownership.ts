@@ -16,7 +16,6 @@ export const TRANSIENT_CODES: ReadonlySet<Code> = new Set<Code>([
   "NOT_FORMED",
   "OVERLOADED",
   "SESSION_ENDED",
-  "WRONG_GROUP",
 ]);
 
 /** A worker's hold on one actor, from one `acquire` until it is lost or released, with what the cluster stores. */
@@ -32,15 +31,29 @@ export class Ownership {
   /** Runs from the last acknowledged command. The machine keeps other workers out for longer (Q4, Q5). */
   #lease: LocalLease;
 
-  /** Acquires an actor, or returns its owner. */
-  static async acquire(parts: WorkerParts, name: string, key: string): Promise<Ownership | Owned> {
+  /**
+   * Acquires an actor, or returns its owner.
+   *
+   * @param unreachable - the URL of a worker that the caller does not reach.
+   */
+  static async acquire(
+    parts: WorkerParts,
+    name: string,
+    key: string,
+    unreachable?: string,
+  ): Promise<Ownership | Owned> {
     const { id: worker, url, leaseMs } = parts;
     const stored = new StoredKey(parts, name, key);
     const session = await stored.session();
     const command = { kind: "acquire", worker, url, leaseMs, replaces: 0 } as const;
     let [result, lease] = await stored.send(command, leaseMs);
-    // A worker that could not release its actors keeps them for as long as its client runs.
-    if (result.kind === "owned" && result.leaseMs === 0 && (await hasLeft(parts, name, result.url)))
+    // A worker that could not release its actors keeps them for as long as its client runs. An owner that
+    // other callers reach has a lease, so it is not replaced.
+    if (
+      result.kind === "owned" &&
+      result.leaseMs === 0 &&
+      (result.url === unreachable || (await hasLeft(parts, name, result.url)))
+    )
       [result, lease] = await stored.send({ ...command, replaces: result.token }, leaseMs);
     return result.kind === "owned" ? result : new Ownership(parts, stored, session, result as Acquired, lease);
   }

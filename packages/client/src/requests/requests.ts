@@ -1,5 +1,5 @@
 import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError } from "@quorate/base";
-import { type CallOptions, reasonInMessage, type Reply, RESERVED_WORDS } from "@quorate/machine";
+import { type CallOptions, reasonInMessage, refusedError, type Reply, RESERVED_WORDS } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "./final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
@@ -354,8 +354,11 @@ export class Requests implements RequestOwner {
     links.calls.handleReply(link);
     // Nodes of older releases answer `not-applied` even if the log may have applied an earlier copy.
     const outcome = code === "SESSION_ENDED" && request.mayBeApplied ? "unknown" : frame.outcome;
-    const detail = code === "REFUSED" ? { reason: reasonInMessage(frame.message) } : {};
-    this.#finish(request, requestError(request, code, outcome, `ended: ${frame.message}`, "", detail), null);
+    const error =
+      code === "REFUSED"
+        ? refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id)
+        : requestError(request, code, outcome, `ended: ${frame.message}`);
+    this.#finish(request, error, null);
   }
 
   /** Delays only this call. It then gets a new number. */

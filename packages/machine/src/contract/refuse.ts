@@ -1,3 +1,5 @@
+import { type Detail, type Outcome, QuorateError, type RequestId } from "@quorate/base";
+
 /** A machine's file may import another copy of this package, so a class cannot identify refusals. */
 const REASON = Symbol.for("quorate.refusal");
 const LACK = Symbol.for("quorate.not-ready");
@@ -43,7 +45,23 @@ function findMarked(thrown: unknown, mark: symbol): string | null {
   }
 }
 
-/** Returns the reason in the message of a `REFUSED` error. */
+/**
+ * Returns the error that a user gets for a refusal. Its message begins with the reason.
+ *
+ * @param subject - what was refused, as the start of a sentence.
+ */
+export function refusedError(
+  reason: string,
+  subject: string,
+  outcome: Outcome,
+  detail: Detail,
+  request: RequestId | null = null,
+): QuorateError {
+  const start = reason === "" ? "" : /[.!?]$/u.test(reason) ? `${reason} ` : `${reason}. `;
+  return new QuorateError("REFUSED", outcome, `${start}${subject} was refused.`, { ...detail, reason }, request);
+}
+
+/** Returns the reason in the message with which a node reports a refusal. */
 export function reasonInMessage(message: string): string {
   return message.slice(message.indexOf(REFUSAL_MARK) + REFUSAL_MARK.length);
 }

@@ -28,7 +28,7 @@ export interface ActorKeyClient<Message, Result> {
    * Sends a message, and returns the result of `handle`. The state changes once, even if the call must be repeated at
    * another worker. The default `timeoutMs` is 30,000, which covers a takeover.
    *
-   * @throws QuorateError `ACTOR_FAILED`, `NO_WORKER`, `DEADLINE` and others. `outcome` says whether the state changed.
+   * @throws QuorateError `REFUSED`, `ACTOR_FAILED`, `NO_WORKER`, `DEADLINE` and others. `outcome` says whether the state changed.
    */
   call(message: Message, options?: CallOptions): Promise<Result>;
 }

@@ -68,6 +68,7 @@ export const actors: Scenario = {
     reconnect();
     // Until the last late copy has arrived.
     await run.world.sleep(2000);
+    if (sizes.pick([false, true])) await workers.wallOff(sizes.below(2));
     for (const key of KEYS) {
       const error = await call(callers[1]!, key, "read", HEALED_MS);
       if (error !== null) run.fail("K1", `after healing: ${error.message}`);
@@ -137,6 +138,12 @@ class Workers {
     }
   }
 
+  /** Hides a living worker from the callers for good. The other one must take its actors over. */
+  async wallOff(place: number): Promise<void> {
+    while (this.#running.includes(null)) await this.#run.world.sleep(100);
+    this.#hidden.add(urlOf(place));
+  }
+
   faults(): Strikes {
     const { world } = this.#run;
     const { nodes } = this.#cluster;
@@ -163,6 +170,7 @@ class Workers {
         this.#hidden.add(url);
         return () => (reconnect(), void this.#hidden.delete(url));
       }),
+      "worker-walled": onWorker((_, __, url) => (this.#hidden.add(url), () => void this.#hidden.delete(url))),
       "actor-move": (random) => this.#move(random.pick(KEYS), random),
     };
   }
