@@ -214,6 +214,30 @@ test("jobs wait for their date, and a calendar runs a job once for each of its t
   assert.deepEqual([await run(), await run()], [true, false]);
 });
 
+test("an edited calendar starts its job only at a time that one of the calendars has", async (t) => {
+  const { cluster, world, q } = await startShop(t);
+  const HOUR_MS = 3_600_000;
+  const goTo = async (hour: number) => {
+    const byMs = (hour * HOUR_MS - (cluster.node(1).clocks.wallMs() % (24 * HOUR_MS)) + 24 * HOUR_MS) % (24 * HOUR_MS);
+    for (const { clocks } of cluster.nodes) clocks.jumpWallClock(byMs);
+    await world.sleep(100);
+  };
+  const ask = (cron: string, timeZone = "UTC") => oncePer(q, "invoices", { cron, timeZone }, () => undefined);
+  const [old, edited] = ["0 1 * * *", "0 2 * * *"];
+  await goTo(0.5);
+  await ask(old);
+  await goTo(1.1);
+  assert.equal(await ask(old), true);
+  await goTo(15);
+  assert.deepEqual([await ask(edited), await ask(old), await ask(edited)], [false, false, false]);
+  assert.equal(await ask(old, "America/New_York"), false, "another time zone is an edit, too");
+  await goTo(2.1);
+  assert.deepEqual([await ask(edited), await ask(edited), await ask(old)], [true, false, false]);
+  await goTo(20);
+  await goTo(10);
+  assert.deepEqual([await ask("0 3 * * *"), await ask("0 3 * * *")], [true, false], "both calendars missed a time");
+});
+
 test("a calendar follows its time zone through daylight saving time, and refuses what it cannot follow", () => {
   const next = parseCalendar({ cron: "30 2,14 * * *", timeZone: "Europe/Berlin" });
   assert.equal(next(Date.parse("2025-03-29T23:00Z")), Date.parse("2025-03-30T01:00Z"));

@@ -82,6 +82,8 @@ export interface LockClient {
   /**
    * Runs `work` while holding the lock, then releases it. Throws `LOCK_LOST` if this client lost the
    * lock, or may have lost it, before `work` ended. The result of `work` is then dropped.
+   *
+   * `timeoutMs` and `signal` limit only the wait for the lock: it must not pass on while `work` runs.
    */
   withLock<T>(
     names: string | readonly string[],

@@ -4,7 +4,7 @@ import type { CallOptions } from "@quorate/machine";
 import { Cron } from "croner";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";
-import { type LastRun, type PeriodCheck, recordRun, runKey } from "./period.ts";
+import { type FollowedCalendar, type LastRun, type PeriodCheck, recordRun, runKey } from "./period.ts";
 
 /** When a job is due. */
 export interface Calendar {
@@ -13,6 +13,8 @@ export interface Calendar {
   /** A name such as `Europe/Berlin` or `UTC`. There is no default, because machines may differ. */
   readonly timeZone: string;
 }
+
+const CALENDARS_MAX = 8;
 
 /** Returns the first time of a calendar after a date; Infinity if there is none. */
 type NextTime = (afterMs: number) => number;
@@ -34,21 +36,34 @@ export function parseCalendar({ cron, timeZone }: Calendar): NextTime {
   }
 }
 
-/** Like `checkPeriod`. The job is due if a time of the calendar has come since its last run began. */
+/**
+ * Like `checkPeriod`. The job is due if a time of the calendar has come since its last run began. After an edit, only
+ * the times since the first call with the new calendar count.
+ */
 export async function checkCalendar(
   quorate: Quorate,
   held: HeldLock,
-  nextTime: NextTime,
+  { cron, timeZone }: Calendar,
   options: CallOptions,
 ): Promise<PeriodCheck> {
   const { entry, logTimeMs } = await quorate.kv.read(runKey(held), options);
   const last = entry === null ? null : (JSON.parse(entry.text) as LastRun);
   const dateMs = await readClusterDate(quorate, options);
-  const run: LastRun = { startedAtMs: dateMs, startedLogMs: logTimeMs, by: quorate.owner, dateMs };
-  const record = (): Promise<boolean> => recordRun(quorate.kv, held, run);
-  if (last?.dateMs !== undefined)
-    return nextTime(last.dateMs) <= dateMs ? { isDue: true, record } : { isDue: false, last };
-  // The calendar begins now. If the lock was lost, it begins with the next call.
-  await record();
-  return { isDue: false, last: run };
+  const own: FollowedCalendar = { cron, timeZone, sinceMs: dateMs };
+  const run: LastRun = { startedAtMs: dateMs, startedLogMs: logTimeMs, by: quorate.owner, dateMs, calendars: [own] };
+  const due: PeriodCheck = { isDue: true, record: () => recordRun(quorate.kv, held, run) };
+  // If the lock was lost, the calendar begins with the next call.
+  const begin = (record: LastRun): Promise<PeriodCheck> =>
+    recordRun(quorate.kv, held, record).then(() => ({ isDue: false, last: record }));
+  if (last?.dateMs === undefined) return begin(run);
+  const hasCome = (calendar: FollowedCalendar): boolean => parseCalendar(calendar)(calendar.sinceMs) <= dateMs;
+  const sinceLastRun = { ...own, sinceMs: last.dateMs };
+  const { calendars = [] } = last;
+  const known = calendars.find((each) => each.cron === cron && each.timeZone === timeZone);
+  if (known !== undefined) return hasCome(known) ? due : { isDue: false, last };
+  // Releases up to 0.2 record no calendar.
+  if (calendars.length === 0) return hasCome(sinceLastRun) ? due : begin({ ...last, calendars: [sinceLastRun] });
+  // An edit must not drop a run that the old and the new calendar both miss.
+  if (hasCome(sinceLastRun) && calendars.some(hasCome)) return due;
+  return begin({ ...last, calendars: [...calendars, own].slice(-CALENDARS_MAX) });
 }

@@ -25,6 +25,7 @@ import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
  * since its last run began. The very first call only starts the calendar.
  * @param job - should end when its signal aborts, because another machine may then run the job
  * soon.
+ * @param options - limit the requests before the job. The lock stays until `job` ends, so that no second run overlaps it.
  * @throws what `job` throws, and QuorateError `LOCK_LOST` if the run could not be recorded, because
  *   the lock was lost. In both cases, the job is due again.
  */
@@ -40,14 +41,14 @@ export async function oncePer(
     ? { calendar: argument.fields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
     : { periodMs: argument.wholeNumber(PERIOD_MS_MIN) };
   argument.checkArguments("oncePer", { ...rule, job: argument.callback }, [periodMs, job]);
-  const schedule = isCalendar ? parseCalendar(periodMs) : periodMs;
+  if (isCalendar) parseCalendar(periodMs);
   const held = await quorate.lock.tryAcquire(name, options);
   if (held === null) return false;
   const guard = new HoldingGuard(held);
   try {
-    const period = await (typeof schedule === "number"
-      ? checkPeriod(quorate.kv, held, schedule, quorate.owner, options)
-      : checkCalendar(quorate, held, schedule, options));
+    const period = await (isCalendar
+      ? checkCalendar(quorate, held, periodMs, options)
+      : checkPeriod(quorate.kv, held, periodMs, quorate.owner, options));
     // The lock may have been lost while `checkPeriod` waited for the cluster.
     if (!period.isDue || !guard.mayContinue()) return false;
     await job(guard.signal, held);

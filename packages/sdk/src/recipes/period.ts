@@ -13,6 +13,15 @@ export interface LastRun {
   readonly by: string;
   /** For a job with a calendar: when the run started or the calendar began, by the clocks of the cluster. */
   readonly dateMs?: number;
+  /** The calendars that callers have passed since then. During a deploy, the old and the new one take turns. */
+  readonly calendars?: readonly FollowedCalendar[];
+}
+
+/** A calendar whose times count after the date `sinceMs`. */
+export interface FollowedCalendar {
+  readonly cron: string;
+  readonly timeZone: string;
+  readonly sinceMs: number;
 }
 
 /**
