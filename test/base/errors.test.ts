@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { codeEntry, codes, QuorateError } from "@quorate/base";
+import { codeEntry, codes, QuorateError, SETTLE_HINT } from "@quorate/base";
 import { settlementError } from "@quorate/machine";
 
 test("every code has a meaning and says what to do", () => {
@@ -48,4 +48,10 @@ test("the words of a settlement stand in its error", () => {
     bytes: new TextEncoder().encode("too many"),
   })!;
   assert.match(error.message, /Request 5 of session 4: too many\. To do: /);
+});
+
+test("only an error whose outcome is unknown says so, also if it quotes another error", () => {
+  const quoted = `The claim had no answer. ${SETTLE_HINT}`;
+  assert.equal(new QuorateError("DEADLINE", "unknown", quoted).message, quoted);
+  assert.equal(new QuorateError("DEADLINE", "not-applied", quoted).message, "The claim had no answer.");
 });

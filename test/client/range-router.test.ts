@@ -163,11 +163,10 @@ test("a refused request uses a newer hint that the client has already", async ()
   assert.deepEqual([range, lookups.length], [hint(3, 6), 1]);
 });
 
-test("a refused request fails with its refusal if no owner is found, unless it was aborted or closed", async () => {
+test("a refused request for which no owner is found fails with the error of the lookup, never with WRONG_GROUP", async () => {
   const foreign = (code) => Object.assign(new Error(), { code });
   for (const [refusal, lookupError, code] of [
-    [errorOf("WRONG_GROUP"), errorOf("DENIED"), "WRONG_GROUP"],
-    [errorOf("WRONG_GROUP"), foreign("CLOSED"), "WRONG_GROUP"],
+    [errorOf("WRONG_GROUP"), errorOf("DENIED"), "DENIED"],
     [errorOf("WRONG_GROUP"), errorOf("ABORTED"), "ABORTED"],
     [errorOf("WRONG_GROUP"), errorOf("CLOSED"), "CLOSED"],
     [errorOf("DEADLINE"), null, "DEADLINE"],

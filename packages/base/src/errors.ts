@@ -83,6 +83,9 @@ export function nameRequest({ session, number, group }: RequestId): string {
 /** Numbers and names from the error message, for programs to read. */
 export type Detail = Readonly<Record<string, string | number>>;
 
+/** Ends the message of a request whose outcome is unknown. */
+export const SETTLE_HINT = "Whether it was applied is not known yet: settle() asks the log.";
+
 /**
  * The class of all errors that Quorate throws. `code` is stable between releases. The message says
  * what failed, on what, and what to do next.
@@ -106,7 +109,8 @@ export class QuorateError extends Error {
     request: RequestId | null = null,
     cause?: unknown,
   ) {
-    super(message, { cause });
+    // A message may quote the error of an auxiliary request, whose doubt does not concern this outcome.
+    super(outcome === "unknown" ? message : `${message}`.replaceAll(` ${SETTLE_HINT}`, ""), { cause });
     this.name = "QuorateError";
     this.code = code;
     this.outcome = outcome;

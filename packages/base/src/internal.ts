@@ -40,6 +40,7 @@ export {
   type Outcome,
   QuorateError,
   type RequestId,
+  SETTLE_HINT,
 } from "./errors.ts";
 export { IdMap } from "./id-map.ts";
 export { CLOCK_LAG_MS_MAX, LeaseClock, type LeaseTime } from "./lease-clock.ts";

@@ -7,14 +7,7 @@ import { Checker } from "./checker.ts";
  * Errors that do not indicate a fault of the cluster: aborts and mistakes by the caller, and errors
  * that a machine returns.
  */
-const EXPECTED_ERRORS: readonly Code[] = [
-  "ABORTED",
-  "BAD_COMMAND",
-  "COMPACTED",
-  "MACHINE_FAULT",
-  "TOO_LARGE",
-  "WRONG_GROUP",
-];
+const EXPECTED_ERRORS: readonly Code[] = ["ABORTED", "BAD_COMMAND", "COMPACTED", "MACHINE_FAULT", "TOO_LARGE"];
 
 /**
  * Checks K4 to K6: nothing fails without a cause once the healed cluster has settled.

@@ -87,7 +87,7 @@ export class RangeRouter {
    * hint, because a move takes only a slice at a time.
    *
    * @param refusals - the number of earlier refusals of this call.
-   * @throws `error`, unless it is `WRONG_GROUP` and a node names the owner in time.
+   * @throws `error`, unless it is `WRONG_GROUP`; and the error of the lookup if no node names the owner in time.
    */
   async relocate(
     machine: string,
@@ -98,12 +98,8 @@ export class RangeRouter {
     remaining: () => CallOptions,
   ): Promise<RangeHint> {
     if (!(error instanceof QuorateError) || error.code !== "WRONG_GROUP") throw error;
-    try {
-      if (refusals > 1) await this.#pause(refusals, remaining());
-      return await this.#lookUp(machine, key, range.revision, remaining);
-    } catch (cause) {
-      throw cause instanceof QuorateError && (cause.code === "ABORTED" || cause.code === "CLOSED") ? cause : error;
-    }
+    if (refusals > 1) await this.#pause(refusals, remaining());
+    return this.#lookUp(machine, key, range.revision, remaining);
   }
 
   /**
@@ -201,7 +197,7 @@ export class RangeRouter {
         await this.#askNode(machine, key, within(LOOKUP_TIMEOUT_MS));
         const range = this.find(machine, key);
         if (range !== null) return range;
-        throw new QuorateError("TOO_STALE", "not-applied", "The node has named an earlier owner.");
+        throw new QuorateError("DEADLINE", "not-applied", "The keys are moving, and the nodes name an earlier owner.");
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (FINAL.has(error.code) || clock.nowMs() + pauseMsAfter(tries) >= endMs) throw notFound(machine, error);

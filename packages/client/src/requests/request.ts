@@ -6,6 +6,7 @@ import {
   type Outcome,
   QuorateError,
   type RequestId,
+  SETTLE_HINT,
 } from "@quorate/base";
 import type { ReadLevel, Reply } from "@quorate/machine";
 import type { ClientFrame, ErrorFrame, ServerFrame } from "../connections/dial.ts";
@@ -269,7 +270,7 @@ export function requestError(
   explanation: string = "",
   detail: Detail = {},
 ): QuorateError {
-  const settleHint = outcome === "unknown" ? "Whether it was applied is not known yet: settle() asks the log." : "";
+  const settleHint = outcome === "unknown" ? SETTLE_HINT : "";
   const sentences = [withFullStop(`${request.describe()} ${why}`), explanation, settleHint].filter(
     (sentence) => sentence !== "",
   );
