@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import type { Caller, MachineDefinition, Shape } from "@quorate/machine";
 import type { ApplicationOptions, ApplicationResult } from "./application/options.ts";
 import { simulateApplication } from "./application/simulate-application.ts";
@@ -87,6 +87,11 @@ const SHRINK_RUNS_MAX = 400;
 /** Every 25th run, beginning with the first, is repeated to check that it is deterministic. */
 const REPEAT_EVERY = 25;
 
+const OPTION_NAMES = "machine next clients invariants faults seed seeds seconds nodes begin replay".split(" ");
+const ARGUMENTS = {
+  options: argument.options(Object.fromEntries(OPTION_NAMES.map((name) => [name, argument.anything]))),
+};
+
 /**
  * Simulates a whole application under faults. Its clients and invariants get what `connect` returns, so they can use
  * rooms, transactions, keyspaces and jobs. A failure is shrunk to few calls and faults.
@@ -114,6 +119,7 @@ export async function simulate<S extends Shape>(
 }
 
 async function simulateMachine<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult> {
+  argument.checkArguments("simulate", ARGUMENTS, [options]);
   const { faults = FAULT_KINDS, seed: seedFrom = 1, seeds = 100, seconds = 10, nodes = 0 } = options;
   const systemUnderTest = createSystemUnderTest(options);
   const systemUnderTestFor = (): SystemUnderTest => systemUnderTest;

@@ -74,7 +74,7 @@ test("a file is read as people and Windows save it", async () => {
 
 test("a wrong setting is refused with its place and the reason", async () => {
   const cases: [unknown, RegExp][] = [
-    [`{"id": 1,\n"port": 7}`, /quorate\.json, line 2, "port": .* unknown\. Known are id, peers, electionTimeout/],
+    [`{"id": 1,\n"peer": 7}`, /quorate\.json, line 2, "peer": .* unknown\. Write "peers"/],
     [{ id: 5_000 }, /quorate\.json, line 1, "id": "5000": not a whole number from 1 to 1023/],
     [{ id: 1, data: ["a", "b"] }, /"data": must be text or a number, not a list/],
     [{ id: 1, data: true }, /"data": must be text or a number, not true/],

@@ -55,20 +55,21 @@ export interface ActorDefinition<State, Message, Result, Resource = undefined> {
 export type AnyActor = ActorDefinition<unknown, unknown, unknown, unknown>;
 
 const TIMEOUT_MS = 10_000;
-const { callback, fields, optional, text, wholeNumber } = argument;
+const { anything, callback, fields, knownFields, optional, text, wholeNumber } = argument;
 
 const nameRule = argument.pathPart(NAME_LENGTH_MAX);
-const functionsRule = fields({
+const functionRules = {
   name: nameRule,
+  initial: anything,
   handle: callback,
   load: optional(callback),
   unload: optional(callback),
   timeoutMs: optional(wholeNumber(1)),
-});
+};
 
 export const KEY_RULE: argument.ArgumentRule = text(1, ACTOR_KEY_LENGTH_MAX);
 export const ACTOR_RULE: argument.ArgumentRule = (value) =>
-  fields({ name: nameRule, functions: functionsRule })(value) === "" ? "" : "a value that actor() returned";
+  fields({ name: nameRule, functions: fields(functionRules) })(value) === "" ? "" : "a value that actor() returned";
 
 /**
  * Defines a kind of actor: for each key, one worker at a time handles its messages, and may do I/O.
@@ -82,7 +83,7 @@ export const ACTOR_RULE: argument.ArgumentRule = (value) =>
 export function actor<State, Message, Result, Resource = undefined>(
   functions: ActorFunctions<State, Message, Result, Resource> & RequiresEncodable<[State, Message, Result]>,
 ): ActorDefinition<State, Message, Result, Resource> {
-  argument.checkArguments("actor", { definition: functionsRule }, [functions]);
+  argument.checkArguments("actor", { definition: knownFields(functionRules) }, [functions]);
   const { name, timeoutMs = TIMEOUT_MS } = functions;
   const initial = encodeValue(functions.initial, `The initial state of the actor "${name}"`, "BAD_OPTION");
   return { name, functions, timeoutMs, initial };

@@ -1,4 +1,6 @@
 import { QuorateError } from "./errors.ts";
+import { nearMissesOf } from "./near-miss.ts";
+import { isFirstWarning, warnOfIgnored } from "./warn.ts";
 
 /**
  * Checks one argument. Returns an empty string if the argument is valid. Otherwise, returns the
@@ -63,6 +65,9 @@ export function bytes(lengthMax: number): ArgumentRule {
     value instanceof Uint8Array && value.length <= lengthMax ? "" : `a Uint8Array of at most ${lengthMax} bytes`;
 }
 
+/** Accepts any value. */
+export const anything: ArgumentRule = () => "";
+
 /** Accepts a function. */
 export const callback: ArgumentRule = (value) => (typeof value === "function" ? "" : "a function");
 
@@ -115,7 +120,7 @@ export function anyOf(...rules: readonly ArgumentRule[]): ArgumentRule {
   };
 }
 
-/** Accepts an object whose fields follow `rules`. Other fields are ignored. */
+/** Accepts an object whose fields follow `rules`, such as a connection or an entry. It may have others. */
 export function fields(rules: Signature): ArgumentRule {
   const rulesByName = Object.entries(rules);
   return (value) => {
@@ -129,12 +134,34 @@ export function fields(rules: Signature): ArgumentRule {
   };
 }
 
-/** Accepts an object like {@link fields}, but the object and each of its fields may be left out. */
-export function options(rules: Signature): ArgumentRule {
-  return optional(fields(allOptional(rules)));
+/**
+ * Accepts an object of options whose fields follow `rules`. Refuses a near miss of their names, such as `ttl` for
+ * `ttlMs`. Any other field gets one warning for each function, because programs pass larger objects, too.
+ */
+export function knownFields(rules: Signature): ArgumentRule {
+  const [rule, names] = [fields(rules), Object.keys(rules)];
+  const [known, findMeantName] = [new Set(names), nearMissesOf(names)];
+  return (value) => {
+    if (typeof value !== "object" || value === null || Array.isArray(value)) return "an object";
+    const given = value as Readonly<Record<string, unknown>>;
+    for (const name in given) {
+      if (known.has(name) || given[name] === undefined) continue;
+      const meant = findMeantName(name, (each) => given[each] !== undefined);
+      if (meant !== undefined) return `an object with "${meant}" in place of ${show(name)}`;
+      if (!isFirstWarning(`${checkedFunction} ${name}`)) continue;
+      const hint = names.length === 0 ? "It takes no options there" : `Known are ${names.join(", ")}`;
+      warnOfIgnored(`${checkedFunction} ignores the unknown field ${show(name)}. ${hint}.`);
+    }
+    return rule(value);
+  };
 }
 
-/** Like {@link fields}, but refuses other fields, so that a misspelt name cannot weaken a guarantee. */
+/** Like {@link knownFields}, but the object and each of its fields may be left out. */
+export function options(rules: Signature): ArgumentRule {
+  return optional(knownFields(allOptional(rules)));
+}
+
+/** @deprecated Use {@link knownFields}. */
 export function exactFields(rules: Signature): ArgumentRule {
   const rule = fields(rules);
   return (value) => {
@@ -145,7 +172,7 @@ export function exactFields(rules: Signature): ArgumentRule {
   };
 }
 
-/** Like {@link options}, but refuses other fields. */
+/** @deprecated Use {@link options}. */
 export function exactOptions(rules: Signature): ArgumentRule {
   return optional(exactFields(allOptional(rules)));
 }
@@ -158,6 +185,7 @@ export function exactOptions(rules: Signature): ArgumentRule {
  * values that are accepted.
  */
 export function checkArguments(functionName: string, signature: Signature, values: readonly unknown[]): void {
+  checkedFunction = functionName;
   let index = 0;
   for (const name in signature) {
     const value = values[index++];
@@ -174,6 +202,10 @@ export function checkArguments(functionName: string, signature: Signature, value
     const message = `${functionName}: ${name} must be ${expected}. Given: ${show(value)}. Nothing was sent.`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, { argument: name }, null, cause);
   }
+  // Only a plain object looks like options: `map` and event listeners pass further arguments, too.
+  const surplus = values[index];
+  if (typeof surplus === "object" && surplus !== null && Object.getPrototypeOf(surplus) === Object.prototype)
+    NO_OPTIONS(surplus);
 }
 
 /**
@@ -191,13 +223,9 @@ export function withCheckedArguments<T extends object>(
 ): T {
   const checked: Partial<Record<keyof T, unknown>> = {};
   for (const name of Reflect.ownKeys(signatures) as (keyof T)[]) {
-    const signature = signatures[name];
+    const signature = signatures[name] ?? {};
     const calledMethod = `${targetName}.${String(name)}`;
     const method = target[name] as (...values: unknown[]) => unknown;
-    if (signature === null) {
-      checked[name] = method.bind(target);
-      continue;
-    }
     checked[name] = (...values: unknown[]): unknown => {
       try {
         checkArguments(calledMethod, signature, values);
@@ -212,6 +240,10 @@ export function withCheckedArguments<T extends object>(
   return checked as T;
 }
 
+/** The function whose arguments are being checked, for warnings. A rule gets only its value. */
+let checkedFunction = "a call";
+
+const NO_OPTIONS = /* @__PURE__ */ knownFields({});
 const WELL_FORMED = "a well-formed text, without half an emoji (half a surrogate pair)";
 const UNPAIRED_SURROGATE = /[\uD800-\uDFFF]/u;
 

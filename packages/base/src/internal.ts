@@ -59,6 +59,7 @@ export {
 } from "./message-codec.ts";
 export { nameNodes } from "./name-nodes.ts";
 export { namedLimits } from "./named-limits.ts";
+export { nearMissesOf } from "./near-miss.ts";
 export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";
 export { RELEASE } from "./release.ts";
@@ -86,4 +87,5 @@ export { hasBytes, isSealed, levelsOf, seal, VALUE_WEIGHT, weightOf } from "./va
 export { isDatePrototype, SpecialValue } from "./value/special-value.ts";
 export { ignoreRejectionsIn } from "./value/stray-promises.ts";
 export { unifyNans } from "./value/unify-nans.ts";
+export { isFirstWarning, warn, warnOfIgnored } from "./warn.ts";
 export { xxh32 } from "./xxh32.ts";

@@ -9,6 +9,7 @@ import { PARTS_MAX } from "@quorate/machine";
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
 import { isKeyspace, type Store, type StoreOptions, withStore } from "./kv-store.ts";
 import { timeoutOf } from "./options.ts";
+import { printMessage } from "./output.ts";
 import { KeyProgress } from "./progress.ts";
 
 /** The longest value takes 6 MiB if JSON escapes each of its bytes. */
@@ -110,7 +111,7 @@ async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<Im
     }
     // A lone carriage return ends no line, but may separate objects.
     for (const object of content.includes("\r") ? content.split(/(?<=\})\s*\r\s*(?=\{)/) : [content]) {
-      const { isEphemeral, ...entry } = readJson({ file: name, text: object, line }, lineSchema);
+      const { isEphemeral, ...entry } = readJson({ file: name, text: object, line, warn: printMessage }, lineSchema);
       if (isEphemeral) onSkipped();
       else yield { ...entry, line, endOffset };
     }

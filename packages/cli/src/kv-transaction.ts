@@ -4,6 +4,7 @@ import { compare, type Condition, type Operation, operation, type OperationResul
 
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
 import { jsonValue } from "./kv-value.ts";
+import { printMessage } from "./output.ts";
 
 /** A transaction that was parsed from the input of `quorate kv txn`. */
 export interface ParsedTransaction {
@@ -95,7 +96,8 @@ const transaction = fields({
  * @throws QuorateError `BAD_OPTION` if it is not valid.
  */
 export async function readTransaction(file: string): Promise<ParsedTransaction> {
-  const given = readJson({ file: inputName(file), text: await readInput(file, FILE_BYTES_MAX) }, transaction);
+  const source = { file: inputName(file), text: await readInput(file, FILE_BYTES_MAX), warn: printMessage };
+  const given = readJson(source, transaction);
   return { when: given.when.flat(), operations: given.do, otherwise: given.otherwise };
 }
 

@@ -4,6 +4,7 @@ import { readTextFile } from "@quorate/io";
 import { converted, fields, nullish, Numeral, readJson, type Refuse, shown, unknown } from "@quorate/io/json";
 
 import { parseSetting } from "./options.ts";
+import { printMessage } from "./output.ts";
 
 /** Flags that take several values, which the file may have as a list or an object. */
 const TAKES_SEVERAL = /<list>|<name=number>|^--machine /;
@@ -25,7 +26,7 @@ export function readSettings(
     );
     return [option.attributeName(), nullish(setting)] as const;
   });
-  return readJson({ file, text: readTextFile(file) }, fields(Object.fromEntries(schemas)));
+  return readJson({ file, text: readTextFile(file), warn: printMessage }, fields(Object.fromEntries(schemas)));
 }
 
 function settingOf(option: Option, value: unknown, refuse: Refuse): unknown {

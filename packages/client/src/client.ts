@@ -7,7 +7,7 @@ import {
   type SessionLease,
   type Settled,
 } from "@quorate/machine";
-import { CLIENT_ARGUMENTS } from "./arguments.ts";
+import { CLIENT_ARGUMENTS, CREATE_CLIENT_ARGUMENTS } from "./arguments.ts";
 import type { Dial, MemberChange } from "./connections/dial.ts";
 import type { Client } from "./client-interface.ts";
 import { EndpointRequests, type SnapshotPart, type SnapshotPlace } from "./connections/endpoint-requests.ts";
@@ -68,6 +68,7 @@ export interface ClientOptions {
  * Creates a client. It connects when it is first used. Throws `BAD_OPTION` if `endpoints` is empty.
  */
 export function createClient(options: ClientOptions): Client {
+  argument.checkArguments("createClient", CREATE_CLIENT_ARGUMENTS, [options]);
   if (options.endpoints.length === 0) {
     throw new QuorateError(
       "BAD_OPTION",

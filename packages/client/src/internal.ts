@@ -7,5 +7,5 @@ export { limitWait, pause } from "./requests/limit-wait.ts";
 export { routerOf } from "./groups/group-clients.ts";
 export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./groups/locate-messages.ts";
 export type { RangeRouter } from "./groups/range-router.ts";
-export { CALLER_ARGUMENTS } from "./arguments.ts";
 export { tryDecode } from "./try-decode.ts";
+export { shareTimeLimit } from "./requests/limit-call.ts";

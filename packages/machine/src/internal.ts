@@ -37,6 +37,7 @@ export {
   withAllQueries,
 } from "./rooms/keyed/definition.ts";
 export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
+export { CALL_OPTIONS, callOptionsOf, READ_OPTIONS, readOptionsOf } from "./contract/call-options.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
 export { readWholeImage } from "./contract/record-image.ts";
 export {

@@ -1,7 +1,7 @@
 import { argument, type Signature } from "@quorate/base";
 import type { ConnectOptions } from "./connect-options.ts";
 
-const { anyOf, fields, flag, listOf, optional, text, wholeNumber } = argument;
+const { anyOf, flag, knownFields, listOf, optional, text, wholeNumber } = argument;
 
 /** A rule for each option in `T`. */
 export type Rules<T> = { readonly [K in keyof Required<T>]: argument.ArgumentRule };
@@ -19,5 +19,5 @@ const connectRules: Rules<ConnectOptions> = {
   tls: optional(text(1)),
 };
 export const CONNECT_ARGUMENTS: Signature = {
-  endpoints: anyOf(text(1), listOf(endpointRule, 1), fields(connectRules)),
+  endpoints: anyOf(text(1), listOf(endpointRule, 1), knownFields(connectRules)),
 };

@@ -1,22 +1,25 @@
 import { argument } from "@quorate/base";
-import { CALLER_ARGUMENTS, type Client, type KeyLocation, routerOf } from "@quorate/client";
+import { type Client, type KeyLocation, routerOf } from "@quorate/client";
 import {
+  CALL_OPTIONS,
   type Caller,
   type CallOptions,
-  KEY_LENGTH_MAX,
-  machineAddress,
-  PARTICIPANT,
-  type Participant,
-  type PlannedCommand,
-  type ReadCheck,
-  type Transactional,
   type DeclaredReplies,
-  type IfReplying,
-  type KeyedMachineDefinition,
   type FullKeyedShape,
+  type IfReplying,
+  KEY_LENGTH_MAX,
+  type KeyedMachineDefinition,
+  machineAddress,
+  type Participant,
+  PARTICIPANT,
+  type PlannedCommand,
+  READ_OPTIONS,
+  type ReadCheck,
   type ReadOptions,
+  readOptionsOf,
   type Replying,
   type ReplyTo,
+  type Transactional,
   withAllQueries,
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
@@ -110,17 +113,14 @@ export interface RoomInTransaction<Command, Query, Answer> {
   call(command: Command): void;
 }
 
-const KEYS_ARGUMENTS = {
-  options: argument.options({ prefix: argument.text(0, KEY_LENGTH_MAX), after: argument.text(0, KEY_LENGTH_MAX) }),
+const keyStart = argument.text(0, KEY_LENGTH_MAX);
+const keysOptions = { ...READ_OPTIONS, prefix: keyStart, after: keyStart };
+const LIST_ARGUMENTS = {
+  keys: { options: argument.options(keysOptions) },
+  entries: { options: argument.options({ ...keysOptions, query: argument.anything }) },
 };
-
 const WATCH_ALL_ARGUMENTS = {
-  options: argument.exactOptions({
-    prefix: argument.text(0, KEY_LENGTH_MAX),
-    cursor: argument.text(),
-    timeoutMs: argument.duration,
-    signal: argument.abortSignal,
-  }),
+  options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: argument.text() }),
 };
 
 /** Creates a typed client of the state machines that `definition` defines. */
@@ -133,9 +133,9 @@ export function keyedClient<State, Command, Result, Query, Answer>(
   const typedClient = (caller: Caller): MachineClient<Shape> => machineClient(caller, withAllQueries(definition));
   type Shape = FullKeyedShape<State, Command, Result, Query, Answer>;
   async function* list(method: "keys" | "entries", given: KeysOptions = {}): ReturnType<typeof listRooms> {
-    argument.checkArguments(method, KEYS_ARGUMENTS, [given]);
-    const { prefix = "", after = "", query, ...options } = given as KeysOptions & { readonly query?: Query };
-    argument.checkArguments(method, { options: CALLER_ARGUMENTS.read["options"]! }, [options]);
+    argument.checkArguments(method, LIST_ARGUMENTS[method], [given]);
+    const { prefix = "", after = "", query } = given as KeysOptions & { readonly query?: Query };
+    const options = readOptionsOf(given);
     const router = routerOf({ groups });
     const content = method === "keys" ? "keys" : query === undefined ? "states" : { query };
     const read: Listing["read"] = (group, page) =>

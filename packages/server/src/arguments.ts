@@ -5,7 +5,7 @@ import { clusterNameRule, endpointRule, type Rules } from "@quorate/sdk";
 import type { NodeOptions } from "./node-options.ts";
 import type { RestoreSnapshotOptions, SaveFoldersOptions, SaveSnapshotOptions } from "./snapshot/snapshot-options.ts";
 
-const { callback, fields, flag, listOf, oneOf, optional, text, wholeNumber } = argument;
+const { callback, fields, flag, knownFields, listOf, oneOf, optional, text, wholeNumber } = argument;
 
 const nodeIdRule = wholeNumber(1, 1023);
 const machinesRule = optional(listOf(fields({ name: text(1, 64), codecs: fields({}), create: callback })));
@@ -40,7 +40,7 @@ const nodeRules: Rules<NodeOptions> = {
   electionTimeoutMs: optional(wholeNumber(100, 60_000)),
   limits: limitsRule,
   skippedRequests: optional(
-    listOf(fields({ session: wholeNumber(0), number: wholeNumber(1), group: optional(wholeNumber(1)) })),
+    listOf(knownFields({ session: wholeNumber(0), number: wholeNumber(1), group: optional(wholeNumber(1)) })),
   ),
   skippedSteps: stepsRule,
   trustedGroups: optional(listOf(wholeNumber(1))),
@@ -52,14 +52,14 @@ const nodeRules: Rules<NodeOptions> = {
   origins: optional(listOf(text(1))),
   http: optional(callback),
 };
-export const CREATE_NODE_ARGUMENTS: Signature = { options: fields(nodeRules) };
+export const CREATE_NODE_ARGUMENTS: Signature = { options: knownFields(nodeRules) };
 
 const saveSnapshotRules: Rules<SaveSnapshotOptions> = {
   endpoints: listOf(endpointRule, 1),
   file: text(1),
   timeoutMs: optional(argument.duration),
 };
-export const SAVE_SNAPSHOT_ARGUMENTS: Signature = { quorate: fields({}), options: fields(saveSnapshotRules) };
+export const SAVE_SNAPSHOT_ARGUMENTS: Signature = { quorate: fields({}), options: knownFields(saveSnapshotRules) };
 
 const saveFoldersRules: Rules<SaveFoldersOptions> = {
   data: listOf(text(1), 1),
@@ -68,7 +68,7 @@ const saveFoldersRules: Rules<SaveFoldersOptions> = {
   machines: machinesRule,
   actors: optional(flag),
 };
-export const SAVE_FOLDERS_ARGUMENTS: Signature = { options: fields(saveFoldersRules) };
+export const SAVE_FOLDERS_ARGUMENTS: Signature = { options: knownFields(saveFoldersRules) };
 
 const restoreSnapshotRules: Rules<RestoreSnapshotOptions> = {
   file: text(1),
@@ -77,4 +77,4 @@ const restoreSnapshotRules: Rules<RestoreSnapshotOptions> = {
   cluster: optional(clusterNameRule),
   replace: optional(flag),
 };
-export const RESTORE_SNAPSHOT_ARGUMENTS: Signature = { options: fields(restoreSnapshotRules) };
+export const RESTORE_SNAPSHOT_ARGUMENTS: Signature = { options: knownFields(restoreSnapshotRules) };

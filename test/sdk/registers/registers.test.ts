@@ -214,7 +214,7 @@ test("a store that is given twice, a changed N, foreign values and bad arguments
     assert.throws(() => registers({ name: "carts", stores, ...change }), bad);
   for (const options of [{ w: 4 }, { r: 1.5 }, { W: 3 }, { timeoutMs: 0 }, { timeoutMs: 10_001 }])
     await assert.rejects(ann.put("k", "v", options), bad);
-  await assert.rejects(ann.repair({ W: 1 }), { ...bad, message: /without "W" \(known are w, / });
+  await assert.rejects(ann.repair({ W: 1 }), { ...bad, message: /"w" in place of "W"/ });
   await assert.rejects(ann.get("é".repeat(500)), bad);
   await assert.rejects(ann.put("k", new Uint8Array(2 ** 20)), { code: "TOO_LARGE", outcome: "not-applied" });
   await assert.rejects(ann.put("k", "v", { signal: AbortSignal.abort() }), { code: "ABORTED", outcome: "not-applied" });

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 
-import { readTokens } from "../../../packages/server/src/security/tokens-file.ts";
+import { changeTokens, readTokens } from "../../../packages/server/src/security/tokens-file.ts";
 import { BIN, quorate } from "../../quorate/command.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-tokens-"));
@@ -35,6 +35,15 @@ test("a wrong entry is named with its line and field, and a pasted token is not 
     assert.throws(() => readTokens(file), { code: "BAD_OPTION", message });
     assert.throws(() => readTokens(file), /tokens\.json, line 2/);
   }
+});
+
+test("a further field gives no right, and stays when a command rewrites the file", async () => {
+  writeFileSync(file, JSON.stringify({ team: "web", tokens: [{ name: "a", sha256: hash, ticket: 7, note: "n" }] }));
+  const [token] = readTokens(file);
+  assert.equal("ticket" in token, false);
+  await changeTokens(file, (tokens) => tokens);
+  const rewritten = JSON.parse(readFileSync(file, "utf8"));
+  assert.deepEqual(rewritten, { team: "web", tokens: [{ ...token, ticket: 7, note: "n" }] });
 });
 
 test("commands at the same time lose no token, and a short write loses none", async () => {

@@ -1,3 +1,4 @@
+import { nearMissesOf } from "@quorate/base";
 import * as v from "valibot";
 
 import { normalName, Numeral } from "./values.ts";
@@ -13,6 +14,7 @@ export type Refuse = (why: string) => never;
 
 /** Fields that people add for other people, because JSON has no comments. */
 const NOTE = /^(?:[$_]?comments?|description|notes?|\$schema|\/\/.*|#.*)$/i;
+const MISSING = "this field is missing";
 const SHOWN_CHARACTERS_MAX = 40;
 
 /** Describes a value for an error. */
@@ -86,38 +88,46 @@ export function listOf<T>(element: Schema<T>): Schema<T[]> {
   return v.array(element, ({ input }) => `must be a list in [ ], not ${shown(input)}`);
 }
 
+/** The unknown fields that {@link fields} has let pass, by the object of the input. `readJson` warns of them. */
+export const unknownFields: WeakMap<object, readonly string[]> = new WeakMap();
+
 /**
- * An object with these fields and no others. Their names may be in any letter case, and with `_` or
- * `-`. Notes such as `"comment"` are dropped, unless `allowsNotes` is false.
+ * An object with these fields. Their names may be in any letter case, and with `_` or `-`. As in the options of a
+ * call, a near miss of a name is refused, and any other field gets a warning, unless it is a note such as `"comment"`.
+ *
+ * @param keepsUnknown - whether the result has the other fields too, so that a command can rewrite the file.
  */
 export function fields<Entries extends v.ObjectEntries>(
   entries: Entries,
-  { allowsNotes = true }: { readonly allowsNotes?: boolean } = {},
-): Schema<v.InferOutput<v.StrictObjectSchema<Entries, undefined>>> {
+  { keepsUnknown = false }: { readonly keepsUnknown?: boolean } = {},
+): Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>> {
   const names = new Map(Object.keys(entries).map((name) => [normalName(name), name]));
+  const findMeantName = nearMissesOf(Object.keys(entries));
+  const schema: unknown = keepsUnknown ? v.looseObject(entries, MISSING) : v.object(entries, MISSING);
   const renamed = converted(v.unknown(), (value, refuse) => {
     const isObject = typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
     if (!isObject) return refuse(`must be a JSON object, not ${shown(value)}`);
     const object = Object.create(null) as Record<string, unknown>;
-    for (const [written, each] of Object.entries(value)) {
-      const name = names.get(normalName(written));
-      if (name !== undefined || !(allowsNotes && NOTE.test(written))) object[name ?? written] = each;
-    }
-    // Named before a missing field, which is often the same field, misspelt.
-    const unknown = Object.keys(object).find((name) => !Object.hasOwn(entries, name));
+    for (const [written, each] of Object.entries(value)) object[names.get(normalName(written)) ?? written] = each;
+    const unknown = Object.keys(object).filter((name) => !Object.hasOwn(entries, name) && !NOTE.test(name));
+    if (unknown.length > 0) unknownFields.set(value, unknown);
     return { object, unknown };
   });
   return v.pipe(
     renamed,
+    // Named before a missing field, which is often the same field, misspelt.
     v.rawCheck(({ dataset, addIssue }) => {
-      if (!dataset.typed || dataset.value.unknown === undefined) return;
-      const { object: input, unknown: key } = dataset.value;
-      addIssue({
-        message: `the field ${shown(key)} is unknown. Known are ${Object.keys(entries).join(", ")}`,
-        path: [{ type: "object", origin: "key", input, key, value: input[key] }],
-      });
+      if (!dataset.typed) return;
+      const { object: input, unknown } = dataset.value;
+      for (const key of unknown) {
+        const isGiven = (name: string): boolean => (input[name] ?? null) !== null;
+        const meant = isGiven(key) ? findMeantName(key, isGiven) : undefined;
+        if (meant === undefined) continue;
+        const message = `the field ${shown(key)} is unknown. Write "${meant}" in its place`;
+        return addIssue({ message, path: [{ type: "object", origin: "key", input, key, value: input[key] }] });
+      }
     }),
     v.transform(({ object }): unknown => object),
-    v.strictObject(entries, "this field is missing") as Schema<v.InferOutput<v.StrictObjectSchema<Entries, undefined>>>,
+    schema as Schema<v.InferOutput<v.ObjectSchema<Entries, undefined>>>,
   );
 }

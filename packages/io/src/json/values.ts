@@ -5,6 +5,10 @@ export class Numeral {
   constructor(text: string) {
     this.text = text;
   }
+
+  toJSON(): number {
+    return Number(this.text);
+  }
 }
 
 /** Makes `ttlMs`, `TTLMS`, `ttl_ms` and `ttl-ms` the same name. */

@@ -1,25 +1,30 @@
 import { argument, type Signature } from "@quorate/base";
-import { addend, callOptions, count, expected, key, lifetimeOptions, range, revision } from "./argument-rules.ts";
+import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
+import { addend, count, expected, key, PAGE_OPTIONS, range, revision, writeOptions } from "./argument-rules.ts";
 import type { Kv } from "./kv.ts";
 
 const { anyOf, callback, flag, nullable, oneOf, options, text, textOrBytes } = argument;
 
-const readOptions = {
-  ...callOptions,
-  level: oneOf("linearizable", "lease", "session", "stale"),
-  at: argument.wholeNumber(1, 1023),
-  atRevision: revision,
+const readOptions = { ...READ_OPTIONS, atRevision: revision };
+const pageOptions = { ...readOptions, ...PAGE_OPTIONS };
+
+export const WATCH_OPTIONS: Signature = {
+  ...CALL_OPTIONS,
+  fromRevision: revision,
+  previous: flag,
+  keysOnly: flag,
+  only: oneOf("puts", "deletes"),
+  progress: flag,
 };
-const pageOptions = { ...readOptions, limit: count, after: text(), descending: flag, keysOnly: flag };
 
 /** Rules for the arguments of each method of `Kv`. Null if the method has none. */
 export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
-  put: { key, value: textOrBytes, options: options({ ...callOptions, ...lifetimeOptions, previous: flag }) },
-  touch: { key, options: options({ ...callOptions, ...lifetimeOptions }) },
+  put: { key, value: textOrBytes, options: writeOptions({ ...CALL_OPTIONS, previous: flag }) },
+  touch: { key, options: writeOptions(CALL_OPTIONS) },
   get: { key, options: options(readOptions) },
   read: { key, options: options(readOptions) },
-  delete: { key, options: options({ ...callOptions, previous: flag }) },
-  deleteRange: { range, options: options({ ...callOptions, previous: flag, limit: count }) },
+  delete: { key, options: options({ ...CALL_OPTIONS, previous: flag }) },
+  deleteRange: { range, options: options({ ...CALL_OPTIONS, previous: flag, limit: count }) },
   range: { range, options: options(pageOptions) },
   scan: { range, options: options(pageOptions) },
   count: { range, options: options(readOptions) },
@@ -27,23 +32,13 @@ export const KV_ARGUMENTS: { readonly [K in keyof Kv]: Signature | null } = {
     key,
     expected,
     value: nullable(textOrBytes),
-    options: options({ ...callOptions, ...lifetimeOptions }),
+    options: writeOptions(CALL_OPTIONS),
   },
-  increment: { key, by: addend, options: options(callOptions) },
-  append: { key, tail: textOrBytes, options: options(callOptions) },
+  increment: { key, by: addend, options: options(CALL_OPTIONS) },
+  append: { key, tail: textOrBytes, options: options(CALL_OPTIONS) },
   transaction: null,
-  watch: {
-    range,
-    options: options({
-      ...callOptions,
-      fromRevision: revision,
-      previous: flag,
-      keysOnly: flag,
-      only: oneOf("puts", "deletes"),
-      progress: flag,
-    }),
-  },
+  watch: { range, options: options(WATCH_OPTIONS) },
   follow: { range: anyOf(text(), range), options: options({ onChange: callback, signal: argument.abortSignal }) },
-  compact: { revision, options: options(callOptions) },
-  status: { options: options(readOptions) },
+  compact: { revision, options: options(CALL_OPTIONS) },
+  status: { options: options(READ_OPTIONS) },
 };

@@ -1,5 +1,12 @@
 import { argument, QuorateError } from "@quorate/base";
-import type { Caller, CallOptions, ReadOptions, Reply } from "@quorate/machine";
+import {
+  type Caller,
+  type CallOptions,
+  callOptionsOf,
+  type ReadOptions,
+  readOptionsOf,
+  type Reply,
+} from "@quorate/machine";
 import { kvCodecs } from "../machine/codecs.ts";
 import {
   type Answer,
@@ -210,11 +217,11 @@ class KvClient implements Kv {
    * caller would then not learn that the key was deleted.
    */
   async #getSessionEnd(options: CallOptions): Promise<{ readonly sessionEnded: AbortSignal }> {
-    return { sessionEnded: (await this.#caller.session(options)).ended };
+    return { sessionEnded: (await this.#caller.session(callOptionsOf(options))).ended };
   }
 
   #send(command: Command, options: CallOptions): Promise<Reply> {
-    return this.#caller.call(this.#machine, kvCodecs.command.encode(command), options);
+    return this.#caller.call(this.#machine, kvCodecs.command.encode(command), callOptionsOf(options));
   }
 
   #readPage(range: KvRange, options: RangeOptions, flags: number): Promise<readonly [RangeDone, Reply]> {
@@ -227,7 +234,7 @@ class KvClient implements Kv {
     query: Query,
     options: KvReadOptions,
   ): Promise<readonly [AnswerOf<K>, Reply]> {
-    const reply = await this.#caller.read(this.#machine, kvCodecs.query.encode(query), options);
+    const reply = await this.#caller.read(this.#machine, kvCodecs.query.encode(query), readOptionsOf(options));
     const answer = kvCodecs.answer.decode(reply.bytes);
     expectKind(kind, answer);
     const { atRevision = 0 } = options;

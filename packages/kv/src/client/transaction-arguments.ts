@@ -1,5 +1,6 @@
 import { argument, type ArgumentRule, type Signature } from "@quorate/base";
-import { addend, callOptions, count, expected, key, lifetimeOptions, range } from "./argument-rules.ts";
+import { CALL_OPTIONS } from "@quorate/machine";
+import { addend, count, expected, key, PAGE_OPTIONS, range, writeOptions } from "./argument-rules.ts";
 import type { Comparisons, Operations } from "./transaction.ts";
 
 const { anyOf, fields, flag, listOf, nullable, oneOf, options, optional, text, textOrBytes } = argument;
@@ -12,17 +13,17 @@ const anyOperation: ArgumentRule = (value) =>
 
 /** Rules that check the arguments of the functions in `operation`. */
 export const OPERATION_ARGUMENTS: { readonly [K in keyof Operations]: Signature } = {
-  put: { key, value: textOrBytes, options: options({ ...lifetimeOptions, previous: flag }) },
-  touch: { key, options: options(lifetimeOptions) },
+  put: { key, value: textOrBytes, options: writeOptions({ previous: flag }) },
+  touch: { key, options: writeOptions() },
   delete: { key, options: options({ previous: flag }) },
   deleteRange: { range, options: options({ previous: flag, limit: count }) },
-  compareAndSet: { key, expected, value: nullable(textOrBytes), options: options(lifetimeOptions) },
+  compareAndSet: { key, expected, value: nullable(textOrBytes), options: writeOptions() },
   increment: { key, by: addend },
   append: { key, tail: textOrBytes },
   get: { key },
   range: {
     range,
-    options: options({ limit: count, after: text(), descending: flag, keysOnly: flag, countOnly: flag }),
+    options: options({ ...PAGE_OPTIONS, countOnly: flag }),
   },
   transaction: {
     when: listOf(condition),
@@ -53,5 +54,5 @@ export const BUILDER_ARGUMENTS: Readonly<Record<"when" | "do" | "otherwise" | "c
   when: { conditions: listOf(condition) },
   do: { operations: listOf(anyOperation) },
   otherwise: { operations: listOf(anyOperation) },
-  commit: { options: options(callOptions) },
+  commit: { options: options(CALL_OPTIONS) },
 };

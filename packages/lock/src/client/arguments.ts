@@ -1,4 +1,5 @@
 import { argument, type Signature } from "@quorate/base";
+import { CALL_OPTIONS, READ_OPTIONS } from "@quorate/machine";
 import {
   DELAY_MS_MAX,
   LISTED_LOCKS_MAX,
@@ -10,44 +11,47 @@ import {
 } from "../machine/limits.ts";
 import type { LockClient } from "./lock-client.ts";
 
-const { anyOf, callback, duration, fields, flag, listOf, oneOf, optional, options, text, wholeNumber } = argument;
+const { anyOf, anything, callback, duration, flag, knownFields, listOf, optional, options, text, wholeNumber } =
+  argument;
 
 const name = text(1, LOCK_NAME_LENGTH_MAX);
 const names = anyOf(name, listOf(name, 1, LOCKS_PER_CLAIM_MAX));
-const callOptions = { timeoutMs: duration, signal: argument.abortSignal };
-const readOptions = {
-  ...callOptions,
-  level: oneOf("linearizable", "lease", "session", "stale"),
-  at: wholeNumber(1, 1023),
-};
 const permitCount = wholeNumber(1, PERMITS_MAX);
+const value = argument.bytes(VALUE_BYTES_MAX);
+const waitOptions = { ...CALL_OPTIONS, delayMs: wholeNumber(0, DELAY_MS_MAX), onDelayed: callback };
 const acquireOptions = options({
-  ...callOptions,
+  ...waitOptions,
   shared: flag,
-  permits: fields({ take: permitCount, of: permitCount }),
-  delayMs: wholeNumber(0, DELAY_MS_MAX),
-  value: argument.bytes(VALUE_BYTES_MAX),
-  onDelayed: callback,
+  permits: knownFields({ take: permitCount, of: permitCount }),
+  value,
 });
+const oneLeader: argument.ArgumentRule = (given) => (given === false ? "" : "absent, because only one client leads");
+
+export const LOCK_CLIENT_ARGUMENTS: Signature = { options: options({ drift: anything, owner: anything }) };
+export const FENCE_ARGUMENTS: Signature = { options: options({ highestToken: anything, persist: callback }) };
+export const CAMPAIGN_ARGUMENTS: Signature = {
+  value: optional(value),
+  options: options({ ...waitOptions, shared: oneLeader, permits: oneLeader }),
+};
 
 /** Argument checks for each method of `LockClient`. */
 export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
   acquire: { names, options: acquireOptions },
   tryAcquire: { names, options: acquireOptions },
   withLock: { names, work: callback, options: acquireOptions },
-  describe: { name, options: options(readOptions) },
+  describe: { name, options: options(READ_OPTIONS) },
   list: {
     options: options({
-      ...readOptions,
+      ...READ_OPTIONS,
       prefix: text(0, LOCK_NAME_LENGTH_MAX),
       after: text(0, LOCK_NAME_LENGTH_MAX),
       limit: wholeNumber(1, LISTED_LOCKS_MAX),
     }),
   },
-  validate: { name, token: (value) => (typeof value === "number" ? "" : "a number"), options: options(readOptions) },
+  validate: { name, token: (token) => (typeof token === "number" ? "" : "a number"), options: options(READ_OPTIONS) },
   forceRelease: {
     name,
-    options: fields({
+    options: knownFields({
       reason: text(0, REASON_LENGTH_MAX),
       token: optional(wholeNumber(0)),
       now: optional(flag),
@@ -55,5 +59,5 @@ export const LOCK_ARGUMENTS: { readonly [K in keyof LockClient]: Signature } = {
       signal: optional(argument.abortSignal),
     }),
   },
-  audit: { options: options(readOptions) },
+  audit: { options: options(READ_OPTIONS) },
 };

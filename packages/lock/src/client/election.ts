@@ -1,10 +1,11 @@
-import type { AsyncClosable } from "@quorate/base";
-import type { Caller, CallOptions, ReadOptions } from "@quorate/machine";
+import { argument, type AsyncClosable } from "@quorate/base";
+import { type Caller, type CallOptions, callOptionsOf, type ReadOptions } from "@quorate/machine";
 
 import { commandCodec, resultCodec } from "../machine/command.ts";
 import type { Leader } from "../machine/election.ts";
 import { LOCK_MACHINE } from "../machine/machine.ts";
 import { answerCodec, eventCodec, queryCodec, watchCodec } from "../machine/query.ts";
+import { CAMPAIGN_ARGUMENTS } from "./arguments.ts";
 import { lostError, unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { AcquireOptions, LockClient } from "./lock-client.ts";
@@ -66,7 +67,10 @@ class LockElection implements Election {
     value: Uint8Array,
     options: Omit<AcquireOptions, "value" | "shared" | "permits"> = {},
   ): Promise<Leadership> {
-    const held = await this.#locks.acquire(this.#name, { ...options, value });
+    argument.checkArguments("campaign", CAMPAIGN_ARGUMENTS, [value, options]);
+    const { delayMs, onDelayed } = options;
+    const acquireOptions = { ...callOptionsOf(options), delayMs, onDelayed, value } as AcquireOptions;
+    const held = await this.#locks.acquire(this.#name, acquireOptions);
     return {
       held,
       proclaim: (next, callOptions = {}) => this.#proclaim(held, next, callOptions),

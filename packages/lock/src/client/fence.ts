@@ -1,4 +1,5 @@
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
+import { FENCE_ARGUMENTS } from "./arguments.ts";
 
 /** Options of `Fence`. */
 export interface FenceOptions {
@@ -33,6 +34,7 @@ export class Fence {
 
   /** @throws QuorateError `BAD_OPTION` if the token is not an integer of 0 or more. */
   constructor(options: FenceOptions = {}) {
+    argument.checkArguments("Fence", FENCE_ARGUMENTS, [options]);
     const { highestToken = 0, persist = () => Promise.resolve() } = options;
     if (!Number.isSafeInteger(highestToken) || highestToken < 0) throw badTokenError(highestToken);
     this.#highest = highestToken;

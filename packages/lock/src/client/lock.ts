@@ -1,5 +1,12 @@
 import { argument, type Clock, QuorateError } from "@quorate/base";
-import { type Caller, DRIFT_DEFAULT, type ReadOptions, type SessionLease } from "@quorate/machine";
+import {
+  type Caller,
+  callOptionsOf,
+  DRIFT_DEFAULT,
+  type ReadOptions,
+  readOptionsOf,
+  type SessionLease,
+} from "@quorate/machine";
 
 import type { Want } from "../machine/claim.ts";
 import { commandCodec, type ForcedClaim, resultCodec } from "../machine/command.ts";
@@ -8,7 +15,7 @@ import { LOCK_MACHINE } from "../machine/machine.ts";
 import { answerCodec, type AuditEntry, type LockAnswer, type LockQuery, queryCodec } from "../machine/query.ts";
 import { ClaimConfirmer } from "./claim-confirmer.ts";
 import { acquireClaim } from "./acquire.ts";
-import { LOCK_ARGUMENTS } from "./arguments.ts";
+import { LOCK_ARGUMENTS, LOCK_CLIENT_ARGUMENTS } from "./arguments.ts";
 import { unexpectedAnswerError } from "./errors.ts";
 import type { HeldLock } from "./held-lock.ts";
 import type { AcquireOptions, ForceOptions, LockClient, LockListing } from "./lock-client.ts";
@@ -50,6 +57,7 @@ export function lock(caller: Caller, clock: Clock, options?: LockClientOptions):
 export function lock(caller: Caller, clock: Clock, drift: number): LockClient;
 export function lock(caller: Caller, clock: Clock, given: LockClientOptions | number = {}): LockClient {
   const options = typeof given === "number" ? { drift: given } : given;
+  argument.checkArguments("lock", LOCK_CLIENT_ARGUMENTS, [options]);
   return argument.withCheckedArguments("lock", new CallerLocks(caller, clock, options) as LockClient, LOCK_ARGUMENTS);
 }
 
@@ -121,7 +129,7 @@ class CallerLocks implements LockClient {
   async forceRelease(name: string, options: ForceOptions): Promise<readonly ForcedClaim[]> {
     const { token = 0, now = false, reason } = options;
     const command = commandCodec.encode({ kind: "force", lock: checkName(name), token, now, reason });
-    const reply = await this.#caller.call(LOCK_MACHINE, command, options);
+    const reply = await this.#caller.call(LOCK_MACHINE, command, callOptionsOf(options));
     const result = resultCodec.decode(reply.bytes);
     if (result.kind !== "forced") throw unexpectedAnswerError("force", result.kind);
     return result.claims;
@@ -167,7 +175,7 @@ class CallerLocks implements LockClient {
     query: LockQuery,
     options: ReadOptions,
   ): Promise<{ readonly answer: Extract<LockAnswer, { kind: K }>; readonly logTimeMs: number }> {
-    const reply = await this.#caller.read(LOCK_MACHINE, queryCodec.encode(query), options);
+    const reply = await this.#caller.read(LOCK_MACHINE, queryCodec.encode(query), readOptionsOf(options));
     const answer = answerCodec.decode(reply.bytes);
     if (answer.kind !== kind) throw unexpectedAnswerError(kind, answer.kind);
     return { answer: answer as Extract<LockAnswer, { kind: K }>, logTimeMs: reply.logTimeMs };

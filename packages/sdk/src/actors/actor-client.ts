@@ -52,7 +52,7 @@ const headersRule: argument.ArgumentRule = (value) => {
 const optionsRule: argument.ArgumentRule = (value) => {
   const { headers, send } = (value ?? {}) as ActorClientOptions;
   if (headers !== undefined && send !== undefined) return "an object with headers or with send, not with both";
-  return argument.exactOptions({ headers: headersRule, send: argument.callback })(value);
+  return argument.options({ headers: headersRule, send: argument.callback })(value);
 };
 const CALL_OPTIONS = { options: argument.options({ timeoutMs: argument.duration, signal: argument.abortSignal }) };
 

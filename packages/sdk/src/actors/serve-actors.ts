@@ -8,12 +8,11 @@ import {
   requestCodec,
   Worker,
 } from "@quorate/actor";
-import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf } from "@quorate/base";
+import { argument, type AsyncClosable, onAbort, QuorateError, reasonOf, warn } from "@quorate/base";
 import type { Quorate } from "../connection.ts";
 import { CONNECTION_RULE, partsOf } from "../connection-parts.ts";
 import { announce, type Announcement } from "../recipes/discovery.ts";
 import { announcementKey } from "../recipes/service-keys.ts";
-import { warn } from "../recipes/warn.ts";
 import { serviceOf } from "./actor-client.ts";
 import { answerHttp, type HttpRequest, type HttpResponse, URL_RULE } from "./http.ts";
 
@@ -58,7 +57,7 @@ const SERVE_ARGUMENTS: argument.Signature = {
     (new Set((value as AnyActor[]).map(({ name }) => name)).size < (value as AnyActor[]).length
       ? "a list of actors with different names"
       : ""),
-  options: argument.exactFields({
+  options: argument.knownFields({
     url: URL_RULE,
     idleMs: argument.optional(argument.wholeNumber(100)),
     onError: argument.optional(argument.callback),

@@ -1,11 +1,10 @@
-import { createAfter } from "@quorate/base";
+import { createAfter, warn } from "@quorate/base";
 import { compare, type FollowedMap, type KvEntry, operation } from "@quorate/kv";
 import { findClock } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";
 import { isTransient } from "./holding.ts";
 import type { JobKeys } from "./job-keys.ts";
-import { warn } from "./warn.ts";
 
 const MARK = "due at ";
 /** A busy queue is searched for marks at most this often. */

@@ -1,5 +1,8 @@
-import { argument, QuorateError } from "@quorate/base";
+import { argument, QuorateError, warn } from "@quorate/base";
+import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
+import { findClock } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
 import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
@@ -8,10 +11,9 @@ import { JobKeys, jobName } from "./job-keys.ts";
 import { JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { dataOfFailure } from "./stored-job.ts";
-import { warn } from "./warn.ts";
 
 /** Options of `JobQueue.add`. */
-export interface AddJobOptions {
+export interface AddJobOptions extends CallOptions {
   /** Milliseconds that must pass before a worker may start the job. The default is 0. */
   readonly delayMs?: number;
   /** In place of `delayMs`: no worker starts the job before this date, in milliseconds since 1970. */
@@ -32,8 +34,8 @@ export interface JobQueue<T> {
    * outages and lost sessions.
    */
   work(handle: AnyJobHandler<T>, options?: WorkOptions): Promise<void>;
-  /** Puts the jobs that failed too often back into the queue. Returns their number. */
-  retryFailed(): Promise<number>;
+  /** Puts the jobs that failed too often back into the queue. Returns their number. The time limit applies to each job. */
+  retryFailed(options?: CallOptions): Promise<number>;
 }
 
 /**
@@ -54,6 +56,7 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
     add: {
       data: (value) => (JSON.stringify(value) === undefined ? "a value that JSON can represent" : ""),
       options: argument.options({
+        ...CALL_OPTIONS,
         delayMs: argument.wholeNumber(0),
         dueDateMs: argument.wholeNumber(0),
         operations: argument.listOf(argument.fields({})),
@@ -70,7 +73,7 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
         onFailed: argument.callback,
       }),
     },
-    retryFailed: null,
+    retryFailed: { options: argument.options(CALL_OPTIONS) },
   });
 }
 
@@ -83,11 +86,15 @@ class KvJobQueue<T> implements JobQueue<T> {
     this.#keys = keys;
   }
 
-  async add(data: T, { delayMs = 0, dueDateMs, operations = [] }: AddJobOptions = {}): Promise<number> {
+  async add(data: T, options: AddJobOptions = {}): Promise<number> {
+    const { delayMs = 0, dueDateMs, operations = [] } = options;
     if (delayMs > 0 && dueDateMs !== undefined)
       throw new QuorateError("BAD_OPTION", "not-applied", "jobQueue.add: pass delayMs or dueDateMs, not both.");
     const { kv } = this.#quorate;
-    const id = await this.#takeNumber();
+    const [clock, callOptions] = [findClock(this.#quorate), callOptionsOf(options)];
+    const remaining =
+      clock === undefined ? () => callOptions : shareTimeLimit(clock, callOptions, CLIENT_LIMITS.timeoutMs);
+    const id = await this.#takeNumber(remaining());
     const delayOperations =
       delayMs === 0 ? [] : [operation.put(this.#keys.takenKey(jobName(id)), "delayed", { ttlMs: delayMs })];
     if (dueDateMs !== undefined)
@@ -95,7 +102,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     await kv
       .transaction()
       .do(operation.put(this.#keys.jobKey(jobName(id)), JSON.stringify(data)), ...delayOperations, ...operations)
-      .commit();
+      .commit(remaining());
     return id;
   }
 
@@ -103,9 +110,9 @@ class KvJobQueue<T> implements JobQueue<T> {
    * Returns the number for a new job. If this fails, the job is not in the queue. So the error has
    * the outcome `not-applied`, even if the counter may have changed.
    */
-  async #takeNumber(): Promise<number> {
+  async #takeNumber(options: CallOptions): Promise<number> {
     try {
-      return (await this.#quorate.kv.increment(this.#keys.counter)).value;
+      return (await this.#quorate.kv.increment(this.#keys.counter, 1, options)).value;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       const { code, message, detail } = error;
@@ -133,17 +140,18 @@ class KvJobQueue<T> implements JobQueue<T> {
     );
   }
 
-  async retryFailed(): Promise<number> {
+  async retryFailed(given: CallOptions = {}): Promise<number> {
+    const options = callOptionsOf(given);
     const { kv } = this.#quorate;
     let count = 0;
-    for await (const record of kv.scan({ prefix: this.#keys.failedJobsPrefix })) {
+    for await (const record of kv.scan({ prefix: this.#keys.failedJobsPrefix }, options)) {
       const { key, modRevision } = record;
       const name = this.#keys.nameOf(key);
       const dataKey = this.#keys.failedDataKey(name);
-      const data = dataOfFailure(record) ?? (await kv.get(dataKey))?.value;
+      const data = dataOfFailure(record) ?? (await kv.get(dataKey, options))?.value;
       if (data === undefined) {
         // Another process may have put the job back meanwhile.
-        if ((await kv.get(key))?.modRevision === modRevision)
+        if ((await kv.get(key, options))?.modRevision === modRevision)
           warn(new Error(`${key} holds no job, and was left as it is`));
         continue;
       }
@@ -151,7 +159,7 @@ class KvJobQueue<T> implements JobQueue<T> {
         .transaction()
         .when(compare.modRevision(key, "=", modRevision))
         .do(operation.delete(key), operation.delete(dataKey), operation.put(this.#keys.jobKey(name), data))
-        .commit();
+        .commit(options);
       if (succeeded) count += 1;
     }
     return count;

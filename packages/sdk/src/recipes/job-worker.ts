@@ -1,4 +1,4 @@
-import { describeThrown, forwardAbort, onAbort, QuorateError } from "@quorate/base";
+import { describeThrown, forwardAbort, onAbort, QuorateError, warn } from "@quorate/base";
 import {
   compare,
   type FollowedMap,
@@ -15,7 +15,6 @@ import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
 import type { AnyJobHandler, Job, WorkOptions } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
-import { warn } from "./warn.ts";
 
 /** A job that this worker has taken. */
 interface Claim {

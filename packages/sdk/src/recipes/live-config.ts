@@ -1,7 +1,6 @@
-import { argument, type AsyncClosable, QuorateError } from "@quorate/base";
+import { argument, type AsyncClosable, QuorateError, warn } from "@quorate/base";
 import type { KvEntry } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
-import { warn } from "./warn.ts";
 
 /** A configuration that follows its key. `await using` closes it at the end of the block. */
 export interface LiveConfig<T> extends AsyncClosable {

@@ -1,10 +1,13 @@
 import { argument, QuorateError } from "@quorate/base";
-import type { HeldLock } from "@quorate/lock";
-import type { CallOptions } from "@quorate/machine";
+import type { AcquireOptions, HeldLock } from "@quorate/lock";
+import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { type Calendar, checkCalendar, parseCalendar } from "./calendar.ts";
 import { HoldingGuard } from "./holding.ts";
 import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
+
+/** `delayMs` goes to the lock, which checks it. */
+const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything });
 
 /**
  * Runs `job` unless it has already run in this period, on any machine. Returns whether this call
@@ -38,17 +41,19 @@ export async function oncePer(
 ): Promise<boolean> {
   const isCalendar = typeof periodMs === "object" && periodMs !== null;
   const rule = isCalendar
-    ? { calendar: argument.fields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
+    ? { calendar: argument.knownFields({ cron: argument.text(1, 256), timeZone: argument.text(1, 256) }) }
     : { periodMs: argument.wholeNumber(PERIOD_MS_MIN) };
-  argument.checkArguments("oncePer", { ...rule, job: argument.callback }, [periodMs, job]);
+  argument.checkArguments("oncePer", { ...rule, job: argument.callback, options: OPTIONS }, [periodMs, job, options]);
   if (isCalendar) parseCalendar(periodMs);
-  const held = await quorate.lock.tryAcquire(name, options);
+  const callOptions = callOptionsOf(options);
+  const { delayMs } = options as AcquireOptions;
+  const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? callOptions : { ...callOptions, delayMs });
   if (held === null) return false;
   const guard = new HoldingGuard(held);
   try {
     const period = await (isCalendar
-      ? checkCalendar(quorate, held, periodMs, options)
-      : checkPeriod(quorate.kv, held, periodMs, quorate.owner, options));
+      ? checkCalendar(quorate, held, periodMs, callOptions)
+      : checkPeriod(quorate.kv, held, periodMs, quorate.owner, callOptions));
     // The lock may have been lost while `checkPeriod` waited for the cluster.
     if (!period.isDue || !guard.mayContinue()) return false;
     await job(guard.signal, held);

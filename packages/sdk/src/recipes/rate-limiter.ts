@@ -55,7 +55,7 @@ const servedKvs = new WeakSet<Kv>();
  */
 export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): RateLimiter {
   const fields = { limit: argument.wholeNumber(1, 1_000), periodMs: argument.wholeNumber(1) };
-  argument.checkArguments("rateLimiter", { name: NAME_RULE, limit: argument.fields(fields) }, [name, limit]);
+  argument.checkArguments("rateLimiter", { name: NAME_RULE, limit: argument.knownFields(fields) }, [name, limit]);
   return new KvRateLimiter(quorate.kv, name, limit);
 }
 
@@ -70,7 +70,8 @@ class KvRateLimiter implements RateLimiter {
     this.#limit = { limit, periodMs };
   }
 
-  tryAcquire(): Promise<boolean> {
+  tryAcquire(...surplus: readonly unknown[]): Promise<boolean> {
+    argument.checkArguments("rateLimiter.tryAcquire", {}, surplus);
     return new Promise((resolve, reject) => this.#queue().add({ waits: false, resolve, reject }));
   }
 

@@ -68,23 +68,12 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * ```
  */
 export function registers(options: RegistersOptions): Registers {
-  const {
-    abortSignal,
-    checkArguments,
-    duration,
-    exactFields,
-    exactOptions,
-    fields,
-    flag,
-    listOf,
-    optional,
-    wholeNumber,
-  } = argument;
+  const { abortSignal, checkArguments, duration, fields, flag, knownFields, listOf, optional, wholeNumber } = argument;
   const storesRule = listOf(CONNECTION_RULE, 1, STORES_MAX);
   const required = { name: NAME_RULE, stores: storesRule };
   checkArguments("registers", { options: fields(required) }, [options]);
   const quorum = wholeNumber(1, options.stores.length);
-  checkArguments("registers", { options: exactFields({ ...required, w: optional(quorum), r: optional(quorum) }) }, [
+  checkArguments("registers", { options: knownFields({ ...required, w: optional(quorum), r: optional(quorum) }) }, [
     options,
   ]);
   const keyBytesMax = KV_LIMITS.keyBytesMax - encoder.encode(keyPrefixOf(options.name)).length;
@@ -93,12 +82,12 @@ export function registers(options: RegistersOptions): Registers {
     (encoder.encode(value as string).length > keyBytesMax ? `a string of at most ${keyBytesMax} bytes` : "");
   const timeoutMs: argument.ArgumentRule = (value) =>
     typeof value === "number" && value > 0 && value <= CALL_MS_MAX ? "" : `above 0 and at most ${CALL_MS_MAX}`;
-  const callOptions = exactOptions({ w: quorum, r: quorum, timeoutMs, signal: abortSignal });
+  const callOptions = argument.options({ w: quorum, r: quorum, timeoutMs, signal: abortSignal });
   return argument.withCheckedArguments<Registers>("registers", new QuorumRegisters(options), {
     get: { key, options: callOptions },
     put: { key, value: argument.textOrBytes, options: callOptions },
     delete: { key, options: callOptions },
-    repair: { options: exactOptions({ w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }) },
+    repair: { options: argument.options({ w: quorum, acceptLoss: flag, timeoutMs: duration, signal: abortSignal }) },
     flush: null,
   });
 }

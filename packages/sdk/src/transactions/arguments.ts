@@ -2,14 +2,14 @@ import { argument, QuorateError, type Signature } from "@quorate/base";
 import { PARTICIPANT, type Participant, type Transactional } from "@quorate/machine";
 import type { TransactionContext } from "./contest.ts";
 
-const { abortSignal, callback, duration, exactOptions, options } = argument;
+const { abortSignal, callback, duration, options } = argument;
 const callOptions = options({ timeoutMs: duration, signal: abortSignal });
 
 function primitive(value: unknown): string {
   return value === null || !["object", "function", "symbol"].includes(typeof value) ? "" : "a primitive value";
 }
 
-export const CALL_ARGUMENTS: Signature = { options: exactOptions({ expect: primitive }) };
+export const CALL_ARGUMENTS: Signature = { options: options({ expect: primitive }) };
 export const COMMIT_ARGUMENTS: Signature = { options: callOptions };
 export const TRANSACT_ARGUMENTS: Signature = { run: callback, options: callOptions };
 

@@ -3,6 +3,7 @@ import { keyedFraction, type RangeRouter } from "@quorate/client";
 import {
   type Abort,
   type CallOptions,
+  callOptionsOf,
   type Claimant,
   COMMIT_ADDRESS,
   type CommitRequest,
@@ -58,7 +59,7 @@ export class Contest {
 
   constructor({ router, clock, draw }: TransactionContext, options: CallOptions) {
     this.router = router;
-    this.remaining = router.limitTime(options);
+    this.remaining = router.limitTime(callOptionsOf(options));
     this.#clock = clock;
     this.#seed = draw();
     this.#claimant = { id: this.#seed.toString(36), sinceMs: Math.max(0, clock.wallMs()) };

@@ -21,23 +21,20 @@ const sha256 = converted(unknown(), (hash, refuse) =>
     : refuse("must be the 64 hexadecimal digits of the token's SHA-256"),
 );
 
-const token = fields(
-  {
-    name: converted(text, (name, refuse) => (name === "" ? refuse("must not be empty") : name)),
-    sha256,
-    read: names,
-    write: names,
-    readKeyspace: optional(listOf(text)),
-    writeKeyspace: optional(listOf(text)),
-    readRoom: rooms,
-    writeRoom: rooms,
-    lock: names,
-    machines: names,
-    metrics: nullish(flag, false),
-    admin: nullish(flag, false),
-  },
-  { allowsNotes: false },
-);
+const TOKEN_FIELDS = {
+  name: converted(text, (name, refuse) => (name === "" ? refuse("must not be empty") : name)),
+  sha256,
+  read: names,
+  write: names,
+  readKeyspace: optional(listOf(text)),
+  writeKeyspace: optional(listOf(text)),
+  readRoom: rooms,
+  writeRoom: rooms,
+  lock: names,
+  machines: names,
+  metrics: nullish(flag, false),
+  admin: nullish(flag, false),
+};
 
 /**
  * Reads a tokens file.
@@ -45,12 +42,16 @@ const token = fields(
  * @throws QuorateError `BAD_OPTION` if it cannot be read, or if its content is invalid.
  */
 export function readTokens(file: string): readonly StoredToken[] {
+  return readFile(file, false).tokens;
+}
+
+function readFile(file: string, keepsUnknown: boolean): { readonly tokens: readonly StoredToken[] } {
   if (!existsSync(file)) {
     const message = `the tokens file ${file} cannot be found. Make it with: quorate token add NAME --tokens ${shellWord(file)}`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
   }
   const [knownNames, namesByHash] = [new Set<string>(), new Map<string, string>()];
-  const distinctToken = converted(token, (each, refuse) => {
+  const distinctToken = converted(fields(TOKEN_FIELDS, { keepsUnknown }), (each, refuse) => {
     if (knownNames.has(each.name)) refuse(`two tokens have the name "${each.name}"`);
     const twin = namesByHash.get(each.sha256);
     if (twin !== undefined) refuse(`"${twin}" and "${each.name}" are the same token: merge them`);
@@ -58,16 +59,18 @@ export function readTokens(file: string): readonly StoredToken[] {
     namesByHash.set(each.sha256, each.name);
     return each;
   });
-  const schema = fields({ tokens: listOf(distinctToken), version: nullish(unknown()) });
-  return readJson({ file, text: readTextFile(file), isRewritten: true }, schema).tokens;
+  const schema = fields({ tokens: listOf(distinctToken), version: nullish(unknown()) }, { keepsUnknown });
+  return readJson({ file, text: readTextFile(file), isRewritten: true }, schema);
 }
 
-/** Replaces a tokens file by what `change` makes of its tokens. A missing file has none. */
+/** Replaces a tokens file by what `change` makes of its tokens. A missing file has none. Unknown fields stay. */
 export function changeTokens(
   file: string,
   change: (tokens: readonly StoredToken[]) => readonly StoredToken[],
 ): Promise<void> {
-  const changedText = (): string =>
-    `${JSON.stringify({ tokens: change(existsSync(file) ? readTokens(file) : []) }, null, 2)}\n`;
+  const changedText = (): string => {
+    const content = existsSync(file) ? readFile(file, true) : { tokens: [] };
+    return `${JSON.stringify({ ...content, tokens: change(content.tokens) }, null, 2)}\n`;
+  };
   return replaceFile(file, (handle) => handle.writeFile(changedText()), { mode: 0o600, isShared: true });
 }

@@ -1,12 +1,12 @@
 import { argument, type ArgumentRule, type Signature } from "@quorate/base";
-import { KV_ARGUMENTS } from "../../client/arguments.ts";
+import { KV_ARGUMENTS, WATCH_OPTIONS } from "../../client/arguments.ts";
 import type { Keyspace } from "./keyspace.ts";
 
 /** Returns the rules of a method of `Kv`, which also refuse an option unless it has its default. */
-function without(signature: Signature | null, option: string, why: string, more: Signature = {}): Signature {
-  const [kvRule, ownRule] = [signature!["options"]!, argument.options(more)];
+function without(signature: Signature | null, option: string, why: string): Signature {
+  const kvRule = signature!["options"]!;
   const options: ArgumentRule = (value) => {
-    const expected = kvRule(value) || ownRule(value);
+    const expected = kvRule(value);
     if (expected !== "" || !(value as Record<string, unknown> | undefined)?.[option]) return expected;
     return `without ${option}, ${why}`;
   };
@@ -34,8 +34,10 @@ export const KEYSPACE_ARGUMENTS: {
   increment: KV_ARGUMENTS.increment,
   append: KV_ARGUMENTS.append,
   transaction: null,
-  watch: without(KV_ARGUMENTS.watch, "fromRevision", "because each group has its own revisions: use cursor", {
-    cursor: argument.text(1),
-  }),
+  watch: without(
+    { ...KV_ARGUMENTS.watch, options: argument.options({ ...WATCH_OPTIONS, cursor: argument.text(1) }) },
+    "fromRevision",
+    "because each group has its own revisions: use cursor",
+  ),
   follow: KV_ARGUMENTS.follow,
 };

@@ -1,5 +1,5 @@
 import { argument, QuorateError } from "@quorate/base";
-import { type CallOptions, PARTICIPANT, PARTS_MAX, type ReadOptions } from "@quorate/machine";
+import { type CallOptions, callOptionsOf, PARTICIPANT, PARTS_MAX, type ReadOptions } from "@quorate/machine";
 import { covers, intersect, type Span } from "@quorate/ranges";
 import { type KvEntry, type KvRange, toEntries, toEntry, toKeyRange, type Value } from "../../client/entry.ts";
 import { toKvError } from "../../client/errors.ts";
@@ -262,7 +262,7 @@ class KeyspaceClient implements Methods {
     const reads = toReadTransaction(transaction);
     const key = spans[0]?.from ?? scope.prefix;
     return this.#router.ask(key, options, async (caller, range, remaining): Promise<KeyspaceTransactionResult> => {
-      if (!spans.every((span) => covers(range, span))) return this.#commitOverGroups(given, remaining);
+      if (!spans.every((span) => covers(range, span))) return this.#commitOverGroups(given, callOptionsOf(remaining));
       if (reads !== null) {
         const reply = await caller.read(KEYSPACE_MACHINE, keyspaceCodecs.query.encode(reads), remaining);
         const { succeeded, results } = scope.expect("transaction", keyspaceCodecs.answer.decode(reply.bytes));

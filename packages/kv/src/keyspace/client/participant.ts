@@ -8,7 +8,8 @@ import {
   type TransactionScope,
 } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
-import { type KvEntry, type KvRange, toKeyRange } from "../../client/entry.ts";
+import { PAGE_OPTIONS, range as rangeRule } from "../../client/argument-rules.ts";
+import { type KvEntry, toKeyRange } from "../../client/entry.ts";
 import type { Condition, Operation, OperationResult } from "../../client/transaction.ts";
 import { BUILDER_ARGUMENTS, OPERATION_ARGUMENTS } from "../../client/transaction-arguments.ts";
 import { encodeRangeFlags, operation, toOperationResult } from "../../client/transaction-builder.ts";
@@ -28,6 +29,9 @@ import type { KeyspaceInTransaction } from "./keyspace.ts";
 import { readKey, readPages } from "./reads.ts";
 import type { KeyspaceRouter } from "./router.ts";
 import type { FlatOperation, Scope } from "./scope.ts";
+
+const COUNT_ARGUMENTS = { range: rangeRule };
+const RANGE_ARGUMENTS = { range: rangeRule, options: argument.options(PAGE_OPTIONS) };
 
 const CONDITION_HOLDS = keyspaceCodecs.result.encode({ kind: "transaction", succeeded: true, results: [] });
 
@@ -134,13 +138,10 @@ function createView(
       const message = `A transaction may read ${READ_KEYS_MAX} keys, and the range has more. Set a limit, or use scan.`;
       throw new QuorateError("TOO_LARGE", "not-applied", message, { keysMax: READ_KEYS_MAX });
     });
-  const checked = (range: KvRange, options?: unknown): KeyRange => {
-    argument.checkArguments("range", OPERATION_ARGUMENTS.range, [range, options]);
-    return toKeyRange(range);
-  };
   return {
-    async get(key) {
-      argument.checkArguments("get", OPERATION_ARGUMENTS.get, [key]);
+    async get(...values) {
+      argument.checkArguments("get", OPERATION_ARGUMENTS.get, values);
+      const [key] = values;
       const routingKey = scope.routingKey(key);
       return transaction.read(KEYSPACE_MACHINE, spanOfKey(routingKey), async (options) => {
         const { entry, revision } = await readKey(router, scope, routingKey, options);
@@ -148,7 +149,8 @@ function createView(
       });
     },
     async range(range, options = {}) {
-      const keys = checked(range, options);
+      argument.checkArguments("range", RANGE_ARGUMENTS, [range, options]);
+      const keys = toKeyRange(range);
       const { limit = 0, after, descending, keysOnly = false } = options;
       const flags = encodeRangeFlags({ descending: descending ?? false, keysOnly });
       // One more key shows whether the range goes on.
@@ -156,10 +158,13 @@ function createView(
       const hasMore = limit > 0 && entries.length > limit;
       return hasMore ? { entries: entries.slice(0, limit), next: entries[limit - 1]!.key } : { entries, next: "" };
     },
-    count: async (range) => ({ count: (await read(scope.span(checked(range)), 0, FLAG_COUNT_ONLY)).count }),
+    async count(...values) {
+      argument.checkArguments("count", COUNT_ARGUMENTS, values);
+      return { count: (await read(scope.span(toKeyRange(values[0])), 0, FLAG_COUNT_ONLY)).count };
+    },
     put: (...values) => write(operation.put(...values)),
     touch: (...values) => write(operation.touch(...values)),
-    delete: (key) => write(operation.delete(key)),
+    delete: (...values) => write(operation.delete(...values)),
     deleteRange: (...values) => write(operation.deleteRange(...values)),
     increment: (...values) => write(operation.increment(...values)),
     append: (...values) => write(operation.append(...values)),

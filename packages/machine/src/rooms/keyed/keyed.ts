@@ -41,7 +41,7 @@ const LOSSLESS_SINCE = 3;
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
 const checkPositions = checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS);
-const OPTIONS = { options: argument.exactOptions({ endsSessionsOnMove: argument.flag }) };
+const OPTIONS = { options: argument.options({ endsSessionsOnMove: argument.flag }) };
 
 function spanOfRoom(key: string): Span {
   return spanOfKey(routingKeyOfRoom(key));

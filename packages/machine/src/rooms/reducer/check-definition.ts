@@ -1,6 +1,28 @@
-import { checkState, QuorateError, refuseAsync } from "@quorate/base";
+import { argument, checkState, QuorateError, refuseAsync } from "@quorate/base";
 import type { ReducerDefinition } from "./definition.ts";
 import { isSloppyFunction } from "./sloppy-mode.ts";
+
+const { anything, knownFields, optional } = argument;
+const timerNames = optional(knownFields({ dueMs: anything, dueDateMs: anything, fire: anything }));
+
+/** A misspelt function would never be called. The values have checks of their own. */
+const NAMES: Readonly<Record<keyof ReducerDefinition<unknown, unknown, unknown>, argument.ArgumentRule>> = {
+  name: anything,
+  version: anything,
+  versionMin: anything,
+  versionFor: anything,
+  initial: anything,
+  apply: anything,
+  query: anything,
+  checkCommand: anything,
+  upgrade: anything,
+  sessionEnded: anything,
+  sessionEndedSince: anything,
+  dates: anything,
+  effects: anything,
+  timer: timerNames,
+};
+const ARGUMENTS = { definition: knownFields(NAMES) };
 
 const sloppyDefinitions = new WeakSet<object>();
 
@@ -13,6 +35,7 @@ export function checkDefinition<State, Command, Result, Query, Answer>(
   definition: ReducerDefinition<State, Command, Result, Query, Answer>,
   isCallerSloppy: boolean,
 ): void {
+  argument.checkArguments("fromReducer", ARGUMENTS, [definition]);
   const { name, initial, apply, sessionEnded, timer } = definition;
   refuseAsync(name, definition, ["apply", "query", "sessionEnded", "upgrade", "checkCommand", "versionFor"]);
   if (timer !== undefined) refuseAsync(name, timer, ["dueMs", "dueDateMs", "fire"]);

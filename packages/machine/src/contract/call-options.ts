@@ -1,0 +1,30 @@
+import { argument, type Signature } from "@quorate/base";
+import type { CallOptions, ReadOptions } from "./caller.ts";
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
+/** The rules for the fields of {@link CallOptions}. */
+export const CALL_OPTIONS: Signature = { timeoutMs: argument.duration, signal: argument.abortSignal };
+
+/** The rules for the fields of {@link ReadOptions}. */
+export const READ_OPTIONS: Signature = {
+  ...CALL_OPTIONS,
+  level: argument.oneOf("linearizable", "lease", "session", "stale"),
+  at: argument.wholeNumber(1, 1023),
+};
+
+/** Returns what a method may pass on to another public one, which would warn of the method's own options. */
+export function callOptionsOf({ timeoutMs, signal }: CallOptions): CallOptions {
+  const options: Writable<CallOptions> = {};
+  if (timeoutMs !== undefined) options.timeoutMs = timeoutMs;
+  if (signal !== undefined) options.signal = signal;
+  return options;
+}
+
+/** Like {@link callOptionsOf}, for a read. */
+export function readOptionsOf(given: ReadOptions): ReadOptions {
+  const options: Writable<ReadOptions> = callOptionsOf(given);
+  if (given.level !== undefined) options.level = given.level;
+  if (given.at !== undefined) options.at = given.at;
+  return options;
+}
