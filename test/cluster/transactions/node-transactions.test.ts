@@ -42,7 +42,9 @@ function start(state: object = {}, { isStandbySet = false, mainState = {} } = {}
     definitions: () => [{ name: "m" }, { name: "games", sharding: { endsSessionsOnMove: true } }],
   } as never);
   const served = transactions.serve(replica as never, replica as never);
-  replica.on.decide = ({ attempt: { id } }) => ({ kind: "committed", id, votes: [], results: [] });
+  cluster.on.reserve = { kind: "reserved", results: [] };
+  replica.on.decide = ({ attempt: { id }, abort }) =>
+    abort === null ? { kind: "committed", id, votes: [], results: [] } : aborting(abort.cause);
   const submit = (address: string, bytes: Uint8Array) => {
     const done = callback();
     served.submit({ session: 4, number: 1 }, 0, address, bytes, done);

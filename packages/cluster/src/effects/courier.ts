@@ -18,6 +18,7 @@ import {
   routeOf,
   type Shape,
 } from "@quorate/machine";
+import { must } from "@quorate/paxos";
 import type { Quorate } from "@quorate/sdk";
 import { type Bugs, unlessBug } from "../runtime/bugs.ts";
 import type { OwnClient } from "../runtime/own-client.ts";
@@ -183,6 +184,7 @@ export class Courier {
     const outcomes = await Promise.all(
       run.map(({ id, channel, bytes, awaits }, index) => {
         const after = run[index - 1]?.id ?? 0;
+        must(after < id, "the effects of a channel are sent in the order of their ids");
         const delivery = { kind: "deliver", group, id, asOf, after, channel, bytes } as const;
         return (awaits === null ? this.#send(quorate, delivery) : this.#await(quorate, awaits)).catch(unlessBug);
       }),

@@ -9,6 +9,7 @@ import {
   type Span,
   type Vote,
 } from "@quorate/machine";
+import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { delay } from "../runtime/timers.ts";
@@ -99,6 +100,7 @@ export class SliceMove {
     if (pinned !== null && pinned.from <= span.from)
       return { kind: "aborted", abort: { cause: "pinned", part: 0, reason: "" }, pinned };
     const slice = { machine, span: { from: span.from, end: pinned?.from ?? report.end } };
+    must(span.from < slice.span.end && slice.span.end <= span.end, "a slice is a part of its span, and not empty");
     const patienceMs = Math.min(
       PATIENCE_MS_MAX,
       (PATIENCE_MS_MIN + Math.ceil(report.bytes / BYTES_PER_MS)) * 2 ** this.#misses,
@@ -129,7 +131,7 @@ export class SliceMove {
         { kind: "reserve-slice", attempt, claimant, slice, endsSessions },
         attempt.patienceMs,
       );
-      if (reserved.kind !== "slice-reserved") throw new TypeError(`reserved a slice, and got ${reserved.kind}`);
+      must(reserved.kind === "slice-reserved", "a source that does not abort a move reserves its slice");
       // Otherwise the slice could outlive the receipts of its commits, or go to a group that the catalog loses.
       if (standby !== null && !(await standby.check.isStored([from, to, MAIN_GROUP]))) {
         await calls.resolve([from], attempt.id, 0);
@@ -137,11 +139,13 @@ export class SliceMove {
       }
       const exported = await this.#readExport(attempt.id);
       isDeciding = true;
-      return await this.#import(
+      const revision = await this.#import(
         attempt,
         { slice, source: { group: from, revision: reserved.revision }, version: reserved.version },
         exported,
       );
+      must(revision > reserved.revision, "the revisions of a key keep growing when it moves (rule 39)");
+      return revision;
     } catch (error) {
       const abort = abortOf(error, isDeciding ? to : from, 0);
       if (isDeciding && (error as QuorateError).outcome !== "not-applied")
@@ -158,6 +162,7 @@ export class SliceMove {
     for (let offset = bytes.length; offset < total;) {
       const piece = await this.#readPiece(id, offset);
       if (piece.total !== total) break;
+      must(piece.bytes.length > 0, "a piece before the end of an export is not empty");
       exported.set(piece.bytes, offset);
       offset += piece.bytes.length;
     }

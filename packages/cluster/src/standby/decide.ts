@@ -1,6 +1,7 @@
 import { nameNodes, QuorateError } from "@quorate/base";
 import { addressesOfArbiter, type CatalogState, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { isSameTimeline } from "@quorate/log";
+import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { delay } from "../runtime/timers.ts";
 import { refusal, type StandbyContext } from "./context.ts";
@@ -64,6 +65,7 @@ export async function failOverHere(
     proposal = propose(context, site, request, record === null ? "" : context.arbiter(arbiter).nameOf(record), record);
     const { decision, isNew } = proposal;
     if (record === null || !isNew || !mayContinue(proposal)) return null;
+    must(decision.number > record.timeline.number, "a failover raises the timeline at the arbiter");
     return { ...record, timeline: timelineOf(decision), decision, marks: [] };
   };
   if (arbiter === "" || !(await isAnswering(context, arbiter, request))) decide(null);

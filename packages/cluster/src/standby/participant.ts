@@ -1,5 +1,6 @@
 import { nameNodes, QuorateError } from "@quorate/base";
 import { isSameTimeline, type Timeline } from "@quorate/log";
+import { must } from "@quorate/paxos";
 import { delay } from "../runtime/timers.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge } from "./judge.ts";
@@ -135,6 +136,10 @@ export class Participant {
     const isLossy = verdicts.some(({ why }) => why !== "");
     if (isLossy && !this.detached!.decision.acceptsLoss)
       return `writes may be lost. To continue, run: quorate site failover ${decision.site} --accept-loss`;
+    must(
+      verdicts.every(({ voters }) => voters.length > 0),
+      "every group has a voter after a failover",
+    );
     const start = { revision: decision.revision, isLossy, lockPauseMs: decision.lockPauseMs };
     const groups = verdicts.map(({ group, voters, end, lacksStandby, emptyAt }) => ({
       group,
@@ -179,6 +184,9 @@ export class Participant {
     const changed = this.#lastChange.then(() => {
       const next = change(this.timeline, this.detached);
       if (next === null) return undefined;
+      const isUnfinished = isSameTimeline(next, this.timeline) && !this.timeline.isOpen;
+      must(isUnfinished || next.number > this.timeline.number, "a node neither changes an open timeline nor goes back");
+      must(isUnfinished || !next.isOpen, "a node detaches before it opens a timeline");
       return new Promise<void>((resolve, reject) =>
         this.#context.host.timelines!.enter(next, (error) => (error === null ? resolve() : reject(error))),
       );

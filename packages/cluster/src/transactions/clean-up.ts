@@ -9,6 +9,7 @@ import {
   rangesQueries,
   type RangesReport,
 } from "@quorate/machine";
+import { must } from "@quorate/paxos";
 import type { Bugs } from "../runtime/bugs.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import type { GroupCalls } from "../runtime/group-calls.ts";
@@ -63,6 +64,7 @@ export class CleanUp {
 
   /** Resolves a commit. Only then may its coordinator forget it (rule 36). Returns whether all have resolved. */
   async finishCommit(coordinator: number, { id, revision, participants, writes }: KeptOutcome): Promise<boolean> {
+    must(revision > 0, "a commit has a revision, because participants take 0 for an abort");
     const replica = this.#context.findReplica(coordinator);
     if (replica?.state().standby) await new Promise((done) => waitForStandby(this.#context.clock, replica, done));
     if (!(await this.#context.calls.resolve(participants, id, revision, writes))) return false;

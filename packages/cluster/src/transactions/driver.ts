@@ -17,6 +17,7 @@ import {
   type Reply,
   type Vote,
 } from "@quorate/machine";
+import { must } from "@quorate/paxos";
 import type { Bugs } from "../runtime/bugs.ts";
 import type { CleanUp } from "./clean-up.ts";
 import { abortOf, type GroupCalls } from "../runtime/group-calls.ts";
@@ -93,9 +94,9 @@ export class Driver {
         { kind: "reserve", attempt, claimant: this.#commit.claimant, parts },
         attempt.patienceMs,
       );
+      must(result.kind === "reserved", "a group that does not abort an attempt reserves its parts");
       ballots.holders.push(group);
       ballots.votes.push({ group, revision: result.revision });
-      if (result.kind !== "reserved") return;
       ballots.results.push(...result.results);
       ballots.writes.push(...(result.writes ?? []));
     } catch (error) {
@@ -109,6 +110,7 @@ export class Driver {
   #decide(done: Done<Reply>): void {
     const { votes, results, abort } = this.#ballots;
     const { groups, claimant } = this.#commit;
+    must(abort !== null || votes.length === groups.length - 1, "a commit has the vote of every participant");
     const decide = {
       kind: "decide",
       attempt: this.#attempt,
@@ -133,6 +135,7 @@ export class Driver {
     const commit = readCommit(bytes);
     // The stored result may be that of another driver for the same call (rule 32).
     if (commit?.id !== id) return calls.resolve(participants, id, 0).then(() => this.#unclaim());
+    must(this.#ballots.abort === null, "an attempt that a participant has aborted does not commit");
     count("committed");
     if (participants.length > 0)
       return cleanUp.finishCommit(coordinator, { id, revision, participants, writes: commit.writes });

@@ -56,7 +56,7 @@ export const rangeBugs: readonly Mutant[] = [
       return done(null, { bytes: rangesResults.encode({ kind: "aborted", abort }), revision: 0, logTimeMs: 0 });
     }`,
   ]),
-  bug("161b", "A driver takes the commit of another attempt for its own.", "V2 V3 R2 R4", [
+  bug("161b", "A driver takes the commit of another attempt for its own.", "X1 V2 V3 R2 R4", [
     DRIVER,
     "commit?.id !== id",
     "commit === null",
