@@ -184,20 +184,3 @@ test("a coordinator forgets a commit whose participant the catalog has lost", as
   await world.sleep(8_000);
   assert.equal(await countLeft(), 0);
 });
-
-test("a transaction tries ever less often while the same intent blocks it", async (t) => {
-  const bank = await startBank(t);
-  const { q, world, a, b } = bank;
-  const silent = world.hold((packet) => packet.kind === "peer" && packet.group === 4);
-  const blocking = transfer(bank).commit({ timeoutMs: 30_000 });
-  await world.sleep(50);
-  const sent = world.record(
-    (packet) => packet.kind === "request" && packet.from.address === q.address && stepOf(packet.frame) === "commit",
-  );
-  const blocked = q.atomic().call(a, -1).call(b, 1).commit({ timeoutMs: 30_000 });
-  await world.sleep(1_800);
-  assert.ok(sent.packets.length > 5 && sent.packets.length < 35, `${sent.packets.length} tries`);
-  silent.end();
-  await Promise.all([blocking, blocked]);
-  assert.deepEqual(await bank.balances(), [69, 11, 20]);
-});

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KEYSPACE_MACHINE, keyspaceCodecs } from "@quorate/kv";
-import { COMMIT_ADDRESS, type CommitRequest, commitRequests, type Part, RANGES_ADDRESS } from "@quorate/machine";
+import {
+  COMMIT_ADDRESS,
+  type CommitRequest,
+  commitRequests,
+  type Part,
+  RANGES_ADDRESS,
+  turnRequests,
+  WEAK_MARK,
+} from "@quorate/machine";
 import { spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
@@ -57,6 +65,27 @@ test("each part of a transaction needs the right of a single request", () => {
   ];
   for (const [index, part] of allowed.entries()) assert.equal(mayCommit(part), true, `allowed ${index}`);
   for (const [index, part] of denied.entries()) assert.equal(mayCommit(part), false, `denied ${index}`);
+});
+
+test("a weak claim needs only the rights of its transaction", () => {
+  const weak = { id: `${WEAK_MARK}1`, sinceMs: 0 };
+  for (const { by, key, writes, isAllowed } of [
+    { by: claimant, key: `${ann}out/1`, writes: false, isAllowed: true },
+    { by: claimant, key: `${ann}in/1`, writes: false, isAllowed: false },
+    { by: weak, key: `${ann}in/1`, writes: false, isAllowed: true },
+    { by: weak, key: `${ann}in/1`, writes: true, isAllowed: false },
+    { by: weak, key: `${ben}in/1`, writes: false, isAllowed: false },
+  ]) {
+    const accesses = [{ machine: KEYSPACE_MACHINE, span: spanOfKey(key), writes }];
+    const query = turnRequests.encode({ claimant: by, accesses, onlyWaits: false, holdMs: 0 });
+    const needed = framePermissions({ kind: "read", machine: COMMIT_ADDRESS, query } as never);
+    const groups = [{ group: 2, parts: [writes ? write(key) : read(spanOfKey(key))] }];
+    assert.deepEqual(
+      [needed.every((each) => allows(app, each)), may({ kind: "commit", groups, claimant: by, patienceMs: 2_000 })],
+      [isAllowed, isAllowed],
+      `${by.id} ${key} ${writes}`,
+    );
+  }
 });
 
 test("a claim needs the right to write", () => {

@@ -6,6 +6,9 @@ import {
   type Caller,
   type CallOptions,
   clipReason,
+  COMMIT_ADDRESS,
+  type CommitRequest,
+  commitRequests,
   decodeReport,
   fitWrites,
   RANGES_ADDRESS,
@@ -25,6 +28,7 @@ import type { Quorate } from "@quorate/sdk";
 import { delay } from "./timers.ts";
 
 const CALL_TIMEOUT_MS = 5_000;
+const CLAIM_TIMEOUT_MS = 2_000;
 /** A paused group is asked again this often, for as long as a pause can last. */
 const PAUSE_POLL_MS = 20;
 const PAUSE_POLLS_MAX = 250;
@@ -84,6 +88,20 @@ export class GroupCalls {
       const writes = fitWrites(command.writes, 0);
       const isShorter = JSON.stringify(writes).length < JSON.stringify(command.writes).length;
       return isShorter ? this.tryCall(group, { ...command, writes }) : null;
+    }
+  }
+
+  /**
+   * Sends a claim as a client does, so the reply does not wait for a standby. Returns its revision; null if the group
+   * does not take it.
+   */
+  async tryClaim(group: number, request: Exclude<CommitRequest, { kind: "commit" }>): Promise<number | null> {
+    try {
+      const options = { timeoutMs: CLAIM_TIMEOUT_MS };
+      return (await this.#callerOf(group).call(COMMIT_ADDRESS, commitRequests.encode(request), options)).revision;
+    } catch (error) {
+      if (error instanceof QuorateError) return null;
+      throw error;
     }
   }
 

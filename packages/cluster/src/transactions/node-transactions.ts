@@ -28,6 +28,7 @@ import { CleanUp } from "./clean-up.ts";
 import { type Commit, Driver } from "./driver.ts";
 import { GroupCalls } from "../runtime/group-calls.ts";
 import { Lines } from "./lines.ts";
+import { limitWeakClaim, Turns } from "./turns.ts";
 import { Releases } from "./releases.ts";
 import { type MoveRequest, type MoveResult, SliceMove } from "../ranges/slice-move.ts";
 
@@ -98,7 +99,7 @@ export class NodeTransactions {
     if (this.#replicas.has(group)) this.#cleanUp.flag(group);
   }
 
-  /** Returns `served` for a keyed group, which also takes calls to `COMMIT_ADDRESS`. */
+  /** Returns `served` for a keyed group, which also takes calls and reads for `COMMIT_ADDRESS`. */
   serve(replica: Replica, served: ServedReplica): ServedReplica {
     const { group } = replica;
     this.#replicas.set(group, replica);
@@ -108,6 +109,7 @@ export class NodeTransactions {
       this.noteUnfinished(group);
     });
     this.#cleanUp.flag(group);
+    const turns = new Turns(this.#context, this.#calls, replica);
     return {
       ...served,
       snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
@@ -119,6 +121,7 @@ export class NodeTransactions {
         if (machine !== COMMIT_ADDRESS) return served.submit(request, releasedTo, machine, command, done);
         this.#handle(
           replica,
+          turns,
           command,
           (each, submitted) =>
             served.submit(request, releasedTo, RANGES_ADDRESS, rangesCommands.encode(each), submitted),
@@ -126,6 +129,7 @@ export class NodeTransactions {
         );
       },
       read: (level, minRevision, machine, query, done) => {
+        if (machine === COMMIT_ADDRESS) return turns.answer(query, done);
         if (level === "linearizable" || level === "lease") return served.read(level, minRevision, machine, query, done);
         confirmWrongGroup(replica, (answered) => served.read(level, minRevision, machine, query, answered), done);
       },
@@ -152,7 +156,7 @@ export class NodeTransactions {
     return this.#calls.close();
   }
 
-  #handle(replica: Replica, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
+  #handle(replica: Replica, turns: Turns, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
     let request: CommitRequest;
     try {
       request = decodeRequest(bytes, replica.group);
@@ -160,10 +164,15 @@ export class NodeTransactions {
       const error = new QuorateError("BAD_COMMAND", "not-applied", `this is not a transaction: ${reasonOf(cause)}`);
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
     }
-    if (request.kind !== "commit") return submit(request, done);
-    if (request.line === undefined) return this.#drive(replica, request, submit, done);
-    this.#lines.enter(`${replica.group} ${request.line}`, (leave) =>
-      this.#drive(replica, request, submit, (error, reply) => {
+    if (request.kind === "unclaim") {
+      turns.cancel(request.id);
+      return submit(request, done);
+    }
+    const limited = limitWeakClaim(request, this.#context.clock);
+    if (limited.kind === "claim") return submit(limited, done);
+    if (limited.line === undefined) return this.#drive(replica, limited, submit, done);
+    this.#lines.enter(`${replica.group} ${limited.line}`, (leave) =>
+      this.#drive(replica, limited, submit, (error, reply) => {
         done(error, reply);
         leave();
       }),

@@ -14,6 +14,8 @@ export interface PlannedCommand<Result> {
   decode(results: readonly Uint8Array[]): Result;
   /** The encoded result that each piece must have. With another one, the transaction aborts. */
   readonly expected?: Uint8Array;
+  /** Whether the command changes nothing. */
+  readonly onlyReads?: boolean;
 }
 
 /** What one read has found in one group. */

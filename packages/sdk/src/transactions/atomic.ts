@@ -8,8 +8,9 @@ import {
   type Transactional,
 } from "@quorate/machine";
 import { CALL_ARGUMENTS, COMMIT_ARGUMENTS, misuse, participantOf } from "./arguments.ts";
-import { abortError, Contest, type TransactionContext } from "./contest.ts";
-import { requireFewParts, type Step, type Tried, tryCommit } from "./try-commit.ts";
+import { Contest, type TransactionContext } from "./contest.ts";
+import { abortError, type TryAbort } from "./errors.ts";
+import { accessOf, requireFewParts, type Step, type Tried, tryCommit } from "./try-commit.ts";
 
 export type AtomicResult<Results extends readonly unknown[]> =
   /** `results` has one item for each `call`, and for each operation of `do`. */
@@ -121,16 +122,8 @@ export function createAtomic(context: TransactionContext, throwsRefusals: boolea
       if (otherwise.length > 0 && conditions.length === 0) throw misuse("atomic.commit: otherwise needs a condition.");
       if (conditions.length + commands.length === 0) return { succeeded: true, results: [] };
       const contest = new Contest(context, options);
-      try {
-        return (await commitPlan(contest, {
-          conditions: [...conditions],
-          commands: [...commands],
-          otherwise: [...otherwise],
-          throwsRefusals,
-        })) as AtomicResult<[]>;
-      } finally {
-        contest.end();
-      }
+      const fixed = { conditions: [...conditions], commands: [...commands], otherwise: [...otherwise], throwsRefusals };
+      return (await contest.run(() => commitPlan(contest, fixed))) as AtomicResult<[]>;
     },
   };
   return atomic;
@@ -141,12 +134,18 @@ async function commitPlan(
   { conditions, commands, otherwise, throwsRefusals }: Plan,
 ): Promise<AtomicResult<readonly unknown[]>> {
   const parts = [...conditions, ...commands];
+  const awaitRetry = (abort: TryAbort): Promise<void> =>
+    contest.awaitRetry(
+      abort,
+      [...parts, ...otherwise].map(({ command }) => accessOf(command)),
+      true,
+    );
   for (;;) {
     const tried = await tryCommit(contest, parts);
     if (tried.abort === undefined) return { succeeded: true, results: tried.results.slice(conditions.length) };
     const { abort, span } = tried;
     if (mayPass(abort)) {
-      await contest.pauseAfter(abort);
+      await awaitRetry(abort);
       continue;
     }
     const { command, place } = parts[abort.part]!;
@@ -159,23 +158,23 @@ async function commitPlan(
         ? "the result is not the expected one"
         : abort.reason;
     if (!isFalse || otherwise.length === 0) return { succeeded: false, failedPart: place, reason, results: [] };
-    const results = await tryOtherwise(contest, { ...command, span }, otherwise);
-    if (results !== null) return { succeeded: false, failedPart: place, reason, results };
+    const instead = await tryOtherwise(contest, { ...command, span }, otherwise);
+    if (instead.abort === undefined) return { succeeded: false, failedPart: place, reason, results: instead.results };
+    await awaitRetry(instead.abort);
   }
 }
 
-/** Runs `otherwise` if the condition is still false. Returns null if the transaction must start again. */
+/** Runs `otherwise` if the condition is still false. After an abort, the transaction must start again. */
 async function tryOtherwise(
   contest: Contest,
   condition: PlannedCommand<unknown>,
   otherwise: readonly AddedPart[],
-): Promise<readonly unknown[] | null> {
+): Promise<Tried> {
   const negated: Step = { command: condition, isNegated: true };
   const tried: Tried = await tryCommit(contest, [negated, ...otherwise]);
-  if (tried.abort === undefined) return tried.results.slice(1);
+  if (tried.abort === undefined) return { results: tried.results.slice(1) };
   const { abort } = tried;
   if (!mayPass(abort) && abort.cause !== "unmet")
     throw abortError({ ...abort, part: otherwise[abort.part - 1]?.place ?? 0 });
-  await contest.pauseAfter(abort);
-  return null;
+  return tried;
 }

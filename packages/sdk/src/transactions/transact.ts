@@ -1,7 +1,7 @@
 import { argument, QuorateError } from "@quorate/base";
 import {
-  type Abort,
   type CallOptions,
+  type MachineAccess,
   machineNameOf,
   mayPass,
   type PlannedCommand,
@@ -12,10 +12,15 @@ import {
   type Transactional,
   type TransactionScope,
 } from "@quorate/machine";
-import { intersect, isOneKey, overlaps } from "@quorate/ranges";
+import { isOneKey, overlaps } from "@quorate/ranges";
 import { misuse, participantOf, TRANSACT_ARGUMENTS } from "./arguments.ts";
-import { abortError, Contest, type TransactionContext } from "./contest.ts";
-import { requireFewParts, tryCommit } from "./try-commit.ts";
+import { Contest, type TransactionContext } from "./contest.ts";
+import { abortError, throwNotApplied, type TryAbort } from "./errors.ts";
+import { accessOf, requireFewParts, tryCommit } from "./try-commit.ts";
+
+const MISSING_AWAIT =
+  "transact: its function returned while a read was still open, so its writes may be incomplete. Await every read. " +
+  "forEach does not wait for an async callback: use for…of or Promise.all.";
 
 /** The argument of the function of `transact`. */
 export interface Transaction {
@@ -36,34 +41,62 @@ export async function transact<T>(
 ): Promise<T> {
   argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
   const contest = new Contest(context, options);
-  try {
-    for (;;) {
-      const scope = new Scope(contest);
-      const [ended] = await Promise.allSettled([
-        (async () => run({ in: (target) => participantOf(context, "tx.in", target).view(scope) }))(),
-      ]);
-      await scope.close();
+  return contest.run(async () => {
+    for (let claimed: readonly MachineAccess[] | null = null; ;) {
+      const scope: Scope = new Scope(contest, claimed);
+      const ended = await scope.run(() => run({ in: (target) => participantOf(context, "tx.in", target).view(scope) }));
       const abort = ended.status === "fulfilled" ? await scope.commit() : await scope.explain(ended.reason);
       if (abort === null && ended.status === "fulfilled") return ended.value;
       if (abort === null) throw (ended as PromiseRejectedResult).reason;
       if (!mayPass(abort)) throw abortError(abort);
-      await contest.pauseAfter(abort);
+      await contest.awaitRetry(abort, scope.accesses, false);
+      if (contest.claim.claimant !== null) claimed = scope.accesses;
     }
-  } finally {
-    contest.end();
-  }
+  });
 }
 
+/** One run of the function. */
 class Scope implements TransactionScope {
+  /** The spans that the function has tried to read or write. */
+  readonly accesses: MachineAccess[] = [];
   readonly #contest: Contest;
+  /** The spans that were claimed for this run; null before the first conflict. */
+  readonly #claimed: readonly MachineAccess[] | null;
   readonly #reads: Read[] = [];
   readonly #writes: PlannedCommand<unknown>[] = [];
-  readonly #pending: Promise<unknown>[] = [];
+  readonly #openReads = new Set<Promise<unknown>>();
   #keysRead = 0;
-  #isClosed = false;
+  /**
+   * In `left-behind`, the function has returned before its callbacks. The transaction fails, but they may go on:
+   * nobody would catch their errors.
+   */
+  #state: "open" | "returned" | "left-behind" | "closed" = "open";
 
-  constructor(contest: Contest) {
+  constructor(contest: Contest, claimed: readonly MachineAccess[] | null) {
     this.#contest = contest;
+    this.#claimed = claimed;
+  }
+
+  /** Throws if the function has returned too early. */
+  async run<T>(run: () => T | Promise<T>): Promise<PromiseSettledResult<T>> {
+    try {
+      const value = await this.#contest.runFunction(run);
+      this.#state = this.#openReads.size > 0 ? "left-behind" : "returned";
+      // A callback whose read has ended in this turn may not have continued yet.
+      if (this.#reads.length > 0) await new Promise<void>((resolve) => this.#contest.clock.endOfTurn(resolve));
+      if (this.#state === "returned") {
+        this.#state = "closed";
+        return { status: "fulfilled", value };
+      }
+    } catch (reason) {
+      this.#state = "closed";
+      const failed = (await Promise.allSettled(this.#openReads)).find(({ status }) => status === "rejected");
+      // If the time ran out during a read, its error tells why.
+      const isLate = reason instanceof QuorateError && reason.code === "DEADLINE";
+      return isLate && failed?.status === "rejected" ? failed : { status: "rejected", reason };
+    }
+    await Promise.allSettled(this.#openReads);
+    throw misuse(MISSING_AWAIT);
   }
 
   read<T>(
@@ -72,34 +105,30 @@ class Scope implements TransactionScope {
     run: (options: ReadOptions) => Promise<{ readonly value: T; readonly checks: readonly ReadCheck[] }>,
   ): Promise<T> {
     const reading = (async (): Promise<T> => {
-      this.#requireOpen();
+      this.#noteUse({ machine, span, writes: false });
       if (this.#writes.some((write) => machineNameOf(write.address) === machine && overlaps(write.span, span)))
         throw misuse(
           "transact: the transaction reads a key that it has written, and would not see that write. Read first.",
         );
-      await this.#claim(machine, span);
+      if (this.#lacksClaim(machine, span)) await this.#contest.claim.extend({ machine, span, writes: false });
       const { value, checks } = await run({ ...this.#contest.remaining(), level: "linearizable" });
       for (const check of checks) this.#addRead({ machine, check });
       return value;
     })();
-    this.#pending.push(reading);
+    this.#openReads.add(reading);
+    const forget = (): boolean => this.#openReads.delete(reading);
+    reading.then(forget, forget);
     return reading;
   }
 
   write(command: PlannedCommand<unknown>): void {
-    this.#requireOpen();
+    this.#noteUse(accessOf(command));
     this.#writes.push(command);
     requireFewParts(this.#reads.length + this.#writes.length);
   }
 
-  /** Waits for the reads that the function has left behind. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await Promise.allSettled(this.#pending);
-  }
-
   /** Reads come first, so that a refusal counts only if they hold. */
-  async commit(): Promise<Abort | null> {
+  async commit(): Promise<TryAbort | null> {
     if (this.#writes.length === 0) return this.#checkReads();
     const { abort } = await tryCommit(this.#contest, [...this.#reads, ...this.#writes.map((command) => ({ command }))]);
     if (abort === undefined) return null;
@@ -107,13 +136,13 @@ class Scope implements TransactionScope {
   }
 
   /** Returns a conflict if the function may have thrown because its reads were inconsistent. */
-  explain(thrown: unknown): Promise<Abort | null> {
+  explain(thrown: unknown): Promise<TryAbort | null> {
     const isOfCall =
       thrown instanceof QuorateError && ["ABORTED", "CLOSED", "DEADLINE", "TOO_LARGE"].includes(thrown.code);
     return isOfCall ? Promise.resolve(null) : this.#checkReads();
   }
 
-  async #checkReads(): Promise<Abort | null> {
+  async #checkReads(): Promise<TryAbort | null> {
     if (this.#reads.length < 2) return null;
     const checks = this.#divideReads().map((reads) => tryCommit(this.#contest, reads));
     const tried = await Promise.all(checks).catch(throwNotApplied);
@@ -134,17 +163,11 @@ class Scope implements TransactionScope {
     return [...byGroup.values()];
   }
 
-  /** Keeps single calls from overtaking this transaction again (rule 38). */
-  async #claim(machine: string, span: Span): Promise<void> {
-    const contest = this.#contest;
-    const { claimant } = contest;
-    if (claimant === null) return;
-    const ranges = await contest.router.owners(machine, span, contest.remaining());
-    await Promise.all(
-      ranges.map((range) =>
-        contest.send(range.group, { kind: "claim", claimant, spans: [{ machine, span: intersect(range, span) }] }),
-      ),
-    ).catch(throwNotApplied);
+  /** After a conflict, each read needs a claim, so that others cannot overtake the transaction again (rule 38). */
+  #lacksClaim(machine: string, { from, end }: Span): boolean {
+    const covers = (each: MachineAccess): boolean =>
+      each.machine === machine && each.span.from <= from && end <= each.span.end;
+    return this.#claimed !== null && !this.#claimed.some(covers);
   }
 
   #addRead(read: Read): void {
@@ -157,15 +180,12 @@ class Scope implements TransactionScope {
     throw new QuorateError("TOO_LARGE", "not-applied", message, { keys: this.#keysRead, keysMax: READ_KEYS_MAX });
   }
 
-  #requireOpen(): void {
-    if (this.#isClosed)
-      throw misuse("transact: its function has returned, so the transaction cannot be used any more.");
+  #noteUse(access: MachineAccess): void {
+    if (this.#state === "closed")
+      throw misuse(
+        "transact: this run of its function has ended, so tx cannot be used any more. Await all that uses tx.",
+      );
+    if (this.#state === "returned") this.#state = "left-behind";
+    this.accesses.push(access);
   }
-}
-
-/** Whatever became of a claim or a check, the writes of the transaction were not applied. */
-function throwNotApplied(error: unknown): never {
-  throw error instanceof QuorateError
-    ? new QuorateError(error.code, "not-applied", error.message, error.detail, null, error)
-    : error;
 }

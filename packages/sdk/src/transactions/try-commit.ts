@@ -3,7 +3,9 @@ import {
   type Abort,
   type CommitRequest,
   commitRequests,
+  type MachineAccess,
   machineNameOf,
+  type MachineSpan,
   type Part,
   PARTS_MAX,
   type PlannedCommand,
@@ -13,6 +15,7 @@ import {
 } from "@quorate/machine";
 import { intersect, MAIN_GROUP, positionOf, type RangeHint } from "@quorate/ranges";
 import type { Contest } from "./contest.ts";
+import type { TryAbort } from "./errors.ts";
 
 /** What `decide` has besides the parts. */
 const OVERHEAD_BYTES = 256;
@@ -26,7 +29,7 @@ export type Tried =
   /** One result for each step; undefined for a read. */
   | { readonly results: readonly unknown[]; readonly abort?: undefined }
   /** `abort.part` is the index of the step, and `span` the piece of it that has failed. */
-  | { readonly abort: Abort; readonly span: Span };
+  | { readonly abort: TryAbort; readonly span: Span };
 
 interface Piece {
   readonly step: number;
@@ -45,18 +48,22 @@ export async function tryCommit(contest: Contest, steps: readonly Step[]): Promi
   if (divided !== undefined) {
     // After a merge, one group answers the whole read, so none refuses the outdated hint of the other.
     for (const { step, range } of pieces) if (step === divided.step) router.refused(machineOf(steps[step]!), range);
-    return { abort: { cause: "changed", part: divided.step, reason: "" }, span: divided.span };
+    const abort = { cause: "changed", part: divided.step, reason: "" } as const;
+    return { abort: { ...abort, suspects: listSuspects(abort, divided, steps, pieces) }, span: divided.span };
   }
   const request = createRequest(contest, steps, pieces);
-  contest.requireTimeLeft();
-  const result = await contest.send(request.groups[0]!.group, request, encodeWithinLimit(request));
+  const result = await contest.commit(request, encodeWithinLimit(request));
   if (result === null) return tryCommit(contest, steps);
   if (result.kind === "aborted") {
-    const { step, span, range } = pieces[result.abort.part]!;
+    const failed = pieces[result.abort.part]!;
+    const { step, span, range } = failed;
     if (result.abort.cause === "moved")
       for (const each of pieces)
         if (each.range.group === range.group) router.refused(machineOf(steps[each.step]!), each.range);
-    return { abort: { ...result.abort, part: step }, span };
+    return {
+      abort: { ...result.abort, part: step, suspects: listSuspects(result.abort, failed, steps, pieces) },
+      span,
+    };
   }
   if (result.kind !== "committed") throw new TypeError(`sent a transaction, and got ${result.kind}`);
   // A read of level `session` then finds the intent or its changes.
@@ -68,6 +75,10 @@ export async function tryCommit(contest: Contest, steps: readonly Step[]): Promi
   return {
     results: steps.map((step, index) => ("command" in step ? step.command.decode(encoded[index]!) : undefined)),
   };
+}
+
+export function accessOf({ address, span, onlyReads = false }: PlannedCommand<unknown>): MachineAccess {
+  return { machine: machineNameOf(address), span, writes: !onlyReads };
 }
 
 export function requireFewParts(parts: number): void {
@@ -109,8 +120,21 @@ async function cut({ router, remaining }: Contest, steps: readonly Step[]): Prom
   return pieces;
 }
 
+/** A group that is blocked names only its first part. Keys that the transaction writes conflict more often. */
+function listSuspects(
+  { cause }: Abort,
+  failed: Piece,
+  steps: readonly Step[],
+  pieces: readonly Piece[],
+): MachineSpan[] {
+  const suspects = cause === "blocked" ? pieces.filter(({ range }) => range.group === failed.range.group) : [failed];
+  return suspects
+    .sort((one, other) => Number("check" in steps[one.step]!) - Number("check" in steps[other.step]!))
+    .map(({ step, span }) => ({ machine: machineOf(steps[step]!), span }));
+}
+
 function createRequest(
-  { claimant, patienceMs }: Contest,
+  { claim: { claimant }, patienceMs }: Contest,
   steps: readonly Step[],
   pieces: readonly Piece[],
 ): Extract<CommitRequest, { kind: "commit" }> {

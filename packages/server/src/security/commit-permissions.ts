@@ -1,5 +1,12 @@
 import { KEYSPACE_MACHINE, keyspaceCodecs, keyspaceMachine } from "@quorate/kv";
-import { type CommitRequest, machineNameOf, type MachineSpan, type Part } from "@quorate/machine";
+import {
+  type CommitRequest,
+  isWeak,
+  machineNameOf,
+  type MachineSpan,
+  type Part,
+  type TurnRequest,
+} from "@quorate/machine";
 import { keyspaceSpanPermissions } from "./keyspace-permissions.ts";
 import { NO_PERMISSIONS, type Permission } from "./permission.ts";
 import { roomUseOfSpan } from "./room-permissions.ts";
@@ -7,7 +14,8 @@ import { roomUseOfSpan } from "./room-permissions.ts";
 const { sharding } = keyspaceMachine();
 
 /**
- * Each part needs the permissions of a single request. A claim delays writers, so it needs the right to write.
+ * Each part needs the permissions of a single request. A claim delays writers, so it needs the right to write,
+ * unless it is weak.
  *
  * @param commandPermissions - returns those of a single call.
  */
@@ -21,9 +29,13 @@ export function commitPermissions(
   const needed = parts.flatMap((part) =>
     part.kind === "read" ? spanPermissions("read", part) : commandPermissions(part.address, part.command),
   );
-  return request.claimant === null
+  return request.claimant === null || isWeak(request.claimant)
     ? needed
     : [...needed, ...parts.flatMap(claimedSpans).flatMap((each) => spanPermissions("write", each))];
+}
+
+export function turnPermissions({ claimant, accesses }: TurnRequest): readonly Permission[] {
+  return accesses.flatMap((each) => spanPermissions(each.writes || !isWeak(claimant) ? "write" : "read", each));
 }
 
 /** Every command for a room needs the right to write already. */

@@ -10,9 +10,10 @@ import {
   machineNameOf,
   RANGES_MACHINE,
   SESSION_MACHINE,
+  turnRequests,
 } from "@quorate/machine";
 import { DATE_TOPIC } from "@quorate/sdk";
-import { commitPermissions } from "./commit-permissions.ts";
+import { commitPermissions, turnPermissions } from "./commit-permissions.ts";
 import {
   keyspaceCommandPermissions,
   keyspaceQueryPermissions,
@@ -75,7 +76,11 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
   [EFFECTS_MACHINE, ADMIN_ONLY],
   [
     COMMIT_ADDRESS,
-    { ...ADMIN_ONLY, command: (bytes) => commitPermissions(commitRequests.decode(bytes), partPermissions) },
+    {
+      ...ADMIN_ONLY,
+      command: (bytes) => commitPermissions(commitRequests.decode(bytes), partPermissions),
+      query: (bytes) => turnPermissions(turnRequests.decode(bytes)),
+    },
   ],
 ]);
 

@@ -26,6 +26,7 @@ import { accounts, createBank } from "./workloads/bank.ts";
 import { lists } from "./workloads/cells.ts";
 import { Lists } from "./workloads/lists.ts";
 import { createSeats } from "./workloads/seats.ts";
+import { createTickets } from "./workloads/tickets.ts";
 import { alarms, Timers } from "./workloads/timers.ts";
 import { createVisits, visited } from "./workloads/visits.ts";
 
@@ -55,6 +56,7 @@ const EXTRAS: readonly (readonly [
   [createSeats, []],
   [(run, _, stepFaults) => new Timers(run, stepFaults), [alarms]],
   [createVisits, visited],
+  [createTickets, []],
 ];
 
 /** Transactions, scans, watches and backups run while ranges move. */
@@ -66,7 +68,7 @@ export const ranges: Scenario = {
     R3: "The revision of a key and the clock of a room never go back. Timers and TTLs fire, and never early.",
     R4: "Scans and watches miss and repeat nothing.",
     R5: "`sessionEnded` runs once per room and session. No room sees one number for two sessions.",
-    R6: "Under constant load on one key, a call, a transaction and a move of this key end.",
+    R6: "Under constant load on one key, a call, a transaction and a move of this key end. Callers of one key take turns.",
     R7: "While each group has a majority, a backup succeeds, and does not wait for a silent node.",
     V2: "A request takes effect at most once in all groups, and its reported outcome is true.",
     V3: "The reads and conditions of a transaction hold at its commit.",
@@ -86,6 +88,7 @@ export const ranges: Scenario = {
     "key expired",
     "session ended by a move",
     "hot key shared",
+    "turns taken",
     "repair interrupted",
     "copy verified",
     "logs cut at known states",

@@ -46,6 +46,7 @@ export function createParticipant(
     return {
       address: KEYSPACE_MACHINE,
       span,
+      onlyReads: command.kind === "range",
       encode: (piece) => keyspaceCodecs.command.encode(cutOperation(command, piece)),
       decode: (results) => toOperationResult(scope.result(joinResults(command, results.map(decodeDone)))),
     };
@@ -65,6 +66,7 @@ export function createParticipant(
         },
         decode: () => undefined,
         expected: CONDITION_HOLDS,
+        onlyReads: true,
       };
     },
     view: (transaction) => createView(router, scope, transaction, (each) => transaction.write(plan(each))),

@@ -94,6 +94,6 @@ export class Claims {
   }
 }
 
-function isOlder(one: Claimant, other: Claimant): boolean {
+export function isOlder(one: Claimant, other: Claimant): boolean {
   return one.sinceMs < other.sinceMs || (one.sinceMs === other.sinceMs && one.id < other.id);
 }

@@ -256,7 +256,7 @@ export const attemptField: Conversion<Attempt> = objectField<Attempt>({
   patienceMs: checkPatience,
   hasStandby: optionalField(checkBoolean),
 });
-const claimantField = objectField<Claimant>({ id: checkId, sinceMs: checkMs });
+export const claimantField: Conversion<Claimant> = objectField<Claimant>({ id: checkId, sinceMs: checkMs });
 const claimant = nullableField(claimantField);
 export const machineSpanField: Conversion<MachineSpan> = objectField<MachineSpan>({
   machine: checkAddress,

@@ -1,4 +1,4 @@
-/** The queries of `quorate.ranges`. None of them waits for an intent. */
+/** The queries of `quorate.ranges`. Only `free` waits for an intent. */
 import {
   checkBoolean,
   checkInt,
@@ -18,6 +18,8 @@ import { POSITIONS, type Span } from "@quorate/ranges";
 import {
   type Attempt,
   attemptField,
+  type Claimant,
+  claimantField,
   type GroupWrites,
   halfField,
   type HalfTransaction,
@@ -37,6 +39,7 @@ import {
   spanField,
 } from "./fields.ts";
 import type { Measured } from "../../contract/shardable.ts";
+import type { MachineAccess } from "./span-index.ts";
 
 /** Ranges of positions in ascending order. `end` does not belong to the range. */
 export type OwnedPositions = readonly (readonly [from: number, end: number])[];
@@ -140,6 +143,11 @@ export type RangesQuery =
       readonly bytesMax: number;
     }
   | { readonly kind: "status" }
+  /**
+   * Waits like a read of a reserved key, until neither an intent nor an older claim conflicts. Without a claimant, it
+   * waits only for the intents that it has found on arrival.
+   */
+  | { readonly kind: "free"; readonly claimant: Claimant | null; readonly accesses: readonly MachineAccess[] }
   /** The oldest `limit` intents, and as many outcomes. */
   | { readonly kind: "unfinished"; readonly limit: number }
   /** These two return a page, after the first `offset` items. Only the end of the list gives an empty page. */
@@ -148,6 +156,7 @@ export type RangesQuery =
   | { readonly kind: "export"; readonly id: string; readonly offset: number; readonly bytesMax: number };
 
 export type RangesReport =
+  | { readonly kind: "free" }
   | { readonly kind: "places"; readonly places: readonly Place[] }
   /** `pinned`: see `Shardable.findPinned`, for the measured part. */
   | (Measured & { readonly kind: "measure"; readonly pinned: Span | null })
@@ -206,6 +215,11 @@ export const keptSliceFields: Fields<KeptSlice> = {
   target: checkGroup,
   revision: checkNatural,
 };
+export const accessField: Conversion<MachineAccess> = objectField<MachineAccess>({
+  machine: checkAddress,
+  span: spanField,
+  writes: checkBoolean,
+});
 const placeField = objectField<Place>({
   span: spanField,
   state: nameField({ owned: 1, leaving: 2, forwarded: 3 }),
@@ -230,6 +244,7 @@ export const rangesQueries: Codec<RangesQuery> = messageCodec(
       export: [5, { id: checkId, offset: checkNatural, bytesMax: checkPositive }],
       receipts: [6, { offset: checkNatural }],
       halves: [7, { offset: checkNatural }],
+      free: [8, { claimant: nullableField(claimantField), accesses: listField(accessField, Infinity) }],
     }),
   ),
 );
@@ -276,6 +291,7 @@ const reportField = unionField<RangesReport>({
   export: [5, { bytes: checkAnyBytes, total: checkNatural, checksum: checkNatural }],
   receipts: [6, { page: listField(receiptField, Infinity), marks: listField(markField, Infinity) }],
   halves: [7, { page: listField(halfField, Infinity) }],
+  free: [8, {}],
 });
 
 export const rangesAnswers: Codec<OwnedPositions | RangesReport> = messageCodec<OwnedPositions | RangesReport>({

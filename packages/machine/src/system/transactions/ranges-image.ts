@@ -21,6 +21,7 @@ import {
 } from "./fields.ts";
 import type { Holding } from "./ownership.ts";
 import {
+  accessField,
   checkOwnedPositions,
   closingField,
   type KeptOutcome,
@@ -33,7 +34,6 @@ import {
 } from "./queries.ts";
 import { type Intent, type MachineChanges, RangesState, type SliceCopy, type Upload } from "./ranges-state.ts";
 import type { Forward } from "../../contract/shardable.ts";
-import type { MachineAccess } from "./span-index.ts";
 
 type Item =
   | { readonly kind: "place"; readonly machine: string; readonly span: Span; readonly holding: Holding }
@@ -52,10 +52,7 @@ type Item =
     });
 
 const positionsCodec = tupleCodec(checkOwnedPositions);
-const accesses = listField(
-  objectField<MachineAccess>({ machine: checkAddress, span: spanField, writes: checkBoolean }),
-  Infinity,
-);
+const accesses = listField(accessField, Infinity);
 const changes = listField(objectField<MachineChanges>({ machine: checkAddress, bytes: checkAnyBytes }), Infinity);
 const holding = nullableField(objectField<Forward>({ group: checkGroup, revision: checkNatural }));
 const itemCodec = messageCodec(

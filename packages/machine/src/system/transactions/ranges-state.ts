@@ -2,7 +2,7 @@ import { intersect, isOneKey, type Span, spanOfKey } from "@quorate/ranges";
 import { refusedRequest, wrongGroup } from "../../contract/refusals.ts";
 import { KEY_RESERVED } from "./aborts.ts";
 import { Claims } from "./claims.ts";
-import type { HalfTransaction } from "./commands.ts";
+import type { Claimant, HalfTransaction } from "./commands.ts";
 import { Ownership } from "./ownership.ts";
 import type { Closing, KeptOutcome, KeptSlice, OpenIntent, OwnedPositions } from "./queries.ts";
 import { CommitReceipts } from "./receipts.ts";
@@ -150,6 +150,16 @@ export class RangesState implements OwnedRanges {
     const mayPassLater = isAlone && isOneKey(span);
     for (const { holder } of this.intents.conflicts(machine, span, false))
       if (!mayPassLater || holder.slice !== null || holder.revision <= this.readWaitsUpTo) throw KEY_RESERVED;
+  }
+
+  /** See the query `free`. */
+  requireFree(claimant: Claimant | null, accesses: readonly MachineAccess[]): void {
+    const waitsUpTo = claimant === null ? this.readWaitsUpTo : Infinity;
+    const isReserved = accesses.some(({ machine, span, writes }) =>
+      this.intents.conflicts(machine, span, writes).some(({ holder }) => holder.revision <= waitsUpTo),
+    );
+    if (this.isClosed || isReserved || (claimant !== null && this.claims.outrank(claimant, accesses)))
+      throw KEY_RESERVED;
   }
 
   clipToReadable(machine: string, span: Span, descending: boolean): Span {

@@ -48,6 +48,9 @@ export function report(
         closing: state.closing,
         isEntangled: state.isEntangled,
       };
+    case "free":
+      state.requireFree(query.claimant, query.accesses);
+      return { kind: "free" };
     case "unfinished":
       return {
         kind: "unfinished",

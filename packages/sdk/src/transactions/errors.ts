@@ -1,0 +1,74 @@
+import { type Code, QuorateError } from "@quorate/base";
+import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
+import type { Abort, MachineSpan } from "@quorate/machine";
+import { isOneKey, roomOfRoutingKey } from "@quorate/ranges";
+
+const KEYS_NAMED_MAX = 5;
+const WORDS: Readonly<Record<string, string>> = {
+  blocked: "its keys were reserved or claimed by others",
+  moved: "its keys had moved",
+  changed: "what it had read had changed",
+  late: "it took too long",
+  silent: "a group did not answer",
+  unmet: "a part did not have the expected result",
+};
+
+/** An abort as the client knows it. */
+export interface TryAbort extends Abort {
+  /** The keys that may have caused it, the likeliest first. */
+  readonly suspects: readonly MachineSpan[];
+}
+
+/** Whether other requests for the same keys have caused an abort that the client retries. */
+export function isConflict({ cause }: Abort): boolean {
+  return cause === "blocked" || cause === "changed" || cause === "unmet";
+}
+
+/** Returns the error for an abort that another try would meet again. */
+export function abortError(abort: Abort): QuorateError {
+  const { cause, part, reason } = abort;
+  const code = cause === "refused" || cause === "unmet" ? "REFUSED" : (cause as Code);
+  return new QuorateError(
+    code,
+    "not-applied",
+    `The transaction has aborted at part ${part}, and nothing was applied: ${describe(abort)}`,
+    { part, reason },
+  );
+}
+
+/** Returns the end of the sentence that reports a time-out, and the advice. */
+export function describeTries(tries: number, conflicts: number, last: TryAbort): string {
+  if (!isConflict(last)) return `after ${tries} ${tries === 1 ? "try" : "tries"}. In the last one, ${describe(last)}.`;
+  const keys = [...new Set(last.suspects.map(describeSpan))];
+  const more = keys.length > KEYS_NAMED_MAX ? `, or ${keys.length - KEYS_NAMED_MAX} more` : "";
+  const count = `${conflicts} ${conflicts === 1 ? "conflict" : "conflicts"}`;
+  const where = `${keys.slice(0, KEYS_NAMED_MAX).join(", or ")}${more}`;
+  return `after ${count}. In the last one, ${WORDS[last.cause]}: ${where}. Raise timeoutMs, or let fewer callers use the same keys.`;
+}
+
+export function notActive(cause: QuorateError): QuorateError {
+  const message = "Transactions need a newer release on all nodes. To see which lack it, run: quorate upgrade status";
+  return new QuorateError("NOT_ACTIVE", "not-applied", message, {}, cause.request, cause);
+}
+
+/** Whatever became of a claim or a check, the writes of the transaction were not applied. */
+export function throwNotApplied(error: unknown): never {
+  if (!(error instanceof QuorateError)) throw error;
+  const message =
+    error.outcome === "not-applied"
+      ? error.message
+      : "The transaction ended while a group had not answered a check or claim of its keys. Nothing was applied.";
+  throw new QuorateError(error.code, "not-applied", message, error.detail, null, error);
+}
+
+function describe({ cause, reason }: Abort): string {
+  const words = WORDS[cause];
+  return words === undefined ? reason : reason === "" ? words : `${words} (${reason})`;
+}
+
+function describeSpan({ machine, span }: MachineSpan): string {
+  const parsed = machine === KEYSPACE_MACHINE ? parseRoutingKey(span.from) : null;
+  if (parsed === null) return `room ${JSON.stringify(roomOfRoutingKey(span.from))} of machine "${machine}"`;
+  const [key, tenant, name] = [parsed.key, parsed.tenant, parsed.name].map((text) => JSON.stringify(text));
+  return `${isOneKey(span) ? "key" : "the range from"} ${key} of ${parsed.tenant === "" ? "" : `tenant ${tenant} in `}keyspace ${name}`;
+}
