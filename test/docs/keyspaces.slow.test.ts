@@ -27,17 +27,36 @@ function run(words: string, input = "") {
 test("the program on the page on keyspaces prints what it says, in a cluster that had no keyed groups", async () => {
   const { code, stdout, stderr } = await runExample(folder.path, examplesOf("keyspaces.md")[0]!, cluster.endpoints);
   assert.equal(code, 0, stderr);
-  assert.equal(stdout, "2027/1\n2027/2\n[ '1', 'unread' ]\n");
+  assert.equal(stdout, "2027/1\n2027/2\n[ '1', 'unread' ]\n[ 'mail', 'orders' ]\nann\n");
 });
 
-test("the commands on the page copy a tenant to another keyspace", async () => {
+test("the commands on the page copy one tenant, and all, to another keyspace", async () => {
   let last = "";
-  for (const [, words] of page.matchAll(/^quorate (kv .*)$/gm)) {
+  for (const [, words] of page.matchAll(/^quorate (k.*)$/gm)) {
     const { code, stdout, stderr } = await run(words!);
     assert.equal(code, 0, stderr);
     last = stdout;
   }
   assert.equal(last, "hello\n");
+});
+
+test("an export names the tenants that it leaves out, or has them all in a file that imports again", async () => {
+  const entries = ["", "a", 'b"', "c"].flatMap((tenant) =>
+    ["1", "2", "3"].map((key) => ({ ...(tenant === "" ? {} : { tenant }), key, value: tenant + key })),
+  );
+  const file = entries.map((entry) => `${JSON.stringify(entry)}\n`).join("");
+  const mixed = entries.toSorted((one, other) => one.key.localeCompare(other.key));
+  const input = [...mixed.map((entry) => ({ id: 7, ...entry, value: "old" })), ...mixed];
+  const imported = await run("kv import --keyspace all -", input.map((entry) => JSON.stringify(entry)).join("\n"));
+  assert.equal(imported.stderr, 'quorate: standard input, line 1: the field "id" is unknown, and is ignored\n');
+  assert.equal((await run("kv export --keyspace all --all-tenants -")).stdout, file);
+  assert.equal((await run("keyspace tenants all")).stdout, 'a\nb"\nc\n');
+  const partial = await run("kv export --keyspace all --json partial.jsonl");
+  assert.deepEqual(JSON.parse(partial.stdout), { file: "partial.jsonl", keys: 3, tenantsLeftOut: ["a", 'b"', "c"] });
+  assert.match(partial.stderr, /3 tenants are left out: "a", .* --all-tenants/);
+  for (const flags of ["", " --keyspace all --tenant c"])
+    assert.match((await run(`kv import${flags} -`, JSON.stringify(entries[3]))).stderr, /"tenant": .* Nothing was imp/);
+  assert.match((await run("kv export --all-tenants -")).stderr, /--all-tenants needs --keyspace/);
 });
 
 test("an import in batches lets the last line of a key win, keeps times to live, and stops at a bad line", async () => {

@@ -1,5 +1,5 @@
 import type { Client } from "@quorate/client";
-import { type Kv, type KvEntry, type KvRange, scanWithLogTime } from "@quorate/kv";
+import { type Kv, type KvEntry, type KvRange, scanWithLogTime, type Tenants } from "@quorate/kv";
 import { keyspaceRoutes } from "@quorate/sdk";
 
 import { isKeyspace, type Store } from "./kv-store.ts";
@@ -14,6 +14,8 @@ type TimedEntry = readonly [entry: KvEntry, logTimeMs: number];
 /**
  * Exports all keys of a range to a new file, or to standard output if `file` is `-`: those of the main
  * store at one revision. Each line is a JSON object. Returns the number of exported keys.
+ *
+ * @param tenants - their keys follow those of `store`, in lines that name them.
  */
 export async function exportKeys(
   store: Store,
@@ -21,17 +23,23 @@ export async function exportKeys(
   range: KvRange,
   file: string,
   timeoutMs: number,
+  tenants?: Pick<Tenants, "at"> & { readonly names: readonly string[] },
 ): Promise<number> {
   let [keys, ephemeralKeys] = [0, 0];
   async function* lines(): AsyncGenerator<string> {
-    const { count } = await store.count(range, { timeoutMs });
+    const names = ["", ...(tenants?.names ?? [])];
+    // Counting first would double the requests for many small tenants.
+    const count = names.length === 1 ? (await store.count(range, { timeoutMs })).count : 0;
     const progress = new KeyProgress("exported");
     try {
-      for await (const [entry, logTimeMs] of scan(store, client, range, timeoutMs)) {
-        keys += 1;
-        if (entry.session !== 0) ephemeralKeys += 1;
-        progress.show(keys / count, keys);
-        yield lineOf(entry, logTimeMs);
+      for (const [index, tenant] of names.entries()) {
+        const source = tenant === "" ? store : tenants!.at(tenant);
+        for await (const [entry, logTimeMs] of scan(source, client, range, timeoutMs)) {
+          keys += 1;
+          if (entry.session !== 0) ephemeralKeys += 1;
+          progress.show(count > 0 ? keys / count : index / names.length, keys);
+          yield lineOf(tenant, entry, logTimeMs);
+        }
       }
     } finally {
       progress.end();
@@ -67,8 +75,9 @@ function warnOfOldLogTime(error: Error): void {
 }
 
 /** Log time means nothing to another cluster, so the line has the time that is left. */
-function lineOf(entry: KvEntry, logTimeMs: number): string {
+function lineOf(tenant: string, entry: KvEntry, logTimeMs: number): string {
   return JSON.stringify({
+    ...(tenant === "" ? {} : { tenant }),
     key: entry.key,
     ...jsonValue(entry),
     ...(entry.expiresAtMs === 0 ? {} : { ttlMs: Math.max(1, Math.ceil(entry.expiresAtMs - logTimeMs)) }),

@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
 
-import { QuorateError } from "@quorate/base";
+import { argument, QuorateError } from "@quorate/base";
 import { inputError, inputName, readLines } from "@quorate/io";
 import { converted, fields, flag, nullish, readJson, type Refuse, text, unknown } from "@quorate/io/json";
-import { KV_LIMITS, operation } from "@quorate/kv";
+import { KV_LIMITS, operation, TENANT_LENGTH_MAX } from "@quorate/kv";
 import { PARTS_MAX } from "@quorate/machine";
 
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
@@ -27,6 +27,8 @@ const SINGLE_PUTS: BatchLimits = { keysMax: 1, bytesMax: Infinity, concurrentMax
 const TRANSACTIONS: BatchLimits = { keysMax: PARTS_MAX, bytesMax: 256 << 10, concurrentMax: 8 };
 
 interface ImportedKey {
+  /** Empty for the store that the flags select. */
+  readonly tenant: string;
   readonly key: string;
   readonly value: Uint8Array;
   readonly ttlMs: number;
@@ -40,7 +42,12 @@ export interface ImportResult {
   readonly skipped: number;
 }
 
+const tenantRule = argument.pathPart(TENANT_LENGTH_MAX);
+
 const lineFields = fields({
+  tenant: nullish(
+    converted(text, (name, refuse) => (tenantRule(name) === "" ? name : refuse(`must be ${tenantRule(name)}`))),
+  ),
   key,
   ...VALUE_FIELDS,
   ...TTL_FIELDS,
@@ -53,6 +60,7 @@ const lineFields = fields({
 });
 
 const lineSchema = converted(lineFields, (given, refuse: Refuse) => ({
+  tenant: given.tenant ?? "",
   key: given.key,
   value: valueOf(given, refuse),
   ttlMs: ttlMsOf(given, refuse),
@@ -69,17 +77,18 @@ export async function importKeys(file: string, options: StoreOptions): Promise<I
   const writer = new KeyWriter(inputName(file), timeoutOf(options).timeoutMs);
   const progress = new KeyProgress("imported");
   let skipped = 0;
-  const entries = readKeys(file, () => (skipped += 1));
+  const entries = readKeys(file, options, () => (skipped += 1));
   try {
     // A pipe can be read only once.
-    if (stats?.isFile() === true) for await (const _ of readKeys(file, () => undefined));
+    if (stats?.isFile() === true) for await (const _ of readKeys(file, options, () => undefined));
     // Connect only when there is a key, so that a slow pipe does not count as a cluster that is silent.
     const first = await entries.next();
     if (first.done === true) return { keys: 0, skipped };
-    await withStore(options, async (kv) => {
+    await withStore(options, async (kv, quorate) => {
+      const storeOf = (tenant: string): Store => (tenant === "" ? kv : quorate.tenants(options.keyspace!).at(tenant));
       try {
         for (let next = first as IteratorResult<ImportedKey, void>; next.done !== true;) {
-          if (!(await writer.put(kv, next.value))) break;
+          if (!(await writer.put(storeOf(next.value.tenant), next.value))) break;
           progress.show(stats?.isFile() === true ? next.value.endOffset / stats.size : 0, writer.keys);
           next = await writer.unlessFailed(entries.next());
         }
@@ -97,12 +106,28 @@ export async function importKeys(file: string, options: StoreOptions): Promise<I
   return { keys: writer.keys, skipped };
 }
 
-async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<ImportedKey, void, undefined> {
+async function* readKeys(
+  file: string,
+  options: StoreOptions,
+  onSkipped: () => void,
+): AsyncGenerator<ImportedKey, void, undefined> {
   const name = inputName(file);
+  const placed = (entry: ImportedKey): ImportedKey => {
+    if (entry.tenant === "") return entry;
+    // In one store, the keys of different tenants would overwrite each other.
+    if (options.keyspace !== undefined && (options.tenant ?? entry.tenant) === entry.tenant)
+      return options.tenant === undefined ? entry : { ...entry, tenant: "" };
+    throw inputError(
+      name,
+      entry.line,
+      "a line that names its tenant needs --keyspace, and no other --tenant",
+      '"tenant"',
+    );
+  };
   for await (const { text: content, number: line, endOffset } of readLines(file, LINE_BYTES_MAX)) {
     const exported = parseExportedText(content);
     if (exported !== null) {
-      yield { key: exported.key, value: Buffer.from(exported.value), ttlMs: 0, line, endOffset };
+      yield placed({ ...exported, value: Buffer.from(exported.value), ttlMs: 0, line, endOffset });
       continue;
     }
     if (/^\s*(?:\/\/[^\r]*)?$/.test(content)) continue;
@@ -113,7 +138,7 @@ async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<Im
     for (const object of content.includes("\r") ? content.split(/(?<=\})\s*\r\s*(?=\{)/) : [content]) {
       const { isEphemeral, ...entry } = readJson({ file: name, text: object, line, warn: printMessage }, lineSchema);
       if (isEphemeral) onSkipped();
-      else yield { ...entry, line, endOffset };
+      else yield placed({ ...entry, line, endOffset });
     }
   }
 }
@@ -122,21 +147,26 @@ async function* readKeys(file: string, onSkipped: () => void): AsyncGenerator<Im
  * Returns the fields of a valid line that is exactly as `kv export` writes a text without expiry; otherwise
  * null. That is several times faster than `readJson`, which finds and explains the faults of all other lines.
  */
-function parseExportedText(content: string): { readonly key: string; readonly value: string } | null {
-  if (!content.startsWith('{"key":"')) return null;
-  let given: { readonly key?: unknown; readonly value?: unknown };
+function parseExportedText(content: string): Readonly<Record<"tenant" | "key" | "value", string>> | null {
+  if (!content.startsWith('{"key":"') && !content.startsWith('{"tenant":"')) return null;
+  let given: { readonly tenant?: string; readonly key?: unknown; readonly value?: unknown };
   try {
     given = JSON.parse(content) as typeof given;
   } catch {
     return null;
   }
-  const { key: name, value } = given;
+  const { tenant, key: name, value } = given;
+  if (tenant !== undefined && tenantRule(tenant) !== "") return null;
   if (typeof name !== "string" || typeof value !== "string" || name === "") return null;
   const fits = Buffer.byteLength(name) <= KV_LIMITS.keyBytesMax && Buffer.byteLength(value) <= KV_LIMITS.valueBytesMax;
   // JSON writes half of a surrogate pair as an escape.
-  return fits && !content.includes("\\ud") && JSON.stringify({ key: name, value }) === content
-    ? { key: name, value }
+  return fits && !content.includes("\\ud") && JSON.stringify({ tenant, key: name, value }) === content
+    ? { tenant: tenant ?? "", key: name, value }
     : null;
+}
+
+function idOf(entry: ImportedKey): string {
+  return `${entry.tenant}/${entry.key}`;
 }
 
 /** Writes batches of keys concurrently, and knows which of them were written. */
@@ -150,6 +180,7 @@ class KeyWriter {
   /** The keys that were not sent yet. */
   #batch: ImportedKey[] = [];
   #batchBytes = 0;
+  #batchStore: Store | null = null;
   #sent = 0;
   #onFailed = (): void => undefined;
 
@@ -164,24 +195,30 @@ class KeyWriter {
 
   /** Resolves when there is room for the next key. Sends nothing, and returns false, after a write has failed. */
   async put(store: Store, entry: ImportedKey): Promise<boolean> {
-    // The last line of a key must win, and concurrent writes have no order.
-    while (this.#pendingByKey.has(entry.key)) await this.#pendingByKey.get(entry.key);
     const { keysMax, bytesMax, concurrentMax } = isKeyspace(store) ? TRANSACTIONS : SINGLE_PUTS;
+    // A batch has the keys of one tenant.
+    if (this.#batch.length > 0 && this.#batch[0]!.tenant !== entry.tenant) {
+      if (this.#pending.size >= concurrentMax) await this.#pending.values().next().value;
+      this.#send();
+    }
+    // The last line of a key must win, and concurrent writes have no order.
+    while (this.#pendingByKey.has(idOf(entry))) await this.#pendingByKey.get(idOf(entry));
+    this.#batchStore = store;
     this.#batch.push(entry);
     this.#batchBytes += entry.key.length + entry.value.length;
     const isFull = this.#batch.length >= keysMax || this.#batchBytes >= bytesMax;
     if (isFull && this.#pending.size >= concurrentMax) await this.#pending.values().next().value;
-    if (isFull || this.#pending.size === 0) this.#send(store);
+    if (isFull || this.#pending.size === 0) this.#send();
     return !this.hasFailed;
   }
 
-  #send(store: Store): void {
+  #send(): void {
     const batch = this.#batch;
     if (batch.length === 0 || this.hasFailed) return;
     [this.#batch, this.#batchBytes] = [[], 0];
     const keysBefore = this.#sent;
     this.#sent += batch.length;
-    const written: Promise<void> = this.#write(store, batch)
+    const written: Promise<void> = this.#write(this.#batchStore!, batch)
       .then(
         () => void (this.keys += batch.length),
         (error: QuorateError) => {
@@ -191,12 +228,12 @@ class KeyWriter {
       )
       .then(() => {
         this.#pending.delete(written);
-        for (const { key: name } of batch) this.#pendingByKey.delete(name);
+        for (const entry of batch) this.#pendingByKey.delete(idOf(entry));
         // A batch that is not full waits only for other writes, because the next line of a pipe may never come.
-        if (this.#pending.size === 0) this.#send(store);
+        if (this.#pending.size === 0) this.#send();
       });
     this.#pending.add(written);
-    for (const { key: name } of batch) this.#pendingByKey.set(name, written);
+    for (const entry of batch) this.#pendingByKey.set(idOf(entry), written);
   }
 
   #write(store: Store, batch: readonly ImportedKey[]): Promise<unknown> {

@@ -4,7 +4,15 @@ import { QuorateError } from "@quorate/base";
 import type { ExpectedState } from "@quorate/kv";
 
 import { exportKeys } from "./kv-export.ts";
-import { revisionField, revisionWords, type StoreOptions, withStore, withStoreOptions } from "./kv-store.ts";
+import {
+  reportTenants,
+  revisionField,
+  revisionWords,
+  type StoreOptions,
+  tenantsOf,
+  withStore,
+  withStoreOptions,
+} from "./kv-store.ts";
 import { jsonValue, lineOf, printValue, valueFrom } from "./kv-value.ts";
 import { watchKeys } from "./kv-watch.ts";
 import { durationWithWarning, timeoutOf, wholeNumber } from "./options.ts";
@@ -33,6 +41,10 @@ interface CasOptions extends PutOptions {
   readonly wasRev?: number;
 }
 
+interface ExportOptions extends StoreOptions {
+  readonly allTenants?: boolean;
+}
+
 interface WatchOptions extends StoreOptions {
   readonly rev?: number;
   readonly cursor?: string;
@@ -50,6 +62,7 @@ The whole transaction is one atomic step. The exit code is 1 if a condition was 
 const IMPORT_HELP = `
 Each line is one JSON object of at most 8 MiB, with "value" or "base64", and optionally "ttlMs" or "ttl":
   {"key": "session/7", "value": "ann", "ttl": "30m"}
+With --keyspace, a line may name its "tenant", as in the files of export --all-tenants.
 An export has the time that each key had left, which starts again at the import. Ephemeral keys are skipped.
 A file is checked before the first write. A pipe is imported as it arrives, up to the first bad line.`;
 
@@ -138,15 +151,10 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
   withCommon(group.command("export").description("write keys to a file, one JSON object per line"))
     .argument("<file>", "new file; - writes to standard output")
     .argument("[prefix]", "only keys that start with this text (default: all keys)", "")
-    .action(async (file: string, prefix: string, options: StoreOptions) => {
-      const { timeoutMs } = timeoutOf(options);
-      const keys = await withStore(options, (store, { client }) =>
-        exportKeys(store, client, keysUnder(prefix), file, timeoutMs),
-      );
-      if (file === "-") return;
-      if (options.json) printJson({ file, keys });
-      else print(`exported ${keys} keys to ${file}`);
-    });
+    .addOption(
+      new Option("--all-tenants", "with --keyspace: also export the keys of all its tenants").conflicts("tenant"),
+    )
+    .action(exportToFile);
 
   withCommon(group.command("import").description("write all keys of an exported file"))
     .argument("<file>", "exported file; - reads standard input")
@@ -158,6 +166,22 @@ function addTransfers(group: Command, withCommon: WithCommon): void {
       if (options.json) printJson({ file, keys, ...(skipped > 0 ? { skipped } : {}) });
       else print(`imported ${keys} keys`);
     });
+}
+
+async function exportToFile(file: string, prefix: string, options: ExportOptions): Promise<void> {
+  const { keyspace, allTenants = false } = options;
+  const { keys, tenantsLeftOut } = await withStore(options, async (store, quorate) => {
+    const tenants = allTenants
+      ? { ...quorate.tenants(keyspace!), names: await tenantsOf(quorate, keyspace!, options) }
+      : undefined;
+    return {
+      keys: await exportKeys(store, quorate.client, keysUnder(prefix), file, timeoutOf(options).timeoutMs, tenants),
+      tenantsLeftOut: allTenants ? [] : await reportTenants(quorate, options, "To export them too, add --all-tenants"),
+    };
+  });
+  if (file === "-") return;
+  if (options.json) printJson({ file, keys, ...(tenantsLeftOut.length > 0 ? { tenantsLeftOut } : {}) });
+  else print(`exported ${keys} keys to ${file}`);
 }
 
 async function get(key: string, options: GetOptions): Promise<void> {
@@ -177,13 +201,15 @@ async function get(key: string, options: GetOptions): Promise<void> {
 
 async function range(prefix: string, options: RangeOptions): Promise<void> {
   const { limit, rev } = options;
-  const page = await withStore(options, async (kv) =>
-    kv.range(keysUnder(prefix), {
+  const page = await withStore(options, async (kv, quorate) => {
+    const read = await kv.range(keysUnder(prefix), {
       ...timeoutOf(options),
       limit,
       ...(rev === undefined ? {} : { atRevision: rev }),
-    }),
-  );
+    });
+    if (read.entries.length === 0) await reportTenants(quorate, options, "Choose one with --tenant");
+    return read;
+  });
   if (options.json) {
     const entries = page.entries.map((entry) => ({
       key: entry.key,

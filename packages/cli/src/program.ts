@@ -70,6 +70,11 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   { name: "kv", summary: "read, write and watch keys", load: async () => (await import("./kv.ts")).addKv },
   {
+    name: "keyspace",
+    summary: "list keyspaces and their tenants",
+    load: async () => (await import("./keyspace.ts")).addKeyspace,
+  },
+  {
     name: "room",
     summary: "list, read, call, watch, export and import rooms",
     load: async () => (await import("./room.ts")).addRoom,

@@ -10,6 +10,7 @@ import type { ConnectOptions } from "./connect-options.ts";
 import { attachParts } from "./connection-parts.ts";
 import { clientEndpointOf } from "./endpoint.ts";
 import { keyedClient, type KeyedClientOf } from "./keyed-client.ts";
+import { listKeyspaces } from "./keyspace-names.ts";
 import { keyspaceRouter } from "./keyspace-router.ts";
 import { machineClient, type MachineClientOf } from "./machine-client.ts";
 import { createProvingDial } from "./proving-dial.ts";
@@ -34,6 +35,11 @@ export interface Quorate extends AsyncClosable {
   keyspace(name: string): Keyspace;
   /** Returns such a store with separate keys for each tenant. */
   tenants(name: string): Tenants;
+  /**
+   * Returns the sorted names of the keyspaces that have keys, with or without tenants. With a token, only those in
+   * which it may read. The time limit applies to each page.
+   */
+  keyspaces(options?: CallOptions): Promise<string[]>;
   /** Returns the typed client of one of the application's own state machines. */
   machine<S extends Shape>(definition: MachineDefinition<S>): MachineClientOf<S>;
   /** Returns the typed client of many small state machines, one for each key. */
@@ -117,6 +123,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     owner,
     keyspace: (name) => keyspaceClient(keyspaces, name),
     tenants: (name) => tenantsClient(keyspaces, name),
+    keyspaces: (callOptions) => listKeyspaces(client, clock, callOptions),
     machine: (definition) => machineClient(client, definition),
     keyed: (definition) => keyedClient(client, definition),
     actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),

@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { type Client, routerOf } from "@quorate/client";
 import { KEYSPACE_MACHINE, type KeyspaceRouter, type OperationResult, refusalError } from "@quorate/kv";
+import { listNames } from "./keyspace-names.ts";
 import { createAtomic } from "./transactions/atomic.ts";
 import type { TransactionContext } from "./transactions/contest.ts";
 
@@ -18,6 +19,7 @@ export function keyspaceRouter(client: Client, context: TransactionContext): Key
     ...keyspaceRoutes(client),
     connection: context.connection,
     commit: (...values) => commitOverGroups(context, ...values),
+    tenantsOf: (keyspace, options) => listNames(client, context.clock, keyspace, options),
     nowMs: () => context.clock.nowMs(),
   };
 }

@@ -1,6 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { LOCATE_TOPIC, locateCodecs } from "@quorate/client";
+import { NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
@@ -8,6 +9,7 @@ import type { LiveRanges, Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
 import type { Bugs } from "../runtime/bugs.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
+import { readNames } from "./keyspace-names.ts";
 import { Locator } from "./locator.ts";
 import { Mover, type MoveSlice } from "./mover.ts";
 import { OwnClient } from "../runtime/own-client.ts";
@@ -127,6 +129,10 @@ export class NodeRanges {
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [LOCATE_TOPIC]: async (content) =>
       locateCodecs.answer.encode(await this.#locator.locate(decodeContent(locateCodecs.request, content))),
+    [NAMES_TOPIC]: async (content) => {
+      const request = decodeContent(namesCodecs.request, content);
+      return namesCodecs.answer.encode(await this.#client.use((quorate) => readNames(quorate, request)));
+    },
     [RANGE_TOPICS.report]: async (content) => {
       const { node, busyMs } = this.#context;
       const groups = await this.reporter.report(decodeContent(rangeCodecs.measures, content));

@@ -30,6 +30,8 @@ export interface Rights {
   isCurrent(): boolean;
   /** Returns why the client must not send this frame; empty if it may. */
   findRefusal(frame: ClientFrame): string;
+  /** Returns an admitted frame, or one that asks only for the part that the client may see. */
+  narrow?(frame: ClientFrame): ClientFrame;
   /**
    * Counts a session toward the limits that apply to this client, for the next `ttlMs`
    * milliseconds. If the session is new and a limit is reached, returns false and does not count

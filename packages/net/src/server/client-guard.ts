@@ -175,8 +175,8 @@ class ClientGuard {
       this.#close(CloseCode.badFrame, "ids must ascend");
       return null;
     }
-    const allowed = frames.filter((frame) => this.#admit(frame));
-    if (allowed.length === frames.length) return bytes;
+    const allowed = frames.filter((frame) => this.#admit(frame)).map((frame) => this.#rights!.narrow?.(frame) ?? frame);
+    if (frames.every((frame, index) => frame === allowed[index])) return bytes;
     return allowed.length > 0 ? encodeClientFrames(allowed) : null;
   }
 

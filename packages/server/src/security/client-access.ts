@@ -1,6 +1,6 @@
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
 import { framePermissions } from "./frame-permissions.ts";
-import { coversInKeyspace } from "./keyspace-permissions.ts";
+import { coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
 import type { NameSet, Permission } from "./permission.ts";
 import { allowsRooms } from "./room-permissions.ts";
 import { SessionQuota } from "./session-quota.ts";
@@ -71,6 +71,7 @@ export class ClientAccess implements Access {
           ? ""
           : `token "${token.name}" does not allow ${describe(missingPermission)}`;
       },
+      narrow: (frame) => (token.admin ? frame : narrowListing(frame, token)),
       countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs, this.#nowMs()),
     };
   }
@@ -118,10 +119,6 @@ export function allows(grants: Grants, permission: Permission): boolean {
         (prefix) => prefix.startsWith(permission.prefix) || permission.prefix.startsWith(prefix),
       );
   }
-}
-
-function keyspacePrefixes({ readKeyspace = [], writeKeyspace = [] }: Grants): readonly string[] {
-  return [...readKeyspace, ...writeKeyspace];
 }
 
 /** Returns whether all of `names` begin with `prefix`. */

@@ -1,6 +1,6 @@
 import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
-import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine } from "@quorate/kv";
+import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import {
   COMMIT_ADDRESS,
@@ -107,6 +107,7 @@ export function framePermissions(frame: ClientFrame): readonly Permission[] {
     case "node-request":
       // Every client of keyed machines needs the map. It says which group has which keys.
       if (frame.topic === LOCATE_TOPIC) return lookupPermissions(frame.content);
+      if (frame.topic === NAMES_TOPIC) return listingPermissions(frame.content);
       return frame.topic === "map" || frame.topic === DATE_TOPIC ? NO_PERMISSIONS : ADMIN;
     // A status contains folder names, addresses and errors of the node. A snapshot contains all
     // data. The other two frames change the whole cluster.
@@ -124,6 +125,16 @@ function lookupPermissions(content: Uint8Array): readonly Permission[] {
     return machine === KEYSPACE_MACHINE
       ? locatePermissions(key)
       : [{ role: "machine", name: machine, rooms: () => ({ role: "locate" }) }];
+  } catch {
+    return ADMIN;
+  }
+}
+
+/** Every token may ask, because `narrowListing` limits the answer. That needs a request which it can decode. */
+function listingPermissions(content: Uint8Array): readonly Permission[] {
+  try {
+    namesCodecs.request.decode(content);
+    return NO_PERMISSIONS;
   } catch {
     return ADMIN;
   }

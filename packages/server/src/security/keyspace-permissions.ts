@@ -1,6 +1,8 @@
-import { type KeyspaceShape, parseRoutingKey, prefixSpan, tenantSpanOf } from "@quorate/kv";
+import type { ClientFrame } from "@quorate/client";
+import { type KeyspaceShape, NAMES_TOPIC, namesCodecs, parseRoutingKey, prefixSpan, tenantSpanOf } from "@quorate/kv";
 import { kvCommandPermissions, kvQueryPermissions, kvWatchPermissions } from "./kv-permissions.ts";
 import { ADMIN, type NameSet, type Permission } from "./permission.ts";
+import type { Grants } from "./tokens.ts";
 
 /** The length of the position at the start of a routing key, with its slash. */
 const POSITION_LENGTH = 5;
@@ -11,6 +13,7 @@ export function keyspaceCommandPermissions(command: KeyspaceShape["command"]): r
 }
 
 export function keyspaceQueryPermissions(query: KeyspaceShape["query"]): readonly Permission[] {
+  if (query.kind === "tenants") return ADMIN;
   if (query.kind !== "page") return inKeyspaces(kvQueryPermissions(query));
   return keyspaceSpanPermissions("read", query);
 }
@@ -31,6 +34,18 @@ export function keyspaceSpanPermissions(
 export function locatePermissions(routingKey: string): readonly Permission[] {
   const parsed = parseRoutingKey(routingKey);
   return parsed === null ? ADMIN : [{ role: "tenant", prefix: `${parsed.name}/${parsed.tenant}/` }];
+}
+
+/** Returns the prefixes of `NAME/TENANT/KEY` that may be read. */
+export function keyspacePrefixes({ readKeyspace = [], writeKeyspace = [] }: Grants): readonly string[] {
+  return [...readKeyspace, ...writeKeyspace];
+}
+
+/** Limits a request for the names of keyspaces or tenants to what `grants` may read. Other frames stay as they are. */
+export function narrowListing(frame: ClientFrame, grants: Grants): ClientFrame {
+  if (frame.kind !== "node-request" || frame.topic !== NAMES_TOPIC) return frame;
+  const request = { ...namesCodecs.request.decode(frame.content), readable: keyspacePrefixes(grants) };
+  return { ...frame, content: namesCodecs.request.encode(request) };
 }
 
 /** Converts permissions for routing keys. Only admins may use the meta table, or keys of several tenants at once. */

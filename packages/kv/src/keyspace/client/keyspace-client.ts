@@ -1,5 +1,12 @@
 import { argument, QuorateError } from "@quorate/base";
-import { type CallOptions, callOptionsOf, PARTICIPANT, PARTS_MAX, type ReadOptions } from "@quorate/machine";
+import {
+  CALL_OPTIONS,
+  type CallOptions,
+  callOptionsOf,
+  PARTICIPANT,
+  PARTS_MAX,
+  type ReadOptions,
+} from "@quorate/machine";
 import { covers, intersect, type Span } from "@quorate/ranges";
 import { type KvEntry, type KvRange, toEntries, toEntry, toKeyRange, type Value } from "../../client/entry.ts";
 import { toKvError } from "../../client/errors.ts";
@@ -48,6 +55,7 @@ import { Scope, unsupported } from "./scope.ts";
 import { RangesWatch } from "./watch.ts";
 
 const NAME_ARGUMENTS = { name: argument.pathPart(KEYSPACE_NAME_LENGTH_MAX) };
+const LIST_ARGUMENTS = { options: argument.options(CALL_OPTIONS) };
 const TENANT_ARGUMENTS = { tenant: argument.pathPart(TENANT_LENGTH_MAX) };
 
 /** The methods of `Kv` that the type omits, for programs without types. */
@@ -68,6 +76,10 @@ export function tenantsClient(router: KeyspaceRouter, name: string): Tenants {
     at(tenant) {
       argument.checkArguments("tenants.at", TENANT_ARGUMENTS, [tenant]);
       return findKeyspace(router, name, tenant);
+    },
+    list(options = {}) {
+      argument.checkArguments("tenants.list", LIST_ARGUMENTS, [options]);
+      return router.tenantsOf(name, options);
     },
   };
 }

@@ -162,4 +162,9 @@ export interface Tenants {
    * @param tenant - 1 to 256 characters, without `/`.
    */
   at(tenant: string): Keyspace;
+  /**
+   * Yields the tenants that have keys, in no useful order. With a token, only those in which it may read. Tenants that
+   * appear or vanish meanwhile may be missing. The time limit applies to each page.
+   */
+  list(options?: CallOptions): AsyncIterable<string>;
 }

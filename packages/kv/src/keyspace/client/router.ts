@@ -19,5 +19,7 @@ export interface KeyspaceRouter {
   callerOf(group: number): Caller;
   /** Runs a transaction over groups. Its keys are those of `keyspace`, not routing keys. */
   commit(keyspace: Keyspace, transaction: Transaction, options: CallOptions): Promise<KeyspaceTransactionResult>;
+  /** Yields the tenants of a keyspace. */
+  tenantsOf(keyspace: string, options: CallOptions): AsyncIterable<string>;
   nowMs(): number;
 }

@@ -11,7 +11,7 @@ import {
   type StateMachine,
   type Watcher,
 } from "@quorate/machine";
-import { hasKey, type Span } from "@quorate/ranges";
+import { hasKey, ROUTING_END, type Span } from "@quorate/ranges";
 import type { Result, TransactionOperation, WatchRequest } from "../../machine/command.ts";
 import { History } from "../../machine/history.ts";
 import { KvRestore } from "../../machine/image.ts";
@@ -24,8 +24,15 @@ import { Step } from "../../machine/step.ts";
 import { Store } from "../../machine/store.ts";
 import { applyOperation } from "../../machine/transaction.ts";
 import { Watches } from "../../machine/watch.ts";
-import { KEYSPACE_MACHINE } from "../routing.ts";
-import { keyspaceCodecs, type KeyspaceShape, type PageAnswer, type PageQuery } from "./messages.ts";
+import { KEYSPACE_MACHINE, tenantSpanOf } from "../routing.ts";
+import {
+  keyspaceCodecs,
+  type KeyspaceShape,
+  type PageAnswer,
+  type PageQuery,
+  TENANTS_PER_ANSWER_MAX,
+  type TenantsAnswer,
+} from "./messages.ts";
 import { toReason } from "./refusal-reason.ts";
 import { spansOfCommand, spansOfQuery } from "./spans.ts";
 import { decodeStates, encodeStates, listParts } from "./state-lists.ts";
@@ -131,6 +138,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   query(query: KeyspaceShape["query"]): KeyspaceShape["answer"] {
+    if (query.kind === "tenants") return this.#findTenants(query.from);
     return query.kind === "page" ? this.#readPage(query) : this.#kv.query(query);
   }
 
@@ -242,6 +250,21 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
       this.#limits,
     );
     return { kind: "page", from: span.from, end: span.end, entries, count, next };
+  }
+
+  /** Jumps from tenant to tenant, so the cost does not depend on the number of their keys. */
+  #findTenants(from: string): TenantsAnswer {
+    const wanted = { from, end: ROUTING_END };
+    const { end } = this.#context.ranges?.clipToReadable(KEYSPACE_MACHINE, wanted, false) ?? wanted;
+    const prefixes: string[] = [];
+    let next = from;
+    for (let jumps = 0; next < end && jumps < TENANTS_PER_ANSWER_MAX; jumps++) {
+      const [first] = this.#statesIn({ from: next, end });
+      const tenant = first === undefined ? null : tenantSpanOf(first.key);
+      if (tenant !== null) prefixes.push(tenant.from);
+      next = first === undefined ? end : (tenant?.end ?? `${first.key}\0`);
+    }
+    return { kind: "tenants", prefixes, next };
   }
 
   #reservedKeys(): ((key: string) => boolean) | undefined {

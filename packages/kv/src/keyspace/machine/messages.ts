@@ -1,5 +1,5 @@
-/** The messages of the keyspace machine: those of the key-value store with routing keys, pages and moves. */
-import { checkInt, checkText, type Codec, type Conversion, messageCodec, unionField } from "@quorate/base";
+/** The messages of the keyspace machine: those of the key-value store with routing keys, pages, tenants and moves. */
+import { checkInt, checkList, checkText, type Codec, type Conversion, messageCodec, unionField } from "@quorate/base";
 import { kvCodecs, kvFields } from "../../machine/codecs.ts";
 import {
   type Answer,
@@ -35,6 +35,21 @@ export interface PageAnswer {
   readonly next: string;
 }
 
+/** Finds the tenants of all keyspaces that have keys from `from` on, as far as the group serves them. */
+export interface TenantsQuery {
+  readonly kind: "tenants";
+  readonly from: string;
+}
+
+export interface TenantsAnswer {
+  readonly kind: "tenants";
+  /** `hhhh/NAME/TENANT/` of each tenant that has a key from the query's `from` up to `next`. */
+  readonly prefixes: readonly string[];
+  readonly next: string;
+}
+
+export const TENANTS_PER_ANSWER_MAX = 1_000;
+
 /** Watched keys left at `revision`. Their later changes are those of `group` after `importRevision`. */
 export interface MovedEvent {
   readonly kind: "moved";
@@ -48,29 +63,29 @@ export interface MovedEvent {
 export interface KeyspaceShape {
   command: TransactionOperation;
   result: Result;
-  query: Exclude<Query, { readonly kind: "status" }> | PageQuery;
-  answer: Answer | PageAnswer;
+  query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery;
+  answer: Answer | PageAnswer | TenantsAnswer;
   watch: WatchRequest;
   event: Event | MovedEvent;
 }
 
 /** In UTF-16 code units. A row of the meta table has a routing key in its key, and may be longer. */
 const WRITTEN_KEY_LENGTH_MAX = 1400;
-/** The number of the additional kind of each message. */
+/** The number of the first additional kind of each message. */
 const OWN_KIND = 16;
 
 const text = checkText(1 << 20);
 const count = checkInt(0, Number.MAX_SAFE_INTEGER);
 
-/** Adds one kind to a union of the key-value store. */
+/** Adds kinds to a union of the key-value store. */
 function extended<Base, Own extends { readonly kind: string }>(
   base: Conversion<Base>,
-  kind: Own["kind"],
+  kinds: readonly Own["kind"][],
   own: Conversion<Own>,
 ): Conversion<Base | Own> {
   return {
-    encode: (value) => ((value as Own).kind === kind ? own.encode(value as Own) : base.encode(value as Base)),
-    decode: (item) => (Array.isArray(item) && item[0] === OWN_KIND ? own.decode(item) : base.decode(item)),
+    encode: (value) => (kinds.includes((value as Own).kind) ? own.encode(value as Own) : base.encode(value as Base)),
+    decode: (item) => (Array.isArray(item) && item[0] >= OWN_KIND ? own.decode(item) : base.decode(item)),
   };
 }
 
@@ -81,11 +96,13 @@ function checkedCodec<All, Supported extends All>(
   return messageCodec<Supported>({ encode, decode: (item) => check(decode(item)) });
 }
 
-const pageQuery = unionField<PageQuery>({
+const ownQueries = unionField<PageQuery | TenantsQuery>({
   page: [OWN_KIND, { from: text, end: text, limit: count, flags: checkInt(0, 511) }],
+  tenants: [OWN_KIND + 1, { from: text }],
 });
-const pageAnswer = unionField<PageAnswer>({
+const ownAnswers = unionField<PageAnswer | TenantsAnswer>({
   page: [OWN_KIND, { from: text, end: text, entries: kvFields.keys, count, next: text }],
+  tenants: [OWN_KIND + 1, { prefixes: checkList(text, TENANTS_PER_ANSWER_MAX), next: text }],
 });
 const moved = unionField<MovedEvent>({
   moved: [OWN_KIND, { revision: count, from: text, end: text, group: count, importRevision: count }],
@@ -95,10 +112,10 @@ const moved = unionField<MovedEvent>({
 export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<KeyspaceShape[K]> } = {
   command: checkedCodec(kvFields.command, checkCommand),
   result: kvCodecs.result,
-  query: checkedCodec(extended(kvFields.query, "page", pageQuery), checkQuery),
-  answer: messageCodec(extended(kvFields.answer, "page", pageAnswer)),
+  query: checkedCodec(extended(kvFields.query, ["page", "tenants"], ownQueries), checkQuery),
+  answer: messageCodec(extended(kvFields.answer, ["page", "tenants"], ownAnswers)),
   watch: checkedCodec(kvFields.watch, (request) => ({ ...request, range: checkRange(request.range) })),
-  event: messageCodec(extended(kvFields.event, "moved", moved)),
+  event: messageCodec(extended(kvFields.event, ["moved"], moved)),
 };
 
 function checkCommand(command: Command): KeyspaceShape["command"] {
@@ -112,8 +129,9 @@ function checkCommand(command: Command): KeyspaceShape["command"] {
   return command;
 }
 
-function checkQuery(query: Query | PageQuery): KeyspaceShape["query"] {
+function checkQuery(query: Query | PageQuery | TenantsQuery): KeyspaceShape["query"] {
   if (query.kind === "status") throw unsupported("status");
+  if (query.kind === "tenants") return query;
   if (query.kind === "transaction") checkCommand(query);
   else if (query.kind === "page") {
     if (query.from >= query.end) throw new TypeError("the span of the page is empty");

@@ -21,7 +21,7 @@ export function spansOfCommand(command: TransactionOperation): readonly Access[]
 }
 
 export function spansOfQuery(query: KeyspaceShape["query"]): readonly Span[] {
-  if (query.kind === "page") return [];
+  if (query.kind === "page" || query.kind === "tenants") return [];
   return query.kind === "get" ? [spanOfKey(query.key)] : spansOfCommand(query).map(({ span }) => span);
 }
 
