@@ -6,7 +6,7 @@ test("a move takes large slices without a rest, unless clients write or slices a
   const pace = new MovePace(50);
   const counters = [0, 0];
   const slice = (local: number, atSource: number, tookMs: number): number[] => {
-    pace.noteLoad((counters[0] += local), (counters[1] += atSource));
+    pace.noteLoad({ onNode: (counters[0] += local), atSource: (counters[1] += atSource), bytes: 0 });
     return [pace.sliceBytes >> 10, pace.endSlice(tookMs)];
   };
   assert.deepEqual(slice(0, 0, 20), [256, 10]);
@@ -29,10 +29,25 @@ test("a move counts as alone up to 8 commands. Its slices then grow below 100 ms
     [9, 20, [256, 10]],
   ] as const) {
     const pace = new MovePace(50);
-    for (const count of [0, 0]) pace.noteLoad(count, count);
+    for (const count of [0, 0]) pace.noteLoad({ onNode: count, atSource: count, bytes: 0 });
     pace.endSlice(0);
-    pace.noteLoad(commands, 0);
+    pace.noteLoad({ onNode: commands, atSource: 0, bytes: 0 });
     const restMs = pace.endSlice(tookMs);
     assert.deepEqual([pace.sliceBytes >> 10, restMs], expected);
+  }
+});
+
+test("slices outgrow a bulk import as long as they take under a second, and the writers get a rest after a slower one", () => {
+  const pace = new MovePace(50);
+  let [commands, bytes] = [0, 0];
+  for (const { what, tookMs, sliceKib, restMs } of [
+    { what: "the first slice knows no growth", tookMs: 100, sliceKib: 256, restMs: 50 },
+    { what: "slices grow step by step", tookMs: 100, sliceKib: 1_024, restMs: 0 },
+    { what: "up to twice the growth", tookMs: 100, sliceKib: 4_096, restMs: 0 },
+    { what: "a slow slice", tookMs: 4_000, sliceKib: 4_096, restMs: 1_000 },
+    { what: "the next one fits into a second", tookMs: 900, sliceKib: 1_024, restMs: 0 },
+  ]) {
+    pace.noteLoad({ onNode: (commands += 10), atSource: commands, bytes: (bytes += 2 << 20) });
+    assert.deepEqual({ sliceKib: pace.sliceBytes >> 10, restMs: pace.endSlice(tookMs) }, { sliceKib, restMs }, what);
   }
 });

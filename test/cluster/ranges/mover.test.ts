@@ -171,3 +171,19 @@ test("slices of rooms and of the meta table are written to the root table at onc
     assert.deepEqual(cluster.take("set-ranges"), count === 0 ? [] : [expected]);
   }
 });
+
+test("slices that run out of time get smaller, and get more time", async () => {
+  const spans = [{ machine: KEYSPACE_MACHINE, from: "b", end: "k" }];
+  const slow = gate();
+  const { clock, world } = start([moveOf(7, { bytes: 0, spans })], [slow]);
+  await clock.pass(500);
+  slow.open(aborted("silent"));
+  await clock.pass(1_000);
+  assert.deepEqual(
+    world.slices.map(({ bytesMax, misses }) => ({ mib: bytesMax >> 20, misses })),
+    [
+      { mib: 32, misses: 0 },
+      { mib: 16, misses: 1 },
+    ],
+  );
+});

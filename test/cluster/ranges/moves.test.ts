@@ -219,3 +219,24 @@ test("a lookup reveals no bound inside another tenant", async (t) => {
     assert.doesNotMatch(range.from + range.end, /orders/u);
   }
 });
+
+test("a bulk import on a busy node splits its group long before the next round", async (t) => {
+  const splitBytes = 1 << 20;
+  const rangeLimits = { splitBytes, rangeRoundMs: 60_000 };
+  const { cluster, world, quorate, rangesIn } = await startRanges(t, { machines: [], nodes: 1, rangeLimits });
+  const orders = quorate.keyspace("orders");
+  await orders.put("first", "");
+  await world.sleep(1_000);
+  const node = cluster.node(1);
+  // On a busy node, each local read waits for a long turn.
+  for (const replica of node.assembled.keyedGroups.replicas) {
+    const read = replica.read.bind(replica);
+    t.mock.method(replica, "read", (level, ...rest) => node.process!.clock.after(100, () => read(level, ...rest)));
+  }
+  let written = 0;
+  for (; node.assembled.ranges.counts.slices === 0; written += 10_000, await world.sleep(20)) {
+    assert.ok(written < 2 * splitBytes, "no key has moved yet");
+    await orders.put(`key-${(written * 7_919) % 1_000_003}`, "x".repeat(10_000));
+  }
+  assert.ok((await rangesIn(ORDERS)).length > 1);
+});

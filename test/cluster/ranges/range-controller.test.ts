@@ -253,3 +253,10 @@ test("the ranges of keyspaces go to the meta table when they change, and again a
   assert.equal(await pass(2_000), "round set-ranges range put put delete");
   assert.deepEqual([...rows.keys()].sort(), ["!5000/", "!~"]);
 });
+
+test("frequent wakes do not postpone a round", async () => {
+  const { controller, pass } = startWithTables(HALVES);
+  await pass(150);
+  controller.wake();
+  assert.equal(await pass(50), "round");
+});

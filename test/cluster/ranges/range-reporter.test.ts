@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RANGES_MACHINE } from "@quorate/machine";
+import { rangeCodecs } from "@quorate/placement";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, spanOfKey } from "@quorate/ranges";
 import { RangeReporter } from "../../../packages/cluster/src/ranges/range-reporter.ts";
-import { failure, fakeReplica, nothing, TestClock } from "../fakes.ts";
+import { survey as askForSurvey } from "../../../packages/cluster/src/ranges/range-view.ts";
+import { failure, fakeReplica, gate, nothing, TestClock } from "../fakes.ts";
 import { placeOf } from "./fake-ranges.ts";
 
 const TWO_RANGES = [placeOf("", "c", 2), placeOf("c", "e", 3, "forwarded"), placeOf("e", "~", 2)];
@@ -21,13 +23,19 @@ function start(keys: readonly string[], places = [placeOf("", "~", 2)], state: o
   replica.on = {
     status: { sizes: [{ machine: "m", keys: keys.length, bytes: 10 * keys.length }] },
     places: { places },
-    measure({ span, bytesMax }) {
-      const inSpan = keys.filter((key) => hasKey(span, key));
-      const count = Math.min(inSpan.length, Math.ceil(bytesMax / 10));
-      return { keys: count * scale, bytes: 10 * count, end: inSpan[count] ?? span.end };
+    segments({ spans, bytesEach }) {
+      const count = Math.min(keys.length, Math.ceil(bytesEach / 10));
+      const divide = (span) => {
+        const inSpan = keys.filter((key) => hasKey(span, key));
+        const [found, end = span.end] = [Math.min(count, inSpan.length), inSpan[count]];
+        const rest = end === span.end ? [] : divide({ from: end, end: span.end });
+        return [{ from: span.from, end, keys: found * scale, bytes: 10 * found }, ...rest];
+      };
+      return { segments: spans.flatMap(divide) };
     },
   };
-  const reporter = new RangeReporter(clock, () => [replica as never], DEFINITIONS as never);
+  const growth = { stepBytes: Infinity, onStep: nothing };
+  const reporter = new RangeReporter(clock, () => [replica as never], DEFINITIONS as never, growth);
   const report = async (measures: boolean) =>
     (await reporter.report(measures))[0]!.ranges.map(
       ({ from, end, ...size }) => `${from}-${end} ${size.keys} ${size.bytes}`,
@@ -65,21 +73,21 @@ test("ranges share the size of their machine, and are measured only on request, 
   const keys = ["a", "f", "g"];
   for (const [run, measures, expected, queries] of [
     [start(keys, TWO_RANGES), false, ["-c 2 15", "e-~ 2 15"], 0],
-    [start(keys, TWO_RANGES), true, ["-c 1 10", "e-~ 2 20"], 2],
+    [start(keys, TWO_RANGES), true, ["-c 1 10", "e-~ 2 20"], 1],
     [start(keys), true, ["-~ 3 30"], 0],
     [start([], TWO_RANGES), true, ["-c 0 0", "e-~ 0 0"], 0],
   ] as const)
-    assert.deepEqual([await run.report(measures), run.replica.take("measure").length], [expected, queries]);
+    assert.deepEqual([await run.report(measures), run.replica.take("segments").length], [expected, queries]);
 });
 
 test("a measured size is reused for a second for each 50,000 keys", async () => {
   const { clock, replica, report } = start(["a", "f", "g"], TWO_RANGES, {}, 50_000);
   const counts: number[] = [];
-  for (const ms of [0, 999, 1]) {
+  for (const ms of [0, 2_999, 1]) {
     await clock.pass(ms).then(() => report(true));
-    counts.push(replica.take("measure").length);
+    counts.push(replica.take("segments").length);
   }
-  assert.deepEqual(counts, [2, 0, 1]);
+  assert.deepEqual(counts, [1, 0, 1]);
 });
 
 test("a survey has about 64 segments, and a finer look at a span with less than a quarter of the bytes", async () => {
@@ -122,4 +130,32 @@ test("a survey by load samples at most 2,000 commands", async () => {
   await clock.pass();
   for (let count = 0; count <= 2_000; count++) served.submit(null as never, 0, "m", "0001/a" as never, nothing);
   assert.equal((await clock.finish(surveyed))[0]!.weight, 2_000);
+});
+
+/** Makes each query for segments wait for the result. */
+function slowDown(replica: ReturnType<typeof fakeReplica>) {
+  const [done, usual] = [gate(), replica.on.segments];
+  replica.on.segments = (query) => done.then(() => usual(query));
+  return done;
+}
+
+test("a survey of any length ends, because each request is answered in time and joins the running one", async () => {
+  const { clock, replica, reporter } = start(["a", "f", "g"]);
+  clock.after(60_000, slowDown(replica).open);
+  const ask = async (_node, _topic, content) => {
+    const beganMs = clock.nowMs();
+    const surveyed = reporter.survey(rangeCodecs.survey.decode(content));
+    return rangeCodecs.segments.encode(await surveyed.finally(() => assert.ok(clock.nowMs() - beganMs < 2_000)));
+  };
+  const segments = await clock.finish(askForSurvey(ask, 1, { group: 2, machine: "m", ...ALL_KEYS, by: "size" }));
+  assert.deepEqual([segments.length, replica.take("segments").length], [3, 1]);
+});
+
+test("while ranges are being measured, a report has estimates, and a later one gets the result", async () => {
+  const { clock, replica, report } = start(["a", "f", "g"], TWO_RANGES);
+  const measured = slowDown(replica);
+  assert.deepEqual(await clock.finish(report(true)), ["-c 2 15", "e-~ 2 15"]);
+  measured.open();
+  await clock.pass(5_000);
+  assert.deepEqual([await report(true), replica.take("segments").length], [["-c 1 10", "e-~ 2 20"], 1]);
 });

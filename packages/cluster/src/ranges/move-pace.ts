@@ -1,3 +1,4 @@
+import { PATIENCE_MS_MIN } from "@quorate/machine";
 import { SLICE_BYTES } from "./slice-move.ts";
 
 /** Its export still fits into one command. */
@@ -13,33 +14,72 @@ const IDLE_COMMANDS_MAX = 8;
 const BYTES_PER_COMMAND = 512;
 const BUSY_SLICE_BYTES_MAX = 4 << 20;
 const REST_MS_MAX = 100;
+/** A bulk import has few commands, but many bytes. A slice takes this many times as much as the source has grown. */
+const GROWTH_FACTOR = 2;
+const GROWING_SLICE_BYTES_MAX = 8 << 20;
+/** A transaction with keys all over the range waits for every slice. So one that takes longer is followed by a long rest. */
+const HOLD_MS = 1_000;
+const MISSES_MAX = 4;
+
+/** What has happened at the source of a move, and on the node that runs it. */
+export interface MoveLoad {
+  /** Counters of commands. */
+  readonly onNode: number;
+  readonly atSource: number;
+  /** The size of the source, plus all that the move has taken from it. */
+  readonly bytes: number;
+}
 
 /** Chooses the size of each slice and the rest after it. A move yields to clients, and otherwise runs at full speed. */
 export class MovePace {
   readonly #restPercent: number;
-  #last: { readonly onNode: number; readonly atSource: number } | null = null;
+  #last: MoveLoad | null = null;
   #isIdle = false;
-  sliceBytes: number = SLICE_BYTES;
+  #bytesForCommands = SLICE_BYTES;
+  #bytesForGrowth = 0;
+  /** The largest slice that is likely to move within `HOLD_MS`. */
+  #bytesInTime = SLICE_BYTES;
+  /** Rises while slices run out of time. Each miss halves the next slice, and doubles the time of an attempt. */
+  misses = 0;
 
   constructor(restPercent: number) {
     this.#restPercent = restPercent;
   }
 
-  /** Must be called before each slice, with counters of the commands on this node and at the source. */
-  noteLoad(onNode: number, atSource: number): void {
+  get sliceBytes(): number {
+    return this.reduce(Math.max(this.#bytesForCommands, Math.min(this.#bytesForGrowth, this.#bytesInTime)));
+  }
+
+  /** Returns a size of a slice, reduced for the misses. */
+  reduce(bytes: number): number {
+    return Math.max(SLICE_BYTES, bytes >> this.misses);
+  }
+
+  /** Must be called before each slice. */
+  noteLoad(load: MoveLoad): void {
     const last = this.#last;
-    this.#last = { onNode, atSource };
+    this.#last = load;
     if (last === null) return;
-    this.#isIdle = Math.max(onNode - last.onNode, atSource - last.atSource) <= IDLE_COMMANDS_MAX;
-    const fairBytes = Math.min(BUSY_SLICE_BYTES_MAX, (atSource - last.atSource) * BYTES_PER_COMMAND);
-    if (!this.#isIdle) this.sliceBytes = Math.max(SLICE_BYTES, fairBytes);
+    const atSource = load.atSource - last.atSource;
+    this.#isIdle = Math.max(load.onNode - last.onNode, atSource) <= IDLE_COMMANDS_MAX;
+    const fairBytes = Math.min(BUSY_SLICE_BYTES_MAX, atSource * BYTES_PER_COMMAND);
+    if (!this.#isIdle) this.#bytesForCommands = Math.max(SLICE_BYTES, fairBytes);
+    this.#bytesForGrowth = Math.min(GROWING_SLICE_BYTES_MAX, GROWTH_FACTOR * (load.bytes - last.bytes));
+  }
+
+  noteMiss(): void {
+    this.misses = Math.min(MISSES_MAX, this.misses + 1);
   }
 
   /** Returns the rest after a slice, in milliseconds. */
   endSlice(tookMs: number): number {
-    if (!this.#isIdle) return Math.min(REST_MS_MAX, (tookMs * this.#restPercent) / 100);
-    if (tookMs > SLICE_MS_MAX) this.sliceBytes = Math.max(SLICE_BYTES, this.sliceBytes / 2);
-    else if (2 * tookMs < SLICE_MS_MAX) this.sliceBytes = Math.min(IDLE_SLICE_BYTES_MAX, 2 * this.sliceBytes);
-    return 0;
+    this.#bytesInTime = this.sliceBytes * Math.min(4, HOLD_MS / Math.max(1, tookMs));
+    if (this.misses > 0 && 4 * tookMs < PATIENCE_MS_MIN * 2 ** this.misses) this.misses--;
+    const bytes = this.#bytesForCommands;
+    if (this.#isIdle && tookMs > SLICE_MS_MAX) this.#bytesForCommands = Math.max(SLICE_BYTES, bytes / 2);
+    if (this.#isIdle && 2 * tookMs < SLICE_MS_MAX) this.#bytesForCommands = Math.min(IDLE_SLICE_BYTES_MAX, 2 * bytes);
+    const restMs = (tookMs * this.#restPercent) / 100;
+    if (tookMs > HOLD_MS) return Math.min(HOLD_MS, restMs);
+    return this.#isIdle || this.#bytesForGrowth > SLICE_BYTES ? 0 : Math.min(REST_MS_MAX, restMs);
   }
 }

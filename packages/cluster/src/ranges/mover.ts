@@ -24,6 +24,7 @@ export type MoveSlice = (order: {
   readonly from: number;
   readonly to: number;
   readonly bytesMax: number;
+  readonly misses: number;
   readonly signal: AbortSignal;
 }) => Promise<
   | { readonly kind: "moved"; readonly span: Span; readonly bytes: number }
@@ -147,16 +148,28 @@ export class Mover {
     const rest = spans[0]!;
     const { machine } = rest;
     const continueAt = (from: string): void => void spans.splice(0, 1, ...(from < rest.end ? [{ ...rest, from }] : []));
-    const { places } = await queryGroup(quorate, move.from, { kind: "places", machine, span: rest }, LIMIT);
+    const [{ places }, { sizes }] = await Promise.all([
+      queryGroup(quorate, move.from, { kind: "places", machine, span: rest }, LIMIT),
+      queryGroup(quorate, move.from, { kind: "status" }, LIMIT),
+    ]);
     const place = places.find(({ state }) => state !== "forwarded");
     if (place === undefined) return continueAt(rest.end);
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
+    const bytes = sizes.reduce((sum, size) => sum + size.bytes, run.bytes);
     // The source may have no replica on this node.
-    pace.noteLoad(countCommands(), place.revision);
-    const bytesMax = move.bytes === 0 && machine === KEYSPACE_MACHINE ? TAIL_BYTES_MAX : pace.sliceBytes;
-    const result = await moveSlice({ machine, span, from: move.from, to: move.to, bytesMax, signal });
+    pace.noteLoad({ onNode: countCommands(), atSource: place.revision, bytes });
+    const bytesMax = move.bytes === 0 && machine === KEYSPACE_MACHINE ? pace.reduce(TAIL_BYTES_MAX) : pace.sliceBytes;
+    const result = await moveSlice({
+      machine,
+      span,
+      from: move.from,
+      to: move.to,
+      bytesMax,
+      misses: pace.misses,
+      signal,
+    });
     if (result.kind === "moved") {
       continueAt(result.span.end);
       run.bytes += result.bytes;
@@ -166,6 +179,7 @@ export class Mover {
     }
     const { abort, pinned } = result;
     if (abort.cause === "standby") return PAUSED;
+    if (abort.cause === "late" || abort.cause === "silent") pace.noteMiss();
     if (pinned === null)
       throw new QuorateError("REFUSED", "not-applied", `a slice did not move (${abort.cause}): ${abort.reason}`);
     if (pinned.from > span.from)

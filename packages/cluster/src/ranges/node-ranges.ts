@@ -13,8 +13,12 @@ import { readNames } from "./keyspace-names.ts";
 import { Locator } from "./locator.ts";
 import { Mover, type MoveSlice } from "./mover.ts";
 import { OwnClient } from "../runtime/own-client.ts";
+import { queryLocally } from "../runtime/read-locally.ts";
 import { RangeController } from "./range-controller.ts";
 import { RangeReporter } from "./range-reporter.ts";
+
+/** A leader checks the size of a group this often while the group gets commands of `splitBytes`. */
+const SIZE_CHECKS = 16;
 
 /** What {@link NodeRanges} needs from its node. */
 export interface NodeRangesContext {
@@ -67,7 +71,10 @@ export class NodeRanges {
     this.#context = context;
     this.#client = client;
     this.#locator = new Locator(clock, groups, client);
-    this.reporter = new RangeReporter(clock, () => groups.replicas, definitions);
+    this.reporter = new RangeReporter(clock, () => groups.replicas, definitions, {
+      stepBytes: shared.limits.splitBytes / SIZE_CHECKS,
+      onStep: (group) => bugs.guard("size check", () => this.#checkSize(group, shared.limits.splitBytes)),
+    });
     const leads = (group: number): boolean =>
       groups.replicas.some((replica) => replica.group === group && replica.state().openBallot !== 0);
     const countCommands = (): number =>
@@ -140,7 +147,23 @@ export class NodeRanges {
     },
     [RANGE_TOPICS.survey]: async (content) =>
       rangeCodecs.segments.encode(await this.reporter.survey(decodeContent(rangeCodecs.survey, content))),
+    [RANGE_TOPICS.oversized]: () => {
+      this.#controller.wake();
+      return new Uint8Array(0);
+    },
   };
+
+  /** A bulk import can write several times `splitBytes` between two rounds. If this request fails, the next round does its work. */
+  async #checkSize(group: number, splitBytes: number): Promise<void> {
+    const { groups, ask } = this.#context;
+    const replica = groups.replicas.find((each) => each.group === group);
+    const leader = this.#main?.state().leader ?? 0;
+    // The end of a move causes a round anyway.
+    if (replica === undefined || leader === 0 || (groups.catalog?.ranges?.moves.length ?? 0) > 0) return;
+    const { sizes } = await queryLocally(replica, { kind: "status" });
+    if (sizes.reduce((sum, { bytes }) => sum + bytes, 0) > splitBytes)
+      await ask(leader, RANGE_TOPICS.oversized, new Uint8Array(0));
+  }
 
   #catalogIfLeading(): CatalogState | null {
     const { openBallot, versions } = this.#main!.state();

@@ -62,6 +62,7 @@ export class RangeController {
   /** Until this time, rounds follow soon while a group has no leader, because a split waits for a new one. */
   #awaitsGroupUntilMs = -Infinity;
   #cancel: (() => void) | null = null;
+  #dueMs = Infinity;
   #isRunning = false;
   #isWanted = false;
   /** Why the last round failed; empty if it did not. */
@@ -75,12 +76,14 @@ export class RangeController {
   /** Runs the next round soon, and later ones regularly as long as this node leads. */
   wake(): void {
     this.#isWanted = true;
-    if (!this.#isRunning) this.#schedule(SOON_MS);
+    // Frequent calls must not postpone the round.
+    if (!this.#isRunning && this.#dueMs > this.#context.clock.nowMs() + SOON_MS) this.#schedule(SOON_MS);
   }
 
   #schedule(pauseMs: number): void {
     const { clock, signal } = this.#context;
     this.#cancel?.();
+    this.#dueMs = clock.nowMs() + pauseMs;
     if (!signal.aborted) this.#cancel = clock.after(pauseMs, () => void this.#run());
   }
 

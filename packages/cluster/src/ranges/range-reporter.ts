@@ -1,33 +1,25 @@
 import { type Clock, QuorateError } from "@quorate/base";
-import type { MachineRange } from "@quorate/catalog";
 import type { Replica } from "@quorate/log";
-import {
-  decodeReport,
-  ATTEMPTS_SINCE,
-  type MachineDefinition,
-  machineNameOf,
-  RANGES_MACHINE,
-  rangesQueries,
-  type RangesQuery,
-  type RangesReport,
-  type Shape,
-} from "@quorate/machine";
+import { ATTEMPTS_SINCE, type MachineDefinition, machineNameOf, RANGES_MACHINE, type Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { type GroupRanges, type Segment, type SizedRange, type SurveyRequest, weightOf } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, positionBound, type Span } from "@quorate/ranges";
-import { readLocally } from "../runtime/read-locally.ts";
+import { queryLocally } from "../runtime/read-locally.ts";
 import { delay } from "../runtime/timers.ts";
+import { Measurements, type Page } from "./measurements.ts";
 
 /** A survey divides the bytes into about this many segments. */
 const SEGMENTS = 64;
-/** One query measures at most this many keys, so that it does not delay the calls of the node. */
-const PAGE_KEYS = 10_000;
 /** A measured size is reused for so many milliseconds for each key, so measuring takes a small part of a core. */
 const REUSE_MS_PER_KEY = 0.02;
 const SAMPLE_MS = 500;
 const SAMPLES_MAX = 2_000;
 
-type Page = Segment & { readonly keys: number };
+/** Hears whenever a group has been sent commands of `stepBytes` in all. */
+export interface GrowthListener {
+  readonly stepBytes: number;
+  readonly onStep: (group: number) => void;
+}
 
 /** Describes the ranges of the groups that this node leads. Its queries are local, and wake no idle group. */
 export class RangeReporter {
@@ -35,45 +27,68 @@ export class RangeReporter {
   readonly #replicas: () => readonly Replica[];
   readonly #definitions: readonly MachineDefinition<Shape>[];
   readonly #samplers = new Set<(group: number, address: string, command: Uint8Array) => void>();
-  #sizes = new Map<string, { readonly keys: number; readonly bytes: number; readonly untilMs: number }>();
+  readonly #growth: GrowthListener;
+  readonly #measurements: Measurements;
 
-  constructor(clock: Clock, replicas: () => readonly Replica[], definitions: readonly MachineDefinition<Shape>[]) {
+  constructor(
+    clock: Clock,
+    replicas: () => readonly Replica[],
+    definitions: readonly MachineDefinition<Shape>[],
+    growth: GrowthListener,
+  ) {
     this.#clock = clock;
     this.#replicas = replicas;
     this.#definitions = definitions;
+    this.#growth = growth;
+    this.#measurements = new Measurements(clock);
   }
 
   /** Returns `served`, whose commands a survey can sample. */
   observe(group: number, served: ServedReplica): ServedReplica {
+    const { stepBytes, onStep } = this.#growth;
+    let bytes = 0;
     return {
       ...served,
       submit: (request, releasedTo, address, command, done) => {
         if (this.#samplers.size > 0) for (const sample of this.#samplers) sample(group, address, command);
         served.submit(request, releasedTo, address, command, done);
+        bytes += command.length;
+        if (bytes < stepBytes) return;
+        bytes = 0;
+        onStep(group);
       },
     };
   }
 
   /** Leaves out groups that cannot answer, or still have the rules of an older release. */
   async report(measures: boolean): Promise<readonly GroupRanges[]> {
-    const nowMs = this.#clock.nowMs();
-    this.#sizes = new Map([...this.#sizes].filter(([, { untilMs }]) => untilMs > nowMs));
     const reports = await Promise.all(this.#replicas().map((replica) => this.#reportGroup(replica, measures)));
     return reports.filter((report) => report !== null);
   }
 
+  /** @throws QuorateError `TOO_STALE` if the survey is still running. The same request then gets its result. */
   async survey(request: SurveyRequest): Promise<readonly Segment[]> {
-    const replica = this.#replicas().find(({ group }) => group === request.group);
-    if (replica === undefined)
-      throw new QuorateError("NO_LEADER", "not-applied", `this node lacks group ${request.group}`);
+    const { group, machine, from, end } = request;
+    const replica = this.#replicas().find((each) => each.group === group);
+    if (replica === undefined) throw new QuorateError("NO_LEADER", "not-applied", `this node lacks group ${group}`);
+    if (request.by === "load") return this.#sample(request, (await readOwned(replica, machine, request)).spans);
+    const pages = await this.#measurements.get([group, machine, from, end], () => this.#divide(replica, request));
+    if (pages !== null) return pages;
+    throw new QuorateError("TOO_STALE", "not-applied", `group ${group} is still being measured. Try again`);
+  }
+
+  async #divide(replica: Replica, request: SurveyRequest): Promise<readonly Page[]> {
     const { machine } = request;
-    const { spans } = await readOwned(replica, machine, request);
-    if (request.by === "load") return this.#sample(request, spans);
-    const { sizes } = await query(replica, { kind: "status" });
+    const [{ spans }, { sizes }] = await Promise.all([
+      readOwned(replica, machine, request),
+      queryLocally(replica, { kind: "status" }),
+    ]);
     const bytes = sizes.find((size) => size.machine === machine)?.bytes ?? 0;
-    const pages = await readPages(replica, machine, spans, bytes / SEGMENTS);
+    const divide = (total: number): Promise<readonly Page[]> =>
+      this.#measurements.readPages(replica, machine, spans, total / SEGMENTS);
+    const pages = await divide(bytes);
     // The span has only a small part of the group.
-    return 4 * weightOf(pages) < bytes ? readPages(replica, machine, spans, weightOf(pages) / SEGMENTS) : pages;
+    return 4 * weightOf(pages) < bytes ? divide(weightOf(pages)) : pages;
   }
 
   async #reportGroup(replica: Replica, measures: boolean): Promise<GroupRanges | null> {
@@ -81,22 +96,10 @@ export class RangeReporter {
     if (openBallot === 0 || (versions.get(RANGES_MACHINE) ?? 0) < ATTEMPTS_SINCE) return null;
     const isUpgrading = machines.some(({ name, versionMax }) => versionMax > (versions.get(name) ?? versionMax));
     try {
-      const { sizes, isClosed } = await query(replica, { kind: "status" });
-      const ranges: SizedRange[] = [];
-      let isMoving = false;
-      for (const { machine, keys, bytes } of sizes) {
-        const owned = await readOwned(replica, machine, ALL_KEYS);
-        const { length } = owned.spans;
-        const share = { keys: Math.ceil(keys / length), bytes: Math.ceil(bytes / length) };
-        isMoving ||= owned.isMoving;
-        for (const span of owned.spans) {
-          const range = { machine, ...span };
-          ranges.push({
-            ...range,
-            ...(measures && length > 1 && keys > 0 ? await this.#measure(replica, range) : share),
-          });
-        }
-      }
+      const { sizes, isClosed } = await queryLocally(replica, { kind: "status" });
+      const parts = await Promise.all(sizes.map((size) => this.#reportMachine(replica, size, measures)));
+      const ranges = parts.flatMap((part) => part.ranges);
+      const isMoving = parts.some((part) => part.isMoving);
       return { group, leader, revision, commands, isClosed, isMoving, isUpgrading, ranges };
     } catch (error) {
       if (error instanceof QuorateError) return null;
@@ -104,16 +107,28 @@ export class RangeReporter {
     }
   }
 
-  async #measure(replica: Replica, range: MachineRange): Promise<{ readonly keys: number; readonly bytes: number }> {
-    const name = JSON.stringify([replica.group, range]);
-    let size = this.#sizes.get(name);
-    if (size === undefined) {
-      const pages = await readPages(replica, range.machine, [range], Number.MAX_SAFE_INTEGER);
-      const keys = pages.reduce((sum, page) => sum + page.keys, 0);
-      size = { keys, bytes: weightOf(pages), untilMs: this.#clock.nowMs() + Math.floor(keys * REUSE_MS_PER_KEY) };
-      this.#sizes.set(name, size);
-    }
-    return { keys: size.keys, bytes: size.bytes };
+  /** Until the ranges are measured, they share the size of their machine equally. */
+  async #reportMachine(
+    replica: Replica,
+    { machine, keys, bytes }: Pick<SizedRange, "machine" | "keys" | "bytes">,
+    measures: boolean,
+  ): Promise<Pick<GroupRanges, "ranges" | "isMoving">> {
+    const { spans, isMoving } = await readOwned(replica, machine, ALL_KEYS);
+    const measure = (): Promise<readonly Page[]> =>
+      this.#measurements.readPages(replica, machine, spans, Number.MAX_SAFE_INTEGER);
+    const pages =
+      measures && spans.length > 1 && keys > 0
+        ? await this.#measurements.get([replica.group, machine, spans], measure, REUSE_MS_PER_KEY)
+        : null;
+    const ranges = spans.map((span) => {
+      const own = pages?.filter(({ from }) => hasKey(span, from));
+      const size =
+        own === undefined
+          ? { keys: Math.ceil(keys / spans.length), bytes: Math.ceil(bytes / spans.length) }
+          : { keys: own.reduce((sum, page) => sum + page.keys, 0), bytes: weightOf(own) };
+      return { machine, ...span, ...size };
+    });
+    return { ranges, isMoving };
   }
 
   async #sample({ group, machine }: SurveyRequest, spans: readonly Span[]): Promise<readonly Segment[]> {
@@ -144,46 +159,17 @@ function keysOf({ codecs, sharding }: MachineDefinition<Shape>, command: Uint8Ar
   }
 }
 
-async function query<Q extends NonNullable<RangesQuery>>(
-  replica: Replica,
-  asked: Q,
-): Promise<Extract<RangesReport, { kind: Q["kind"] }>> {
-  return decodeReport<Q["kind"]>(asked.kind, await readLocally(replica, RANGES_MACHINE, rangesQueries.encode(asked)));
-}
-
 /** Returns the parts of `within` that the group has not given away. */
 async function readOwned(
   replica: Replica,
   machine: string,
   within: Span,
 ): Promise<{ spans: readonly Span[]; isMoving: boolean }> {
-  const { places } = await query(replica, { kind: "places", machine, span: within });
+  const { places } = await queryLocally(replica, { kind: "places", machine, span: within });
   const owned = new IntervalMap<true>(() => true);
   for (const { span, state } of places) if (state !== "forwarded") owned.set(intersect(span, within), true);
   return {
     spans: owned.all.map(({ from, end }) => ({ from, end })),
     isMoving: places.some(({ state }) => state === "leaving"),
   };
-}
-
-async function readPages(
-  replica: Replica,
-  machine: string,
-  spans: readonly Span[],
-  bytesEach: number,
-): Promise<readonly Page[]> {
-  const limits = { keysMax: PAGE_KEYS, bytesMax: Math.max(1, Math.floor(bytesEach)) };
-  const pages: Page[] = [];
-  for (const span of spans) {
-    for (let { from } = span; from < span.end; from = pages.at(-1)!.end) {
-      const { keys, bytes, end } = await query(replica, {
-        kind: "measure",
-        machine,
-        span: { from, end: span.end },
-        ...limits,
-      });
-      pages.push({ from, end, keys, weight: bytes });
-    }
-  }
-  return pages;
 }

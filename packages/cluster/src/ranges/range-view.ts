@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/base";
 import {
   type CatalogState,
   FIRST_MEMBER_COUNT,
@@ -108,8 +109,15 @@ export function listRanges(view: RangeView): readonly OwnedRange[] {
   });
 }
 
+/** Waits for as long as the leader says that it is measuring. */
 export async function survey(ask: AskNode, leader: number, request: SurveyRequest): Promise<readonly Segment[]> {
-  return rangeCodecs.segments.decode(await ask(leader, RANGE_TOPICS.survey, rangeCodecs.survey.encode(request)));
+  for (;;) {
+    try {
+      return rangeCodecs.segments.decode(await ask(leader, RANGE_TOPICS.survey, rangeCodecs.survey.encode(request)));
+    } catch (error) {
+      if (!(error instanceof QuorateError) || error.code !== "TOO_STALE") throw error;
+    }
+  }
 }
 
 /**

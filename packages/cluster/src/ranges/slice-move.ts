@@ -35,6 +35,8 @@ export interface MoveRequest extends MachineSpan {
   readonly to: number;
   /** The size of the slice. The default is `SLICE_BYTES`. */
   readonly bytesMax?: number;
+  /** The earlier attempts that have run out of time. Each doubles the patience. */
+  readonly misses?: number;
   /** Ends the retries. A running attempt is completed. */
   readonly signal?: AbortSignal;
 }
@@ -66,11 +68,12 @@ export class SliceMove {
   readonly #context: MoveContext;
   readonly #request: MoveRequest;
   #pieceBytes = PIECE_BYTES_MAX;
-  #misses = 0;
+  #misses: number;
 
   constructor(context: MoveContext, request: MoveRequest) {
     this.#context = context;
     this.#request = request;
+    this.#misses = request.misses ?? 0;
   }
 
   async run(): Promise<MoveResult> {

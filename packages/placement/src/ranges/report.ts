@@ -15,7 +15,7 @@ import { boundField, MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
 
 /** The topics of the node requests about ranges. `rangeCodecs` encodes them. */
-export const RANGE_TOPICS = { report: "ranges", survey: "range-survey" } as const;
+export const RANGE_TOPICS = { report: "ranges", survey: "range-survey", oversized: "range-oversized" } as const;
 
 export interface SizedRange extends MachineRange {
   readonly keys: number;

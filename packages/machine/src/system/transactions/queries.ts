@@ -129,6 +129,11 @@ export interface MachineSize {
   readonly bytes: number;
 }
 
+export interface SizedSpan extends Span {
+  readonly keys: number;
+  readonly bytes: number;
+}
+
 /** Null asks for the positions with which the log began. */
 export type RangesQuery =
   | null
@@ -141,6 +146,14 @@ export type RangesQuery =
       readonly span: Span;
       readonly keysMax: number;
       readonly bytesMax: number;
+    }
+  /** Divides owned spans into segments of about `bytesEach`. Stops after about `keysMax` keys in all. */
+  | {
+      readonly kind: "segments";
+      readonly machine: string;
+      readonly spans: readonly Span[];
+      readonly keysMax: number;
+      readonly bytesEach: number;
     }
   | { readonly kind: "status" }
   /**
@@ -160,6 +173,7 @@ export type RangesReport =
   | { readonly kind: "places"; readonly places: readonly Place[] }
   /** `pinned`: see `Shardable.findPinned`, for the measured part. */
   | (Measured & { readonly kind: "measure"; readonly pinned: Span | null })
+  | { readonly kind: "segments"; readonly segments: readonly SizedSpan[] }
   | {
       readonly kind: "status";
       readonly sizes: readonly MachineSize[];
@@ -232,6 +246,12 @@ const intentField = objectField<OpenIntent>({
   slice: nullableField(machineSpanField),
 });
 const sizeField = objectField<MachineSize>({ machine: checkAddress, keys: checkNatural, bytes: checkNatural });
+const sizedSpanField = objectField<SizedSpan>({
+  from: boundField,
+  end: boundField,
+  keys: checkNatural,
+  bytes: checkNatural,
+});
 const checkPositive = checkInt(1, Number.MAX_SAFE_INTEGER);
 
 export const rangesQueries: Codec<RangesQuery> = messageCodec(
@@ -239,6 +259,15 @@ export const rangesQueries: Codec<RangesQuery> = messageCodec(
     unionField<NonNullable<RangesQuery>>({
       places: [1, { machine: checkAddress, span: spanField }],
       measure: [2, { machine: checkAddress, span: spanField, keysMax: checkPositive, bytesMax: checkPositive }],
+      segments: [
+        12,
+        {
+          machine: checkAddress,
+          spans: listField(spanField, Infinity),
+          keysMax: checkPositive,
+          bytesEach: checkPositive,
+        },
+      ],
       status: [3, {}],
       unfinished: [4, { limit: checkPositive }],
       export: [5, { id: checkId, offset: checkNatural, bytesMax: checkPositive }],
@@ -261,6 +290,7 @@ const reportField = unionField<RangesReport>({
       pinned: nullableField(spanField),
     },
   ],
+  segments: [12, { segments: listField(sizedSpanField, Infinity) }],
   status: [
     3,
     {

@@ -4,7 +4,7 @@ import type { ActiveMachines } from "../active-machines.ts";
 import { refusedRequest, wrongGroup } from "../../contract/refusals.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
 import { RANGES_MACHINE } from "./commands.ts";
-import type { Place, RangesQuery, RangesReport } from "./queries.ts";
+import type { Place, RangesQuery, RangesReport, SizedSpan } from "./queries.ts";
 import type { Intent, RangesState } from "./ranges-state.ts";
 import { pageOf, pageOfHalves } from "./receipts.ts";
 import type { Shardable } from "../../contract/shardable.ts";
@@ -30,6 +30,8 @@ export function report(
       const pinned = shardable.findPinned?.({ from: span.from, end: measured.end }) ?? null;
       return { ...measured, kind: "measure", bytes: Math.ceil(measured.bytes), pinned };
     }
+    case "segments":
+      return { kind: "segments", segments: listSegments(state, machines, query) };
     case "status":
       return {
         kind: "status",
@@ -74,6 +76,26 @@ export function report(
 function findResolvedTo({ outcomes }: RangesState): number {
   for (const { revision, writes } of outcomes.values()) if (writes !== undefined) return revision - 1;
   return Infinity;
+}
+
+function listSegments(
+  state: RangesState,
+  machines: ActiveMachines,
+  { machine, spans, keysMax, bytesEach }: Extract<RangesQuery, { kind: "segments" }>,
+): SizedSpan[] {
+  const shardable = shardableOf(machines, machine);
+  const segments: SizedSpan[] = [];
+  let keysLeft = keysMax;
+  for (const span of spans) {
+    if (!state.ownership.owns(machine, span)) throw wrongGroup(machine);
+    for (let { from } = span; from < span.end; from = segments.at(-1)!.end) {
+      if (keysLeft <= 0) return segments;
+      const { keys, bytes, end } = shardable.measure({ from, end: span.end }, keysMax, bytesEach);
+      segments.push({ from, end, keys, bytes: Math.ceil(bytes) });
+      keysLeft -= Math.max(1, keys);
+    }
+  }
+  return segments;
 }
 
 function listPlaces(
