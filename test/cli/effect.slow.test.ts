@@ -34,4 +34,21 @@ test("an operator sees a failed effect in the status, lists it, retries it and d
   assert.equal((await run("effect", "drop", effect)).stdout, `effect ${effect} was dropped\n`);
   for await (const text of notes.at("b").watch()) if (text === "good") break;
   assert.match((await run("effect", "drop", effect)).stderr, /there is no failed effect/);
+
+  for (const key of ["a", "c", "d"]) await notes.at(key).call("send");
+  const list = async (...flags: string[]) => JSON.parse((await run("effect", "list", "--json", ...flags)).stdout);
+  while ((await list()).length < 3);
+  assert.equal((await list("--from", "notes", "--from-key", "c")).length, 2);
+  assert.equal((await run("effect", "retry", "--to", "notes")).stdout, "3 effects tried again\n");
+  for (const [flags, message] of [
+    [[], /name either one effect, or select/],
+    [[effect, "--to", "notes"], /name either one effect, or select/],
+    [["--to-key", "b"], /--to-key needs --to/],
+    [["--to", "notes", "--to-key", ""], /must not be empty/],
+    [["--to", "notes", "--to", "other"], /only once/],
+    [["--to-queue", "b"], /no such pending effect/],
+  ] as const)
+    assert.match((await run("effect", "drop", ...flags)).stderr, message);
+  assert.equal((await run("effect", "drop", "--to", "notes", "--to-key", "b")).stdout, "6 effects dropped\n");
+  assert.deepEqual(await list("--all"), []);
 });

@@ -273,6 +273,7 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
   } as never;
   const cluster = Object.assign(script, {
     quorate,
+    router,
     /** The connections that `connect` has made, and that are not closed. */
     open: 0,
     connect: () => (cluster.open++, quorate),

@@ -2,8 +2,16 @@ import { type Command, InvalidArgumentError } from "commander";
 
 import { decodeCbor, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import { callEffects, listEffects, nameEnds } from "@quorate/cluster";
-import { type EffectId, jobCodec, type PendingEffect, QUEUE, routeOf } from "@quorate/machine";
+import { callEffects, hasEffects, listEffects, nameEnds } from "@quorate/cluster";
+import {
+  type EffectId,
+  jobCodec,
+  matchesRoute,
+  type PendingEffect,
+  QUEUE,
+  routeOf,
+  type RoutePattern,
+} from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { inspect } from "node:util";
@@ -15,35 +23,130 @@ const CONTENT_LENGTH_MAX = 60;
 
 type Row = Readonly<Record<(typeof COLUMNS)[number], string | number>>;
 
+/** The flags that select the effects of a sender or a target. */
+interface Selection {
+  readonly from?: string;
+  readonly fromKey?: string;
+  readonly to?: string;
+  readonly toKey?: string;
+  readonly toQueue?: string;
+}
+
+type Options = CommonOptions & Selection;
+
+const ACTIONS = {
+  retry: { description: "try a failed effect again now, or all of a sender or a target", done: "tried again" },
+  drop: { description: "delete a failed effect, or all pending effects of a sender or a target", done: "dropped" },
+} as const;
+
 /** Adds the commands `quorate effect list`, `retry` and `drop`. */
 export function addEffect(program: Command, withCommon: (command: Command) => Command): void {
   const effect = program.command("effect");
-  withCommon(effect.command("list").description("show the effects that could not be delivered"))
+  const add = (name: string, description: string): Command =>
+    withCommon(effect.command(name).description(description))
+      .option("--from <machine>", "select the effects that this machine has sent", parseName)
+      .option("--from-key <key>", "with --from: only those of this room", parseName)
+      .option("--to <machine>", "select the effects for this machine", parseName)
+      .option("--to-key <key>", "with --to: only those for this room", parseName)
+      .option("--to-queue <queue>", "select the jobs for this queue", parseName);
+  add("list", "show the effects that could not be delivered, or all pending effects of a sender or a target")
     .option("--all", "also those that wait or are under way", false)
-    .action(async (options: CommonOptions & { readonly all: boolean }) => {
-      const rows = await withCluster(options, (quorate) => list(quorate, options));
-      if (options.json) printJson(rows);
-      else if (rows.length === 0) print(options.all ? "no effect is pending" : "no effect has failed");
-      else printTable([...COLUMNS], rows.map(toCells));
-    });
-  for (const [kind, description, done] of [
-    ["retry", "try a failed effect again now", "is tried again"],
-    ["drop", "delete a failed effect, so that those behind it go on", "was dropped"],
-  ] as const) {
-    withCommon(effect.command(kind).description(description))
-      .argument("<effect>", "GROUP:NUMBER, from effect list", parseEffect)
-      .action(async ({ group, id }: EffectId, options: CommonOptions) => {
-        const result = await withCluster(options, async (quorate) =>
-          (await listGroups(quorate, options)).includes(group)
-            ? callEffects(quorate, group, { kind, id }, timeoutOf(options))
-            : "absent",
-        );
-        const absent = `there is no failed effect ${group}:${id}. See: quorate effect list`;
-        if (result !== "done") throw new QuorateError("REFUSED", "not-applied", absent);
-        if (options.json) printJson({ effect: `${group}:${id}` });
-        else print(`effect ${group}:${id} ${done}`);
+    .action(list);
+  for (const kind of ["retry", "drop"] as const) {
+    add(kind, ACTIONS[kind].description)
+      .argument("[effect]", "GROUP:NUMBER, from effect list", parseEffect)
+      .action((id: EffectId | undefined, options: Options) => {
+        const pattern = patternOf(options);
+        if (id === undefined && pattern !== null) return changeAll(kind, pattern, options);
+        if (id !== undefined && pattern === null) return changeOne(kind, id, options);
+        throw badOption("name either one effect, or select effects with --from, --to or --to-queue");
       });
   }
+}
+
+async function list(options: Options & { readonly all: boolean }): Promise<void> {
+  const pattern = patternOf(options);
+  const onlyFailed = !options.all && pattern === null;
+  const { results, error } = await inEachGroup(options, async (quorate, group) => {
+    const rows: Row[] = [];
+    for await (const effect of listEffects(quorate, group, onlyFailed, timeoutOf(options))) {
+      const { id, channel, failures, reason } = effect;
+      if (pattern !== null && !matchesRoute(pattern, channel)) continue;
+      const [from, to] = nameEnds(channel);
+      rows.push({ effect: `${group}:${id}`, from, to, content: showContent(effect), failures, reason });
+    }
+    return rows;
+  });
+  const rows = results.flat();
+  if (options.json) printJson(rows);
+  else if (rows.length > 0) printTable([...COLUMNS], rows.map(toCells));
+  else if (error === null)
+    print(onlyFailed ? "no effect has failed" : `no ${pattern === null ? "" : "such "}effect is pending`);
+  if (error !== null) throw error;
+}
+
+async function changeOne(kind: keyof typeof ACTIONS, { group, id }: EffectId, options: Options): Promise<void> {
+  const result = await withCluster(options, async (quorate) =>
+    (await listGroups(quorate, options)).includes(group)
+      ? callEffects(quorate, group, { kind, id }, timeoutOf(options))
+      : "absent",
+  );
+  const absent = `there is no failed effect ${group}:${id}. See: quorate effect list`;
+  if (result !== "done") throw new QuorateError("REFUSED", "not-applied", absent);
+  if (options.json) printJson({ effect: `${group}:${id}` });
+  else print(`effect ${group}:${id} ${kind === "retry" ? "is" : "was"} ${ACTIONS[kind].done}`);
+}
+
+async function changeAll(kind: keyof typeof ACTIONS, pattern: RoutePattern, options: Options): Promise<void> {
+  const limit = timeoutOf(options);
+  const { results, error } = await inEachGroup(options, async (quorate, group) =>
+    (await hasEffects(quorate, group, limit))
+      ? ((await callEffects(quorate, group, { kind: `${kind}-all`, pattern }, limit)) as number)
+      : 0,
+  );
+  const count = results.reduce((sum, each) => sum + each, 0);
+  const absent = `there is no such ${kind === "retry" ? "failed" : "pending"} effect. See: quorate effect list --all`;
+  if (count === 0) throw error ?? new QuorateError("REFUSED", "not-applied", absent);
+  if (options.json) printJson({ effects: count });
+  else print(`${count} ${count === 1 ? "effect" : "effects"} ${ACTIONS[kind].done}`);
+  if (error !== null) throw error;
+}
+
+/** A group without a quorum must not keep an operator from the effects that others have for it. `error` names such groups. */
+function inEachGroup<T>(
+  options: CommonOptions,
+  work: (quorate: Quorate, group: number) => Promise<T>,
+): Promise<{ readonly results: readonly T[]; readonly error: QuorateError | null }> {
+  return withCluster(options, async (quorate) => {
+    const groups = await listGroups(quorate, options);
+    const outcomes = await Promise.allSettled(groups.map((group) => work(quorate, group)));
+    const results = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value] : []));
+    const first = outcomes.find((outcome) => outcome.status === "rejected")?.reason as Error | undefined;
+    if (first === undefined) return { results, error: null };
+    if (!(first instanceof QuorateError)) throw first;
+    const missing = groups.filter((_, index) => outcomes[index]!.status === "rejected");
+    const message = `the effects that wait in ${missing.length === 1 ? "group" : "groups"} ${missing.join(", ")} were left out. Run the command again. ${first.message}`;
+    return { results, error: new QuorateError(first.code, "unknown", message) };
+  });
+}
+
+/** Returns null if no flag selects effects. */
+function patternOf({ from, fromKey, to, toKey, toQueue }: Selection): RoutePattern | null {
+  if (fromKey !== undefined && from === undefined) throw badOption("--from-key needs --from, which names the machine");
+  if (toKey !== undefined && to === undefined) throw badOption("--to-key needs --to, which names the machine");
+  if (toQueue !== undefined && to !== undefined) throw badOption("an effect has one target: give --to or --to-queue");
+  if ((from ?? to ?? toQueue) === undefined) return null;
+  return [from ?? null, fromKey ?? null, toQueue === undefined ? (to ?? null) : QUEUE, toQueue ?? toKey ?? null];
+}
+
+function badOption(message: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", message);
+}
+
+function parseName(text: string, earlier: string | undefined): string {
+  if (text === "") throw new InvalidArgumentError("it must not be empty");
+  if (earlier !== undefined) throw new InvalidArgumentError("give it only once");
+  return text;
 }
 
 function parseEffect(text: string): EffectId {
@@ -55,18 +158,6 @@ function parseEffect(text: string): EffectId {
 async function listGroups(quorate: Quorate, options: CommonOptions): Promise<readonly number[]> {
   const { groups } = await quorate.machine(catalogMachine).read(null, timeoutOf(options));
   return Array.from({ length: groups.length + 1 }, (_, index) => MAIN_GROUP + index);
-}
-
-async function list(quorate: Quorate, options: CommonOptions & { readonly all: boolean }): Promise<readonly Row[]> {
-  const rows: Row[] = [];
-  for (const group of await listGroups(quorate, options)) {
-    for await (const effect of listEffects(quorate, group, !options.all, timeoutOf(options))) {
-      const { id, channel, failures, reason } = effect;
-      const [from, to] = nameEnds(channel);
-      rows.push({ effect: `${group}:${id}`, from, to, content: showContent(effect), failures, reason });
-    }
-  }
-  return rows;
 }
 
 function showContent({ channel, bytes, awaits }: PendingEffect): string {

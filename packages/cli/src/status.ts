@@ -112,7 +112,10 @@ function clocksAndEffectsIn(answers: readonly NodeAnswer[]): readonly string[] {
   const sum = (field: string): number => answers.reduce((all, answer) => all + Number(answer[field] ?? 0), 0);
   const clocks = answers.flatMap(({ clockProblems = "" }) => String(clockProblems).split("\n").filter(Boolean));
   const effects = `effects: ${sum("effectsFailed")} failed, of ${sum("effectsPending")} pending. See: quorate effect list`;
-  return [...new Set(clocks), ...(sum("effectsFailed") === 0 ? [] : [effects])];
+  const exchanges = answers
+    .flatMap(({ longExchanges = "" }) => String(longExchanges).split("\n").filter(Boolean))
+    .map((line) => `effects: ${line}. To end it, see: quorate effect drop --help`);
+  return [...new Set(clocks), ...(sum("effectsFailed") === 0 ? [] : [effects]), ...exchanges];
 }
 
 function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {

@@ -102,6 +102,13 @@ export { highest, type Ranking, type RankingQuery } from "./rooms/keyed/room-ran
 export { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type SetDate } from "./system/date/date-machine.ts";
 export { type ApplyCommand, effectsMachine } from "./system/effects/effects-machine.ts";
 export {
+  type Backlog,
+  BACKLOG_FULL,
+  effectsAddress,
+  matchesRoute,
+  type NextQuery,
+  type RoutePattern,
+  type TargetSpan,
   type Delivery,
   type EffectId,
   EFFECTS_MACHINE,
@@ -118,5 +125,6 @@ export {
   QUEUE,
   routeOf,
 } from "./system/effects/messages.ts";
+export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
 export { jobCodec, needsOf } from "./rooms/reducer/room.ts";
 export { decodeSealed } from "./rooms/state/state-codec.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
-import { EFFECTS_MACHINE } from "@quorate/machine";
+import { BACKLOG_FULL, EFFECTS_MACHINE, QuorateError } from "@quorate/machine";
 import { Courier } from "../../../packages/cluster/src/effects/courier.ts";
 import { bugs, failure, fakeCluster, fakeReplica, gate, inTurn, membershipOf, TestClock } from "../fakes.ts";
 
@@ -13,12 +13,21 @@ function effect(id: number, more: object = {}) {
 }
 
 /** Group 2 has `effects`. A settlement removes those that are done or must wait, with the rest of their channel. */
-function start(effects: ReturnType<typeof effect>[], { state = {}, machines = [] as object[] } = {}) {
+function start(
+  effects: ReturnType<typeof effect>[],
+  { state = {}, machines = [] as object[], backlog = undefined as object | undefined } = {},
+) {
   const clock = new TestClock();
   const cluster = fakeCluster();
+  cluster.router.locate = async () => cluster.rangeOf("");
   const replica = fakeReplica({ versions: new Map([[EFFECTS_MACHINE, 1]]), ...state });
   const log = { effects, sources: [] as number[], isStored: true, failures: [] as unknown[] };
-  replica.on.next = () => ({ ...log, pending: log.effects.length, failed: 1, revision: 77 });
+  replica.on.next = ({ busy }) => {
+    const channels = log.effects.filter(({ id }) => busy.includes(id)).map(({ channel }) => channel);
+    const ready = log.effects.filter(({ channel }) => !channels.includes(channel));
+    const backlogs = backlog && ready.map(() => backlog);
+    return { sources: log.sources, effects: ready, backlogs, pending: log.effects.length, failed: 1, revision: 77 };
+  };
   cluster.on.settle = ({ doneTo, failure: failed }) => {
     const { channel } = log.effects.find(({ id }) => id === (failed?.id ?? doneTo))!;
     log.effects = log.effects.filter((each) => each.channel !== channel || (failed === null && each.id > doneTo));
@@ -26,6 +35,7 @@ function start(effects: ReturnType<typeof effect>[], { state = {}, machines = []
   const context = {
     bugs,
     ...{ node: 1, clock, client: cluster.ownClient, machines },
+    longExchanges: { note() {} },
     standbyCheck: { isStored: async () => log.isStored },
     onFailure: (group, { id }, reason) => log.failures.push([group, id, reason]),
   };
@@ -87,12 +97,16 @@ test("an answer of the log is ignored if the leadership or the node has ended me
 });
 
 test("all wakes of a turn cause one look, and a closed courier neither looks nor keeps a timer", async () => {
-  const { clock, cluster, replica, log, courier } = start([effect(1)]);
+  const { clock, cluster, replica, log, courier } = start([]);
   const delivered = (cluster.on.deliver = gate());
   log.sources = [3];
   courier.wake();
   await clock.pass();
   assert.equal(replica.trace(), "next");
+  log.effects = [effect(1)];
+  courier.wake();
+  await clock.pass();
+  replica.take();
   courier.close();
   courier.wake();
   delivered.open("later");
@@ -100,26 +114,57 @@ test("all wakes of a turn cause one look, and a closed courier neither looks nor
   assert.deepEqual([replica.trace(), clock.timers], ["", 0]);
 });
 
-test("a channel that is under way is not sent again, and counts against the limit of its kind", async () => {
-  const effects = [0, 0, 2].map((failures, index) =>
-    effect(index + 1, { failures, channel: channelTo("m", `${index}`) }),
-  );
-  const { clock, cluster, replica, courier } = start(effects);
+test("rule 53: a channel that is under way is not sent again, and 128 of them fill the lane of their range", async () => {
+  const effects = Array.from({ length: 128 }, (_, index) => effect(index + 1, { channel: channelTo("m", `${index}`) }));
+  const { clock, cluster, replica, log, courier } = start(effects.slice(1));
+  cluster.rangeOf = () => ({ from: "4000/", end: "8000/", group: 9 });
   cluster.on.deliver = gate();
   await clock.pass();
+  assert.deepEqual(replica.take().at(-1).fullSpans, []);
+  log.effects = effects;
   courier.wake();
   await clock.pass();
+  assert.deepEqual(replica.take().at(-1).fullSpans, [{ machine: "m", from: "4000/", end: "8000/" }]);
+  assert.equal(cluster.take().length, 128);
+});
+
+test("a target without budgets gets a delivery again, without its load and exchange", async () => {
+  const exchange = { origin: "carts@a", hops: 3 };
+  const { clock, cluster, log } = start([effect(1, { exchange })], { backlog: { load: 0.5, exchangeSize: 1 } });
+  cluster.on.deliver = ({ sender }) => (sender === undefined ? "done" : failure("NOT_ACTIVE"));
+  await clock.pass();
   assert.deepEqual(
-    replica.take().map(({ busy, limit, retryLimit }) => [busy, limit, retryLimit]),
-    [
-      [[], 128, 64],
-      [[1, 2, 3], 126, 63],
-    ],
+    cluster.take("deliver").map(({ sender }) => sender),
+    [{ load: 0.5, exchange }, undefined],
   );
-  assert.deepEqual(
-    cluster.take().map(({ id }) => id),
-    [1, 2, 3],
-  );
+  assert.deepEqual([log.effects, log.failures], [[], []]);
+});
+
+test("an effect of a long exchange waits, and is not sent if it was dropped meanwhile", async () => {
+  for (const [dropped, trace] of [
+    [[], "finished@2 deliver@9 settle@2"],
+    [[1], "finished@2"],
+  ] as const) {
+    const { clock, cluster, log } = start([effect(1, { exchange: { origin: "carts@a", hops: 20_000 } })]);
+    await clock.pass(19);
+    assert.equal(cluster.trace(), "");
+    cluster.on.finished = { ids: dropped };
+    if (dropped.length > 0) log.effects = [];
+    await clock.pass(1);
+    assert.equal(cluster.trace(), trace);
+  }
+});
+
+test("an effect that waits for space is retried soon, and reported only if that lasts", async () => {
+  for (const [failures, pauseMs, reports] of [
+    [0, 100, 0],
+    [6, 4_000, 1],
+  ]) {
+    const { clock, cluster, log } = start([effect(1, { failures })]);
+    cluster.on.deliver = new QuorateError("REFUSED", "not-applied", `refused: ${BACKLOG_FULL}`);
+    await clock.pass();
+    assert.deepEqual([cluster.take("settle")[0].failure.pauseMs, log.failures.length], [pauseMs, reports]);
+  }
 });
 
 test("a look that fails is repeated, unless the replica has stopped or its log has no effects", async () => {

@@ -96,6 +96,7 @@ test("failed effects cause at most one warning in 10 s", async () => {
 test("only commands to the effects wait for the standby, and only if the application has effects", async () => {
   for (const [machines, address, codes] of [
     [undefined, EFFECTS_MACHINE, []],
+    [undefined, `${EFFECTS_MACHINE}@2`, []],
     [undefined, "carts", ["ok"]],
     [[{ name: "plain" }], EFFECTS_MACHINE, ["ok"]],
   ] as const) {

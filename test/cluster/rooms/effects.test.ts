@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { callEffects, freezeGroups, listEffects, RangeOperator } from "@quorate/cluster";
-import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands, machineNameOf } from "@quorate/machine";
 import { ALL_KEYS } from "@quorate/ranges";
 import { queryEffects } from "../../../packages/cluster/src/effects/effect-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";
@@ -64,7 +64,10 @@ test("effects are kept only with their change, also in transactions, and leave n
 test("whenever a leader dies, each effect arrives once and in order, and a late copy is turned away", async (t) => {
   const { cluster, world, q, inbox, send, itemsAfter } = await startShop(t);
   const calls = world.record(
-    (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === EFFECTS_MACHINE,
+    (packet) =>
+      packet.kind === "request" &&
+      packet.frame.kind === "call" &&
+      machineNameOf(packet.frame.machine) === EFFECTS_MACHINE,
   );
   const sent: string[] = [];
   for (const [round, afterMs] of [0, 1, 2, 3, 5, 8].entries()) {

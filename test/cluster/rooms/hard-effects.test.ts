@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { callEffects, listEffects } from "@quorate/cluster";
-import { EFFECTS_MACHINE, effectsCommands, fromReducer, keyed, refuse } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands, fromReducer, keyed, machineNameOf, refuse } from "@quorate/machine";
 import { keysIn } from "../transactions/accounts.ts";
 import { type ClusterOptions, startCluster } from "../virtual-cluster.ts";
-import { inboxes, sales } from "./shop.ts";
+import { inboxes, move, sales } from "./shop.ts";
 
 interface Order {
   /** Sends `next` to a room, `times` times. */
@@ -15,6 +15,8 @@ interface Order {
   readonly later?: Order;
   readonly set?: "shut" | "open" | "deleted";
   readonly overflows?: boolean;
+  /** Sends the order to the first of these rooms, which sends it to the second, and so on for ever. */
+  readonly ring?: readonly string[];
 }
 
 const overflow = (depth: number): number => overflow(depth + 1) + 1;
@@ -33,6 +35,7 @@ const hubs = keyed(
       if (hub.isShut && session === 0 && set !== "open") refuse("shut");
       if (order.overflows && !isCorrected) overflow(++overflows);
       for (let count = 0; to !== undefined && count < times; count++) room.send("hubs", to, sent);
+      if (order.ring) room.send("hubs", order.ring[0], { ring: [...order.ring.slice(1), order.ring[0]] });
       const next = { ...hub, got: hub.got + Number(session === 0), isShut: set ? set === "shut" : hub.isShut };
       return [
         set === "deleted" ? (undefined as never) : later ? { ...next, later, dueMs: logTimeMs + 100 } : next,
@@ -104,7 +107,10 @@ test("effects of an ended session and of a deleted room arrive once, and a delet
   await polite.close();
   dead.process.end();
   const calls = world.record(
-    (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === EFFECTS_MACHINE,
+    (packet) =>
+      packet.kind === "request" &&
+      packet.frame.kind === "call" &&
+      machineNameOf(packet.frame.machine) === EFFECTS_MACHINE,
   );
   await a.call({ to: b.key, set: "deleted" });
   await world.sleep(100);
@@ -175,7 +181,11 @@ test("a failed effect is retried while many others are under way", async (t) => 
   await a.call({ to: near.key });
   await world.sleep(100);
   world.hold((packet) => {
-    if (packet.kind !== "request" || packet.frame.kind !== "call" || packet.frame.machine !== EFFECTS_MACHINE)
+    if (
+      packet.kind !== "request" ||
+      packet.frame.kind !== "call" ||
+      machineNameOf(packet.frame.machine) !== EFFECTS_MACHINE
+    )
       return false;
     const command = effectsCommands.decode(packet.frame.command);
     return command.kind === "deliver" && command.channel.includes("slow");
@@ -195,4 +205,55 @@ test("an effect for a machine that takes none is kept and reported, or refused a
     await assert.rejects(sale.call({ send: ["a"], machine }), { code: "MACHINE_FAULT", message: /the target must be/ });
   await world.sleep(6_000);
   assert.equal((await list(2, true)).length, others.length);
+});
+
+test("an exchange that overfills its own channel ends, also if its room moves meanwhile", async (t) => {
+  const { cluster, world, a, list } = await start(t, { nodes: 1, machines: [hubs] });
+  await a.call({ set: "shut" });
+  await a.call({ to: a.key, times: 100, next: { to: a.key, times: 50 } });
+  assert.equal(await move(cluster, "hubs", a.key, 2), "moved");
+  await a.call({ set: "open" });
+  await world.sleep(20_000);
+  assert.deepEqual([(await a.read()).got, await list(2, false), await list(3, false)], [5_100, [], []]);
+});
+
+test("a target that refuses slows the clients of a room that passes effects on to it", async (t) => {
+  const { world, q, a, b, list } = await start(t, { nodes: 1, machines: [hubs] });
+  await q.keyed(hubs).at("end").call({ set: "shut" });
+  const send = () => a.call({ to: b.key, times: 1_000, next: { to: "end", times: 5 } });
+  for (const _ of [1, 2]) await send().then(() => world.sleep(2_000));
+  await assert.rejects(send(), { code: "REFUSED", message: /too many effects/ });
+  assert.equal((await list(3, false)).length, 4_000);
+});
+
+test("an endless exchange is named in the status until its effects are dropped", async (t) => {
+  const { cluster, world, q, a, b } = await start(t, { nodes: 1, machines: [hubs] });
+  const named = () => cluster.node(1).assembled.status().longExchanges;
+  await a.call({ ring: [b.key, a.key] });
+  while (named() === undefined) await world.sleep(100);
+  assert.match(String(named()), new RegExp(`began at hubs "${a.key}" may be endless: hop 1\\d\\d goes from hubs`));
+  const pattern = ["hubs", null, null, null] as const;
+  while (named() !== undefined) {
+    await Promise.all([2, 3].map((group) => callEffects(q, group, { kind: "drop-all", pattern }, {})));
+    await world.sleep(500);
+  }
+  const { got } = await a.read();
+  await world.sleep(2_000);
+  assert.equal((await a.read()).got, got);
+});
+
+test("effects for a group that does not answer delay none for another group", async (t) => {
+  const { world, q, a } = await start(t, { nodes: 1, machines: [hubs] });
+  const silent = new Set(keysIn(4, 500));
+  const near = q.keyed(hubs).at(keysIn(2, 2)[1]!);
+  world.hold((packet) => {
+    if (packet.kind !== "request" || packet.frame.kind !== "call") return false;
+    if (machineNameOf(packet.frame.machine) !== EFFECTS_MACHINE) return false;
+    const command = effectsCommands.decode(packet.frame.command);
+    return command.kind === "deliver" && silent.has(JSON.parse(command.channel)[3]);
+  });
+  await Promise.all([...silent].map((to) => a.call({ to })));
+  await a.call({ to: near.key });
+  await world.sleep(500);
+  assert.equal((await near.read()).got, 1);
 });

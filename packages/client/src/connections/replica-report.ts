@@ -88,6 +88,8 @@ export interface ReplicaReport {
   /** The undelivered effects of the groups that this node leads, and how many of them have failed. */
   readonly effectsPending?: number;
   readonly effectsFailed?: number;
+  /** The exchanges of effects that may be endless, one line for each. */
+  readonly longExchanges?: string;
   /** Why this node cannot deliver effects, or cannot finish a transaction whose driver has stopped. */
   readonly effectProblem?: string;
   readonly transactionProblem?: string;

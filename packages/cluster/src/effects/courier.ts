@@ -1,10 +1,15 @@
 import { type Clock, type Code, decodeCbor, QuorateError } from "@quorate/base";
+import { routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
+  type Backlog,
+  BACKLOG_FULL,
+  type Caller,
   clipReason,
   type Delivery,
   type EffectId,
   EFFECTS_MACHINE,
+  effectsAddress,
   type EffectsAnswer,
   effectsAnswers,
   effectsCommands,
@@ -17,8 +22,10 @@ import {
   QUEUE,
   routeOf,
   type Shape,
+  waitingLaneOf,
 } from "@quorate/machine";
 import { must } from "@quorate/paxos";
+import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type Bugs, unlessBug } from "../runtime/bugs.ts";
 import type { OwnClient } from "../runtime/own-client.ts";
@@ -26,12 +33,12 @@ import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { delay } from "../runtime/timers.ts";
 import { callEffects, queryEffects } from "./effect-calls.ts";
+import { Lanes } from "./lanes.ts";
+import { type LongExchanges, slowdownMs } from "./long-exchanges.ts";
 
 const CALL = { timeoutMs: 5_000 };
-/** The channels that are delivered at the same time. */
-const CHANNELS_MAX = 128;
-/** Those whose first effect has failed come on top. */
-const RETRIES_MAX = 64;
+/** One look starts this many fresh channels, and as many failed ones. */
+const LOOK_CHANNELS = 64;
 const LATER_MS = 100;
 /** A barrier counts as failed after this many looks, so that it does not keep its place for ever. */
 const BARRIER_POLLS_MAX = 50;
@@ -49,6 +56,8 @@ const REFUSALS: ReadonlySet<Code> = new Set<Code>([
 const PAUSE_MS_MIN = 1_000;
 const REFUSED_PAUSE_MS_MAX = 300_000;
 const UNREACHED_PAUSE_MS_MAX = 4_000;
+/** A wait for space is ordinary back pressure. It is reported only after this many attempts, or about 6 s. */
+const QUIET_FAILURES = 6;
 /** An effect that the target's replicas had to skip may block them again, so it waits for an operator. */
 const SKIPPED: Omit<Failure, "id"> = {
   reason: "its step was skipped. Correct the target and retry it, after a minute at the earliest, or drop it",
@@ -62,10 +71,13 @@ export interface CourierContext {
   readonly client: OwnClient;
   readonly standbyCheck: StandbyCheck;
   readonly machines: readonly MachineDefinition<Shape>[];
+  readonly longExchanges: LongExchanges;
   readonly onFailure: (group: number, effect: PendingEffect, reason: string) => void;
 }
 
 type Outcome = EffectsResult | QuorateError;
+/** The first effects of a channel. They have no backlog in a log without budgets. */
+type Run = readonly (PendingEffect & { readonly backlog: Backlog | undefined })[];
 
 /** Delivers the effects of one group while this node leads it. It remembers nothing that safety depends on. */
 export class Courier {
@@ -75,8 +87,7 @@ export class Courier {
   problem = "";
   readonly #context: CourierContext;
   readonly #replica: Replica;
-  /** The first effect of each channel that is being delivered. */
-  readonly #busy = new Map<string, PendingEffect>();
+  readonly #lanes = new Lanes();
   /** The groups whose receipts are about to be checked. */
   readonly #forgetting = new Set<number>();
   readonly #timers = new Set<() => void>();
@@ -123,14 +134,7 @@ export class Courier {
   }
 
   #look(): void {
-    const busy = [...this.#busy.values()];
-    const retries = busy.filter(({ failures }) => failures > 0).length;
-    const query = effectsQueries.encode({
-      kind: "next",
-      busy: busy.map(({ id }) => id),
-      limit: Math.max(0, CHANNELS_MAX - (busy.length - retries)),
-      retryLimit: Math.max(0, RETRIES_MAX - retries),
-    });
+    const query = effectsQueries.encode({ kind: "next", limit: LOOK_CHANNELS, ...this.#lanes.exclusions() });
     this.#replica.read("stale", 0, EFFECTS_MACHINE, query, (error, reply) => {
       if (!this.#leads || this.#isClosed) return;
       if (error === null) return this.#guard(() => this.#begin(effectsAnswers.decode(reply.bytes), reply.revision));
@@ -140,16 +144,22 @@ export class Courier {
     });
   }
 
-  #begin({ pending, failed, sources, effects }: EffectsAnswer, asOf: number): void {
+  #begin({ pending, failed, sources, effects, backlogs }: EffectsAnswer, asOf: number): void {
     this.backlog = { pending, failed };
     if (pending === 0) this.problem = "";
-    const runs = new Map<string, PendingEffect[]>();
-    for (const effect of effects) runs.set(effect.channel, [...(runs.get(effect.channel) ?? []), effect]);
+    const runs = new Map<string, Run>();
+    for (const [index, effect] of effects.entries()) {
+      const backlog = backlogs?.[index];
+      if (backlog !== undefined) this.#context.longExchanges.note(effect, backlog);
+      runs.set(effect.channel, [...(runs.get(effect.channel) ?? []), { ...effect, backlog }]);
+    }
     for (const [channel, run] of runs) {
-      if (this.#busy.has(channel)) continue;
-      this.#busy.set(channel, run[0]!);
+      if (this.#lanes.has(channel)) continue;
+      this.#lanes.enter(run[0]!, waitingLaneOf(run[0]!) ?? { machine: routeOf(channel)[2], ...ALL_KEYS });
+      // The log may have more.
+      this.wake();
       void this.#work((quorate) => this.#deliver(quorate, run, asOf)).then(() => {
-        this.#busy.delete(channel);
+        this.#lanes.leave(channel);
         this.wake();
       });
     }
@@ -175,36 +185,58 @@ export class Courier {
   }
 
   /** Sends the first effects of a channel, and records how far it got. Returns false if it must pause. */
-  async #deliver(quorate: Quorate, effects: readonly PendingEffect[], asOf: number): Promise<boolean> {
+  async #deliver(quorate: Quorate, effects: Run, asOf: number): Promise<boolean> {
     const { group } = this.#replica;
-    // A failover could otherwise keep an effect, and lose its cause (standby rule 12).
-    await new Promise((resolve) => waitForStandby(this.#context.clock, this.#replica, resolve));
+    const { clock } = this.#context;
     const barrierAt = effects.findIndex(({ awaits }) => awaits !== null);
     const run = barrierAt < 0 ? effects : effects.slice(0, Math.max(1, barrierAt));
-    const outcomes = await Promise.all(
-      run.map(({ id, channel, bytes, awaits }, index) => {
-        const after = run[index - 1]?.id ?? 0;
-        must(after < id, "the effects of a channel are sent in the order of their ids");
-        const delivery = { kind: "deliver", group, id, asOf, after, channel, bytes } as const;
-        return (awaits === null ? this.#send(quorate, delivery) : this.#await(quorate, awaits)).catch(unlessBug);
-      }),
-    );
+    const { id, awaits } = run[0]!;
+    const pauseMs = slowdownMs(run);
+    if (pauseMs > 0) {
+      await delay(clock, pauseMs);
+      // An endless exchange is mostly in this pause, so an operator could not end it if a drop went unnoticed.
+      if ((await queryEffects(quorate, group, { kind: "finished", ids: [id] }, CALL)).ids.length > 0) return true;
+    }
+    // A failover could otherwise keep an effect, and lose its cause (standby rule 12).
+    await new Promise((resolve) => waitForStandby(clock, this.#replica, resolve));
+    const sending =
+      awaits === null ? this.#sendRun(quorate, run, asOf) : this.#await(quorate, awaits).then((outcome) => [outcome]);
+    const outcomes: readonly Outcome[] = await sending.catch((error: unknown) => [unlessBug(error)]);
     // The target applies an effect only after those before it.
     const doneCount = outcomes.lastIndexOf("done") + 1;
-    const failure = doneCount === run.length ? null : failureOf(run[doneCount]!, outcomes[doneCount]!);
+    const failure =
+      doneCount === run.length ? null : failureOf(run[doneCount]!, outcomes[doneCount]!, this.backlog.failed);
     if (doneCount === 0 && failure === null) return false;
     const doneTo = run[doneCount - 1]?.id ?? 0;
     if ((await callEffects(quorate, group, { kind: "settle", doneTo, failure }, CALL)) !== "done") return false;
-    if (failure !== null) this.#context.onFailure(group, run[doneCount]!, failure.reason);
+    if (failure === null) return true;
+    const failed = run[doneCount]!;
+    if (!lacksSpace(outcomes[doneCount]!) || failed.failures >= QUIET_FAILURES)
+      this.#context.onFailure(group, failed, failure.reason);
     return true;
   }
 
-  async #send({ client }: Quorate, delivery: Omit<Delivery, "version">): Promise<Outcome> {
-    const [, , machine, key] = routeOf(delivery.channel);
+  async #sendRun(quorate: Quorate, run: Run, asOf: number): Promise<Outcome[]> {
+    const { group } = this.#replica;
+    const [, , machine, key] = routeOf(run[0]!.channel);
+    const { from, end } =
+      machine === QUEUE ? ALL_KEYS : await routerOf(quorate.client).locate(machine, routingKeyOfRoom(key), CALL);
+    this.#lanes.enter(run[0]!, { machine, from, end });
+    this.wake();
     const target = this.#context.machines.find(({ name }) => name === machine);
-    const command = effectsCommands.encode({ ...delivery, version: versionFor(target, delivery.bytes) });
+    const { client } = quorate;
     const caller = machine === QUEUE ? client : client.groups.callerOf(machine, key, { endsWithClient: false });
-    return effectsResults.decode((await caller.call(EFFECTS_MACHINE, command, CALL)).bytes);
+    return Promise.all(
+      run.map(({ id, channel, bytes, exchange = null, backlog }, index) => {
+        const after = run[index - 1]?.id ?? 0;
+        must(after < id, "the effects of a channel are sent in the order of their ids");
+        const fields = { group, id, asOf, after, channel, bytes };
+        const sender = backlog && { load: backlog.load, exchange };
+        return send(caller, { kind: "deliver", ...fields, version: versionFor(target, bytes), sender }).catch(
+          unlessBug,
+        );
+      }),
+    );
   }
 
   /** Waits until the sender's previous group has finished its effects (rule 49). */
@@ -242,6 +274,17 @@ export class Courier {
   }
 }
 
+async function send(caller: Caller, delivery: Delivery): Promise<EffectsResult> {
+  try {
+    const reply = await caller.call(effectsAddress(delivery), effectsCommands.encode(delivery), CALL);
+    return effectsResults.decode(reply.bytes);
+  } catch (error) {
+    // Groups upgrade one by one, so the target may have no budgets yet.
+    if (delivery.sender === undefined || unlessBug(error).code !== "NOT_ACTIVE") throw error;
+    return send(caller, { ...delivery, sender: undefined });
+  }
+}
+
 /** This node runs the code that has made the command, or newer code, so it can tell as a client would. */
 function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8Array): number {
   if (target === undefined || target.version === 1) return 1;
@@ -254,10 +297,19 @@ function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8
   }
 }
 
+function lacksSpace(outcome: Outcome): boolean {
+  return outcome instanceof QuorateError && outcome.code === "REFUSED" && outcome.message.includes(BACKLOG_FULL);
+}
+
 /** Returns null if the effect can simply be sent again. */
-function failureOf({ id, failures }: PendingEffect, outcome: Outcome): Failure | null {
-  if (typeof outcome === "string") return outcome === "skipped" ? { id, ...SKIPPED } : null;
-  const { code, message } = outcome;
-  const pauseMsMax = REFUSALS.has(code) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
-  return { id, reason: clipReason(`${code}: ${message}`), pauseMs: Math.min(pauseMsMax, PAUSE_MS_MIN * 2 ** failures) };
+function failureOf({ id, failures, backlog }: Run[number], outcome: Outcome, failedCount: number): Failure | null {
+  if (!(outcome instanceof QuorateError)) return outcome === "skipped" ? { id, ...SKIPPED } : null;
+  const reason = clipReason(`${outcome.code}: ${outcome.message}`);
+  if (lacksSpace(outcome)) {
+    // An exchange that is stuck in many channels makes only about one attempt per millisecond.
+    const crowdMs = Math.min(failedCount, Math.ceil(backlog?.exchangeSize ?? 0));
+    return { id, reason, pauseMs: Math.max(crowdMs, Math.min(UNREACHED_PAUSE_MS_MAX, LATER_MS * 2 ** failures)) };
+  }
+  const pauseMsMax = REFUSALS.has(outcome.code) ? REFUSED_PAUSE_MS_MAX : UNREACHED_PAUSE_MS_MAX;
+  return { id, reason, pauseMs: Math.min(pauseMsMax, PAUSE_MS_MIN * 2 ** failures) };
 }

@@ -3,6 +3,7 @@ import { routerOf } from "@quorate/client";
 import {
   type CallOptions,
   EFFECTS_MACHINE,
+  effectsAddress,
   type EffectsAnswer,
   effectsAnswers,
   type EffectsCommand,
@@ -26,7 +27,9 @@ export async function callEffects(
   command: EffectsCommand,
   options: CallOptions,
 ): Promise<EffectsResult> {
-  const reply = await routerOf(client).callerOf(group).call(EFFECTS_MACHINE, effectsCommands.encode(command), options);
+  const reply = await routerOf(client)
+    .callerOf(group)
+    .call(effectsAddress(command), effectsCommands.encode(command), options);
   return effectsResults.decode(reply.bytes);
 }
 
@@ -70,6 +73,9 @@ export async function hasEffects(quorate: Connection, group: number, options: Ca
 /** Names the sender and the target of a channel: `holds "a1"` and `queue "mails"`. */
 export function nameEnds(channel: string): readonly [from: string, to: string] {
   const [fromMachine, fromKey, toMachine, toKey] = routeOf(channel);
-  const nameOf = (machine: string, key: string): string => (key === "" ? machine : `${machine} ${JSON.stringify(key)}`);
-  return [nameOf(fromMachine, fromKey), nameOf(toMachine === QUEUE ? "queue" : toMachine, toKey)];
+  return [nameRoom(fromMachine, fromKey), nameRoom(toMachine === QUEUE ? "queue" : toMachine, toKey)];
+}
+
+export function nameRoom(machine: string, key: string): string {
+  return key === "" ? machine : `${machine} ${JSON.stringify(key)}`;
 }

@@ -1,7 +1,14 @@
 import type { Clock } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import { EFFECTS_MACHINE, type MachineDefinition, needsOf, type PendingEffect, type Shape } from "@quorate/machine";
+import {
+  EFFECTS_MACHINE,
+  type MachineDefinition,
+  machineNameOf,
+  needsOf,
+  type PendingEffect,
+  type Shape,
+} from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "../runtime/bugs.ts";
@@ -11,6 +18,7 @@ import type { StandbyCheck } from "../standby/standby-check.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";
 import { nameEnds } from "./effect-calls.ts";
+import { LongExchanges } from "./long-exchanges.ts";
 
 const WARNING_PAUSE_MS = 10_000;
 
@@ -44,6 +52,7 @@ export class NodeEffects {
       machines,
       standbyCheck,
       client: new OwnClient(clock, connect),
+      longExchanges: new LongExchanges(clock),
       onFailure: (group, effect, reason) => this.#warn(group, effect, reason),
     };
   }
@@ -59,10 +68,12 @@ export class NodeEffects {
     const { pending, failed } = this.backlog;
     if (this.#couriers.size === 0) return {};
     const problem = [...this.#couriers.values()].find((courier) => courier !== null && courier.problem !== "")?.problem;
+    const longExchanges = this.#courierContext.longExchanges.describe().join("\n");
     return {
       effectsPending: pending,
       effectsFailed: failed,
       ...(problem === undefined ? {} : { effectProblem: problem }),
+      ...(longExchanges === "" ? {} : { longExchanges }),
     };
   }
 
@@ -72,7 +83,7 @@ export class NodeEffects {
     this.#add(replica);
     if (!machines.some((machine) => needsOf(machine).effects)) return served;
     const submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
-      if (machine !== EFFECTS_MACHINE) return served.submit(request, releasedTo, machine, command, done);
+      if (machineNameOf(machine) !== EFFECTS_MACHINE) return served.submit(request, releasedTo, machine, command, done);
       served.submit(request, releasedTo, machine, command, (error, reply) =>
         waitForStandby(clock, replica, () => done(error, reply)),
       );

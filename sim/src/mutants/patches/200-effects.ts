@@ -81,4 +81,20 @@ export const effectBugs: readonly Mutant[] = [
     "if (dateMs !== null) date!.raiseTo(dateMs);",
     "",
   ),
+  bug(
+    "209",
+    "Q3",
+    "A delivery waits for space even if it comes from the fullest channel.",
+    `${EFFECTS}/effects-machine.ts`,
+    "budgets.drainableLoadOf(channel) >= uphill",
+    "budgets.drainableLoadOf(channel) >= Math.min(uphill, loadMax)",
+  ),
+  bug(
+    "210",
+    "Q4",
+    "All senders of a group share one budget.",
+    `${EFFECTS}/effects-machine.ts`,
+    "budgets.loadOf(channel) >= loadMax",
+    "budgets.groupLoadOf(channel) >= loadMax",
+  ),
 ];

@@ -16,9 +16,17 @@ export interface Relay {
 export type RelayCommand =
   /** Each target passes its effect on to `via`, unless that is empty. */
   | { readonly kind: "send"; readonly to: readonly string[]; readonly via: string }
+  /** Sends `fan[0]` effects. The target answers each with `fan[1]` effects, and so on. */
+  | { readonly kind: "exchange"; readonly to: string; readonly fan: readonly number[] }
   | { readonly kind: "alarm"; readonly to: string; readonly afterMs: number }
   | { readonly kind: "shut"; readonly forMs: number }
-  | { readonly kind: "effect"; readonly from: string; readonly number: number; readonly via: string };
+  | {
+      readonly kind: "effect";
+      readonly from: string;
+      readonly number: number;
+      readonly via: string;
+      readonly fan: readonly number[];
+    };
 
 /** Rooms that number their effects, and check those that they get. The result of a command is its date. */
 export const relays: KeyedMachineDefinition<Relay, RelayCommand, number> = keyed(
@@ -44,25 +52,33 @@ function applyTo(relay: Relay, command: RelayCommand, room: Room): Relay {
   switch (command.kind) {
     case "send":
       return command.to.reduce((next, to) => send(next, to, room, command.via), relay);
+    case "exchange":
+      return fanOut(relay, command.to, room, command.fan);
     case "alarm":
       return { ...relay, alarm: relay.alarm ?? { dateMs: room.dateMs + command.afterMs, to: command.to } };
     case "shut":
       return { ...relay, shutUntilMs: room.dateMs + command.forMs };
     case "effect": {
-      const { from, number, via } = command;
+      const { from, number, via, fan } = command;
       const last = relay.got[from] ?? 0;
       if (room.dateMs < relay.shutUntilMs) refuse("shut");
       if (number !== last + 1) return withFlaw(relay, "Q3", `got effect ${number} of ${from} after ${last}`);
       const next = { ...relay, got: { ...relay.got, [from]: number } };
-      return via === "" ? next : send(next, via, room);
+      return via === "" ? fanOut(next, from, room, fan) : send(next, via, room);
     }
   }
 }
 
-function send(relay: Relay, to: string, room: Room, via: string = ""): Relay {
+function fanOut(relay: Relay, to: string, room: Room, [times = 0, ...fan]: readonly number[]): Relay {
+  let next = relay;
+  for (let time = 0; time < times; time++) next = send(next, to, room, "", fan);
+  return next;
+}
+
+function send(relay: Relay, to: string, room: Room, via: string = "", fan: readonly number[] = []): Relay {
   const number = (relay.sent[to] ?? 0) + 1;
   if (to === JOBS) room.addJob(JOBS, [room.key, number]);
-  else room.send("relays", to, { kind: "effect", from: room.key, number, via });
+  else room.send("relays", to, { kind: "effect", from: room.key, number, via, fan });
   return { ...relay, sent: { ...relay.sent, [to]: number } };
 }
 

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { callEffects } from "@quorate/cluster";
-import { EFFECTS_MACHINE, effectsCommands } from "@quorate/machine";
+import { EFFECTS_MACHINE, effectsCommands, machineNameOf } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP, positionBound, positionOf } from "@quorate/ranges";
 import { JobKeys } from "@quorate/sdk";
 import type { Interception } from "../../virtual/traffic.ts";
@@ -10,6 +10,7 @@ import { nodeFaults } from "../faults.ts";
 import type { Random } from "../random.ts";
 import { type Saved, startCopy, tryBackup } from "../ranges/copies.ts";
 import type { Scenario, ScenarioRun, Strike } from "../scenario.ts";
+import { checkClosedRoom, floodClosedRoom } from "./closed-room.ts";
 import { JOBS, type RelayCommand, relays } from "./relays.ts";
 
 const KEYS = ["a", "b", "c", "d"];
@@ -34,7 +35,8 @@ export const effects: Scenario = {
   invariants: {
     Q1: "The date of a room never goes back, and follows the clocks of the majority.",
     Q2: "A timer fires once its date has come, and before any later command.",
-    Q3: "Each effect is applied once, in the order of its sender, also after a restore.",
+    Q3: "Each effect is applied once, in the order of its sender, also after a restore, and in cycles above the limits.",
+    Q4: "A room that refuses for long holds up only the effects for it, and these can be dropped at once.",
   },
   events: [
     "room moved",
@@ -42,6 +44,8 @@ export const effects: Scenario = {
     "all clocks set back",
     "late copy of a delivery",
     "backup restored",
+    "cycle above the limits",
+    "target refused for long",
   ],
   async run(run) {
     const sizes = run.random("sizes");
@@ -49,6 +53,17 @@ export const effects: Scenario = {
     const cluster = await run.startCluster(options);
     const client = cluster.connect();
     for (const key of KEYS) await client.keyed(relays).at(key).call({ kind: "shut", forMs: 0 });
+    // Large backlogs make a run slow, above all with many checkpoints.
+    const backlog =
+      options.limits.checkpointEntries === 20 ? "none" : run.random("backlog").pick(["none", "cycle", "flood"]);
+    const flood = backlog === "flood" ? await floodClosedRoom(client, KEYS[0]!) : 0;
+    if (backlog === "cycle") {
+      await client
+        .keyed(relays)
+        .at(KEYS[0]!)
+        .call({ kind: "exchange", to: KEYS[0]!, fan: [300, 15] });
+      run.hit("cycle above the limits");
+    }
     // A clock that is behind, or a late answer, may hold the date back while another node is down.
     const isStrict = sizes.below(2) === 0;
     const truth = { epochMs: cluster.node(1).clocks.wallMs() - run.world.nowMs, lagMsMax: isStrict ? 300 : Infinity };
@@ -63,7 +78,10 @@ export const effects: Scenario = {
     const endMs = run.world.nowMs + LOAD_MS;
     const always = { "wrong-clock": jump, ...(isStrict ? {} : { "clocks-back": setBack(cluster, endMs) }) };
     const calls = run.world.record(
-      (packet) => packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === EFFECTS_MACHINE,
+      (packet) =>
+        packet.kind === "request" &&
+        packet.frame.kind === "call" &&
+        machineNameOf(packet.frame.machine) === EFFECTS_MACHINE,
     );
     const [backups] = await Promise.all([
       sizes.below(2) === 0 ? saveBackups(run, cluster, endMs) : [],
@@ -74,6 +92,7 @@ export const effects: Scenario = {
     ]);
     calls.end();
     await checkDelivered(run, cluster);
+    if (flood > 0) await checkClosedRoom(run, client, GROUPS, flood);
     await repeatDeliveries(run, cluster, calls);
     await checkDelivered(run, cluster);
     await checkDateRecovers(run, client, truth);
@@ -96,11 +115,12 @@ function setBack({ nodes }: VirtualCluster, endMs: number): Strike {
 }
 
 function drawCommand(random: Random): RelayCommand {
-  const kind = random.pick(["send", "send", "send", "send", "alarm", "alarm", "shut"] as const);
+  const kind = random.pick(["send", "send", "send", "send", "exchange", "alarm", "alarm", "shut"] as const);
   if (kind === "send") {
     const to = [random.pick(KEYS), random.pick([...KEYS, JOBS])];
     return { kind, to, via: random.below(4) === 0 ? random.pick([...KEYS, JOBS]) : "" };
   }
+  if (kind === "exchange") return { kind, to: random.pick(KEYS), fan: [1, 1 + random.below(2), 1, random.below(2)] };
   if (kind === "shut") return { kind, forMs: random.below(300) };
   return { kind, to: random.pick([...KEYS, JOBS]), afterMs: 1 + random.below(1_000) };
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeCbor, encodeCbor } from "@quorate/base";
 import { EFFECTS_MACHINE, effectsCommands, effectsMachine, fromReducer, keyed, QUEUE, routeOf } from "@quorate/machine";
+import { routingKeyOfRoom } from "@quorate/ranges";
 import { EffectsMachine } from "../../../../packages/machine/src/system/effects/effects-machine.ts";
 import { channelOf, pendingField } from "../../../../packages/machine/src/system/effects/messages.ts";
 import { messageCodec } from "../../../../packages/base/src/message-codec.ts";
@@ -23,23 +24,42 @@ function machineOf(letters: string, size = 0): EffectsMachine {
   return machine;
 }
 
-function next(machine: EffectsMachine, limit: number, retryLimit: number, busy: number[] = []): number[] {
-  return machine.query({ kind: "next", limit, retryLimit, busy }, AT).effects.map(({ id }) => id);
+const NEXT = { kind: "next", limit: 9, busy: [], fullSpans: [], fullLanes: [] };
+
+function next(machine: EffectsMachine, fields: object = {}): number[] {
+  return machine.query({ ...NEXT, ...fields }, AT).effects.map(({ id }) => id);
 }
 
-test("fresh and failed channels each have their own limit, which busy channels do not use up", () => {
+test("fresh and failed channels each have the limit, which busy channels do not use up", () => {
   const machine = machineOf("aabcDdE");
-  assert.deepEqual(next(machine, 9, 9), [1, 2, 3, 4, 5, 7]);
-  assert.deepEqual(next(machine, 2, 1), [1, 2, 3, 5]);
-  assert.deepEqual(next(machine, 0, 2), [5, 7]);
-  assert.deepEqual(next(machine, 1, 0), [1, 2]);
-  assert.deepEqual(next(machine, 1, 1, [1, 5]), [3, 7]);
+  assert.deepEqual(next(machine), [5, 1, 2, 7, 3, 4]);
+  assert.deepEqual(next(machine, { limit: 1 }), [5, 1, 2]);
+  assert.deepEqual(next(machine, { limit: 1, busy: [1, 5] }), [7, 3]);
+});
+
+test("rule 53: channels in full lanes are left out, and no sender, origin or target gets all places", () => {
+  const machine = new EffectsMachine({} as never, {} as never);
+  for (const [index, [from, to, more]] of [
+    ["a", "p", {}],
+    ["a", "q", {}],
+    ["b", "p", {}],
+    ["c", "r", { exchange: { origin: "m@a", hops: 100 } }],
+    ["d", "s", { awaits: { group: 3, id: 1 } }],
+  ].entries()) {
+    const fields = { bytes: new Uint8Array(0), awaits: null, failures: 0, reason: "", retryMs: 0, ...more };
+    machine.restoreEffect(codec.encode({ ...fields, id: index + 1, channel: channelOf(["m", from, "m", to]) }));
+  }
+  assert.deepEqual(next(machine), [1, 5, 2, 3, 4]);
+  assert.deepEqual(next(machine, { fullLanes: ["long exchanges", "barriers for group 3"] }), [1, 2, 3]);
+  const span = { from: routingKeyOfRoom("p"), end: `${routingKeyOfRoom("p")}!` };
+  assert.deepEqual(next(machine, { fullSpans: [{ machine: "m", ...span }] }), [2, 5, 4]);
+  assert.equal(next(machine, { fullSpans: [{ machine: "other", ...span }] }).length, 5);
 });
 
 test("an answer has at most 32 effects of a channel, and ends after 256 KiB", () => {
-  assert.equal(next(machineOf("a".repeat(40)), 9, 9).length, 32);
+  assert.equal(next(machineOf("a".repeat(40))).length, 32);
   const large = machineOf("abc", 128 << 10);
-  assert.deepEqual(next(large, 9, 9), [1, 2]);
+  assert.deepEqual(next(large), [1, 2]);
   assert.equal(large.query({ kind: "list", after: 0, onlyFailed: false }, AT).effects.length, 2);
 });
 
@@ -154,7 +174,7 @@ test("a failed effect is listed, waits for its pause, and only then can an opera
   group.call("c", HELLO);
   const idsOf = (query) => group.effects(query).effects.map((effect) => effect.id);
   const listed = (after: number, onlyFailed: boolean) => idsOf({ kind: "list", after, onlyFailed });
-  const retrying = () => idsOf({ kind: "next", busy: [], limit: 0, retryLimit: 9 });
+  const retrying = () => idsOf(NEXT).filter((each) => each === id);
   assert.deepEqual(
     [group.effect({ kind: "retry", id }), group.effect({ kind: "drop", id }), group.effect({ kind: "drop", id: 99 })],
     Array(3).fill("absent"),
@@ -233,19 +253,19 @@ test("expired notes of skipped deliveries leave the state", () => {
   assert.deepEqual(imageAfter(1, 2), imageAfter(2));
 });
 
-test("timers may fill a channel to twice its limit, and deliveries to four times", () => {
-  const machine = new EffectsMachine({}, { onWork() {} });
-  const effect = { channel: channelOf(["m", "a", "m", "b"]), bytes: new Uint8Array(0) };
-  const fullFor = () => {
-    const full = [machine.isFull([effect], false), machine.isFull([effect], true)];
-    machine.deliver(
-      { ...effect, group: 2, id: 1 },
-      () => (full.push(machine.isFull([effect], false)), { error: "REFUSED" }),
-    );
-    return full.map(Number).join("");
-  };
-  const levels = [1, 2, 3, 4].map(() => (machine.add(Array(1_000).fill(effect), 0), fullFor()));
-  assert.deepEqual(levels, ["100", "110", "110", "111"]);
+test("all effects of a sender or a target can be retried or dropped at once", () => {
+  const group = new MailGroup();
+  for (const [from, to] of ["ab", "ab", "cb", "ad", "cd"]) group.call(from, { to, say: "x" });
+  const routes = () => group.deliveries().map(({ channel }) => routeOf(channel)[1] + routeOf(channel)[3]);
+  for (const { id } of group.deliveries().slice(0, 4)) group.effect(fail(id));
+  assert.equal(group.effect({ kind: "retry-all", pattern: [null, null, "rooms", "b"] }), 2);
+  assert.deepEqual(
+    group.effects().effects.map(({ retryMs }) => retryMs),
+    [0, 0, 0, 50, 0],
+  );
+  assert.equal(group.effect({ kind: "drop-all", pattern: [null, null, "other", "b"] }), 0);
+  assert.equal(group.effect({ kind: "drop-all", pattern: ["rooms", "a", null, null] }), 3);
+  assert.deepEqual([routes(), group.effects().failed], [["cb", "cd"], 1]);
 });
 
 test("rule 49: receipts move with their room, and its pending effects leave barriers", () => {
@@ -293,7 +313,7 @@ test("a failed effect is offered again when its pause is over", () => {
   const { group, delivery } = groupWith();
   group.effect(fail(delivery.id));
   group.log.pass(50);
-  assert.equal(group.effects({ kind: "next", busy: [], limit: 0, retryLimit: 1 }).effects.length, 1);
+  assert.equal(group.effects(NEXT).effects.length, 1);
 });
 
 test("rule 47: after a restart, no id is used again, also if one step has sent many effects", () => {
@@ -308,7 +328,7 @@ test("rule 47: after a restart, no id is used again, also if one step has sent m
 test("an answer ends as soon as it has 256 KiB", () => {
   const size = (128 << 10) - channelOf(["m", "sender", "m", "a"]).length;
   assert.deepEqual(
-    [size, size - 1].map((each) => next(machineOf("abc", each), 9, 9).length),
+    [size, size - 1].map((each) => next(machineOf("abc", each)).length),
     [2, 3],
   );
 });

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { Outbox } from "../../../../packages/machine/src/system/effects/outbox.ts";
 
 const NO_BYTES = new Uint8Array(0);
-const effectOf = (channel: string, bytes = NO_BYTES) => ({ channel, bytes });
+const effectOf = (to: string) => ({ channel: JSON.stringify(["m", "sender", "m", to]), bytes: NO_BYTES });
+const targetsOf = (channels: Iterable<{ to: string }>) => [...channels].map(({ to }) => to.at(-1)).join("");
 const idsOf = (outbox: Outbox) => [...outbox.values()].map(({ id }) => id);
 
 /** Each letter is an effect in the channel of this name. Ids count from 1. */
@@ -21,35 +22,17 @@ test("rule 47: ids rise, and are at least the revision", () => {
   );
 });
 
-test("an outbox is full at 1,000 effects of the channel, 10,000 of all channels, or 32 MiB", () => {
-  const large = new Uint8Array((1 << 20) - 1);
-  for (const [count, effectAt] of [
-    [1_000, () => effectOf("a")],
-    [10_000, (index: number) => effectOf(`${index % 20}`)],
-    [32, () => effectOf("b", large)],
-  ]) {
-    const outbox = new Outbox();
-    const isFull = (factor = 1) => outbox.isFull([effectOf("c"), effectOf("a")], factor);
-    for (let index = 1; index < count; index++) outbox.add(effectAt(index), null, 0);
-    assert.equal(isFull(), false);
-    const id = outbox.add(effectAt(0), null, 0);
-    assert.deepEqual([isFull(), isFull(2)], [true, false]);
-    outbox.remove(id);
-    assert.equal(isFull(), false);
-  }
-});
-
 test("a finished effect takes those before it in its channel along, and no others", () => {
   const outbox = outboxOf("abaa");
   for (const id of [3, 3, 0]) outbox.removeUpTo(id);
   assert.deepEqual(idsOf(outbox), [2, 4]);
   outbox.removeUpTo(4);
-  assert.deepEqual([[...outbox.channels], [...outbox.fresh]], [[["b", [2]]], ["b"]]);
+  assert.deepEqual([targetsOf(outbox.channels.values()), targetsOf(outbox.fresh)], ["b", "b"]);
 });
 
 test("only the first effect of a channel can fail, and its channel then waits for the pause", () => {
   const outbox = outboxOf("aab");
-  const sets = () => [[...outbox.fresh].join(""), [...outbox.retrying].join(""), outbox.dueMs(), outbox.failedCount];
+  const sets = () => [targetsOf(outbox.fresh), targetsOf(outbox.retrying), outbox.dueMs(), outbox.failedCount];
   for (const id of [2, 9]) outbox.fail({ id, reason: "no", pauseMs: 50 }, 100);
   assert.deepEqual(sets(), ["ab", "", Infinity, 0]);
   for (const failures of [1, 2]) {

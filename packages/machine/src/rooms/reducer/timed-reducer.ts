@@ -9,7 +9,7 @@ import {
   weightOf,
 } from "@quorate/base";
 import { DATE_BASE_MS, dueMsOfDate, inLogTime, isDate } from "../../system/date/due-dates.ts";
-import type { Effect } from "../../system/effects/messages.ts";
+import { BACKLOG_FULL, type Effect } from "../../system/effects/messages.ts";
 import { findUnreadiness, refuse } from "../../contract/refuse.ts";
 import type { At, MachineContext } from "../../contract/state-machine.ts";
 import {
@@ -65,7 +65,6 @@ const FIRINGS_MAX = 100;
 const STALLED_FIRINGS_MIN = 1_000;
 /** A timer that needs the date, or space for its effects, fires again after this time. */
 const POSTPONED_MS = 1_000;
-const BACKLOG_FULL = "too many effects wait for delivery. Try again later, or see: quorate effect list";
 const TIMER_POSTPONED =
   "its overdue timer waits for the date, or for space for its effects. Try again later, or see: quorate status";
 

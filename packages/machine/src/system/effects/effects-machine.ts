@@ -5,7 +5,10 @@ import { checkGroup, checkId, checkMs, checkNatural } from "../transactions/fiel
 import type { RangesState } from "../transactions/ranges-state.ts";
 import { corruptImage, recordImage, recordRestore } from "../../contract/record-image.ts";
 import type { At, Image, MachineContext, MachineDefinition, StateMachine } from "../../contract/state-machine.ts";
+import { emptyChannel } from "./channel.ts";
 import {
+  type Backlog,
+  BUDGETS_SINCE,
   checkChannel,
   type Delivery,
   type Effect,
@@ -19,11 +22,16 @@ import {
   type EffectsQuery,
   type EffectsResult,
   effectsResults,
+  type Exchange,
+  matchesRoute,
   type PendingEffect,
   pendingField,
   QUEUE,
   routeOf,
+  type RoutePattern,
+  versionForEffects,
 } from "./messages.ts";
+import { nextEffects } from "./next-effects.ts";
 import { Outbox } from "./outbox.ts";
 import { Receipts } from "./receipts.ts";
 
@@ -46,16 +54,16 @@ export interface EffectsOptions {
   readonly addJob: (queue: string, job: Uint8Array, apply: ApplyCommand) => Settlement;
 }
 
-/** The effects of one channel that are sent together. */
-const RUN_EFFECTS_MAX = 32;
 const ANSWER_BYTES_MAX = 256 << 10;
 const ANSWER_IDS_MAX = 4_000;
 /**
- * Timers and deliveries may fill the backlog to these multiples of its limit. A delivery that causes effects
- * must find space when timers have taken all that they may, or the backlog would never drain.
+ * The loads at which timers and deliveries wait. A delivery that causes effects must find space when timers have
+ * taken all that they may, or the backlog would never drain.
  */
-const TIMER_FACTOR = 2;
-const DELIVERY_FACTOR = 4;
+const TIMER_LOAD = 2;
+const DELIVERY_LOAD = 4;
+/** A delivery waits only for a load this many times that of its own channel, so the fullest channel never waits. */
+const UPHILL_FACTOR = 2;
 /** A delivery that was skipped is turned away for this long, so that its sender learns of it. */
 const SKIPPED_MS = 60_000;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -71,11 +79,13 @@ const pendingCodec = messageCodec(pendingField);
 const luggageCodec = tupleCodec(checkTuple(checkGroup, checkLastIds, checkSources));
 const nothing = tupleCodec(checkNull);
 
-/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 50). */
+/** Keeps the effects that a log has sent, and applies those that it receives (rules 47 to 52). */
 export function effectsMachine(options: EffectsOptions): MachineDefinition<EffectsShape> {
   return {
     name: EFFECTS_MACHINE,
-    version: 1,
+    version: BUDGETS_SINCE,
+    versionMin: 1,
+    versionFor: versionForEffects,
     codecs: {
       command: effectsCommands,
       result: effectsResults,
@@ -85,8 +95,8 @@ export function effectsMachine(options: EffectsOptions): MachineDefinition<Effec
       event: nothing,
     },
     create: (log) => new EffectsMachine(log, options),
-    restore(log) {
-      const machine = new EffectsMachine(log, options);
+    restore(log, version) {
+      const machine = new EffectsMachine(log, options, version);
       let count = 0;
       return recordRestore(
         (bytes) => (count++ === 0 ? machine.restoreHead(bytes) : machine.restoreEffect(bytes)),
@@ -112,8 +122,10 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
   #skipped = new Map<string, number>();
   /** The delivery that runs, or whose call has failed and waits to be skipped. */
   #delivery: Delivery | null = null;
+  #version: number;
 
-  constructor(log: MachineContext, options: EffectsOptions) {
+  constructor(log: MachineContext, options: EffectsOptions, version: number = BUDGETS_SINCE) {
+    this.#version = version;
     this.#log = log;
     this.#group = log.group ?? 1;
     this.#options = options;
@@ -124,7 +136,17 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
   }
 
   isFull(effects: readonly Effect[], isTimer: boolean): boolean {
-    return this.#outbox.isFull(effects, isTimer ? TIMER_FACTOR : this.isDelivering ? DELIVERY_FACTOR : 1);
+    const { budgets } = this.#outbox;
+    const channels = [...new Set(effects.map(({ channel }) => channel))].map((name) => this.#outbox.channelNamed(name));
+    const delivery = isTimer ? null : this.#delivery;
+    const loadMax = isTimer ? TIMER_LOAD : delivery === null ? 1 : DELIVERY_LOAD;
+    if (this.#version < BUDGETS_SINCE) return channels.some((channel) => budgets.groupLoadOf(channel) >= loadMax);
+    // One call has one sender, and at least one effect.
+    if (!budgets.hasSpaceFor(delivery === null ? channels[0]!.from : exchangeAfter(delivery).origin)) return true;
+    if (delivery === null) return channels.some((channel) => budgets.loadOf(channel) >= loadMax);
+    // A delivery that does not tell its load may come from the fullest channel.
+    const uphill = Math.max(loadMax, UPHILL_FACTOR * (delivery.sender?.load ?? Infinity));
+    return channels.some((channel) => budgets.drainableLoadOf(channel) >= uphill);
   }
 
   add(effects: readonly Effect[], revision: number): () => void {
@@ -132,11 +154,13 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     const { lastId } = outbox;
     const ranges = this.#ranges;
     const wasEntangled = ranges?.isEntangled === true;
-    const ids = effects.map((effect) => outbox.add(effect, null, revision));
+    const exchange =
+      this.#delivery === null || this.#version < BUDGETS_SINCE ? undefined : exchangeAfter(this.#delivery);
+    const ids = effects.map((effect) => outbox.add(effect, null, revision, exchange));
     this.#entangle();
     this.#wake();
     return () => {
-      for (const id of ids) outbox.remove(id);
+      for (const id of ids.toReversed()) outbox.remove(id);
       outbox.lastId = lastId;
       // A replica that skips the command must reach the same state.
       if (ranges !== null) ranges.isEntangled = wasEntangled;
@@ -145,7 +169,7 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
 
   pack(machine: string, span: Span): Uint8Array {
     const moves = (name: string, key: string): boolean => name === machine && hasKey(span, routingKeyOfRoom(key));
-    const sent = [...this.#outbox.channels].flatMap(([channel, ids]) => {
+    const sent = [...this.#outbox.channels].flatMap(([channel, { ids }]) => {
       const [name, key] = routeOf(channel);
       return moves(name, key) ? [[channel, ids.at(-1)!] as const] : [];
     });
@@ -200,7 +224,9 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
       if ((outbox.get(command.id)?.failures ?? 0) === 0) return "absent";
       if (command.kind === "retry") outbox.release(command.id);
       else outbox.remove(command.id);
-    } else if (command.kind === "deliver") return this.#judge(command, logTimeMs) as EffectsResult;
+    } else if (command.kind === "retry-all" || command.kind === "drop-all")
+      return this.#applyToAll(command.kind, command.pattern);
+    else if (command.kind === "deliver") return this.#judge(command, logTimeMs) as EffectsResult;
     else if (this.#isPaused) return "later";
     else if (command.kind === "forget") this.#receipts.forget(command.group, command.asOf, command.ids);
     else {
@@ -209,6 +235,10 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     }
     this.#wake();
     return "done";
+  }
+
+  upgrade({ version }: At): void {
+    this.#version = version;
   }
 
   needsMemory({ kind }: EffectsCommand): boolean {
@@ -230,13 +260,13 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     const { size: pending, failedCount: failed } = outbox;
     const answer = { pending, failed, sources: this.#receipts.groups, effects: [], ids: [] };
     switch (query.kind) {
-      case "next":
-        return { ...answer, effects: fillAnswer(this.#nextEffects(new Set(query.busy), query)) };
-      case "list": {
-        const isListed = ({ id, failures }: PendingEffect): boolean =>
-          id > query.after && (failures > 0 || !query.onlyFailed);
-        return { ...answer, effects: fillAnswer([...outbox.values()].filter(isListed)) };
+      case "next": {
+        const effects = fillAnswer(nextEffects(outbox, query));
+        const backlogs = this.#version < BUDGETS_SINCE ? undefined : effects.map((effect) => this.#backlogOf(effect));
+        return { ...answer, effects, backlogs };
       }
+      case "list":
+        return { ...answer, effects: fillAnswer(this.#list(query.after, query.onlyFailed)) };
       case "receipts":
         return { ...answer, ids: this.#receipts.idsOf(query.group, ANSWER_IDS_MAX) };
       case "finished": {
@@ -288,23 +318,40 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     this.#options.onWork(this.#group);
   }
 
-  /** Channels that have failed have a limit of their own, so that neither kind holds up the other. */
-  *#nextEffects(busy: ReadonlySet<number>, limits: { limit: number; retryLimit: number }): Generator<PendingEffect> {
+  #applyToAll(kind: "retry-all" | "drop-all", pattern: RoutePattern): number {
     const outbox = this.#outbox;
-    for (const [channels, limit, length] of [
-      [outbox.fresh, limits.limit, RUN_EFFECTS_MAX],
-      [outbox.retrying, limits.retryLimit, 1],
-    ] as const) {
-      let count = 0;
-      for (const channel of channels) {
-        if (count >= limit) break;
-        const ids = outbox.channels.get(channel)!;
-        if (busy.has(ids[0]!)) continue;
+    let count = 0;
+    for (const [channel, { ids }] of outbox.channels) {
+      if (!matchesRoute(pattern, channel)) continue;
+      if (kind === "drop-all") {
+        count += ids.length;
+        outbox.removeUpTo(ids.at(-1)!);
+      } else if (outbox.get(ids[0]!)!.failures > 0) {
         count += 1;
-        for (const id of ids.slice(0, length)) yield outbox.get(id)!;
+        outbox.release(ids[0]!);
       }
     }
+    this.#wake();
+    return count;
   }
+
+  #backlogOf({ channel: name, exchange }: PendingEffect): Backlog {
+    const { budgets } = this.#outbox;
+    const channel = this.#outbox.channelNamed(name);
+    return { load: budgets.loadOf(channel), exchangeSize: budgets.exchangeSize(exchange?.origin ?? channel.from) };
+  }
+
+  /** Leaves out the exchanges, which clients of older releases cannot decode. */
+  *#list(after: number, onlyFailed: boolean): Generator<PendingEffect> {
+    for (const effect of this.#outbox.values())
+      if (effect.id > after && (effect.failures > 0 || !onlyFailed)) yield { ...effect, exchange: undefined };
+  }
+}
+
+/** The exchange of the effects that a delivery causes. */
+function exchangeAfter({ channel, sender }: Delivery): Exchange {
+  const { origin, hops } = sender?.exchange ?? { origin: emptyChannel(channel).from, hops: 0 };
+  return { origin, hops: hops + 1 };
 }
 
 function nameOf({ group, id }: Delivery): string {

@@ -3,6 +3,8 @@ import {
   type Check,
   checkBoolean,
   checkList,
+  checkNullable,
+  checkNumber,
   checkText,
   checkTuple,
   type Codec,
@@ -12,12 +14,17 @@ import {
   messageCodec,
   nameField,
   objectField,
+  optionalField,
   unionField,
 } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
 import { checkAnyBytes, checkGroup, checkId, checkMs, checkNatural, nullableField } from "../transactions/fields.ts";
 
 export const EFFECTS_MACHINE = "quorate.effects";
+/** The first version with budgets for senders, targets and exchanges (rules 51 and 52). */
+export const BUDGETS_SINCE = 2;
+/** The reason with which a command or a delivery is refused if there is no space for its effects. */
+export const BACKLOG_FULL = "too many effects wait for delivery. Try again later, or see: quorate effect list";
 /** The target machine of a job, whose key is then the name of the queue. */
 export const QUEUE = "";
 
@@ -36,6 +43,14 @@ export interface EffectId {
   readonly id: number;
 }
 
+/** Where an effect comes from that another effect has caused. */
+export interface Exchange {
+  /** The room that sent the first effect, as `MACHINE@KEY`. */
+  readonly origin: string;
+  /** The number of deliveries that have led to this effect. */
+  readonly hops: number;
+}
+
 export interface PendingEffect extends Effect {
   /** Rises within a group, and is never used again, even after a restore. */
   readonly id: number;
@@ -46,6 +61,8 @@ export interface PendingEffect extends Effect {
   readonly reason: string;
   /** The log time of the next attempt; 0 if it need not wait. */
   readonly retryMs: number;
+  /** Absent unless a delivery has caused it, and in the answers to `list`. */
+  readonly exchange?: Exchange | undefined;
 }
 
 export interface Delivery extends Effect, EffectId {
@@ -56,6 +73,18 @@ export interface Delivery extends Effect, EffectId {
   readonly after: number;
   /** The version of the target that the command needs. Replicas with older code could not tell. */
   readonly version: number;
+  /** `load` is that of the channel in `group` (rule 51). Absent unless both groups have budgets. */
+  readonly sender?: { readonly load: number; readonly exchange: Exchange | null } | undefined;
+}
+
+/** A route in which null stands for any machine or key. */
+export type RoutePattern = readonly [string | null, string | null, string | null, string | null];
+
+/** Rooms of one machine. All queues count as one span. */
+export interface TargetSpan {
+  readonly machine: string;
+  readonly from: string;
+  readonly end: string;
 }
 
 export interface Failure {
@@ -72,6 +101,9 @@ export type EffectsCommand =
   | { readonly kind: "forget"; readonly group: number; readonly asOf: number; readonly ids: readonly number[] }
   | { readonly kind: "retry"; readonly id: number }
   | { readonly kind: "drop"; readonly id: number }
+  /** These two return the number of effects that they have released or deleted. */
+  | { readonly kind: "retry-all"; readonly pattern: RoutePattern }
+  | { readonly kind: "drop-all"; readonly pattern: RoutePattern }
   /** For backups of the main group. Keyed groups pause by `quorate.ranges`. */
   | { readonly kind: "pause"; readonly id: string; readonly ttlMs: number }
   | { readonly kind: "resume"; readonly id: string };
@@ -80,11 +112,21 @@ export type EffectsCommand =
  * `later`: send it again. `absent`: there is no such failed effect or pause. `skipped`: the replicas have
  * just skipped a copy of this delivery, so another one might stop them again.
  */
-export type EffectsResult = "done" | "later" | "absent" | "skipped";
+export type EffectsResult = "done" | "later" | "absent" | "skipped" | number;
+
+/** Asks for the first effects of channels that need not wait. Only the node itself sends it (rule 53). */
+export interface NextQuery {
+  readonly kind: "next";
+  /** For fresh channels, and again for failed ones. */
+  readonly limit: number;
+  /** Channels are left out if they begin with one of `busy`, lead to `fullSpans`, or belong in one of `fullLanes`. */
+  readonly busy: readonly number[];
+  readonly fullSpans: readonly TargetSpan[];
+  readonly fullLanes: readonly string[];
+}
 
 export type EffectsQuery =
-  /** The first effects of channels that need not wait, except those that begin with one of `busy`. */
-  | { readonly kind: "next"; readonly busy: readonly number[]; readonly limit: number; readonly retryLimit: number }
+  | NextQuery
   | { readonly kind: "list"; readonly after: number; readonly onlyFailed: boolean }
   | { readonly kind: "receipts"; readonly group: number }
   /** Which of these effects were delivered or dropped. */
@@ -97,6 +139,29 @@ export interface EffectsAnswer {
   readonly sources: readonly number[];
   readonly effects: readonly PendingEffect[];
   readonly ids: readonly number[];
+  /** For each of `effects`, in an answer to `next` of a log with budgets. */
+  readonly backlogs?: readonly Backlog[] | undefined;
+}
+
+/** What waits together with an effect. */
+export interface Backlog {
+  readonly load: number;
+  /** The effects of its exchange in this group. Large ones count as several. */
+  readonly exchangeSize: number;
+}
+
+/** Replicas of older releases cannot decode the commands that need budgets, so the log must turn these away. */
+export function versionForEffects(command: EffectsCommand): number {
+  return "pattern" in command || (command.kind === "deliver" && command.sender !== undefined) ? BUDGETS_SINCE : 1;
+}
+
+export function effectsAddress(command: EffectsCommand): string {
+  const version = versionForEffects(command);
+  return version === 1 ? EFFECTS_MACHINE : `${EFFECTS_MACHINE}@${version}`;
+}
+
+export function matchesRoute(pattern: RoutePattern, channel: string): boolean {
+  return routeOf(channel).every((part, index) => part === (pattern[index] ?? part));
 }
 
 export function channelOf(route: Route): string {
@@ -118,6 +183,12 @@ const checkIds = checkList(checkNatural, Infinity);
 /** Decoded bytes may be a view of a whole batch. */
 const ownBytes: Check<Uint8Array> = (value) => checkAnyBytes(value).slice();
 
+const checkAmount = checkNumber(0, Number.MAX_SAFE_INTEGER);
+const anyPart = checkNullable(anyText);
+const checkPattern = checkTuple(anyPart, anyPart, anyPart, anyPart);
+const exchangeField = objectField<Exchange>({ origin: anyText, hops: checkNatural });
+const spanField = objectField<TargetSpan>({ machine: anyText, from: anyText, end: anyText });
+
 export const pendingField: Conversion<PendingEffect> = objectField<PendingEffect>({
   id: checkNatural,
   channel: anyText,
@@ -126,6 +197,7 @@ export const pendingField: Conversion<PendingEffect> = objectField<PendingEffect
   failures: checkNatural,
   reason: anyText,
   retryMs: checkMs,
+  exchange: optionalField(exchangeField),
 });
 
 export const effectLists: Codec<readonly Effect[]> = messageCodec(
@@ -146,6 +218,9 @@ export const effectsCommands: Codec<EffectsCommand> = messageCodec(
         version: checkNatural,
         channel: checkChannel,
         bytes: checkAnyBytes,
+        sender: optionalField(
+          objectField<NonNullable<Delivery["sender"]>>({ load: checkAmount, exchange: nullableField(exchangeField) }),
+        ),
       },
     ],
     settle: [2, { doneTo: checkNatural, failure: nullableField(failureField) }],
@@ -154,19 +229,33 @@ export const effectsCommands: Codec<EffectsCommand> = messageCodec(
     drop: [5, { id: checkNatural }],
     pause: [6, { id: checkId, ttlMs: checkNatural }],
     resume: [7, { id: checkId }],
+    "retry-all": [8, { pattern: checkPattern }],
+    "drop-all": [9, { pattern: checkPattern }],
   }),
 );
 
-export const effectsResults: Codec<EffectsResult> = messageCodec(
-  nameField({ done: 1, later: 2, absent: 3, skipped: 4 }),
-);
+const verdictField = nameField({ done: 1, later: 2, absent: 3, skipped: 4 });
+const checkCount = checkTuple(checkNatural);
+
+export const effectsResults: Codec<EffectsResult> = messageCodec<EffectsResult>({
+  encode: (result) => (typeof result === "number" ? [result] : verdictField.encode(result)),
+  decode: (item) => (Array.isArray(item) ? checkCount(item)[0] : verdictField.decode(item)),
+});
 
 export const effectsQueries: Codec<EffectsQuery> = messageCodec(
   unionField<EffectsQuery>({
-    next: [1, { busy: checkIds, limit: checkNatural, retryLimit: checkNatural }],
     list: [2, { after: checkNatural, onlyFailed: checkBoolean }],
     receipts: [3, { group: checkGroup }],
     finished: [4, { ids: checkIds }],
+    next: [
+      5,
+      {
+        limit: checkNatural,
+        busy: checkIds,
+        fullSpans: listField(spanField, Infinity),
+        fullLanes: checkList(anyText, Infinity),
+      },
+    ],
   }),
 );
 
@@ -177,6 +266,9 @@ export const effectsAnswers: Codec<EffectsAnswer> = messageCodec(
     sources: checkIds,
     effects: listField(pendingField, Infinity),
     ids: checkIds,
+    backlogs: optionalField(
+      listField(objectField<Backlog>({ load: checkAmount, exchangeSize: checkAmount }), Infinity),
+    ),
   }),
 );
 
