@@ -10,3 +10,4 @@ export { SLOT_MAX } from "./message.ts";
 export { ARBITER_LENGTH_MAX, STANDBY_MODES } from "./standby/standby-codec.ts";
 export { isSynchronous, plainMember, standbyReplicasOf } from "./standby/standby-replicas.ts";
 export { findLogEnd } from "./standby/lost-entries.ts";
+export { must } from "./invariants.ts";

@@ -1,6 +1,6 @@
 import { type Code, QuorateError } from "@quorate/base";
 import { KEYSPACE_MACHINE, parseRoutingKey } from "@quorate/kv";
-import type { Abort, MachineSpan } from "@quorate/machine";
+import { type Abort, type MachineSpan, refusedError } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey } from "@quorate/ranges";
 
 const KEYS_NAMED_MAX = 5;
@@ -27,9 +27,9 @@ export function isConflict({ cause }: Abort): boolean {
 /** Returns the error for an abort that another try would meet again. */
 export function abortError(abort: Abort): QuorateError {
   const { cause, part, reason } = abort;
-  const code = cause === "refused" || cause === "unmet" ? "REFUSED" : (cause as Code);
+  if (cause === "refused") return refusedError(reason, `Part ${part} of the transaction`, "not-applied", { part });
   return new QuorateError(
-    code,
+    cause === "unmet" ? "REFUSED" : (cause as Code),
     "not-applied",
     `The transaction has aborted at part ${part}, and nothing was applied: ${describe(abort)}`,
     { part, reason },
