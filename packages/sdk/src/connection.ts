@@ -15,6 +15,7 @@ import { keyspaceRouter } from "./keyspace-router.ts";
 import { machineClient, type MachineClientOf } from "./machine-client.ts";
 import { createProvingDial } from "./proving-dial.ts";
 import { type Atomic, createAtomic } from "./transactions/atomic.ts";
+import { Lobby } from "./transactions/lobby.ts";
 import { transact, type Transaction } from "./transactions/transact.ts";
 
 /**
@@ -113,6 +114,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     connection: client.groups,
     router: routerOf(client),
     clock,
+    lobby: new Lobby(),
     draw: () => keyedInteger(platform.idSeed ?? seed, -1, ++transactionCount),
   };
   const keyspaces = keyspaceRouter(client, transactions);

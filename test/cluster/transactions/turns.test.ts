@@ -71,6 +71,25 @@ for (const { what, callers, clients, thinkMs, groups } of [
     assert.equal(await bank.countLeft(), 0);
   });
 
+test("of a crowd in one connection, only the oldest ask the leader for their turn", async (t) => {
+  const { q, world, b } = await startBank(t, { nodes: 1 });
+  const asked = world.record(
+    (packet) => packet.kind === "request" && packet.frame.kind === "read" && packet.frame.machine === COMMIT_ADDRESS,
+  );
+  let runs = 0;
+  const increment = async (tx) => {
+    runs += 1;
+    await tx.in(b).read();
+    await world.sleep(50);
+    tx.in(b).call(1);
+  };
+  await times(150, () => q.transact(increment, { timeoutMs: 0 }));
+  assert.equal(await b.read(), 150);
+  assert.ok(runs <= 2 * 150 + 8, `${runs} runs`);
+  // If all asked, each would repeat its request about ten times.
+  assert.ok(asked.packets.length < 6 * 150, `${asked.packets.length} requests`);
+});
+
 test("a blocked transaction waits for the intent without writing to a log, and holds up no other key", async (t) => {
   const { q, world, cluster, a, b, c, balances } = await startBank(t);
   const other = cluster.connect();

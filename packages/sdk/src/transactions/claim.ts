@@ -1,5 +1,5 @@
 import { type Clock, type Code, QuorateError } from "@quorate/base";
-import type { RangeRouter } from "@quorate/client";
+import { limitWait, type RangeRouter } from "@quorate/client";
 import {
   type CallOptions,
   type Claimant,
@@ -14,6 +14,7 @@ import {
 } from "@quorate/machine";
 import { intersect } from "@quorate/ranges";
 import { throwNotApplied } from "./errors.ts";
+import type { Lobby } from "./lobby.ts";
 
 /** A claim lasts a second. */
 const RENEW_MS = 250;
@@ -35,6 +36,7 @@ export class Claim {
   readonly groups: Set<number> = new Set();
   readonly #router: RangeRouter;
   readonly #clock: Clock;
+  readonly #lobby: Lobby;
   readonly #remaining: () => CallOptions;
   readonly #id: string;
   #sinceMs: number;
@@ -44,9 +46,10 @@ export class Claim {
   /** The longest time for which a run has blocked the event loop, and so the renewals. */
   #longestStallMs = 0;
 
-  constructor(router: RangeRouter, clock: Clock, remaining: () => CallOptions, id: string) {
+  constructor(router: RangeRouter, clock: Clock, lobby: Lobby, remaining: () => CallOptions, id: string) {
     this.#router = router;
     this.#clock = clock;
+    this.#lobby = lobby;
     this.#remaining = remaining;
     this.#id = id;
     this.#sinceMs = Math.max(0, clock.wallMs());
@@ -70,10 +73,24 @@ export class Claim {
   /** Claims the keys of the next try, and waits until no intent and no older request holds them. */
   async takeTurn(accesses: readonly MachineAccess[], onlyWaits: boolean): Promise<void> {
     this.#isNeeded = true;
-    // A weak claim holds only while it is young.
-    if (this.#mode === "weak") this.#sinceMs = Math.max(0, this.#clock.wallMs());
-    // While one group kept it waiting, its claims in the others may have expired.
-    if ((await this.#ask(accesses, onlyWaits)) > RENEW_MS && !onlyWaits) await this.#ask(accesses, false);
+    if (onlyWaits) return void (await this.#ask(accesses, true));
+    const { admitted, leave } = this.#lobby.enter({ id: this.#id, sinceMs: this.#sinceMs }, accesses);
+    try {
+      const { timeoutMs = 0, signal } = this.#remaining();
+      await limitWait(
+        this.#clock,
+        timeoutMs,
+        signal,
+        admitted,
+        (code, why) => new QuorateError(code, "not-applied", `The transaction gave up waiting for its turn: ${why}.`),
+      );
+      // A weak claim holds only while it is young.
+      if (this.#mode === "weak") this.#sinceMs = Math.max(0, this.#clock.wallMs());
+      // While one group kept it waiting, its claims in the others may have expired.
+      if ((await this.#ask(accesses, false)) > RENEW_MS) await this.#ask(accesses, false);
+    } finally {
+      leave();
+    }
   }
 
   /** Like `takeTurn`, for a key that the running function is about to read. */

@@ -14,6 +14,7 @@ import {
 } from "@quorate/machine";
 import { Claim } from "./claim.ts";
 import { describeTries, isConflict, notActive, type TryAbort } from "./errors.ts";
+import type { Lobby } from "./lobby.ts";
 
 const PAUSE_MS_MAX = 32;
 /** The limit while one obstacle lasts. A claim must be renewed within a second. */
@@ -26,6 +27,7 @@ export interface TransactionContext {
   readonly connection: object;
   readonly router: RangeRouter;
   readonly clock: Clock;
+  readonly lobby: Lobby;
   /** Returns a new random integer. */
   readonly draw: () => number;
 }
@@ -46,13 +48,13 @@ export class Contest {
   /** Why the last try has aborted, and since when all tries have for this reason. */
   #obstacle = { name: "", sinceMs: 0 };
 
-  constructor({ router, clock, draw }: TransactionContext, options: CallOptions) {
+  constructor({ router, clock, lobby, draw }: TransactionContext, options: CallOptions) {
     this.router = router;
     this.clock = clock;
     this.remaining = router.limitTime(callOptionsOf(options));
     this.#timeoutMs = options.timeoutMs ?? this.remaining().timeoutMs ?? 0;
     this.#seed = draw();
-    this.claim = new Claim(router, clock, this.remaining, this.#seed.toString(36));
+    this.claim = new Claim(router, clock, lobby, this.remaining, this.#seed.toString(36));
   }
 
   /** Runs all tries of the transaction, and gives up its claim. */
