@@ -91,7 +91,7 @@ async function medianLagMs(cluster: LocalSites): Promise<number> {
   const load = new Load(WRITERS, (writer) => write(cluster, writer), 5 * WRITER_INTERVAL_MS);
   const lags: number[] = [];
   for (await pause(500); lags.length < LAG_READINGS; await pause(100))
-    lags.push((await cluster.operator.status()).lagMs);
+    lags.push((await cluster.operator.status()).lagMs ?? Infinity);
   await load.stop();
   return lags.sort((one, other) => one - other)[LAG_READINGS >> 1]!;
 }

@@ -63,7 +63,10 @@ it("a node whose disk is gone is replaced and the cluster grows to five, while n
     );
     await member("transfer", "2");
     await member("transfer", "2"); // It leads already: nothing to do.
-    await member("remove", "5");
+    assert.match(await member("add", "5"), /nothing was changed/);
+    const refused = await quorate(["member", "remove", "5", "--endpoints", endpoints]);
+    assert.match(refused.stderr, /from 5 voters to 4.*--allow-fewer/);
+    await member("remove", "5", "--allow-fewer");
     isOver = true;
     await writing;
     assert.equal((await client.kv.get("count"))?.text, String(last));

@@ -5,9 +5,11 @@ import type { Command } from "commander";
 import { QuorateError } from "@quorate/base";
 import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
 import { lacksVoters, type Note, showNote } from "@quorate/placement";
-import { FIRST_KEYED_GROUP } from "@quorate/ranges";
+import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { CatchUp, type ClusterView, readClusterView } from "@quorate/cluster";
-import { parseNodeIds } from "@quorate/sdk";
+import { parseNodeIds, type Quorate } from "@quorate/sdk";
+import { readAvailableView } from "./available-view.ts";
+import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
@@ -19,7 +21,7 @@ Start the new node first, with an empty folder and the addresses of the running 
   quorate serve --join --cluster <name> --id <node> --data <folder> --peers 1=host:port,2=host:port,…
 It can vote once it has all data.`;
 
-interface ChangeOptions extends CommonOptions {
+interface ChangeOptions extends FewerOptions {
   readonly force: boolean;
 }
 
@@ -53,7 +55,7 @@ export function addMember(program: Command, withCommon: (command: Command) => Co
     "remove",
     "remove a node from the main group; to remove all its data, use: quorate node remove",
     "is no longer a member: stop it now",
-  );
+  ).addOption(allowFewerOption());
   addChangeCommand("transfer", "transfer", "make another node the leader of the main group", "is the leader now");
   withCommon(group.command("wait").description("wait until a node has all data and serves clients"))
     .argument("<node>", "id of the node", wholeNumber(1, 1023))
@@ -123,12 +125,36 @@ export function findObstacle(node: number, catchUp: CatchUp, { catalog, view, gr
   return notes.find((note) => note.groups.length > 0) ?? null;
 }
 
-async function changeMember(change: MemberChange, doneText: string, options: CommonOptions): Promise<void> {
-  const reports = await withCluster(options, ({ client }) => completeChange(client, change, timeoutOf(options)));
+async function changeMember(change: MemberChange, doneText: string, options: ChangeOptions): Promise<void> {
+  const limit = timeoutOf(options);
+  const [wasDone, reports] = await withChange(options, "member list", async (quorate) => {
+    const before = await reportsOf(quorate.client, limit);
+    if (change.action === "remove" && !change.force && !options.allowFewer)
+      refuseFewer(
+        await findFewer(quorate, change.node, before, limit),
+        `To let another node take its place, run quorate node remove ${change.node}`,
+      );
+    return [isDone(change, before), await completeChange(quorate.client, change, limit)] as const;
+  });
   const remainingGroups = change.action === "remove" ? (reports.get(change.node)?.groups ?? 0) : 0;
   if (options.json) printJson(change);
   else if (remainingGroups > 0) print(describeRemainingGroups(change.node, remainingGroups));
+  else if (wasDone) print(`node ${change.node} has this role already: nothing was changed`);
   else print(`node ${change.node} ${doneText}`);
+}
+
+/** Says what the main group would lose with this member; null if it is neither a voter nor a standby replica. */
+async function findFewer(
+  quorate: Quorate,
+  node: number,
+  reports: ReadonlyMap<number, Report>,
+  limit: { readonly timeoutMs: number },
+): Promise<string | null> {
+  const voters = parseNodeIds(newestReport(reports).voters);
+  if (voters.includes(node)) return `The main group would go from ${voters.length} voters to ${voters.length - 1}`;
+  const main = (await readAvailableView(quorate, limit)).groups.find(({ group }) => group === MAIN_GROUP);
+  const isStandby = main?.nonVoters.some(({ member }) => member.node === node && member.isStandby);
+  return isStandby ? "The main group would lose a standby replica" : null;
 }
 
 /**

@@ -6,8 +6,9 @@ import { type AskNode, type GroupState, type NodeReport, nodeReportCodec, stepCo
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { createAskNode, readClusterView } from "@quorate/cluster";
+import { withChange } from "./change.ts";
 import { changeNodeState } from "./node-state.ts";
-import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { type CommonOptions, timeoutOf } from "./options.ts";
 
 const POLL_MS = 200;
 
@@ -20,11 +21,12 @@ const POLL_MS = 200;
  * still missing.
  */
 export function addNodeToCluster(node: number, options: CommonOptions): Promise<string> {
-  return withCluster(options, async (quorate) => {
+  return withChange(options, "node list", async (quorate) => {
     const endMs = performance.now() + timeoutOf(options).timeoutMs;
     const addition = new NodeAddition(quorate, node, options);
     for (;;) {
       const missing = await addition.takeNextStep();
+      if (missing === "" && !addition.hasChanged) return `node ${node} is a member already: nothing was changed`;
       if (missing === "") return `node ${node} was added. The cluster now moves data to it by itself`;
       if (performance.now() > endMs)
         throw new QuorateError("DEADLINE", "unknown", `node ${node} was not added yet: ${missing}`);
@@ -35,6 +37,7 @@ export function addNodeToCluster(node: number, options: CommonOptions): Promise<
 
 /** Adds one node to the cluster, step by step. */
 class NodeAddition {
+  hasChanged = false;
   readonly #quorate: Quorate;
   readonly #node: number;
   readonly #options: CommonOptions;
@@ -65,9 +68,10 @@ class NodeAddition {
     if (members.voters.some((voter) => voter.node === node && voter.incarnation !== report.incarnation))
       this.#voterCount = members.voters.length;
     const target = withDisk(members, report, this.#voterCount);
-    if (target !== null) return startChange(ask, main, target, node);
     const entry = catalog.nodes.find((each) => each.node === node && each.incarnation === report.incarnation);
     if (entry?.state === "removed") return "its disk was removed. Start it again with an empty folder";
+    this.hasChanged ||= target !== null || entry?.state !== "up";
+    if (target !== null) return startChange(ask, main, target, node);
     if (entry?.life !== report.life) return "it has not registered yet";
     if (main.voters.some(({ member, hasCaughtUp }) => member.node === node && !hasCaughtUp))
       return "it cannot vote in the main group before it has all data. To continue to wait, run the command again";

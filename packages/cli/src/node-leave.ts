@@ -1,9 +1,10 @@
 import { QuorateError } from "@quorate/base";
-import { findRemovalObstacle, type GroupState, showNote } from "@quorate/placement";
+import { findFewerCopies, findRemovalObstacle, type GroupState, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, groupsOn, readClusterView } from "@quorate/cluster";
+import { type FewerOptions, refuseFewer, withChange } from "./change.ts";
 import { changeNodeState, type ChangeProgress, waitForChange } from "./node-state.ts";
-import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { type CommonOptions, timeoutOf } from "./options.ts";
 import { readPlacementStatus } from "./placement.ts";
 
 /**
@@ -14,7 +15,7 @@ import { readPlacementStatus } from "./placement.ts";
  * the node is no longer drained.
  */
 export function drainNode(node: number, options: CommonOptions): Promise<string> {
-  return withCluster(options, async (quorate) => {
+  return withChange(options, "node list", async (quorate) => {
     await changeNodeState(quorate, node, "drained", options);
     let total = 0;
     await waitForChange(quorate, options, `draining node ${node}`, async (cluster) => {
@@ -42,13 +43,15 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
  * @throws QuorateError `BAD_OPTION` if no other node could get one of its replicas. Nothing has
  * then changed. `ABORTED` if somebody has cancelled the removal.
  */
-export function removeNode(node: number, options: CommonOptions): Promise<string> {
-  return withCluster(options, async (quorate) => {
+export function removeNode(node: number, options: FewerOptions): Promise<string> {
+  return withChange(options, "node list", async (quorate) => {
     const { catalog, view } = await readClusterView(quorate, timeoutOf(options));
     if (findNode(catalog, node).state !== "removed") {
       const obstacle = findRemovalObstacle(view, node);
       if (obstacle !== null)
         throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
+      if (findNode(catalog, node).state !== "leaving" && !options.allowFewer)
+        refuseFewer(findFewerCopies(view, { without: node }), "Add another node first");
       await changeNodeState(quorate, node, "leaving", options);
     }
     let total = 0;

@@ -4,6 +4,7 @@ import { nameNodes } from "@quorate/base";
 import type { EndpointStatus } from "@quorate/client";
 import { type ClusterView, groupsOn } from "@quorate/cluster";
 import { readAvailableView } from "./available-view.ts";
+import { allowFewerOption, type FewerOptions } from "./change.ts";
 import { addNodeToCluster } from "./node-add.ts";
 import { drainNode, removeNode } from "./node-leave.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
@@ -42,17 +43,16 @@ export function addNode(program: Command, withCommon: (command: Command) => Comm
     name: string,
     description: string,
     help: string,
-    run: (node: number, options: CommonOptions) => Promise<string>,
-  ): void => {
+    run: (node: number, options: FewerOptions) => Promise<string>,
+  ): Command =>
     withCommon(group.command(name).description(description))
       .argument("<node>", "id of the node", wholeNumber(1, 1023))
       .addHelpText("after", help)
-      .action(async (node: number, options: CommonOptions) => {
+      .action(async (node: number, options: FewerOptions) => {
         const done = await run(node, options);
-        if (options.json) printJson({ node });
+        if (options.json) printJson({ node, message: done });
         else print(done);
       });
-  };
   addNodeCommand(
     "add",
     "add a node to the cluster, or add it again after it has lost its disk",
@@ -70,7 +70,7 @@ export function addNode(program: Command, withCommon: (command: Command) => Comm
     "move all data of a node to other nodes, before you stop it permanently",
     REMOVE_HELP,
     removeNode,
-  );
+  ).addOption(allowFewerOption());
 }
 
 /** One line of `quorate node list`. */

@@ -22,8 +22,9 @@ import {
   tenantPrefix,
 } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import { withChange } from "./change.ts";
 import { describeReport, showMachine } from "./loss-report.ts";
-import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { type CommonOptions, timeoutOf } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
 import { Progress } from "./progress.ts";
 import { showBytes, showShare } from "./units.ts";
@@ -103,7 +104,7 @@ async function withOperator<T>(
 ): Promise<T> {
   const progress = new Progress(process.stderr);
   try {
-    return await withCluster(options, (quorate) => {
+    return await withChange(options, "range list", (quorate) => {
       const operator = new RangeOperator(quorate, {
         clock: createNodeClock(),
         ...timeoutOf(options),

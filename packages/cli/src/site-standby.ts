@@ -2,13 +2,21 @@ import { type Command, Option } from "commander";
 
 import { nameNodes, QuorateError } from "@quorate/base";
 import { FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
-import { type FailoverResult, type LossReport, readLossReport, StandbyOperator, untilRepaired } from "@quorate/cluster";
+import {
+  type FailoverResult,
+  type LossReport,
+  readClusterView,
+  readLossReport,
+  StandbyOperator,
+  untilRepaired,
+} from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { STANDBY_MODES } from "@quorate/paxos";
-import { describeStandby, type StandbyStatus } from "@quorate/placement";
+import { describeStandby, findFewerCopies, type StandbyStatus } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
+import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
 import { describeReport } from "./loss-report.ts";
-import { type CommonOptions, durationWithWarning, parseDurationMs, parseEndpoints, withCluster } from "./options.ts";
+import { type CommonOptions, durationWithWarning, parseDurationMs, parseEndpoints, timeoutOf } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
 import { parseSite } from "./site-options.ts";
 import { showDuration } from "./units.ts";
@@ -77,8 +85,17 @@ export function addSiteSwitchover(command: Command): void {
   command
     .description("swap the roles of the primary site and its standby; this loses nothing")
     .argument("<site>", "the new primary", parseSite)
-    .action(async (site: string, options: CommonOptions) => {
-      printStatus(await withCluster(options, (quorate) => operatorOf(quorate, options).switchOver(site)), options);
+    .addOption(allowFewerOption())
+    .action(async (site: string, options: FewerOptions) => {
+      const status = await withChange(options, "site status", async (quorate) => {
+        const { view } = await readClusterView(quorate, timeoutOf({ timeout: TIMEOUT_MS, ...options }));
+        if (site === view.standby?.standby && !options.allowFewer) {
+          const roles = { primary: site, standby: view.standby.primary };
+          refuseFewer(findFewerCopies(view, { roles }), `Add nodes in site ${site} first`);
+        }
+        return operatorOf(quorate, options).switchOver(site);
+      });
+      printStatus(status, options);
     });
 }
 
@@ -92,10 +109,11 @@ export function addSiteFallBack(command: Command): void {
       false,
     )
     .action(async (options: CommonOptions & { readonly force: boolean }) => {
-      printStatus(
-        await withCluster(options, (quorate) => operatorOf(quorate, options).fallBack(options.force)),
-        options,
+      const status = await withChange(options, "site status", (quorate) =>
+        operatorOf(quorate, options).fallBack(options.force),
       );
+      printStatus(status, options);
+      if (!status.groups["fallen-back"]) printMessage("no group waits for the standby, so none has fallen back");
     });
 }
 
@@ -115,32 +133,36 @@ export function addSiteFailover(command: Command): void {
     .action(async (site: string, options: FailoverOptions) => {
       const { acceptLoss, force, dryRun, lockPause = null } = options;
       const request = { acceptsLoss: acceptLoss, isForced: force, isDryRun: dryRun, lockPauseMs: lockPause };
-      const result = await withCluster(options, (quorate) => operatorOf(quorate, options).failOver(site, request));
-      const isRefused = !result.isOpen && !dryRun;
-      if (!options.json) printFailover(site, result);
-      const report = result.isOpen && result.losses.length > 0 ? await waitForReport(options) : null;
-      if (options.json && !isRefused) printJson({ ...result, report });
-      else if (report !== null) for (const line of describeReport(report)) print(line);
-      if (!isRefused) return;
-      const message = `no failover to site ${site}, because writes may be lost in ${result.losses.length} of its groups. To accept that, use --accept-loss`;
-      throw new QuorateError("BAD_OPTION", "not-applied", message, {
-        groups: result.losses.map(({ group }) => group).join(", "),
+      await withChange(options, "site status", async (quorate) => {
+        const operator = operatorOf(quorate, options);
+        const result = await operator.failOver(site, request);
+        const { isOpen, losses } = result;
+        if (!options.json) printFailover(site, result);
+        const advice = isOpen || losses.length === 0 ? "" : await operator.adviseOnLoss(site, result);
+        if (!isOpen && !dryRun) {
+          const message = `no failover to site ${site}, because writes may be lost in ${losses.length} of its groups. ${advice}`;
+          throw new QuorateError("BAD_OPTION", "not-applied", message, {
+            groups: losses.map(({ group }) => group).join(", "),
+          });
+        }
+        if (isOpen) await operator.until("the failover", ({ groups }) => !groups["no-leader"]);
+        const report = isOpen && losses.length > 0 ? await waitForReport(quorate, options) : null;
+        if (options.json) printJson({ ...result, report });
+        else if (report !== null) for (const line of describeReport(report)) print(line);
+        else if (advice !== "") print(advice);
       });
     });
 }
 
-/** The failover has succeeded even if this fails. */
-async function waitForReport(options: CommonOptions): Promise<LossReport | null> {
+async function waitForReport(quorate: Quorate, options: CommonOptions): Promise<LossReport | null> {
   const limit = { timeoutMs: options.timeout ?? TIMEOUT_MS };
   try {
-    return await withCluster(options, async (quorate) => {
-      await untilRepaired(quorate, createNodeClock(), limit);
-      return readLossReport(quorate, limit);
-    });
+    await untilRepaired(quorate, createNodeClock(), limit);
+    return await readLossReport(quorate, limit);
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    printMessage(`keyed groups serve once they are repaired (${error.message}). Then run: quorate range report`);
-    return null;
+    const message = `the failover is open, but keyed groups serve only once they are repaired (${error.message}). Then run: quorate range report`;
+    throw new QuorateError(error.code, "unknown", message);
   }
 }
 

@@ -24,7 +24,9 @@ export function findRemovalObstacle(view: View, node: number): string | null {
   const others = nodes.present.filter(
     (other) => other.node !== node && other.report !== null && (other.state === "up" || other.state === "drained"),
   );
-  const stuck = groups.filter((group) => !canSpare(view, group, node) && !hasTarget(group, others));
+  // The nodes of a standby site take no votes.
+  const targets = others.filter(({ site }) => nodes.primarySite === undefined || site === nodes.primarySite);
+  const stuck = groups.filter((group) => !canSpare(view, group, node) && !hasTarget(group, targets));
   if (stuck.length === 0) return null;
   const run = others.length === 1 ? "1 other node runs" : `${others.length} other nodes run`;
   return `${nameGroups(numbersOf(stuck))} would lose a replica: ${run}, and no free one can take it. Start another node first.`;

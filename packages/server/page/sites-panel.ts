@@ -162,7 +162,10 @@ function roleOf(
   const trouble = groups.waiting ? "Writes wait for it." : groups["fallen-back"] ? "Out of sync." : "Not ready yet.";
   return {
     state: "standby",
-    facts: [isReady ? sync : trouble, `Lag: ${(lagMs / 1_000).toFixed(2)} s, ${lagEntries} entries.`],
+    facts: [
+      isReady ? sync : trouble,
+      lagMs === null ? "Lag: not known." : `Lag: ${(lagMs / 1_000).toFixed(2)} s, ${lagEntries} entries.`,
+    ],
     buttons: isReady ? [["switch-over", "Switch over"]] : [],
   };
 }

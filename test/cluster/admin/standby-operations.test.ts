@@ -94,6 +94,7 @@ test("a switchover ends when the voters have moved and have a leader, or at the 
     [{ voters: [4], leader: 4 }, /^ok$/, 300],
     [{ voters: [4], leader: 0 }, /^DEADLINE: the switchover has not finished yet/, 1_000],
     [{}, /^DEADLINE/, 1_000],
+    [{ state: "waiting" }, /^DEADLINE.*the voters or the mode are being changed/s, 1_000],
     [{ catalog: start().world.catalog }, /^DEADLINE/, 1_000],
   ] as const) {
     const { clock, world, operator, outcomeOf } = start();

@@ -75,7 +75,8 @@ test("nodes are drained, lost and removed, and no call fails", async () => {
     await nodes[4]!.close();
     await until("the repair", (cluster) => keyed(cluster).every((group) => isWhole(group) && isWithout(group, 5)));
 
-    await removeNode(4, options);
+    await assert.rejects(removeNode(4, { ...options, allowFewer: false }), /Group 1 would go from 5 voters to 4/);
+    await removeNode(4, { ...options, allowFewer: true });
     const { groups } = await readClusterView(client, LIMIT);
     assert.ok(groups.every((group) => isWithout(group, 4)));
     assert.ok(groups.filter(({ group }) => group > 1).every(isWhole));

@@ -116,7 +116,7 @@ export class StandbyOperator {
     await this.#call({ kind: "switch-over", to: site });
     return this.until(
       "the switchover",
-      ({ primary, groups }) => primary === site && !groups.moving && !groups["no-leader"],
+      ({ primary, groups }) => primary === site && !groups.moving && !groups.waiting && !groups["no-leader"],
     );
   }
 
@@ -153,6 +153,22 @@ export class StandbyOperator {
     throw errors[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
   }
 
+  /** Returns the safest step after a failover with these losses was refused. Changes nothing. */
+  async adviseOnLoss(site: string, { losses }: FailoverResult): Promise<string> {
+    const forced = await this.failOver(site, { isForced: true, isDryRun: true });
+    if (forced.losses.length === 0)
+      return `If nobody has run site fall-back, nothing is lost. To confirm that, run: quorate site failover ${site} --force`;
+    const { nodes } = await this.#readOldCatalog();
+    const inSite = nodes.filter((node) => node.site === site && node.state !== "removed").map(({ node }) => node);
+    const reports = await readStandbyReports(inSite, createAskNode(this.#quorate.client));
+    const accept = `${forced.losses.length < losses.length ? "--force, if nobody has run site fall-back, and " : ""}--accept-loss`;
+    if ([...reports.values()].some(({ isPaused }) => isPaused))
+      return `Site ${site} has paused for this failover, and continues only if you add ${accept}`;
+    const silent = inSite.filter((node) => !reports.has(node));
+    const first = silent.length === 0 ? "" : `Start ${nameNodes(silent)} of site ${site}, and try again. `;
+    return `${first}Starting the primary again loses nothing. If it is gone for good, add ${accept}`;
+  }
+
   /**
    * Lets the primary continue until its silent standby is back.
    *
@@ -179,7 +195,8 @@ export class StandbyOperator {
     const endMs = this.#clock.nowMs() + READY_MS_MAX;
     for (let status = first; ; status = await delay(this.#clock, POLL_MS).then(() => this.status())) {
       // A switchover that is half done can be turned back.
-      if ((status.isReady && status.lagMs <= SWITCHOVER_LAG_MS_MAX) || status.groups.moving !== undefined) return;
+      if ((status.isReady && (status.lagMs ?? Infinity) <= SWITCHOVER_LAG_MS_MAX) || status.groups.moving !== undefined)
+        return;
       if (this.#clock.nowMs() < endMs) continue;
       throw refusal(
         [`no switchover, because site ${status.standby} is not ready.`, ...describeStandby(status)].join("\n"),
@@ -192,9 +209,10 @@ export class StandbyOperator {
     const catalog = this.#quorate.machine(catalogMachine);
     let why = "the catalog does not name it";
     for (; this.#clock.nowMs() < endMs; await delay(this.#clock, POLL_MS)) {
-      const state = await catalog
-        .read("without-groups", this.#limit)
-        .catch((error: unknown) => void (why = unlessBug(error).message));
+      const state = await catalog.read("without-groups", this.#limit).catch((error: unknown) => {
+        if (unlessBug(error).code === "CLOSED") throw error;
+        why = unlessBug(error).message;
+      });
       if (state?.timeline?.number === timeline) return;
     }
     throw new QuorateError("DEADLINE", "unknown", `timeline ${timeline} is open, but ${why}. See: quorate site status`);

@@ -98,7 +98,7 @@ async function isAnswering(context: StandbyContext, arbiter: string, { isForced 
     if (isForced) return false;
     throw refusal(
       `the arbiter ${arbiter} does not answer, so nothing keeps the primary from continuing alone: ${message}. ` +
-        `If the primary is certainly down, use --force --accept-loss`,
+        `Bring the arbiter back, and run the command again. Only if that is impossible and the primary is certainly down, use --force --accept-loss`,
     );
   }
 }

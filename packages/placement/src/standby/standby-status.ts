@@ -1,5 +1,5 @@
 import { explainLargeSite, type StandbySettings, termsOf } from "@quorate/catalog";
-import { groupsOf, MAIN_GROUP } from "../groups.ts";
+import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
 import { nameGroups } from "../notes.ts";
 import type { View } from "../view.ts";
@@ -14,10 +14,10 @@ export type StandbyGroupState = StandbyGroupReport["state"] | "unprotected" | "m
 /** The standby site of a cluster. */
 export interface StandbyStatus extends StandbySettings {
   readonly timeline: number;
-  /** The age of the oldest write that a failover could lose, and the number of such entries over all groups. */
-  readonly lagMs: number;
-  readonly lagEntries: number;
-  /** The groups in each state. States without groups are left out. */
+  /** The age of the oldest write that a failover could lose, and the number of such entries over all groups. Null unless all report it. */
+  readonly lagMs: number | null;
+  readonly lagEntries: number | null;
+  /** The groups in each state; one that is `waiting` may also be `moving`. States without groups are left out. */
   readonly groups: Readonly<Partial<Record<StandbyGroupState, readonly number[]>>>;
   /** Whether all groups are in the state that the mode aims at. */
   readonly isReady: boolean;
@@ -25,6 +25,8 @@ export interface StandbyStatus extends StandbySettings {
   readonly failsOverByItself: boolean;
   /** What the nodes complain of, for people. */
   readonly problems: readonly string[];
+  /** What an operator should do about a lost site or an unfinished failover; empty if there is neither. */
+  readonly nextStep: string;
 }
 
 /** @param groupCount - the number of groups, including the main group. */
@@ -46,8 +48,10 @@ export function standbyStatusOf(
     const hasOtherTerms = report !== undefined && (terms?.mode !== wanted.mode || terms.arbiter !== wanted.arbiter);
     let state: StandbyGroupState = report?.state ?? "unprotected";
     if (group === undefined || group.leader === 0) state = "no-leader";
-    else if (state !== "waiting" && (hasOtherTerms || voters.some(({ node }) => !inPrimary.has(node))))
+    else if (hasOtherTerms || voters.some(({ node }) => !inPrimary.has(node))) {
+      if (state === "waiting") (groups.waiting ??= []).push(number);
       state = "moving";
+    }
     (groups[state] ??= []).push(number);
     if (report !== undefined) lags.push(report);
   }
@@ -61,36 +65,64 @@ export function standbyStatusOf(
   return {
     ...settings,
     timeline: Math.max(0, ...[...reports.values()].map(({ timeline }) => timeline)),
-    lagMs: Math.max(0, ...lags.map(({ lagMs }) => lagMs)),
-    lagEntries: lags.reduce((sum, { lagSlots }) => sum + lagSlots, 0),
+    lagMs: lags.length < groupCount ? null : Math.max(0, ...lags.map(({ lagMs }) => lagMs)),
+    lagEntries: lags.length < groupCount ? null : lags.reduce((sum, { lagSlots }) => sum + lagSlots, 0),
     groups,
     isReady,
     failsOverByItself:
       isReady && mode !== "performance" && arbiter !== "" && failoverAfterMs > 0 && problems.length === 0,
     problems,
+    nextStep: findNextStep(view, settings, [...known.values()], reports),
   };
+}
+
+function findNextStep(
+  { nodes }: View,
+  { primary, standby }: StandbySettings,
+  groups: readonly GroupState[],
+  reports: ReadonlyMap<number, StandbyReport>,
+): string {
+  const present = nodes.filter(({ state }) => state !== "removed");
+  const paused = present.find(({ node }) => reports.get(node)?.isPaused);
+  if (paused !== undefined) return `A failover has begun. To finish it, run: quorate site failover ${paused.site}`;
+  // During a switchover, either site may have the voters that are missing.
+  for (const [lost, other] of [
+    [primary, standby],
+    [standby, primary],
+  ]) {
+    const silent = present.filter(({ site, report }) => site === lost && report === null).map(({ node }) => node);
+    const isStopped = ({ leader, voters }: GroupState): boolean =>
+      leader === 0 && 2 * voters.filter(({ member }) => silent.includes(member.node)).length >= voters.length;
+    if (groups.some(isStopped))
+      return `Site ${lost} does not answer. Starting it again loses nothing. If it is gone, run: quorate site failover ${other}`;
+  }
+  if (present.some(({ site }) => site === standby)) return "";
+  return `Site ${standby} has no nodes. Start them with empty folders and --join, and run for each: quorate node add <id>`;
 }
 
 const MEANINGS: Readonly<Partial<Record<StandbyGroupState, string>>> = {
   unprotected: "unprotected, because there are no standby replicas",
   moving: "the voters or the mode are being changed",
   "no-leader": "no leader",
-  waiting: "calls wait for the standby. To continue without it, run: quorate site fall-back",
+  waiting: "calls wait for the standby. Start its nodes, or mend the link. If it is gone, run: quorate site fall-back",
   "fallen-back": "out of sync, because the primary continues without the standby",
   "catching-up": "not in sync yet",
 };
 
 /** Returns sentences that say what the loss of the primary site would do now. */
 export function describeStandby(status: StandbyStatus): readonly string[] {
-  const { primary, standby, mode, arbiter, timeline, lagMs, lagEntries, groups, problems } = status;
+  const { primary, standby, mode, arbiter, timeline, lagMs, lagEntries, groups, problems, nextStep } = status;
   const states = Object.entries(groups) as [StandbyGroupState, readonly number[]][];
   return [
     `Site ${primary} is the primary and ${standby} its standby, in mode ${mode}, ` +
       `${arbiter === "" ? "without an arbiter" : `with the arbiter ${arbiter}`}${timeline === 0 ? "" : `, in timeline ${timeline}`}.`,
-    `The standby lags by ${(lagMs / 1_000).toFixed(2)} s and ${lagEntries} entries.`,
+    lagMs === null
+      ? "The lag of the standby is not known."
+      : `The standby lags by ${(lagMs / 1_000).toFixed(2)} s and ${lagEntries} entries.`,
     ...states.flatMap(([state, numbers]) => (state in MEANINGS ? [`${nameGroups(numbers)}: ${MEANINGS[state]}`] : [])),
     ...problems,
-    `If ${primary} is lost, ${describeFailover(status)}.`,
+    ...(groups["no-leader"] === undefined ? [`If ${primary} is lost, ${describeFailover(status)}.`] : []),
+    ...(nextStep === "" ? [] : [nextStep]),
   ];
 }
 
@@ -105,6 +137,7 @@ export function describeFailover({
 }: StandbyStatus): string {
   if (status.failsOverByItself) return `${standby} takes over after ${failoverAfterMs / 1_000} s, and loses nothing`;
   if (groups.unprotected !== undefined) return "data is lost";
+  if (groups["no-leader"] !== undefined) return "see site failover --dry-run";
   const isLossless = status.isReady && (mode === "protection" || (mode === "availability" && arbiter !== ""));
   return `a failover by hand ${isLossless ? "loses nothing" : "may lose writes"}`;
 }

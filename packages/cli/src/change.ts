@@ -1,0 +1,48 @@
+import { Option } from "commander";
+
+import { QuorateError } from "@quorate/base";
+import type { Quorate } from "@quorate/sdk";
+import { type CommonOptions, withCluster } from "./options.ts";
+
+/** A wait that ends at its own time limit knows what is missing, so its error gets this long to come first. */
+const GRACE_MS = 1_000;
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+export interface FewerOptions extends CommonOptions {
+  readonly allowFewer: boolean;
+}
+
+export function allowFewerOption(): Option {
+  return new Option("--allow-fewer", "continue although fewer voters or copies remain").default(false);
+}
+
+/** @param fewer - what the command would reduce, as a sentence; null if nothing. */
+export function refuseFewer(fewer: string | null, saferStep: string): void {
+  if (fewer === null) return;
+  const message = `nothing was changed. ${fewer}. ${saferStep}, or confirm with --allow-fewer`;
+  throw new QuorateError("BAD_OPTION", "not-applied", message);
+}
+
+/**
+ * Like `withCluster`, for a change of many steps. `--timeout` limits them all together.
+ *
+ * @param shownBy - the command that shows how far the change has come.
+ */
+export function withChange<T>(
+  options: CommonOptions,
+  shownBy: string,
+  work: (quorate: Quorate) => Promise<T>,
+): Promise<T> {
+  const { timeout = 0 } = options;
+  if (timeout === 0 || timeout + GRACE_MS > TIMER_MS_MAX) return withCluster(options, work);
+  const message = `the change is not complete within --timeout. What has begun may continue. See: quorate ${shownBy}`;
+  return withCluster(
+    options,
+    (quorate) =>
+      new Promise<T>((resolve, reject) => {
+        const timer = setTimeout(() => reject(new QuorateError("DEADLINE", "unknown", message)), timeout + GRACE_MS);
+        timer.unref();
+        work(quorate).then(resolve, reject);
+      }),
+  );
+}

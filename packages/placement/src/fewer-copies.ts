@@ -1,0 +1,42 @@
+import { countWantedVoters, type GroupState, groupsOf, MAIN_GROUP } from "./groups.ts";
+import { nameGroups } from "./notes.ts";
+import type { View } from "./view.ts";
+
+/** A change that an operator asks for. What is left out stays as it is. */
+export interface LayoutChange {
+  /** The node that leaves the cluster. */
+  readonly without?: number;
+  readonly replicas?: number;
+  /** The roles of the sites; null removes the standby. */
+  readonly roles?: { readonly primary: string; readonly standby: string } | null;
+}
+
+/** Says which groups would have fewer voters or copies once the planner has carried out `change`; null if none. */
+export function findFewerCopies(view: View, change: LayoutChange): string | null {
+  const { without, replicas = view.replicas, roles = view.standby ?? null } = change;
+  const staying = view.nodes.filter(({ node, state }) => node !== without && (state === "up" || state === "drained"));
+  const countIn = (name: string): number => staying.filter(({ site }) => site === name).length;
+  const pool = roles === null ? staying.length : countIn(roles.primary);
+  // The catalog refuses a site without nodes, and says why.
+  if (pool === 0) return null;
+  const standby = roles === null ? 0 : countIn(roles.standby) >= 3 ? 3 : Math.min(1, countIn(roles.standby));
+  const isFirstStandby = roles !== null && view.standby === undefined;
+  const count = ({ group, voters, nonVoters, wantedVoters }: GroupState): readonly [string, number, number] => {
+    const copies = nonVoters.filter(({ member }) => member.isStandby === true).length;
+    let before = Math.min(voters.length, wantedVoters);
+    let after = countWantedVoters(pool, replicas);
+    // A first standby turns surplus voters into its replicas. One voter survives as many failures as two.
+    if (isFirstStandby) before = before === 2 ? 1 : countWantedVoters(before, replicas);
+    else if (group === MAIN_GROUP && roles !== null && roles.primary !== view.standby?.primary)
+      after = countWantedVoters(pool, Math.max(3, before));
+    else if (group === MAIN_GROUP) after = Math.min(before, pool, replicas < view.replicas ? replicas : before);
+    return after < before ? ["voters", before, after] : ["copies", before + copies, after + standby];
+  };
+  const fewer = groupsOf(view)
+    .map((each) => ({ group: each.group, counts: count(each) }))
+    .filter(({ counts: [, before, after] }) => after < before);
+  if (fewer.length === 0) return null;
+  const [what, before, after] = fewer[0]!.counts;
+  const alike = fewer.filter(({ counts }) => counts.join() === fewer[0]!.counts.join()).map(({ group }) => group);
+  return `${nameGroups(alike)} would go from ${before} ${what} to ${after}`;
+}
