@@ -6,6 +6,7 @@ import { endpointOf } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
 import { printJson, printMessage, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
+import { explainRivalClusters } from "./rivals.ts";
 
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
 
@@ -36,6 +37,8 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       ])
         printMessage(line);
     }
+    const rivals = explainRivalClusters(answers);
+    if (rivals !== "") throw new QuorateError("WRONG_CLUSTER", "not-applied", rivals);
     const why = explainMissingLeader(answers);
     if (why !== "") throw new QuorateError("NO_LEADER", "not-applied", why);
   });

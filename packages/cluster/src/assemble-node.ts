@@ -195,6 +195,7 @@ export class AssembledNode {
     const fields = {
       ...this.#options.hooks.moreStatus?.(),
       ...parts,
+      clusterId: this.#host?.status().state === "formed" ? this.#host.timelines!.clusterId.toString(16) : "",
       ...this.dates.status(),
       ...this.effects.status(),
       ...this.transactions.status(),
