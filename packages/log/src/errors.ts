@@ -267,8 +267,9 @@ export function assertionFailed(node: number, thrown: Error): QuorateError {
 }
 
 /** Creates the error for a node that a failover has left behind. `peer` has said so; 0 if the folder does. */
-export function superseded(node: number, peer: number, timeline: number): QuorateError {
-  const source = peer === 0 ? "its data folder says so" : `node ${peer} is in timeline ${timeline}`;
+export function superseded(node: number, peer: number | "arbiter", timeline: number): QuorateError {
+  const witness = peer === "arbiter" ? "the arbiter has recorded" : `node ${peer} is in`;
+  const source = peer === 0 ? "its data folder says so" : `${witness} timeline ${timeline}`;
   return new QuorateError(
     "SUPERSEDED",
     "not-applied",

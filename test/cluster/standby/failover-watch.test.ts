@@ -11,7 +11,7 @@ function start(node: 1 | 2, settings: object = {}) {
   const clock = new FakeClock();
   const world = { hasLeader: true, isOpen: true, answer: async (): Promise<void> => undefined };
   const known = {
-    record: { id: "1", decision: null as unknown },
+    record: { id: "1", timeline: { number: 1 }, decision: null as unknown },
     reads: 0,
     silences: [] as object[],
     actions: [] as string[],
@@ -46,6 +46,7 @@ function start(node: 1 | 2, settings: object = {}) {
     host: {
       leaders: () => new Map(world.hasLeader ? [[MAIN_GROUP, 1]] : []),
       status: () => ({ silences: known.silences }),
+      timelines: { yieldTo: (number: number) => known.actions.push(`yield to ${number}`) },
     },
     signal: stop.signal,
     changeCatalog: async ({ kind, id }) => known.actions.push(`${kind} ${id}`),
@@ -171,9 +172,26 @@ test("a participant joins a newer decision at the arbiter, and then starts no fa
     const { world, known, locks, tried, pass } = start(2, { failoverAfterMs: 1_000 });
     locks.set("east", new AbortController());
     world.hasLeader = false;
+    known.record.timeline = { number };
     known.record.decision = { number, participants: [{ node: participant }] };
     await pass(1);
     assert.deepEqual([known.actions, tried], [actions, locked]);
+  }
+});
+
+test("a node stops for a newer timeline at the arbiter that is open, or accepts a loss (standby rule 11)", async () => {
+  const participants = [{ node: 2 }];
+  for (const { number, decision, actions } of [
+    { number: 2, decision: null, actions: ["yield to 2"] },
+    { number: 2, decision: { participants, acceptsLoss: true }, actions: ["yield to 2"] },
+    { number: 2, decision: { participants, acceptsLoss: false }, actions: [] },
+    { number: 1, decision: { participants, acceptsLoss: true }, actions: [] },
+    { number: 0, decision: null, actions: [] },
+  ]) {
+    const { known, pass } = start(1);
+    Object.assign(known.record, { timeline: { number }, decision });
+    await pass(1);
+    assert.deepEqual(known.actions, actions);
   }
 });
 

@@ -101,13 +101,19 @@ export class FailoverWatch {
     }
   }
 
-  /** Joins a decision whose maker has crashed, and lets the cluster adopt a new record (standby rule 3). */
+  /**
+   * Joins a decision whose maker has crashed, stops a node that was replaced (standby rule 11), and lets the cluster
+   * adopt a new record (standby rule 3).
+   */
   async #checkRecord(arbiter: Arbiter, settings: StandbySettings): Promise<void> {
-    const { node, main, clock, changeCatalog } = this.#context;
-    const { id, decision } = await this.#use(arbiter, arbiter.read());
+    const { node, host, main, clock, changeCatalog } = this.#context;
+    const { id, timeline, decision } = await this.#use(arbiter, arbiter.read());
     this.#checkMs = clock.nowMs() + CHECK_MS;
-    if (decision !== null && decision.number > this.#participant.timeline.number) {
-      if (decision.participants.some((each) => each.node === node)) await this.#participant.detach(decision);
+    if (timeline.number > this.#participant.timeline.number) {
+      if (decision?.participants.some((each) => each.node === node) === true) await this.#participant.detach(decision);
+      // Marks replace the decision once it is open. A decision without a loss may never open, and this node may then
+      // have the only copy. It need not stop for that one: rule 1 keeps it from serving.
+      else if (decision === null || decision.acceptsLoss) host.timelines!.yieldTo(timeline.number);
     } else if (main.state().openBallot !== 0 && settings.arbiter === arbiter.addresses && settings.arbiterId !== id)
       await changeCatalog({ kind: "adopt-arbiter", id });
   }

@@ -121,6 +121,11 @@ export class TimelineFence implements Timelines {
     });
   }
 
+  yieldTo(number: number): void {
+    const { options, stopError, retire } = this.#context;
+    if (stopError() === null) retire(superseded(options.id, "arbiter", number));
+  }
+
   describeReplicas(): readonly ReplicaHoldings[] | string {
     const { groups, snapshotReceiver } = this.#context;
     const closedGroup = groups
