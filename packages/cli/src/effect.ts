@@ -125,7 +125,7 @@ function inEachGroup<T>(
     if (first === undefined) return { results, error: null };
     if (!(first instanceof QuorateError)) throw first;
     const missing = groups.filter((_, index) => outcomes[index]!.status === "rejected");
-    const message = `the effects that wait in ${missing.length === 1 ? "group" : "groups"} ${missing.join(", ")} were left out. Run the command again. ${first.message}`;
+    const message = `the effects that wait in ${missing.length === 1 ? "group" : "groups"} ${missing.join(", ")} were left out. ${first.message}`;
     return { results, error: new QuorateError(first.code, "unknown", message) };
   });
 }

@@ -36,7 +36,7 @@ export function printMessage(line: string): void {
 /** Prints a table with a header row and aligned columns. */
 export function printTable(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): void {
   const cells = [columns, ...rows].map((row) => row.map((cell) => safeFor(process.stdout, String(cell))));
-  const widths = columns.map((_, column) => Math.max(...cells.map((row) => row[column]!.length)));
+  const widths = columns.map((_, column) => cells.reduce((width, row) => Math.max(width, row[column]!.length), 0));
   for (const row of cells)
     print(
       row
