@@ -48,7 +48,10 @@ export const relays: KeyedMachineDefinition<Relay, RelayCommand, number> = keyed
 );
 
 function applyTo(relay: Relay, command: RelayCommand, room: Room): Relay {
-  if (room.dateMs >= (relay.alarm?.dateMs ?? Infinity)) return withFlaw(relay, "Q2", "has an overdue timer");
+  // A timer waits while its channel is full, and its room then takes effects. Only the large cycle fills a channel.
+  const mayWait = command.kind === "effect" && relay.alarm?.to === room.key && (relay.sent[room.key] ?? 0) >= 2_000;
+  if (room.dateMs >= (relay.alarm?.dateMs ?? Infinity) && !mayWait)
+    return withFlaw(relay, "Q2", "has an overdue timer");
   switch (command.kind) {
     case "send":
       return command.to.reduce((next, to) => send(next, to, room, command.via), relay);

@@ -55,15 +55,9 @@ export const effects: Scenario = {
     for (const key of KEYS) await client.keyed(relays).at(key).call({ kind: "shut", forMs: 0 });
     // Large backlogs make a run slow, above all with many checkpoints.
     const backlog =
-      options.limits.checkpointEntries === 20 ? "none" : run.random("backlog").pick(["none", "cycle", "flood"]);
+      options.limits.checkpointEntries === 20 ? "none" : run.random("backlog").pick(["late cycle", "cycle", "flood"]);
     const flood = backlog === "flood" ? await floodClosedRoom(client, KEYS[0]!) : 0;
-    if (backlog === "cycle") {
-      await client
-        .keyed(relays)
-        .at(KEYS[0]!)
-        .call({ kind: "exchange", to: KEYS[0]!, fan: [300, 15] });
-      run.hit("cycle above the limits");
-    }
+    if (backlog === "cycle") await startCycle(run, client);
     // A clock that is behind, or a late answer, may hold the date back while another node is down.
     const isStrict = sizes.below(2) === 0;
     const truth = { epochMs: cluster.node(1).clocks.wallMs() - run.world.nowMs, lagMsMax: isStrict ? 300 : Infinity };
@@ -91,6 +85,8 @@ export const effects: Scenario = {
       moveRooms(run, cluster, endMs),
     ]);
     calls.end();
+    // A move gives a cycle the space of another group, and so can hide a deadlock.
+    if (backlog === "late cycle") await checkDelivered(run, cluster).then(() => startCycle(run, cluster.connect()));
     await checkDelivered(run, cluster);
     if (flood > 0) await checkClosedRoom(run, client, GROUPS, flood);
     await repeatDeliveries(run, cluster, calls);
@@ -101,6 +97,16 @@ export const effects: Scenario = {
     run.hit("backup restored");
   },
 };
+
+/** A room answers its own effects until its channel has more than four times its limit. */
+async function startCycle(run: ScenarioRun, client: VirtualClient): Promise<void> {
+  const key = KEYS[0]!;
+  await client
+    .keyed(relays)
+    .at(key)
+    .call({ kind: "exchange", to: key, fan: [300, 15] }, PATIENT);
+  run.hit("cycle above the limits");
+}
 
 /** Each group's date then stands still at another value. Half of the time, that lasts long enough for many moves. */
 function setBack({ nodes }: VirtualCluster, endMs: number): Strike {
