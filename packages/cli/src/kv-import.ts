@@ -5,12 +5,14 @@ import { inputError, inputName, readLines } from "@quorate/io";
 import { converted, fields, flag, nullish, readJson, type Refuse, text, unknown } from "@quorate/io/json";
 import { KV_LIMITS, operation, TENANT_LENGTH_MAX } from "@quorate/kv";
 import { PARTS_MAX } from "@quorate/machine";
+import type { Quorate } from "@quorate/sdk";
 
 import { key, TTL_FIELDS, ttlMsOf, VALUE_FIELDS, valueOf } from "./kv-fields.ts";
 import { isKeyspace, type Store, type StoreOptions, withStore } from "./kv-store.ts";
 import { timeoutOf } from "./options.ts";
 import { printMessage } from "./output.ts";
 import { KeyProgress } from "./progress.ts";
+import { repeatLateWrite } from "./repeat-late-write.ts";
 
 /** The longest value takes 6 MiB if JSON escapes each of its bytes. */
 const LINE_BYTES_MAX = 8 * 2 ** 20;
@@ -85,6 +87,7 @@ export async function importKeys(file: string, options: StoreOptions): Promise<I
     const first = await entries.next();
     if (first.done === true) return { keys: 0, skipped };
     await withStore(options, async (kv, quorate) => {
+      writer.quorate = quorate;
       const storeOf = (tenant: string): Store => (tenant === "" ? kv : quorate.tenants(options.keyspace!).at(tenant));
       try {
         for (let next = first as IteratorResult<ImportedKey, void>; next.done !== true;) {
@@ -172,6 +175,8 @@ function idOf(entry: ImportedKey): string {
 /** Writes batches of keys concurrently, and knows which of them were written. */
 class KeyWriter {
   keys = 0;
+  /** Must be set before the first key. */
+  quorate: Quorate | null = null;
   readonly #file: string;
   readonly #timeoutMs: number;
   readonly #pending = new Set<Promise<void>>();
@@ -218,7 +223,11 @@ class KeyWriter {
     [this.#batch, this.#batchBytes] = [[], 0];
     const keysBefore = this.#sent;
     this.#sent += batch.length;
-    const written: Promise<void> = this.#write(this.#batchStore!, batch)
+    const store = this.#batchStore!;
+    const write = (): Promise<unknown> => this.#write(store, batch);
+    const written: Promise<void> = (
+      isKeyspace(store) ? repeatLateWrite(this.quorate!, this.#timeoutMs, write) : write()
+    )
       .then(
         () => void (this.keys += batch.length),
         (error: QuorateError) => {

@@ -43,11 +43,22 @@ test("slices outgrow a bulk import as long as they take under a second, and the 
   for (const { what, tookMs, sliceKib, restMs } of [
     { what: "the first slice knows no growth", tookMs: 100, sliceKib: 256, restMs: 50 },
     { what: "slices grow step by step", tookMs: 100, sliceKib: 1_024, restMs: 0 },
-    { what: "up to twice the growth", tookMs: 100, sliceKib: 4_096, restMs: 0 },
+    { what: "up to four times the growth", tookMs: 100, sliceKib: 4_096, restMs: 0 },
     { what: "a slow slice", tookMs: 4_000, sliceKib: 4_096, restMs: 1_000 },
     { what: "the next one fits into a second", tookMs: 900, sliceKib: 1_024, restMs: 0 },
   ]) {
-    pace.noteLoad({ onNode: (commands += 10), atSource: commands, bytes: (bytes += 2 << 20) });
+    pace.noteLoad({ onNode: (commands += 10), atSource: commands, bytes: (bytes += 1 << 20) });
     assert.deepEqual({ sliceKib: pace.sliceBytes >> 10, restMs: pace.endSlice(tookMs) }, { sliceKib, restMs }, what);
   }
+});
+
+test("slices also grow on a node where even the smallest takes seconds", () => {
+  const pace = new MovePace(50);
+  const sizesKib = [1, 2, 3, 4].map((count) => {
+    pace.noteLoad({ onNode: 10 * count, atSource: 10 * count, bytes: count << 20 });
+    const { sliceBytes } = pace;
+    pace.endSlice(2_000);
+    return sliceBytes >> 10;
+  });
+  assert.deepEqual(sizesKib, [256, 512, 1_024, 2_048]);
 });

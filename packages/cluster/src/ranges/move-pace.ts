@@ -15,7 +15,7 @@ const BYTES_PER_COMMAND = 512;
 const BUSY_SLICE_BYTES_MAX = 4 << 20;
 const REST_MS_MAX = 100;
 /** A bulk import has few commands, but many bytes. A slice takes this many times as much as the source has grown. */
-const GROWTH_FACTOR = 2;
+const GROWTH_FACTOR = 4;
 const GROWING_SLICE_BYTES_MAX = 8 << 20;
 /** A transaction with keys all over the range waits for every slice. So one that takes longer is followed by a long rest. */
 const HOLD_MS = 1_000;
@@ -37,8 +37,9 @@ export class MovePace {
   #isIdle = false;
   #bytesForCommands = SLICE_BYTES;
   #bytesForGrowth = 0;
-  /** The largest slice that is likely to move within `HOLD_MS`. */
+  /** The largest slice that is likely to move within `HOLD_MS`, or twice the time of the fastest. */
   #bytesInTime = SLICE_BYTES;
+  #fastestMs = Infinity;
   /** Rises while slices run out of time. Each miss halves the next slice, and doubles the time of an attempt. */
   misses = 0;
 
@@ -64,7 +65,9 @@ export class MovePace {
     this.#isIdle = Math.max(load.onNode - last.onNode, atSource) <= IDLE_COMMANDS_MAX;
     const fairBytes = Math.min(BUSY_SLICE_BYTES_MAX, atSource * BYTES_PER_COMMAND);
     if (!this.#isIdle) this.#bytesForCommands = Math.max(SLICE_BYTES, fairBytes);
-    this.#bytesForGrowth = Math.min(GROWING_SLICE_BYTES_MAX, GROWTH_FACTOR * (load.bytes - last.bytes));
+    // Writers that have waited for the last slice hide their demand.
+    const wantedBytes = Math.max(this.#bytesForGrowth >> 1, GROWTH_FACTOR * (load.bytes - last.bytes));
+    this.#bytesForGrowth = Math.min(GROWING_SLICE_BYTES_MAX, wantedBytes);
   }
 
   noteMiss(): void {
@@ -73,7 +76,10 @@ export class MovePace {
 
   /** Returns the rest after a slice, in milliseconds. */
   endSlice(tookMs: number): number {
-    this.#bytesInTime = this.sliceBytes * Math.min(4, HOLD_MS / Math.max(1, tookMs));
+    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+    // On a busy node even a small slice takes long, because its steps queue. Many of them would delay writers more.
+    const allowedMs = Math.max(HOLD_MS, 2 * this.#fastestMs);
+    this.#bytesInTime = Math.floor(this.sliceBytes * Math.min(4, allowedMs / Math.max(1, tookMs)));
     if (this.misses > 0 && 4 * tookMs < PATIENCE_MS_MIN * 2 ** this.misses) this.misses--;
     const bytes = this.#bytesForCommands;
     if (this.#isIdle && tookMs > SLICE_MS_MAX) this.#bytesForCommands = Math.max(SLICE_BYTES, bytes / 2);
