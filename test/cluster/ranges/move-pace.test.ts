@@ -48,7 +48,9 @@ test("slices outgrow a bulk import as long as they take under a second, and the 
     { what: "the next one fits into a second", tookMs: 900, sliceKib: 1_024, restMs: 0 },
   ]) {
     pace.noteLoad({ onNode: (commands += 10), atSource: commands, bytes: (bytes += 1 << 20) });
-    assert.deepEqual({ sliceKib: pace.sliceBytes >> 10, restMs: pace.endSlice(tookMs) }, { sliceKib, restMs }, what);
+    assert.equal(pace.sliceBytes >> 10, sliceKib, what);
+    pace.noteHeld(tookMs);
+    assert.equal(pace.endSlice(tookMs), restMs, what);
   }
 });
 
@@ -57,6 +59,7 @@ test("slices also grow on a node where even the smallest takes seconds", () => {
   const sizesKib = [1, 2, 3, 4].map((count) => {
     pace.noteLoad({ onNode: 10 * count, atSource: 10 * count, bytes: count << 20 });
     const { sliceBytes } = pace;
+    pace.noteHeld(2_000);
     pace.endSlice(2_000);
     return sliceBytes >> 10;
   });

@@ -14,7 +14,7 @@ const moveOf = (id: number, more: object = {}) => ({
   bytes: 9,
   ...more,
 });
-const moved = (from: string, end: string) => ({ kind: "moved", span: { from, end }, bytes: 5 });
+const moved = (from: string, end: string) => ({ kind: "moved", span: { from, end }, bytes: 5, heldMs: 0 });
 const aborted = (cause: string, pinned: object | null = null) => ({
   kind: "aborted",
   abort: { cause, reason: "why" },

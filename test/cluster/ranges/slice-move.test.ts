@@ -48,7 +48,14 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
 test("a slice is measured, reserved, exported and imported, and then resolved at its source", async () => {
   const { result, trace, all } = await move();
   assert.equal(trace, `${UNTIL_RESERVED} export@2 import@3 finish`);
-  assert.deepEqual(result, { kind: "moved", span: { from: "b", end: "k" }, keys: 4, bytes: 5_000, revision: 30 });
+  assert.deepEqual(result, {
+    kind: "moved",
+    span: { from: "b", end: "k" },
+    keys: 4,
+    bytes: 5_000,
+    revision: 30,
+    heldMs: 0,
+  });
   const [{ attempt, source, version, uploaded, rest }] = all("import");
   assert.deepEqual(
     [attempt.coordinator, attempt.beganAt, attempt.patienceMs, attempt.hasStandby],

@@ -40,6 +40,7 @@ export class MovePace {
   /** The largest slice that is likely to move within `HOLD_MS`, or twice the time of the fastest. */
   #bytesInTime = SLICE_BYTES;
   #fastestMs = Infinity;
+  #heldMs = 0;
   /** Rises while slices run out of time. Each miss halves the next slice, and doubles the time of an attempt. */
   misses = 0;
 
@@ -66,7 +67,7 @@ export class MovePace {
     const fairBytes = Math.min(BUSY_SLICE_BYTES_MAX, atSource * BYTES_PER_COMMAND);
     if (!this.#isIdle) this.#bytesForCommands = Math.max(SLICE_BYTES, fairBytes);
     // Writers that have waited for the last slice hide their demand.
-    const wantedBytes = Math.max(this.#bytesForGrowth >> 1, GROWTH_FACTOR * (load.bytes - last.bytes));
+    const wantedBytes = Math.max(Math.floor(0.8 * this.#bytesForGrowth), GROWTH_FACTOR * (load.bytes - last.bytes));
     this.#bytesForGrowth = Math.min(GROWING_SLICE_BYTES_MAX, wantedBytes);
   }
 
@@ -74,18 +75,23 @@ export class MovePace {
     this.misses = Math.min(MISSES_MAX, this.misses + 1);
   }
 
-  /** Returns the rest after a slice, in milliseconds. */
-  endSlice(tookMs: number): number {
-    this.#fastestMs = Math.min(this.#fastestMs, tookMs);
+  /** Must be called when a slice has moved. The wait for its reservation does not count, because it delays no writer. */
+  noteHeld(heldMs: number): void {
+    this.#heldMs = heldMs;
+    this.#fastestMs = Math.min(this.#fastestMs, heldMs);
     // On a busy node even a small slice takes long, because its steps queue. Many of them would delay writers more.
     const allowedMs = Math.max(HOLD_MS, 2 * this.#fastestMs);
-    this.#bytesInTime = Math.floor(this.sliceBytes * Math.min(4, allowedMs / Math.max(1, tookMs)));
+    this.#bytesInTime = Math.floor(this.sliceBytes * Math.min(4, allowedMs / Math.max(1, heldMs)));
+  }
+
+  /** Returns the rest after a slice, in milliseconds. */
+  endSlice(tookMs: number): number {
     if (this.misses > 0 && 4 * tookMs < PATIENCE_MS_MIN * 2 ** this.misses) this.misses--;
     const bytes = this.#bytesForCommands;
     if (this.#isIdle && tookMs > SLICE_MS_MAX) this.#bytesForCommands = Math.max(SLICE_BYTES, bytes / 2);
     if (this.#isIdle && 2 * tookMs < SLICE_MS_MAX) this.#bytesForCommands = Math.min(IDLE_SLICE_BYTES_MAX, 2 * bytes);
     const restMs = (tookMs * this.#restPercent) / 100;
-    if (tookMs > HOLD_MS) return Math.min(HOLD_MS, restMs);
+    if (this.#heldMs > HOLD_MS) return Math.min(HOLD_MS, restMs);
     return this.#isIdle || this.#bytesForGrowth > SLICE_BYTES ? 0 : Math.min(REST_MS_MAX, restMs);
   }
 }

@@ -27,7 +27,7 @@ export type MoveSlice = (order: {
   readonly misses: number;
   readonly signal: AbortSignal;
 }) => Promise<
-  | { readonly kind: "moved"; readonly span: Span; readonly bytes: number }
+  | { readonly kind: "moved"; readonly span: Span; readonly bytes: number; readonly heldMs: number }
   | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null }
 >;
 
@@ -172,6 +172,7 @@ export class Mover {
     });
     if (result.kind === "moved") {
       continueAt(result.span.end);
+      pace.noteHeld(result.heldMs);
       run.bytes += result.bytes;
       this.totals.slices++;
       this.totals.bytes += result.bytes;

@@ -49,6 +49,8 @@ export type MoveResult =
       readonly keys: number;
       readonly bytes: number;
       readonly revision: number;
+      /** For how long the keys were reserved. */
+      readonly heldMs: number;
     }
   /** `pinned` is the start of the span, if its sessions keep it in place. After `silent`, the slice may still move. */
   | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null };
@@ -69,6 +71,7 @@ export class SliceMove {
   readonly #request: MoveRequest;
   #pieceBytes = PIECE_BYTES_MAX;
   #misses: number;
+  #reservedAtMs = 0;
 
   constructor(context: MoveContext, request: MoveRequest) {
     this.#context = context;
@@ -120,7 +123,8 @@ export class SliceMove {
     // The next slice, and whoever updates the tables, may then rely on the source's forward.
     const isResolved = await this.#context.cleanUp.finishCommit(to, { id: attempt.id, revision, participants: [from] });
     if (isResolved) await standby?.releases.releaseSlice(attempt.id, from, to);
-    return { kind: "moved", span: slice.span, keys: report.keys, bytes: report.bytes, revision };
+    const heldMs = this.#context.clock.nowMs() - this.#reservedAtMs;
+    return { kind: "moved", span: slice.span, keys: report.keys, bytes: report.bytes, revision, heldMs };
   }
 
   /** Returns the revision of the import, or why there is none. */
@@ -135,6 +139,7 @@ export class SliceMove {
         attempt.patienceMs,
       );
       must(reserved.kind === "slice-reserved", "a source that does not abort a move reserves its slice");
+      this.#reservedAtMs = this.#context.clock.nowMs();
       // Otherwise the slice could outlive the receipts of its commits, or go to a group that the catalog loses.
       if (standby !== null && !(await standby.check.isStored([from, to, MAIN_GROUP]))) {
         await calls.resolve([from], attempt.id, 0);
