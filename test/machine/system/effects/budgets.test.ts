@@ -97,11 +97,31 @@ test("rule 52: exchanges are bounded however they spread, the largest can end, a
   assert.deepEqual(mayGrow("first", "second"), [true, true]);
   grow("second", 1);
   assert.deepEqual(mayGrow("first", "second"), [true, false]);
-  grow("first", 40_000);
+  grow("first", 65_000);
   grow("third", 60_000);
   grow("small", 99);
   assert.deepEqual(mayGrow("first", "third", "small"), [false, false, true]);
   assert.deepEqual([isFull("first", "y"), isFull("small", "y")], [true, false]);
+});
+
+test("rule 52: effects that have filled their exchange find space for the next hop, up to a bound", () => {
+  const { during, add, isFull } = start();
+  const senderAt = (hops: number) => ({ load: 0, exchange: { origin: "m@first", hops } });
+  const pileUp = (mebibytes: number) =>
+    during(senderAt(1), () => add(mebibytes, (index) => effectOf(`${index}`, `${index}`, MEBIBYTE)));
+  /** For a command, and for deliveries after more and more hops. */
+  const maySend = () => [
+    !isFull("first", "y"),
+    ...[0, 1, 2, 1_000_000].map((hops) => during(senderAt(hops), () => !isFull("x", "y"))),
+  ];
+  pileUp(64);
+  assert.deepEqual(maySend(), [false, true, true, true, true]);
+  pileUp(64);
+  assert.deepEqual(maySend(), [false, false, true, true, true]);
+  pileUp(22);
+  assert.deepEqual(maySend(), [false, false, false, true, true]);
+  pileUp(42);
+  assert.deepEqual(maySend(), [false, false, false, false, false]);
 });
 
 test("version 1 stores no exchange, and no version lists one, because older releases cannot decode it", () => {

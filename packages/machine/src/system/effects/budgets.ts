@@ -1,12 +1,12 @@
 import type { Channel } from "./channel.ts";
-import type { PendingEffect } from "./messages.ts";
+import type { Exchange, PendingEffect } from "./messages.ts";
 
 /** All these limits decide results, so other values need a new version of the machine. */
 const CHANNEL_EFFECTS_MAX = 1_000;
 /** For one sender or target; in version 1, for the group. */
 const EFFECTS_MAX = 10_000;
 const BYTES_MAX = 32 << 20;
-/** For one exchange. */
+/** For the first hop of one exchange. Commands and timers get half of it, and later hops up to half more. */
 const EXCHANGE_EFFECTS_MAX = 150_000;
 const EXCHANGE_BYTES_MAX = 128 << 20;
 /** The exchanges of a group share space for this many effects. */
@@ -65,10 +65,11 @@ export class Budgets {
   /**
    * An exchange may grow to the size of the space that is still free, so each further one finds some. The largest may
    * always grow to its own limit: otherwise many finite ones could fill the space together, and none would end.
+   * That limit rises with each hop, so that effects which have filled it find space for those that they cause.
    */
-  hasSpaceFor(origin: string): boolean {
+  hasSpaceFor({ origin, hops }: Exchange): boolean {
     const size = this.exchangeSize(origin);
-    if (size >= EXCHANGE_EFFECTS_MAX) return false;
+    if (size >= EXCHANGE_EFFECTS_MAX * (1.5 - 1 / (hops + 1))) return false;
     if (size < Math.max(EXCHANGE_EFFECTS_MIN, SHARED_EFFECTS - sizeOf(this.#total))) return true;
     for (const other of this.#origins.values()) if (sizeOf(other) > size) return false;
     return true;

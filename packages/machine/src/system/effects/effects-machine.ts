@@ -142,7 +142,8 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     const loadMax = isTimer ? TIMER_LOAD : delivery === null ? 1 : DELIVERY_LOAD;
     if (this.#version < BUDGETS_SINCE) return channels.some((channel) => budgets.groupLoadOf(channel) >= loadMax);
     // One call has one sender, and at least one effect.
-    if (!budgets.hasSpaceFor(delivery === null ? channels[0]!.from : exchangeAfter(delivery).origin)) return true;
+    const exchange = delivery === null ? { origin: channels[0]!.from, hops: 0 } : exchangeAfter(delivery);
+    if (!budgets.hasSpaceFor(exchange)) return true;
     if (delivery === null) return channels.some((channel) => budgets.loadOf(channel) >= loadMax);
     // A delivery that does not tell its load may come from the fullest channel.
     const uphill = Math.max(loadMax, UPHILL_FACTOR * (delivery.sender?.load ?? Infinity));
