@@ -86,7 +86,7 @@ export { fitWrites, pageOfHalves } from "./system/transactions/receipts.ts";
 export { clipReason, findRefusal, reasonInMessage, refusedError } from "./contract/refuse.ts";
 export { encodeTimelineBatch } from "./compose/timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./system/transactions/aborts.ts";
-export { isOlder } from "./system/transactions/claims.ts";
+export { CALL_MARK, isOlder } from "./system/transactions/claims.ts";
 export { type MachineAccess, SpanIndex } from "./system/transactions/span-index.ts";
 export { HOLD_MS_MAX, isWeak, type TurnRequest, turnRequests, WEAK_MARK } from "./system/transactions/turn-requests.ts";
 export { closeOffline } from "./system/transactions/close-offline.ts";

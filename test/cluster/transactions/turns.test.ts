@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QuorateError } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import { COMMIT_ADDRESS, rangesResults, turnRequests, WEAK_MARK } from "@quorate/machine";
+import { COMMIT_ADDRESS, commitRequests, rangesResults, turnRequests, WEAK_MARK } from "@quorate/machine";
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
@@ -228,4 +228,20 @@ test("a time-out after conflicts names the limit, the conflicts and the key", as
     assert.equal(message.includes("not known yet"), outcome === "unknown");
   }
   await invoices.increment("last", 1, { timeoutMs: 200 });
+});
+
+test("no client can delete or change the claim with which a plain call outranks a weak one", async (t) => {
+  const { q, b } = await startBank(t);
+  const claimant = { id: `~1/${routingKeyOfRoom(b.key)}`, sinceMs: 2 ** 50 };
+  const parts = [{ kind: "read", index: 0, machine: "accounts", span: spanOfKey("a"), keys: 0, revision: 0 }];
+  for (const request of [
+    { kind: "unclaim", id: claimant.id },
+    { kind: "claim", claimant, spans: [] },
+    { kind: "commit", claimant, groups: [{ group: 3, parts }], patienceMs: 2_000 },
+  ]) {
+    const sending = routerOf(q.client)
+      .callerOf(3)
+      .call(COMMIT_ADDRESS, commitRequests.encode(request as never));
+    await assert.rejects(sending, { code: "BAD_COMMAND", message: /only the log may use/u });
+  }
 });

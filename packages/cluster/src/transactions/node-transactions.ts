@@ -3,6 +3,7 @@ import type { StatusFields } from "@quorate/client";
 import type { Done, Replica } from "@quorate/log";
 import {
   ATTEMPTS_SINCE,
+  CALL_MARK,
   COMMIT_ADDRESS,
   type CommitRequest,
   commitRequests,
@@ -204,6 +205,9 @@ export class NodeTransactions {
 
 function decodeRequest(bytes: Uint8Array, coordinator: number): CommitRequest {
   const request = commitRequests.decode(bytes);
+  // Changing a claim needs no right, and these ids can be guessed.
+  if ((request.kind === "unclaim" ? request.id : request.claimant?.id)?.startsWith(CALL_MARK) === true)
+    throw new TypeError(`only the log may use a claim whose id begins with ${CALL_MARK}`);
   if (request.kind !== "commit") return request;
   const { groups } = request;
   if (groups[0]?.group !== coordinator) throw new TypeError(`its first group must be ${coordinator}`);

@@ -6,7 +6,7 @@ const CLAIM_MS = 1_000;
 const CLAIMS_MAX = 4_096;
 const CLAIMED_SPANS_MAX = 2_000;
 /** Begins the id of a plain call's claim, which so ranks behind transactions of the same age. */
-const CALL_MARK = "~";
+export const CALL_MARK = "~";
 
 export interface Claim extends Claimant {
   readonly accesses: readonly MachineAccess[];
