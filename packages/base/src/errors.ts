@@ -155,7 +155,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ],
   DISK_FULL: [
     "The node's disk has no space for more log.",
-    "Free space on that disk. The node then accepts writes again by itself. Reads always work.",
+    "Free space on that disk, or delete data. The node then accepts writes again by itself. Reads always work.",
   ],
   MEMORY_FULL: [
     "The command needs memory, and the memory of a node is full.",

@@ -12,6 +12,7 @@ import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
 import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
+import { HistoryTrimmer } from "./history-trimmer.ts";
 import { MachineErrors } from "./machine-errors.ts";
 import { changeMembers } from "./member-change.ts";
 import { memberIncarnation, mustReach } from "./must-reach.ts";
@@ -57,6 +58,7 @@ export class AssembledNode {
   readonly #machineErrors: MachineErrors;
   readonly #standbyCheck: StandbyCheck;
   readonly #warn: Warn = (kind, what) => this.#options.hooks.onWarning?.(kind, what);
+  readonly #historyTrimmer: HistoryTrimmer;
   #host: Host | null = null;
   #replica: Replica | null = null;
   /** The replica of the main group as clients reach it. */
@@ -111,6 +113,7 @@ export class AssembledNode {
         this.#machineErrors.add(group, fault);
       },
     });
+    this.#historyTrimmer = new HistoryTrimmer(clock, () => this.connectInProcess(), parts.warn);
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
@@ -179,6 +182,7 @@ export class AssembledNode {
     this.#stopUpkeep();
     void this.transactions.close();
     void this.effects.close();
+    void this.#historyTrimmer.close();
     this.dates.close();
     void this.ranges.close();
     const arbitersClosed = this.standby.close();
@@ -403,6 +407,7 @@ export class AssembledNode {
       ...hostLimits,
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
       onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),
+      onHistoryTooLong: (group, history, bytesMax) => void this.#historyTrimmer.trim(group, history, bytesMax),
       onFailed: (error) => (this.#failStart ?? hooks.onFailed)(error),
     });
   }

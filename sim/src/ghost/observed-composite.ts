@@ -124,6 +124,10 @@ export class ObservedComposite implements Composite {
     return this.#inner.needsMemory(request, machine, command);
   }
 
+  freesSpace(request: RequestId, machine: string, command: Uint8Array): boolean {
+    return this.#inner.freesSpace?.(request, machine, command) ?? false;
+  }
+
   dueMs(): number {
     return this.#inner.dueMs();
   }

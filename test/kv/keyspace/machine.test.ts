@@ -238,10 +238,14 @@ test("a watch of unchanged keys gets progress before the history drops its revis
   }
 });
 
+test("only log version 4 knows compaction by command", () => {
+  const commands = [{ kind: "compact", revision: 1 } as const, remove("a", "b")];
+  assert.deepEqual(commands.map(keyspaceMachine().logVersionFor!), [4, 1]);
+});
+
 test("the codec refuses what needs a single log or a session", () => {
   const transaction = { kind: "transaction", when: [], operations: [], otherwise: [] } as const;
   for (const command of [
-    { kind: "compact", revision: 1 },
     { kind: "put", key: "a", value: bytes(""), flags: 2, ttlMs: 0 },
     { ...transaction, otherwise: [transaction] },
     { ...transaction, when: [{ kind: "sessionLives", session: 1 }] },

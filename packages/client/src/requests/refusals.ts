@@ -85,6 +85,12 @@ export class Refusals {
     this.pause();
   }
 
+  /** Notes that a session command waits for disk space, so that a call that times out meanwhile says so. */
+  noteFullDisk(link: Link, refusal: ErrorFrame): void {
+    this.setReason(link, describeRefusal(refusal));
+    this.lastCode = "DISK_FULL";
+  }
+
   /** Forgets all refused calls, because the replica at `link` has answered one. */
   end(link: Link): void {
     this.count = 0;

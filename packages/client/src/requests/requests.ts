@@ -198,7 +198,8 @@ export class Requests implements RequestOwner {
     const responder = chooseResponder(request.content);
     if (responder === "any") links.replicas.avoid(link, frame.message);
     else if (responder === "leader" && code === "OVERLOADED") links.refusals.pauseAt(link, frame);
-    else if (responder === "leader" && !waitsForSpace) links.calls.handleRefusal(link, frame);
+    else if (waitsForSpace) links.refusals.noteFullDisk(link, frame);
+    else if (responder === "leader") links.calls.handleRefusal(link, frame);
     if (request.content.kind === "read" || waitsForSpace) request.pauseAfterRefusal(clock.nowMs(), limits, seed);
     this.#waiting.set(request.serial, request);
     wakeAt(0);

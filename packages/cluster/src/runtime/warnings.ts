@@ -2,6 +2,8 @@
 export type WarningKind =
   | "option-ignored"
   | "effect-failed"
+  | "history-shortened"
+  | "history-not-shortened"
   | "clock-wrong"
   | "date-stopped"
   | "marks-not-stored"

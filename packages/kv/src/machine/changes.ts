@@ -114,6 +114,20 @@ export class Changes {
     this.#revisions += 1;
   }
 
+  /** Returns the lowest revision after which `bytes` and `replacedBytes` add up to at most `bytesMax`. */
+  findRevisionToKeep(bytesMax: number): number {
+    let bytes = this.bytes + this.replacedBytes;
+    let revision = 0;
+    for (const [place, { states, sizes, replacedSizes }] of this.#chunks.entries()) {
+      for (let index = place === 0 ? this.#dropped : 0; index < states.length; index++) {
+        if (bytes <= bytesMax) return revision;
+        bytes -= sizes[index]! + replacedSizes[index]!;
+        revision = states[index]!.modRevision;
+      }
+    }
+    return revision;
+  }
+
   /** Removes and returns the oldest change. There must be at least one. */
   dropOldest(): KeyState {
     const chunk = this.#chunks[0] as Chunk;

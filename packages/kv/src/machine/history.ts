@@ -125,6 +125,11 @@ export class History {
     this.#dropOldRevisions(logTimeMs, this.#limits.compactionChangesMax);
   }
 
+  /** Returns the revision to compact to, so that the changes hold at most `bytesMax`. */
+  findRevisionToKeep(bytesMax: number): number {
+    return this.#changes.findRevisionToKeep(bytesMax);
+  }
+
   /** Drops what was recorded up to log time `untilMs`, or as much of it as one step may drop. */
   dropUntil(untilMs: number, logTimeMs: number): void {
     const departure = this.#departures.findLast((each) => each.logTimeMs <= untilMs);

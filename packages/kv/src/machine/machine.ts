@@ -1,5 +1,13 @@
 import { QuorateError } from "@quorate/base";
-import type { At, Image, MachineDefinition, MachineContext, StateMachine, Watcher } from "@quorate/machine";
+import type {
+  At,
+  Image,
+  MachineDefinition,
+  MachineContext,
+  StateHistory,
+  StateMachine,
+  Watcher,
+} from "@quorate/machine";
 import { kvCodecs } from "./codecs.ts";
 import {
   type Answer,
@@ -21,7 +29,7 @@ import { History, findStateAt } from "./history.ts";
 import { createKvImage, KvRestore } from "./image.ts";
 import { toKeyTuple } from "./key-state.ts";
 import { KV_LIMITS, type KvLimits } from "./limits.ts";
-import { needsMemory } from "./memory.ts";
+import { freesSpace, needsMemory } from "./memory.ts";
 import { dueMsOfCommand, listOverdueKeys } from "./overdue.ts";
 import { pastStatesIn } from "./past.ts";
 import { toBounds, isDescending, collectPage } from "./range.ts";
@@ -147,6 +155,17 @@ export class KvMachine implements StateMachine<KvShape> {
 
   needsMemory(command: Command): boolean {
     return needsMemory(this.#store, command);
+  }
+
+  freesSpace(command: Command): boolean {
+    return freesSpace(command);
+  }
+
+  history(): StateHistory<Command> {
+    return {
+      bytes: this.#history.heldBytes,
+      planShortening: (bytesMax) => ({ kind: "compact", revision: this.#history.findRevisionToKeep(bytesMax) }),
+    };
   }
 
   dueMs(): number {

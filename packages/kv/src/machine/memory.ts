@@ -14,6 +14,17 @@ export function needsMemory(store: Store, command: Command): boolean {
   return countWrittenBytes(store, command) > SMALL_COMMAND_BYTES;
 }
 
+/** Returns whether `command` deletes keys or history, and writes nothing. */
+export function freesSpace(command: Command): boolean {
+  if (command.kind !== "transaction")
+    return (
+      command.kind === "delete" ||
+      command.kind === "compact" ||
+      (command.kind === "compareAndSet" && command.value === null)
+    );
+  return [...command.operations, ...command.otherwise].every((each) => each.kind === "range" || freesSpace(each));
+}
+
 /** Returns Infinity if the command may make the store larger. */
 function countWrittenBytes(store: Store, command: Command): number {
   switch (command.kind) {

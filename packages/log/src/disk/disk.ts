@@ -58,6 +58,11 @@ export interface Disk {
    * the content before.
    */
   rename(from: string, to: string, done: Done): void;
+  /**
+   * Measures the free space, in bytes; Infinity if it is unknown. `done` may run at once. Without this
+   * method, a node notices that space is short only when a write fails.
+   */
+  measureFree?(done: (bytes: number) => void): void;
 }
 
 /**

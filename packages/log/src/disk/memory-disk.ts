@@ -99,6 +99,10 @@ export class MemoryDisk implements Disk {
     return bytes;
   }
 
+  measureFree(done: (bytes: number) => void): void {
+    done(Math.max(0, this.bytesMax - this.bytesUsed));
+  }
+
   /** The paths of all files, sorted. */
   paths(): readonly string[] {
     return [...this.#files.keys()].sort();

@@ -67,6 +67,11 @@ export class RetryingDisk implements Disk {
     return this.#disk.buffer(bytes);
   }
 
+  measureFree(done: (bytes: number) => void): void {
+    if (this.#disk.measureFree === undefined) done(Infinity);
+    else this.#disk.measureFree(done);
+  }
+
   claim(done: Done<() => void>, lost?: (error: QuorateError) => void): void {
     this.#retry((next) => this.#disk.claim(next, lost), done);
   }

@@ -34,7 +34,7 @@ export function createReplicaContext(
     logBytes: () => wal.bytes,
     snapshotBytes: () => snapshots.fileBytes(group),
     totalSnapshotBytes: () => snapshots.totalBytes,
-    isDiskFull: () => wal.isDiskFull,
+    isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
   });
   return {
     group,

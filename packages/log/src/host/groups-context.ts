@@ -6,6 +6,7 @@ import type { KnownIdleTimes } from "../replica/log-clock.ts";
 import type { PeerDirectory } from "../replica/peer-directory.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
+import type { DiskSpace } from "./disk-space.ts";
 import type { HostOptions } from "./host-options.ts";
 import type { SnapshotTransfers } from "./snapshot-transfers.ts";
 import type { Timeline } from "./timeline.ts";
@@ -28,6 +29,7 @@ export interface GroupsContext extends SnapshotTransfers {
   /** See `TurnSchedule.wakeForSlot`. */
   wakeForSlot(group: number): void;
   readonly waves: Waves;
+  readonly space: DiskSpace;
   /** Why no group can be opened any more; `null` while the host runs. */
   stopError(): QuorateError | null;
   /**

@@ -1,5 +1,5 @@
 import { type Clock, QuorateError } from "@quorate/base";
-import type { Composite } from "@quorate/machine";
+import type { Composite, MachineHistory } from "@quorate/machine";
 import { type EngineConfig, MAJORITY, type Members, NODE_MAX, type Sender } from "@quorate/paxos";
 import type { Disk } from "../disk/disk.ts";
 import type { LogLimits } from "../limits.ts";
@@ -57,6 +57,11 @@ export interface HostOptions {
    * commands that need memory. Called once per tick. By default, the memory is never full.
    */
   readonly isMemoryFull?: () => boolean;
+  /**
+   * Called again and again while the disk is too small for a history. The log drops no history by
+   * itself: submit the command that shortens it to `bytesMax`. By default, nothing happens.
+   */
+  readonly onHistoryTooLong?: (group: number, history: MachineHistory, bytesMax: number) => void;
   /** Called once if the node stops permanently. The error says why, and what to do. */
   readonly onFailed: (error: QuorateError) => void;
 }

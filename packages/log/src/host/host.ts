@@ -20,6 +20,7 @@ import { SleepGuard } from "./sleep-guard.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 import { PeerDirectory } from "../replica/peer-directory.ts";
 import { ClusterFormation } from "./cluster-formation.ts";
+import { DiskSpace } from "./disk-space.ts";
 import { Groups } from "./groups.ts";
 import { IdleTimes } from "./idle-times.ts";
 import { LogBudget } from "./log-budget.ts";
@@ -229,12 +230,23 @@ class RunningHost implements Host {
 
   readonly #onTick = (): void => {
     this.#scheduleTick();
-    this.#parts?.logBudget.requestCheckpoints();
+    this.#checkSpace();
     this.#parts?.replayBudget.requestCheckpoints();
     this.#parts?.waves.release();
     this.#checkMemory();
     this.#schedule.tick();
   };
+
+  #checkSpace(): void {
+    if (this.#parts === null) return;
+    const { space, logBudget, folder } = this.#parts;
+    space.measure();
+    logBudget.requestCheckpoints(space.isLogTooLong);
+    const { diskLow = false, logExhausted = false } = this.#directory.ownAnnouncement;
+    if (diskLow === space.isLow && logExhausted === folder.log.wal.isExhausted) return;
+    this.#mustAnnounce = true;
+    this.#schedule.wake();
+  }
 
   #checkMemory(): void {
     if ((this.#options.isMemoryFull?.() ?? false) === this.#isMemoryFull) return;
@@ -315,6 +327,8 @@ class RunningHost implements Host {
     const { number, id, isOpen } = this.#parts!.fence.current;
     const hasChanged = this.#directory.setOwnAnnouncement({
       ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
+      ...(this.#parts!.space.isLow ? { diskLow: true } : {}),
+      ...(this.#parts!.folder.log.wal.isExhausted ? { logExhausted: true } : {}),
       ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
     });
     if (!hasChanged) return;
@@ -414,6 +428,7 @@ interface HostParts extends SnapshotTransfers {
   readonly nodeWatch: NodeWatch;
   readonly replayBudget: ReplayBudget;
   readonly router: MessageRouter;
+  readonly space: DiskSpace;
   readonly waves: Waves;
 }
 
@@ -441,8 +456,10 @@ interface HostPartsContext {
 function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostParts {
   const { options, schedule, pendingGroups, stopError } = context;
   const waves = new Waves(folder.log.wal, (group) => schedule.wakeForSlot(group));
+  const space: DiskSpace = new DiskSpace(options, folder.log.wal, () => groups.replicas.values());
   const shared = {
     waves,
+    space,
     ...context,
     folder,
     wake: () => schedule.wake(),
@@ -493,7 +510,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   });
   const logBudget = new LogBudget(options.clock, options.limits, folder, groups.replicas);
   const replayBudget = new ReplayBudget(options.clock, options.limits, folder.snapshots, groups.replicas);
-  const budgets = { logBudget, replayBudget };
+  const budgets = { logBudget, replayBudget, space };
   return { folder, formation, fence, groups, idleTimes, nodeWatch, router, waves, ...budgets, ...transfers };
 }
 

@@ -46,11 +46,16 @@ export class LogBudget {
     this.#replicas = replicas;
   }
 
-  /** Requests checkpoints if the log is too long or the disk is full. */
-  requestCheckpoints(): void {
+  /**
+   * Requests checkpoints if the log is too long or the disk is full.
+   *
+   * @param lacksSpace - whether the disk is too small for the log, whatever its target size.
+   */
+  requestCheckpoints(lacksSpace: boolean = false): void {
     const { wal } = this.#folder.log;
     const nowMs = this.#clock.nowMs();
-    if (!wal.isDiskFull && (wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#folder.snapshots.totalBytes)) {
+    const isWithinTarget = wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#folder.snapshots.totalBytes;
+    if (!wal.isDiskFull && !lacksSpace && isWithinTarget) {
       this.#copyAtMs = nowMs + CHECKPOINT_WAIT_MS;
       return;
     }

@@ -64,6 +64,14 @@ class NodeDisk implements Disk {
     });
   }
 
+  measureFree(done: (bytes: number) => void): void {
+    fs.statfs(this.#folder, (error, stats) => {
+      // Some network and FUSE file systems fail here, or report no blocks at all.
+      if (error !== null || stats.blocks === 0) return done(Infinity);
+      done((process.getuid?.() === 0 ? stats.bfree : stats.bavail) * stats.bsize);
+    });
+  }
+
   list(folder: string, done: Done<readonly string[]>): void {
     fs.readdir(this.#path(folder), (error, names) => {
       if (error?.code === "ENOENT") done(null, []);

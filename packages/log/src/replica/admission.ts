@@ -1,12 +1,16 @@
 import type { QuorateError, RequestId } from "@quorate/base";
-import { MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
+import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
 import { malformed, noLeader, overloaded, tooLarge } from "../errors.ts";
 import type { Applier } from "./applier.ts";
 import type { Batcher } from "./batcher.ts";
 import type { EngineView } from "./engine-view.ts";
 import type { FullDiskPolicy } from "./full-disk.ts";
 import { findMemoryRefusal } from "./full-memory.ts";
+import type { PendingRequests } from "./pending-requests.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+
+/** A new leader must set the date before a room with dates can be deleted. Each query would set it too. */
+const FULL_DISK_DATE_MS = 60_000;
 
 /** Decides whether this replica can accept a command now. */
 export class Admission {
@@ -15,6 +19,8 @@ export class Admission {
   readonly #batcher: Batcher;
   readonly #fullDisk: FullDiskPolicy;
   readonly #applier: Applier;
+  #lackedSpace = false;
+  #dateAdmittedMs = -Infinity;
 
   constructor(context: ReplicaContext, view: EngineView, batcher: Batcher, fullDisk: FullDiskPolicy, applier: Applier) {
     this.#context = context;
@@ -41,7 +47,7 @@ export class Admission {
     const invalidRequestError =
       this.#findSizeRefusal(request, command) ?? findMalformedError(group, request, releasedTo, machine);
     if (invalidRequestError !== null) return invalidRequestError;
-    const fullDiskRefusal = this.#fullDisk.findRefusal(this.#view.membership.members, request);
+    const fullDiskRefusal = this.#findSpaceRefusal(request, machine, command);
     if (fullDiskRefusal !== null) return fullDiskRefusal;
     if (this.#batcher.waitingCount >= waitingCommandsMax)
       return overloaded(group, "waitingCommandsMax", waitingCommandsMax, request);
@@ -55,6 +61,36 @@ export class Admission {
       machine,
       command,
     });
+  }
+
+  /**
+   * Slows the batches while space is low. When the disks become full, checks the waiting commands again,
+   * because they could fill the rest of the log. Call in each turn.
+   */
+  followSpace(requests: PendingRequests): void {
+    const { members } = this.#view.membership;
+    this.#batcher.mustSaveSpace = this.#fullDisk.isSpaceLow(members);
+    const lackedSpace = this.#lackedSpace;
+    this.#lackedSpace = this.#fullDisk.lacksQuorum(members);
+    if (lackedSpace || !this.#lackedSpace) return;
+    for (const pending of this.#batcher.removeWaiting()) {
+      const { request, machine, command, isProposed, isSettled } = pending;
+      const refusal = isProposed || isSettled ? null : this.#findSpaceRefusal(request, machine, command);
+      if (refusal === null) this.#batcher.add(pending);
+      else requests.refuse(pending, refusal);
+    }
+  }
+
+  /** A full log still has up to half a segment for commands that free space. */
+  #findSpaceRefusal(request: RequestId, machine: string, command: Uint8Array): QuorateError | null {
+    const refusal = this.#fullDisk.findRefusal(this.#view.membership.members, request);
+    if (refusal?.code !== "DISK_FULL" || !this.#fullDisk.hasReserve(this.#view.membership.members)) return refusal;
+    if (machine !== DATE_MACHINE)
+      return this.#applier.composite.freesSpace?.(request, machine, command) === true ? null : refusal;
+    const nowMs = this.#context.clock.nowMs();
+    if (nowMs - this.#dateAdmittedMs < FULL_DISK_DATE_MS) return refusal;
+    this.#dateAdmittedMs = nowMs;
+    return null;
   }
 
   /** Refuses a command that exceeds the `commandBytesMax` of any member. */

@@ -82,6 +82,11 @@ export class Batcher {
    * If the disk is stalled, this batch shows it, so that this node stops leading.
    */
   mustWaitForDisk = false;
+  /**
+   * Whether the disks of a quorum will soon be full. Then only one small batch is undecided at a time.
+   * More would use up the space that a full log keeps for commands that free some.
+   */
+  mustSaveSpace = false;
 
   constructor(limits: LogLimits, notes: BatchNotes = NO_NOTES) {
     this.#notes = notes;
@@ -204,7 +209,7 @@ export class Batcher {
     while (
       !(this.mustWaitForDisk && (isWriting || hasProposed)) &&
       this.waitingCount > 0 &&
-      this.#undecided.length < this.#limits.batchesUndecidedMax
+      this.#undecided.length < (this.mustSaveSpace ? 1 : this.#limits.batchesUndecidedMax)
     ) {
       if ((isWriting || hasProposed) && !this.isBatchFull) break;
       if (!this.#proposeOne(propose, nowMs)) return hasProposed;
@@ -303,7 +308,7 @@ export class Batcher {
       if (requests.length >= this.#limits.batchCommandsMax) break;
       if (requests.length > 0 && bytes + pending.command.length > this.#limits.batchBytesMax) break;
       const batchBytes = batchBytesAtMost(bytes + pending.command.length, requests.length + 1);
-      if (requests.length > 0 && batchBytes > this.entryBytesMax) break;
+      if (requests.length > 0 && batchBytes > this.entryBytesMax / (this.mustSaveSpace ? 16 : 1)) break;
       bytes += pending.command.length;
       // Skip commands that were settled while they waited: the log already contained another copy.
       if (!pending.isSettled) requests.push(pending);

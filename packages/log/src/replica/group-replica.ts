@@ -1,5 +1,5 @@
 import { QuorateError, type RequestId } from "@quorate/base";
-import type { Activation, ReadLevel, Reply, Watcher } from "@quorate/machine";
+import type { Activation, MachineHistory, ReadLevel, Reply, Watcher } from "@quorate/machine";
 import type {
   DurableState,
   Engine,
@@ -71,6 +71,10 @@ export class GroupReplica implements Replica {
   /** How long it took to apply those entries; 0 if the replica has stopped. */
   get replayMs(): number {
     return this.#failure === null ? this.#parts.applier.msSinceCheckpoint : 0;
+  }
+
+  get histories(): readonly MachineHistory[] {
+    return this.#refusal === null ? (this.#parts.applier.composite.listHistories?.() ?? []) : [];
   }
 
   /** Why this replica serves no requests now; null if it does. */
@@ -341,6 +345,7 @@ export class GroupReplica implements Replica {
     if (persisted !== null) this.#engine.persisted(persisted.seq, persisted.unit);
     inbox.deliver(this.#engine);
     if (!isShort) fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
+    if (!isShort) this.#parts.admission.followSpace(this.#parts.requests);
     rounds.run(nowMs);
     const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
     if (!isShort || !isSameLeadership || view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo) {

@@ -12,6 +12,7 @@ export interface LogRetentionContext {
   snapshotBytes(): number;
   /** Bytes of the newest snapshots of all groups together. */
   totalSnapshotBytes(): number;
+  /** Whether the disk is full, or too small for the present log. */
   isDiskFull(): boolean;
 }
 

@@ -37,6 +37,8 @@ export class PeerDirectory {
   entryBytesLowest: number = Infinity;
   /** Whether any node announced that its disk has no space for new entries. */
   hasFullDisk = false;
+  /** Whether any node announced that its disk will soon be full. */
+  hasLowDisk = false;
   /** Whether any node announced that its memory is full. */
   hasFullMemory = false;
 
@@ -111,6 +113,7 @@ export class PeerDirectory {
     this.commandBytesLowest = lowest("commandBytesMax");
     this.entryBytesLowest = lowest("entryBytesMax");
     this.hasFullDisk = all.some(({ diskFull }) => diskFull);
+    this.hasLowDisk = all.some(({ diskLow }) => diskLow === true);
     this.hasFullMemory = all.some(({ memoryFull }) => memoryFull === true);
   }
 

@@ -135,7 +135,10 @@ export class SnapshotReserve {
         else this.discard(file, bytesBefore, done);
       });
     };
-    next();
+    // After deletions, the previous snapshot has space that the log may need.
+    if (bytesBefore > bytesWanted)
+      file.truncate(bytesWanted, (error) => (error === null ? end() : this.discard(file, 0, done)));
+    else next();
   }
 }
 

@@ -137,6 +137,10 @@ export interface Announcement {
   readonly addresses: readonly NodeAddress[];
   /** Whether the node's disk has no space for new entries. */
   readonly diskFull: boolean;
+  /** Set if the disk will be full after two more log segments. */
+  readonly diskLow?: true;
+  /** Set if the log has no space even for commands that free some. */
+  readonly logExhausted?: true;
   /** Present while the node has no memory for more state. */
   readonly memoryFull?: true;
   /** Absent before the first failover. */

@@ -89,6 +89,8 @@ export interface Wal {
    * election of a new leader, and for entries that the new leader proposes again.
    */
   readonly isNearlyFull: boolean;
+  /** Whether the log stores no new entry at all: it is nearly full, or even overwriting needs space. */
+  readonly isExhausted: boolean;
   /** Whether more than `WalLimits.unwrittenBytesMax` bytes wait to be written, for all groups. */
   readonly hasWriteBacklog: boolean;
   /** Syncs all pending records, appends a seal that proves the sync, and closes the files. */

@@ -174,6 +174,10 @@ export class SegmentSupply {
     if (this.#spares.length >= SPARE_SEGMENTS) return;
     this.#cancelRetry();
     this.#isCreating = true;
+    // The attempt takes a while to fail. Meanwhile, new entries would use up the current segment.
+    disk.measureFree?.((bytes) => {
+      if (bytes < limits.segmentBytes && this.#numberLast < number) this.#isDiskFull = true;
+    });
     createSegment(disk, cluster, number, limits.segmentBytes, this.#mayContinue, (error, made) => {
       this.#finishCreatingSpare(number, error, made);
     });

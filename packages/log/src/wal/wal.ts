@@ -208,6 +208,10 @@ class SharedWal implements Wal {
     return this.isDiskFull && 2 * position > current.contentBytes;
   }
 
+  get isExhausted(): boolean {
+    return this.isNearlyFull || this.#commit.waitsForSpace;
+  }
+
   get hasWriteBacklog(): boolean {
     return this.#shared.backlog.isAboveLimit;
   }

@@ -13,7 +13,7 @@ import { type Activation, type BatchCommand, decodeBatch } from "../contract/bat
 import { decodeCommand, type DecodedCommand, keyOf, keyOfEncoded, openingTtlMs } from "../system/command-decoding.ts";
 import { type ComposeOptions, type ComposeSettings, composeSettings, type OnMachineFault } from "./compose-options.ts";
 import { compositeImage, compositeRestore, createFaultReportingImage, type LogPosition } from "./composite-image.ts";
-import type { Composite, FrozenMachine, Settlement, SupportedMachine } from "../contract/composite.ts";
+import type { Composite, FrozenMachine, MachineHistory, Settlement, SupportedMachine } from "../contract/composite.ts";
 import { DATE_MACHINE } from "../system/date/date-machine.ts";
 import { checkDefinitions } from "./definitions.ts";
 import { digestReply, digestStep } from "../contract/digest.ts";
@@ -35,7 +35,7 @@ import type { StepHost } from "../system/transactions/staging.ts";
 import { findRefusal, findUnreadiness } from "../contract/refuse.ts";
 import { listSessions } from "../session/query.ts";
 import { applySessionCommand } from "../session/apply-command.ts";
-import { ADVANCES_FOR_COMMANDS_SINCE, SESSION_MACHINE, sessionResults } from "../session/command.ts";
+import { ADVANCES_FOR_COMMANDS_SINCE, SESSION_MACHINE, sessionCommands, sessionResults } from "../session/command.ts";
 import { decodeRequest } from "../contract/refusals.ts";
 import { sessionLimits } from "../session/limits.ts";
 import { type Session, SessionTable } from "../session/table.ts";
@@ -202,6 +202,32 @@ class ComposedMachine implements Composite {
       // A command that throws changes nothing, and its caller gets the error from the log.
       return isResourceFailure(error);
     }
+  }
+
+  freesSpace(request: RequestId, machine: string, command: Uint8Array): boolean {
+    const active = this.#activeMachines.find(machineNameOf(machine));
+    try {
+      // Idle clients would use up the rest of the log with their renewals.
+      if (active === undefined) return machine === SESSION_MACHINE && sessionCommands.decode(command).kind !== "renew";
+      const decoded = decodeCommand(active, command, this.#activeMachines.logVersion);
+      const at = { ...this.#currentAt(request.session, active), revision: this.revision + 1 };
+      return !("reason" in decoded) && active.machine.freesSpace?.(decoded.command, at) === true;
+    } catch {
+      // A command that throws changes nothing.
+      return false;
+    }
+  }
+
+  listHistories(): readonly MachineHistory[] {
+    return this.#activeMachines.all.flatMap(({ definition: { name, codecs }, machine }) => {
+      const history = machine.history?.();
+      if (history === undefined) return [];
+      return {
+        machine: name,
+        bytes: history.bytes,
+        planShortening: (bytesMax) => codecs.command.encode(history.planShortening(bytesMax)),
+      };
+    });
   }
 
   dueMs(): number {

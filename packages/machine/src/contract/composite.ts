@@ -1,7 +1,7 @@
 import type { Code, RequestId } from "@quorate/base";
 import type { Activation } from "./batch.ts";
 import type { BatchPlace } from "./machine-calls.ts";
-import type { Image, Restore, Watcher } from "./state-machine.ts";
+import type { Image, Restore, StateHistory, Watcher } from "./state-machine.ts";
 
 /**
  * The final outcome of one request in the log. The log keeps the settlement until the client has
@@ -87,6 +87,12 @@ export interface Composite {
   describeFormats(): string;
   /** Returns whether a command would make the present state larger. Changes nothing, and never throws. */
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean;
+  /**
+   * Returns whether a command would make the present state smaller, or is needed to send such a command.
+   * Changes nothing, and never throws.
+   */
+  freesSpace?(request: RequestId, machine: string, command: Uint8Array): boolean;
+  listHistories?(): readonly MachineHistory[];
   /** Returns the earliest log time at which something expires; Infinity if nothing will expire. */
   dueMs(): number;
   image(): Image;
@@ -137,4 +143,9 @@ export interface Composite {
   readonly timeline?: number;
   /** A 32-bit digest over all results so far, to compare replicas. It is part of the image. */
   readonly digest: number;
+}
+
+/** The history of one machine, with an encoded command. */
+export interface MachineHistory extends StateHistory<Uint8Array> {
+  readonly machine: string;
 }

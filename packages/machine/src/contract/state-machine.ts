@@ -34,6 +34,13 @@ export interface StateMachine<S extends Shape> {
    */
   needsMemory?(command: S["command"], at: At): boolean;
   /**
+   * Returns whether `command` would make the present state smaller, without changing it. While too few
+   * nodes have disk space, the leader refuses all other commands with `DISK_FULL`.
+   */
+  freesSpace?(command: S["command"], at: At): boolean;
+  /** Describes old data that the state can do without. A node that is short of disk space has it dropped. */
+  history?(): StateHistory<S["command"]>;
+  /**
    * Returns the earliest log time at which `advance` would change the state. Infinity means never.
    * Without this method, `advance` is never called.
    */
@@ -290,4 +297,11 @@ export interface MachineDefinition<S extends Shape> {
    * this method. Default: the log owns all keys.
    */
   positionOwner?(machine: StateMachine<S>): PositionOwner;
+}
+
+/** See `StateMachine.history`. */
+export interface StateHistory<Command> {
+  readonly bytes: number;
+  /** Returns a command that drops the oldest data, so that at most `bytesMax` remain. */
+  planShortening(bytesMax: number): Command;
 }

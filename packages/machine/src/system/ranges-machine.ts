@@ -27,6 +27,15 @@ import { machineNameOf } from "../contract/versions.ts";
 export { RANGES_MACHINE } from "./transactions/commands.ts";
 export type { OwnedPositions } from "./transactions/queries.ts";
 
+const FINISHING_KINDS: ReadonlySet<RangesCommand["kind"]> = new Set([
+  "resolve",
+  "inquire",
+  "forget",
+  "unclaim",
+  "release",
+  "release-slice",
+]);
+
 /** The message types of `rangesMachine`. */
 export interface RangesShape {
   command: RangesCommand;
@@ -106,7 +115,14 @@ class RangesMachine implements StateMachine<RangesShape> {
   needsMemory(command: RangesCommand, at: At): boolean {
     if (command.kind === "upload" || command.kind === "import") return true;
     if (command.kind !== "reserve" && (command.kind !== "decide" || command.abort !== null)) return false;
-    return command.parts.some((part) => this.#partNeedsMemory(part, at));
+    return command.parts.some((part) => this.#tryPart("needsMemory", part, at));
+  }
+
+  /** The steps of a transaction that only frees space, and those that finish any attempt. */
+  freesSpace(command: RangesCommand, at: At): boolean {
+    if (command.kind !== "reserve" && command.kind !== "decide") return FINISHING_KINDS.has(command.kind);
+    if (command.kind === "decide" && command.abort !== null) return true;
+    return command.parts.every((part) => part.kind === "read" || this.#tryPart("freesSpace", part, at));
   }
 
   dueMs(): number {
@@ -136,7 +152,8 @@ class RangesMachine implements StateMachine<RangesShape> {
     return rangesImage(this.#state, this.#version, this.#machines?.position.revision ?? 0);
   }
 
-  #partNeedsMemory(part: Part, at: At): boolean {
+  #tryPart(question: "needsMemory" | "freesSpace", part: Part, at: At): boolean {
+    const ifUnknown = question === "needsMemory";
     if (part.kind === "read") return false;
     const machines = this.#machines!;
     const active = machines.find(machineNameOf(part.address));
@@ -144,10 +161,10 @@ class RangesMachine implements StateMachine<RangesShape> {
     try {
       const decoded = decodeCommand(active, part.command, machines.logVersion);
       if ("reason" in decoded) return false;
-      return active.machine.needsMemory?.(decoded.command, { ...at, session: 0, version: active.version }) ?? true;
+      return active.machine[question]?.(decoded.command, { ...at, session: 0, version: active.version }) ?? ifUnknown;
     } catch {
       // After the earlier parts, this one may succeed and grow.
-      return true;
+      return ifUnknown;
     }
   }
 }

@@ -15,6 +15,8 @@ export function encodeAnnouncement({
   settings,
   addresses,
   diskFull,
+  diskLow,
+  logExhausted,
   memoryFull,
   timeline,
 }: Announcement): readonly Tuple[] {
@@ -24,6 +26,8 @@ export function encodeAnnouncement({
     ["settings", Object.entries(settings)],
     ["addresses", addresses.map(({ node, version, endpoint }) => [node, version, endpoint])],
     ["diskFull", diskFull],
+    ...(diskLow === true ? [["diskLow", true]] : []),
+    ...(logExhausted === true ? [["logExhausted", true]] : []),
     ...(memoryFull === true ? [["memoryFull", true]] : []),
     ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
   ];
@@ -59,6 +63,8 @@ export function decodeAnnouncement(value: unknown): Announcement {
       endpoint: readText(endpoint),
     })),
     diskFull: fields.get("diskFull") === true,
+    ...(fields.get("diskLow") === true ? { diskLow: true } : {}),
+    ...(fields.get("logExhausted") === true ? { logExhausted: true } : {}),
     ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
     ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
   };

@@ -92,6 +92,8 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "nodes-differ": WARNING,
   "option-ignored": WARNING,
   "effect-failed": WARNING,
+  "history-shortened": WARNING,
+  "history-not-shortened": WARNING,
   "clock-wrong": WARNING,
   "date-stopped": WARNING,
   "marks-not-stored": WARNING,

@@ -73,6 +73,10 @@ export type NodeEvent =
   | { readonly kind: "option-ignored"; readonly what: string }
   /** An effect was not delivered, and is kept. There is at most one event in 10 s. */
   | { readonly kind: "effect-failed"; readonly what: string }
+  /** Disk space is short, so old revisions were dropped. There is at most one event in 10 minutes for each history. */
+  | { readonly kind: "history-shortened"; readonly what: string }
+  /** Disk space is short, and the command that drops old revisions has failed. The node tries again. */
+  | { readonly kind: "history-not-shortened"; readonly what: string }
   /** The wall clock of a node differs from the majority, or no majority agrees. */
   | { readonly kind: "clock-wrong"; readonly what: string }
   /** The date of a group is ahead of the clocks, and stands still. */

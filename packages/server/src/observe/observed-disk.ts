@@ -36,6 +36,11 @@ export class ObservedDisk implements Disk {
     return this.#disk.buffer(bytes);
   }
 
+  measureFree(done: (bytes: number) => void): void {
+    if (this.#disk.measureFree === undefined) done(Infinity);
+    else this.#disk.measureFree(done);
+  }
+
   claim(...args: Parameters<Disk["claim"]>): void {
     this.#disk.claim(...args);
   }

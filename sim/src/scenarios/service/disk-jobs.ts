@@ -8,6 +8,9 @@ import type { VirtualNode } from "../../virtual/virtual-node.ts";
 import { codeOf, insist, PATIENT } from "../patience.ts";
 import { type Desk, type Job, restart, waitFor } from "./desk.ts";
 
+const SMALL_DISK_BYTES = 4 << 20;
+const BALLAST = new Uint8Array(50_000);
+
 function copyDisk({ run }: Desk, { disk }: VirtualNode): MemoryDisk {
   return disk.memory.copy((step) => run.world.time.after(0, step));
 }
@@ -99,4 +102,25 @@ export const replaceDisk: Job = async (desk) => {
   await cluster.changeMembers("transfer", node);
   const shown = node.assembled.placement.liveReplicas().map(({ group }) => group);
   return shown.includes(MAIN_GROUP) ? undefined : `node ${node.id} shows the groups ${shown.join(", ")}`;
+};
+
+/** On small disks, overwrites must go on. Once data has filled them, deletes must get through, and end the refusals. */
+export const shrinkDisks: Job = async (desk) => {
+  const { run, cluster, admin } = desk;
+  const store = admin.keyspace("spare");
+  const put = (key: number): Promise<string> => codeOf(store.put(`ballast/${key}`, BALLAST, PATIENT));
+  const undos = cluster.nodes.map(({ disk }) => disk.fill({ freeBytes: SMALL_DISK_BYTES, copiesOnWrite: false }));
+  try {
+    for (let bytes = 0; bytes < SMALL_DISK_BYTES; bytes += BALLAST.length)
+      if ((await put(0)) !== "") return `overwrites of ${bytes} bytes have filled the disks`;
+    let code = "";
+    for (let key = 1; code === ""; key++) code = await put(key);
+    if (code !== "DISK_FULL") return `a write to full disks got ${code}`;
+    code = await codeOf(store.deleteRange({ prefix: "ballast/" }, PATIENT));
+    if (code !== "") return `a delete on full disks got ${code}`;
+    while ((await put(0)) !== "") await run.world.sleep(200);
+    return undefined;
+  } finally {
+    for (const undo of undos) undo();
+  }
 };

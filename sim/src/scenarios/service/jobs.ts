@@ -5,7 +5,7 @@ import type { NodeOptions } from "../../virtual/virtual-node.ts";
 import { boxes } from "./boxes.ts";
 import { misuseClient, misuseLocks } from "./client-jobs.ts";
 import { type Job, restart, waitFor } from "./desk.ts";
-import { damageDisk, inspectDisk, misuseBackup, replaceDisk } from "./disk-jobs.ts";
+import { damageDisk, inspectDisk, misuseBackup, replaceDisk, shrinkDisks } from "./disk-jobs.ts";
 import { merge, split, surveyLoad } from "./range-jobs.ts";
 import { forceUpgrade, upgrade } from "./upgrade-jobs.ts";
 
@@ -104,4 +104,5 @@ export const JOBS: Readonly<Record<string, Job>> = {
   "backup misused": misuseBackup,
   "locks misused": misuseLocks,
   "closed client used": misuseClient,
+  "disks shrunk": shrinkDisks,
 };

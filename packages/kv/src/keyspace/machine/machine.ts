@@ -8,11 +8,12 @@ import {
   type Measured,
   refuse,
   type Shardable,
+  type StateHistory,
   type StateMachine,
   type Watcher,
 } from "@quorate/machine";
 import { hasKey, ROUTING_END, type Span } from "@quorate/ranges";
-import type { Result, TransactionOperation, WatchRequest } from "../../machine/command.ts";
+import type { Command, Result, WatchRequest } from "../../machine/command.ts";
 import { History } from "../../machine/history.ts";
 import { KvRestore } from "../../machine/image.ts";
 import { countBytes, type KeyState } from "../../machine/key-state.ts";
@@ -59,12 +60,16 @@ const KEYSPACE_LIMITS: KeyspaceLimits = {
   heavyBytes: 8 << 20,
 };
 
+/** The first log version in which keyspaces take `compact`. Nodes send it when they are short of disk space. */
+const COMPACTS_SINCE = 4;
+
 /** Returns the machine that stores the keys of all keyspaces in one group, by their routing keys. */
 export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDefinition<KeyspaceShape> {
   const limits = { ...KEYSPACE_LIMITS, ...given };
   return {
     name: KEYSPACE_MACHINE,
     version: 1,
+    logVersionFor: ({ kind }) => (kind === "compact" ? COMPACTS_SINCE : 1),
     codecs: keyspaceCodecs,
     limits,
     create: (context) => new KeyspaceMachine(new Store(), new History(limits), limits, context),
@@ -102,14 +107,22 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#kv = new KvMachine(store, history, limits, context, this.#step, this.#watches);
   }
 
-  apply(command: TransactionOperation, at: At): Result {
+  apply(command: Command, at: At): Result {
     const result = this.#kv.apply(command, at);
     this.#keepCursorsFresh();
     return result;
   }
 
-  needsMemory(command: TransactionOperation): boolean {
+  needsMemory(command: Command): boolean {
     return this.#kv.needsMemory(command);
+  }
+
+  freesSpace(command: Command): boolean {
+    return this.#kv.freesSpace(command);
+  }
+
+  history(): StateHistory<Command> {
+    return this.#kv.history();
   }
 
   dueMs(): number {
@@ -127,11 +140,11 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#kv.entriesLost(at);
   }
 
-  dueMsFor(command: TransactionOperation): number {
+  dueMsFor(command: Command): number {
     return this.#kv.dueMsFor(command);
   }
 
-  advanceFor(command: TransactionOperation, at: At): void {
+  advanceFor(command: Command, at: At): void {
     const isReserved = this.#reservedKeys();
     const keys = listOverdueKeys(this.#store, command, at.logTimeMs);
     this.#kv.expire(isReserved === undefined ? keys : keys.filter((key) => !isReserved(key)), at);
@@ -164,6 +177,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     try {
       run({
         apply: (command) => {
+          if (command.kind === "compact") return refuse("a transaction cannot compact the history");
           const result = applyOperation(step, command, 0);
           return result.kind === "refused" ? refuse(toReason(result)) : result;
         },

@@ -61,7 +61,7 @@ export interface MovedEvent {
 }
 
 export interface KeyspaceShape {
-  command: TransactionOperation;
+  command: Command;
   result: Result;
   query: Exclude<Query, { readonly kind: "status" }> | PageQuery | TenantsQuery;
   answer: Answer | PageAnswer | TenantsAnswer;
@@ -119,7 +119,7 @@ export const keyspaceCodecs: { readonly [K in keyof KeyspaceShape]: Codec<Keyspa
 };
 
 function checkCommand(command: Command): KeyspaceShape["command"] {
-  if (command.kind === "compact") throw unsupported("compaction by command");
+  if (command.kind === "compact") return command;
   if (command.kind !== "transaction") checkOperation(command);
   else {
     command.when.forEach(checkCondition);

@@ -1,10 +1,10 @@
 import type { Access } from "@quorate/machine";
 import { type Span, spanOfKey } from "@quorate/ranges";
-import type { KeyRange, TransactionOperation } from "../../machine/command.ts";
+import type { Command, KeyRange } from "../../machine/command.ts";
 import { spanOfRange } from "../routing.ts";
 import type { KeyspaceShape } from "./messages.ts";
 
-export function spansOfCommand(command: TransactionOperation): readonly Access[] {
+export function spansOfCommand(command: Command): readonly Access[] {
   switch (command.kind) {
     case "transaction":
       return [
@@ -12,6 +12,8 @@ export function spansOfCommand(command: TransactionOperation): readonly Access[]
         ...command.operations.flatMap(spansOfCommand),
         ...command.otherwise.flatMap(spansOfCommand),
       ];
+    case "compact":
+      return [];
     case "delete":
     case "range":
       return accessTo(command.range, command.kind === "delete");

@@ -113,9 +113,17 @@ class ReducerMachine<State, Command, Result, Query, Answer> implements StateMach
   }
 
   needsMemory(command: Command, at: At): boolean {
+    return this.#weighGrowth(command, at) > 0;
+  }
+
+  freesSpace(command: Command, at: At): boolean {
+    return this.#weighGrowth(command, at) < 0;
+  }
+
+  #weighGrowth(command: Command, at: At): number {
     const { state } = this.#current;
     const [next] = this.#reducer.apply(state, command, at);
-    return this.#reducer.weigh(next.state) > this.#reducer.weigh(state);
+    return this.#reducer.weigh(next.state) - this.#reducer.weigh(state);
   }
 
   dueMs(): number {

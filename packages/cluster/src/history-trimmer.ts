@@ -1,0 +1,63 @@
+import { routerOf } from "@quorate/client";
+import { type Clock, reasonOf } from "@quorate/base";
+import type { MachineHistory } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
+import type { Quorate } from "@quorate/sdk";
+import { OwnClient } from "./runtime/own-client.ts";
+import type { Warn, WarningKind } from "./runtime/warnings.ts";
+
+const TIMEOUT_MS = 2_000;
+const WARNING_INTERVAL_MS = 600_000;
+
+/**
+ * Shortens the histories that do not fit on the disk of this node. It does so by commands, so that all
+ * replicas drop the same revisions.
+ */
+export class HistoryTrimmer {
+  readonly #clock: Clock;
+  readonly #client: OwnClient;
+  readonly #warn: Warn;
+  /** These three are by group and machine. */
+  readonly #running = new Set<string>();
+  readonly #trimmedAtBytes = new Map<string, number>();
+  readonly #warnedMs = new Map<string, number>();
+
+  constructor(clock: Clock, connect: () => Quorate, warn: Warn) {
+    this.#clock = clock;
+    this.#client = new OwnClient(clock, connect);
+    this.#warn = warn;
+  }
+
+  /** See `HostOptions.onHistoryTooLong`, which is also called again after a failure. */
+  async trim(group: number, { machine, bytes, planShortening }: MachineHistory, bytesMax: number): Promise<void> {
+    const what = `the history of "${machine}" in group ${group}`;
+    // A replica that cannot store entries does not see the effect of the last command.
+    if (this.#running.has(what) || this.#trimmedAtBytes.get(what) === bytes) return;
+    this.#running.add(what);
+    try {
+      const command = planShortening(bytesMax);
+      await this.#client.use(({ client }) =>
+        (group === MAIN_GROUP ? client : routerOf(client).callerOf(group)).call(machine, command, {
+          timeoutMs: TIMEOUT_MS,
+        }),
+      );
+      this.#trimmedAtBytes.set(what, bytes);
+      this.#warnRarely("history-shortened", what, "was shortened. Watches and scans that lag may fail with COMPACTED");
+    } catch (error) {
+      this.#warnRarely("history-not-shortened", what, `could not be shortened: ${reasonOf(error)}`);
+    } finally {
+      this.#running.delete(what);
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#client.close();
+  }
+
+  #warnRarely(kind: WarningKind, what: string, outcome: string): void {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - (this.#warnedMs.get(kind + what) ?? -Infinity) < WARNING_INTERVAL_MS) return;
+    this.#warnedMs.set(kind + what, nowMs);
+    this.#warn(kind, `disk space is short, and ${what} ${outcome}`);
+  }
+}
