@@ -81,6 +81,19 @@ test("an export keeps every value, and an import neither overwrites rooms nor ac
   assert.match((await room("list", "--states")).stderr, /need a machine/u);
 });
 
+test("an import reads files like other commands, and leaves the fields of a state as they are", async () => {
+  const state = { Key: 1, key: 2, comment: "kept" };
+  writeFileSync(
+    join(folder, "edited.jsonl"),
+    `// a note\n{"Key": "edited", "id": 7, "state": ${JSON.stringify(state)}}\n`,
+  );
+  const imported = await room("import", "values", "edited.jsonl");
+  assert.deepEqual([imported.code, /line 2.*"id" is unknown/u.test(imported.stderr)], [0, true]);
+  assert.equal((await room("get", "values", "edited")).stdout, `${JSON.stringify(state)}\n`);
+  writeFileSync(join(folder, "edited.jsonl"), '{"key":"misspelt","state":1,"verison":2}\n');
+  assert.match((await room("import", "values", "edited.jsonl")).stderr, /Write "version".*Nothing was imported/u);
+});
+
 test("a watch prints rooms and their changes, and at the end its cursor", async () => {
   await node.keyed(values).at("w/1").call(1);
   const child = start("watch", "values", "w/", "--json");

@@ -21,8 +21,13 @@ export function encodeWithin<T>(codec: Codec<T>, value: T, bytesMax: number): Ui
  * @throws QuorateError `TOO_LARGE` if the encoded value has more than `bytesMax` bytes.
  */
 export function encodeAnswer<T>(machine: string, codec: Codec<T>, value: T, bytesMax: number): Uint8Array {
-  const bytes = encodeWithin(codec, value, bytesMax);
-  if (bytes !== null) return bytes;
+  try {
+    const bytes = codec.encode(value, bytesMax);
+    if (bytes.length <= bytesMax) return bytes;
+  } catch (error) {
+    // By name, because the file of a machine may import another copy of Quorate than the node runs.
+    if (!(error instanceof RangeError && error.name === "SizeExceeded")) throw error;
+  }
   throw new QuorateError(
     "TOO_LARGE",
     "not-applied",

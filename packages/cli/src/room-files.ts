@@ -1,13 +1,28 @@
 import { encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { escapeControls, inputError, inputName, readLines } from "@quorate/io";
+import {
+  converted,
+  fields,
+  listOf,
+  nullish,
+  Numeral,
+  optional,
+  readJson,
+  type Schema,
+  text,
+  unknown,
+  wholeNumber,
+} from "@quorate/io/json";
 import { checkRoomEdit, decodeSealed, type RoomEdit } from "@quorate/machine";
 import type { UntypedRooms } from "@quorate/sdk";
+import { printMessage } from "./output.ts";
 import { parseRoomJson, toRoomJson } from "./room-json.ts";
 import { writeLines } from "./write-lines.ts";
 
-const LINE_BYTES_MAX = 32 << 20;
+/** Enough for the largest room that can be read, in base64. */
+const LINE_BYTES_MAX = 384 << 20;
 const CALLS_AT_ONCE = 64;
-const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/u;
+const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/;
 
 interface Limit {
   readonly timeoutMs: number;
@@ -30,34 +45,67 @@ export async function exportRooms(rooms: UntypedRooms, prefix: string, file: str
 /** Reads and checks a whole export, so that a bad line changes nothing. */
 export async function readRooms(file: string, overwrites: boolean): Promise<readonly RoomEdit[]> {
   const edits = new Map<string, RoomEdit>();
-  for await (const { text, number } of readLines(file, LINE_BYTES_MAX)) {
-    if (text.trim() === "") continue;
-    try {
-      const edit = parseLine(text, overwrites);
-      if (edits.has(edit.replaceRoom)) throw new TypeError("an earlier line has the same key");
-      edits.set(edit.replaceRoom, edit);
-    } catch (error) {
-      throw inputError(inputName(file), number, `${reasonOf(error)}. Nothing was imported`);
+  const name = inputName(file);
+  try {
+    for await (const { text: content, number: line } of readLines(file, LINE_BYTES_MAX)) {
+      if (/^\s*(?:\/\/[^\r]*)?$/.test(content)) continue;
+      const source = { file: name, text: content, line, verbatimField: "state", warn: printMessage };
+      const edit = parseExportedLine(content) ?? readJson(source, lineSchema);
+      if (edits.has(edit.replaceRoom)) throw inputError(name, line, "an earlier line has the same key");
+      edits.set(edit.replaceRoom, { ...edit, overwrites });
     }
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    throw new QuorateError(
+      error.code,
+      error.outcome,
+      `${error.message}. Nothing was imported`,
+      error.detail,
+      null,
+      error,
+    );
   }
   return [...edits.values()];
 }
 
-function parseLine(text: string, overwrites: boolean): RoomEdit {
-  const line = parseRoomJson(text);
-  if (typeof line !== "object" || line === null || Array.isArray(line)) throw new TypeError("expected an object");
-  const {
-    key,
-    state,
-    cbor,
-    version = null,
-    clockMs = null,
-    sessions = [],
-    ...others
-  } = line as Record<string, unknown>;
-  const [unknownField] = Object.keys(others);
-  if (unknownField !== undefined) throw new TypeError(`unknown field ${JSON.stringify(unknownField)}`);
-  if (typeof key !== "string") throw new TypeError('"key" must be a string');
+/** Turns what `convert` throws into a refusal. */
+function checked<Input, Output>(schema: Schema<Input>, convert: (input: Input) => Output): Schema<Output> {
+  return converted(schema, (input, refuse) => {
+    try {
+      return convert(input);
+    } catch (error) {
+      return refuse(reasonOf(error));
+    }
+  });
+}
+
+const lineSchema = checked(
+  fields({
+    key: text,
+    state: optional(checked(unknown(), (json) => parseRoomJson(json as string))),
+    cbor: optional(text),
+    version: nullish(wholeNumber(1)),
+    clockMs: nullish(checked(unknown(), (value) => (value instanceof Numeral ? Number(value.text) : value))),
+    sessions: nullish(listOf(wholeNumber(1))),
+  }),
+  toEdit,
+);
+
+/**
+ * Returns the room of a valid line that is exactly as `room export` writes it; otherwise null. That needs far
+ * less time and memory than `readJson`, which finds and explains the faults of all other lines.
+ */
+function parseExportedLine(content: string): RoomEdit | null {
+  try {
+    const { key, state, cbor, version, clockMs, sessions } = parseRoomJson(content) as Record<string, unknown>;
+    const line = { key, state, cbor, version, clockMs, sessions };
+    return escapeControls(JSON.stringify(line)) === content ? toEdit(line) : null;
+  } catch {
+    return null;
+  }
+}
+
+function toEdit({ key, state, cbor, version, clockMs, sessions }: Readonly<Record<string, unknown>>): RoomEdit {
   if ((state === undefined) === (cbor === undefined)) throw new TypeError('expected either "state" or "cbor"');
   if (cbor !== undefined && !(typeof cbor === "string" && BASE64.test(cbor)))
     throw new TypeError('"cbor" must be base64');
@@ -65,7 +113,8 @@ function parseLine(text: string, overwrites: boolean): RoomEdit {
   if (cbor !== undefined && decodeSealed(bytes) === undefined) throw new TypeError("the state is undefined");
   // This refuses a key with half a surrogate pair.
   encodeCbor(key);
-  return checkRoomEdit({ replaceRoom: key, record: [bytes, version, clockMs, sessions], overwrites } as RoomEdit);
+  const record = [bytes, version ?? null, clockMs ?? null, sessions ?? []];
+  return checkRoomEdit({ replaceRoom: key, record, overwrites: false } as unknown as RoomEdit);
 }
 
 /** Returns the number of rooms that now have the state of the file, and the keys of those that kept another one. */

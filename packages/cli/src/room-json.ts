@@ -1,5 +1,8 @@
 import { decodeCbor, encodeCbor } from "@quorate/base";
 
+/** JSON can be many times as long as the encoded value, and a line must fit in one string. */
+const JSON_BYTES_MAX = 16 << 20;
+
 /** Parses JSON as a value for a room. Throws for a number that JavaScript would round to another integer, or to Infinity. */
 export function parseRoomJson(text: string): unknown {
   return JSON.parse(text, (_name, value: unknown) => {
@@ -11,6 +14,7 @@ export function parseRoomJson(text: string): unknown {
 
 /** Returns `{ [field]: value }` if JSON keeps the encoded value exactly, and otherwise `{ cbor: base64 }`. */
 export function toRoomJson(field: string, bytes: Uint8Array): Readonly<Record<string, unknown>> {
+  if (bytes.length > JSON_BYTES_MAX) return { cbor: Buffer.from(bytes).toString("base64") };
   try {
     const value = decodeCbor(bytes);
     if (Buffer.compare(encodeCbor(parseRoomJson(JSON.stringify(value))), bytes) === 0) return { [field]: value };

@@ -129,3 +129,5 @@ export {
 export { isInLongExchange, waitingLaneOf } from "./system/effects/next-effects.ts";
 export { jobCodec, needsOf } from "./rooms/reducer/room.ts";
 export { decodeSealed } from "./rooms/state/state-codec.ts";
+export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
+export { isRoomUpload, type RoomUpload, type RoomUploadResult } from "./rooms/keyed/room-uploads.ts";

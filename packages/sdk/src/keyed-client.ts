@@ -23,6 +23,7 @@ import {
   withAllQueries,
 } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
+import { withLargeAnswers } from "./large-rooms.ts";
 import { type MachineClient, machineClient, prepare, type RequestArguments } from "./machine-client.ts";
 import { isUnknownQuery, type Listing, listRooms, needsNewerNodes } from "./room-pages.ts";
 import { GroupsWatch, type RoomsWatch, type WatchAllOptions } from "./rooms-watch.ts";
@@ -139,12 +140,12 @@ export function keyedClient<State, Command, Result, Query, Answer>(
     const router = routerOf({ groups });
     const content = method === "keys" ? "keys" : query === undefined ? "states" : { query };
     const read: Listing["read"] = (group, page) =>
-      typedClient(router.callerOf(group)).read(page as Shape["query"], options);
+      typedClient(withLargeAnswers(router.callerOf(group), () => router)).read(page as Shape["query"], options);
     yield* listRooms({ router, machine: name, options, prefix, content, read }, [ALL_KEYS], after);
   }
   const client: KeyedClient<State, Command, Result, Query, Answer> = {
     at(key) {
-      const caller = groups.callerOf(name, key, { endsWithClient });
+      const caller = withLargeAnswers(groups.callerOf(name, key, { endsWithClient }), () => routerOf({ groups }));
       const machine = typedClient(caller);
       return {
         key,

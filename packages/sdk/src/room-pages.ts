@@ -56,6 +56,14 @@ async function* listGroup(
         limit = Math.ceil(limit / 4);
         continue;
       }
+      if (error.code === "TOO_LARGE" && content !== "keys") {
+        const query = { kind: "page", positions, prefix, after, limit, content: "keys" } as const;
+        const [key] = (await readPage(listing, ranges[0]!.group, query)).keys;
+        const message = `room ${JSON.stringify(key)} is too large to read: ${error.message}`;
+        throw key === undefined
+          ? error
+          : new QuorateError(error.code, error.outcome, message, { ...error.detail, key }, null, error);
+      }
       if (error.code !== "WRONG_GROUP") throw error;
       for (const range of ranges) router.refused(machine, range);
       return yield* listRooms(listing, ranges, after, limitMax);

@@ -11,9 +11,11 @@ import {
   type RoomEdit,
   type RoomEditResult,
   type RoomRecord,
+  type RoomUploadResult,
 } from "@quorate/machine";
 import { ALL_KEYS, positionOf } from "@quorate/ranges";
 import { type KeyedClient, keyedClient } from "./keyed-client.ts";
+import { sendEdit, withLargeAnswers } from "./large-rooms.ts";
 import { listRooms, needsNewerNodes } from "./room-pages.ts";
 
 type AnyShape = FullKeyedShape<unknown, unknown, unknown, unknown, unknown>;
@@ -62,8 +64,10 @@ export class UntypedRooms {
   /** Replaces or deletes a room, without its reducer. */
   async edit(edit: RoomEdit, options: CallOptions): Promise<RoomEditResult> {
     const caller = this.#client.groups.callerOf(this.#machine, edit.replaceRoom);
-    const { bytes } = await caller.call(this.#machine, encodeCbor(["", edit]), options).catch(explain);
-    return decodeCbor(bytes) as RoomEditResult;
+    return sendEdit(edit, async (command) => {
+      const { bytes } = await caller.call(this.#machine, encodeCbor(["", command]), options).catch(explain);
+      return decodeCbor(bytes) as RoomUploadResult;
+    });
   }
 
   async rank(
@@ -80,8 +84,9 @@ export class UntypedRooms {
   }
 
   async #read(caller: Caller, query: AnyShape["query"], options: CallOptions): Promise<AnyShape["answer"]> {
+    const reader = withLargeAnswers(caller, () => routerOf(this.#client));
     return decodeCbor(
-      (await caller.read(this.#machine, encodeCbor(query), options).catch(explain)).bytes,
+      (await reader.read(this.#machine, encodeCbor(query), options).catch(explain)).bytes,
     ) as AnyShape["answer"];
   }
 }

@@ -84,5 +84,6 @@ test("only administrators may bypass the reducer, however the command is encoded
     [0x98, 2, 0x60],
   ])
     assert.equal(needs([...head, ...edit]), ADMIN);
+  assert.equal(needs([...encodeCbor(["", { uploadRoom: "a" }])]), ADMIN);
   assert.notEqual(needs([0x82, 0x61, 0x61, ...edit]), ADMIN);
 });

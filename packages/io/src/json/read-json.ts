@@ -17,6 +17,8 @@ export interface JsonSource {
   readonly isRewritten?: boolean;
   /** Gets one warning for each name of an unknown field in the file. The default is `process.emitWarning`. */
   readonly warn?: (message: string) => void;
+  /** A field of the outermost object that has a user's own data. The schema gets its JSON text. */
+  readonly verbatimField?: string;
 }
 
 const SYNTAX_FAULTS: Readonly<Record<string, string>> = {
@@ -98,7 +100,8 @@ function valueOf(node: Node, source: JsonSource): unknown {
       throw errorAt(source, property.offset, "this field is there twice", JSON.stringify(name));
     }
     names.add(normalName(name));
-    object[name] = valueOf(value, source);
+    const isVerbatim = node.parent === undefined && normalName(name) === source.verbatimField;
+    object[name] = isVerbatim ? source.text.slice(value.offset, value.offset + value.length) : valueOf(value, source);
   }
   return object;
 }

@@ -1,5 +1,5 @@
 import { decodeCbor } from "@quorate/base";
-import { isRoomEdit, type Span } from "@quorate/machine";
+import { isRoomEdit, isRoomUpload, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
 import type { RoomUse } from "./permission.ts";
 import type { Grants } from "./tokens.ts";
@@ -34,7 +34,7 @@ export function editsRoom(bytes: Uint8Array): boolean {
   )
     return false;
   const command = decodeOrNull(bytes);
-  return Array.isArray(command) && command[0] === "" && isRoomEdit(command[1]);
+  return Array.isArray(command) && command[0] === "" && (isRoomEdit(command[1]) || isRoomUpload(command[1]));
 }
 
 /** Returns the use of a span that a transaction reads or claims; null unless it is one room. */

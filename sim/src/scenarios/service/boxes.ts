@@ -13,6 +13,8 @@ declare const Buffer: { from(text: string): Uint8Array };
 export const BOXES = "boxes";
 const SWEEP_MS = 400;
 const KEYS = ["a", "b", "c", "d", "e", "f"];
+const LARGE_KEY = "large";
+const LARGE_BYTES = 70_000;
 
 interface Box {
   readonly content: unknown;
@@ -129,6 +131,16 @@ function stepsOf(client: VirtualClient, model: Map<string, unknown>, random: Ran
         model.set(other, before);
       }
       return [await untyped.get(other, PATIENT), model.has(other) ? { state: { content: model.get(other) } } : null];
+    },
+    "an import above the size of a command": async () => {
+      const large = { content: `${random.below(1000)}`.padEnd(LARGE_BYTES, key) };
+      await untyped.edit(
+        { replaceRoom: LARGE_KEY, record: [encodeCbor(large), null, null, []], overwrites: true },
+        PATIENT,
+      );
+      const found = await untyped.get(LARGE_KEY, PATIENT);
+      await untyped.edit({ replaceRoom: LARGE_KEY, record: null, overwrites: true }, PATIENT);
+      return [found, { state: large }];
     },
     "a ranking": async () => {
       const { group } = await room.location(PATIENT);

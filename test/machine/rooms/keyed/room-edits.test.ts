@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { POSITIONS } from "@quorate/ranges";
+import { RoomUploads } from "../../../../packages/machine/src/rooms/keyed/room-uploads.ts";
 import { Group, reserve, socialRooms, write } from "../../keyed-group.ts";
 
 const recordOf = (seen: string, { dueMs = Infinity, version = null, clockMs = null, sessions = [] } = {}) => [
@@ -71,4 +72,33 @@ test("a room without a clock or sessions of its own is like any other, and sessi
   group.call("", editOf(recordOf("x", { clockMs: 500 }), true));
   group.restart();
   assert.deepEqual([group.call("a", "at").logTimeMs, group.call("a", "at").session > 2 ** 52], [500.5, true]);
+});
+
+function pieceOf(from: number, end?: number) {
+  const [state, ...facts] = recordOf("new");
+  const record = [state.subarray(from, end), ...facts];
+  return { uploadRoom: "a", record, overwrites: true, offset: from, total: state.length, checksum: 1 };
+}
+
+test("an upload replaces its room only with the last piece, and survives a restart", () => {
+  const group = new Group();
+  group.call("a", "old");
+  assert.deepEqual([group.call("", pieceOf(0, 4)), group.call("", pieceOf(5))], ["more", "gap"]);
+  group.restart();
+  assert.equal(group.seen("a"), "old");
+  assert.deepEqual([group.call("", pieceOf(4)), group.seen("a"), group.call("", pieceOf(4))], ["done", "new", "gap"]);
+});
+
+test("log version 3 refuses uploads, as its releases do", () => {
+  assert.equal(new Group({ versions: { session: 3, rooms: 1 } }).call("", pieceOf(0)), "BAD_COMMAND");
+});
+
+test("an upload ends with its session", () => {
+  const uploads = new RoomUploads([]);
+  for (const session of [1, 2]) uploads.add(session, pieceOf(0, 4), assert.fail);
+  uploads.sessionEnded(1);
+  assert.deepEqual(
+    [1, 2].map((session) => uploads.add(session, pieceOf(4), () => "done")),
+    ["gap", "done"],
+  );
 });

@@ -1,5 +1,6 @@
 import type { ReducerDefinition } from "../reducer/definition.ts";
 import type { MachineDefinition } from "../../contract/state-machine.ts";
+import type { AnswerPiece, PieceRequest } from "./answer-pieces.ts";
 import type { KeyMemory } from "./key-memory.ts";
 
 /** Maximum length of a key, in UTF-16 code units. The minimum is 1. */
@@ -94,11 +95,14 @@ export interface FullKeyedShape<State, Command, Result, Query, Answer> extends O
     | KeyedOutdatedQuery
     | KeyedPeekQuery<Query>
     | KeyedPageQuery<Query>
+    /** Older releases ignore `piece`, and so refuse the query as too large again. */
+    | ((KeyedAskQuery<Query> | KeyedPeekQuery<Query> | KeyedPageQuery<Query>) & { readonly piece: PieceRequest })
     /** For the live page: the changes since a revision, and the sizes of some keys after `after`. */
     | { readonly kind: "ranking"; readonly after: string; readonly afterRevision: number };
   answer:
     | KeyedShape<State, Command, Result, Query, Answer>["answer"]
     | KeyedOutdatedAnswer
+    | AnswerPiece
     | {
         readonly kind: "ranking";
         readonly rooms: number;

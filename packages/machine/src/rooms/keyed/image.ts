@@ -1,36 +1,46 @@
-import { cbor, checkInt, checkTuple, concatenate, encodePreparedAsView } from "@quorate/base";
+import { cbor, checkInt, checkTuple, concatenate, encodePreparedAsView, expectList } from "@quorate/base";
 import { corruptImage, recordImage, recordViewRestore } from "../../contract/record-image.ts";
 import type { Image, Restore } from "../../contract/state-machine.ts";
 import { decodeKeyHead, encodeKeyHead, type KeyHead } from "./key-head.ts";
 import type { KeyStates } from "./key-states.ts";
+import { checkOpenUploads, type OpenUpload } from "./room-uploads.ts";
 import type { FrozenKeyStates } from "./state-cells.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /**
  * An image is a list of records:
  *
- * - the number of keys; or, if there are proofs (from log version 3 on), this number and the proofs
+ * - the number of keys; or, if there are proofs (from log version 3 on), this number and the proofs;
+ *   or, if there are open uploads (from log version 4 on), these two and the uploads
  * - the initial state
  * - for each key, in key order: its head, then its state
  */
 
 const checkCount = checkInt(0, Number.MAX_SAFE_INTEGER);
-const checkHead = checkTuple(checkCount, checkUpgradeProofs);
-const headCodec = cbor((value) => checkHead(typeof value === "number" ? [value, []] : value));
+const checkHead = checkTuple(checkCount, checkUpgradeProofs, checkOpenUploads);
+const headCodec = cbor((value) => {
+  const [count, proofs = [], uploads = []] = typeof value === "number" ? [value] : expectList(value, 3);
+  return checkHead([count, proofs, uploads]);
+});
 
 /** What an image has besides the keys. */
 export interface KeyedHead {
   /** The encoded state of every key that is not stored. */
   readonly initial: Uint8Array;
   readonly proofs: readonly UpgradeProof[];
+  readonly uploads: readonly OpenUpload[];
 }
 
 export function keyedImage<State>(head: KeyedHead, states: FrozenKeyStates<State>): Image {
   return recordImage(imageRecords(head, states), () => states.release());
 }
 
-function* imageRecords<State>({ initial, proofs }: KeyedHead, states: FrozenKeyStates<State>): Generator<Uint8Array> {
-  yield encodePreparedAsView(proofs.length === 0 ? states.size : [states.size, proofs]);
+function* imageRecords<State>(
+  { initial, proofs, uploads }: KeyedHead,
+  states: FrozenKeyStates<State>,
+): Generator<Uint8Array> {
+  if (uploads.length > 0) yield encodePreparedAsView([states.size, proofs, uploads]);
+  else yield encodePreparedAsView(proofs.length === 0 ? states.size : [states.size, proofs]);
   yield initial;
   for (const stored of states.keys()) {
     yield encodeKeyHead(stored);
@@ -61,12 +71,13 @@ export function keyedParts<State>(states: FrozenKeyStates<State>): IterableItera
 export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head: KeyedHead) => M): Restore<M> {
   let keysLeft = -1;
   let proofs: readonly UpgradeProof[] = [];
+  let uploads: readonly OpenUpload[] = [];
   let initial: Uint8Array | null = null;
   let keyHead: KeyHead | null = null;
   let lastKey = "";
   return recordViewRestore(
     (bytes) => {
-      if (keysLeft < 0) [keysLeft, proofs] = headCodec.decode(bytes);
+      if (keysLeft < 0) [keysLeft, proofs, uploads] = headCodec.decode(bytes);
       else if (initial === null) initial = bytes.slice();
       else if (keyHead === null) keyHead = decodeKeyHead(bytes);
       else {
@@ -80,7 +91,7 @@ export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head
     },
     () => {
       if (keysLeft !== 0 || initial === null) throw corruptImage("it has fewer keys than it says");
-      return make({ initial, proofs });
+      return make({ initial, proofs, uploads });
     },
   );
 }

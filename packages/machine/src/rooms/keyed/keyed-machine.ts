@@ -13,15 +13,24 @@ import type {
   StateMachine,
   Watcher,
 } from "../../contract/state-machine.ts";
+import { AnswerPieces } from "./answer-pieces.ts";
 import type { KeyedConvertCommand, FullKeyedDefinition, KeyedPageQuery, FullKeyedShape } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
 import type { KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
-import { isRoomEdit, recordOfRoom, type RoomEdit, type RoomEditResult, roomOfRecord } from "./room-edits.ts";
+import {
+  isRoomDeletion,
+  isRoomEdit,
+  recordOfRoom,
+  type RoomEdit,
+  type RoomEditResult,
+  roomOfRecord,
+} from "./room-edits.ts";
 import { type FeedRequest, REVISIONS_SINCE, RoomFeed } from "./room-feed.ts";
 import { RoomShards } from "./room-shards.ts";
+import { isRoomUpload, RoomUploads } from "./room-uploads.ts";
 import { type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import {
   checkUpgradeProofs,
@@ -76,6 +85,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   #version: number;
   readonly #watches = new Map<string, StateWatches<State>>();
   readonly #feed: RoomFeed<State>;
+  readonly #pieces: AnswerPieces;
+  readonly #uploads: RoomUploads;
   /** For busy keys of an older version, by `StoredKey.decoded`. */
   readonly #conversions = new WeakMap<object, Conversion<State>>();
   /** The key of the last command, and its content before that command, for `undo`. */
@@ -94,6 +105,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#initial = parts.reducer.decode(head.initial);
     this.#proofs = head.proofs;
     this.#version = version;
+    this.#pieces = new AnswerPieces(parts.definition.name, parts.context.resultBytesMax);
+    this.#uploads = new RoomUploads(head.uploads);
     this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek: (stored) => this.#peek(stored) });
     parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
     requireUpgrades(this.#upgrader(), head.proofs);
@@ -102,10 +115,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   apply([key, command]: readonly [string, Command], at: At): Result {
-    if (key === "")
-      return (
-        isRoomEdit(command) ? this.#edit(command, at) : this.#convertKeys(command as KeyedConvertCommand[1])
-      ) as Result;
+    if (key === "") return this.#applyToMachine(command, at) as Result;
     const stored = this.#states.get(key);
     const before = this.#read(stored);
     const state = this.#stateOf(stored, before);
@@ -145,7 +155,15 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
-    if (key === "") return !isRoomEdit(command) || command.record !== null;
+    return key === "" ? !isRoomDeletion(command) : this.#weighGrowth(key, command, at) > 0;
+  }
+
+  freesSpace([key, command]: readonly [string, Command], at: At): boolean {
+    return key === "" ? isRoomDeletion(command) : this.#weighGrowth(key, command, at) < 0;
+  }
+
+  /** Runs the reducer on trial. Creating or deleting a room counts as infinite. */
+  #weighGrowth(key: string, command: Command, at: At): number {
     const stored = this.#states.get(key);
     const state = this.#stateOf(stored, this.#read(stored));
     const [{ state: next }] = this.#reducer.apply(
@@ -154,8 +172,9 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       atInRoom(at, this.#group, stored?.extras ?? NO_EXTRAS),
       key,
     );
-    if (next === undefined || next === state) return false;
-    return stored === undefined || this.#reducer.weigh(next) > this.#reducer.weigh(state);
+    if (next === undefined) return -Infinity;
+    if (next === state) return 0;
+    return stored === undefined ? Infinity : this.#reducer.weigh(next) - this.#reducer.weigh(state);
   }
 
   dueMs(): number {
@@ -186,6 +205,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   sessionEnded(session: number, at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
+    this.#uploads.sessionEnded(session);
     const isReserved = this.#reservedTest();
     updateEach(this.#states.keysOf(session), (key) => {
       const stored = this.#states.get(key)!;
@@ -256,6 +276,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     query: FullKeyedShape<State, Command, Result, Query, Answer>["query"],
     at: At,
   ): FullKeyedShape<State, Command, Result, Query, Answer>["answer"] {
+    if ("piece" in query) {
+      const { piece, ...whole } = query;
+      return this.#pieces.read(whole, piece, () => this.query(whole, at));
+    }
     switch (query.kind) {
       case "ask":
         return { kind: "ask", answer: this.#reducer.query(this.#currentState(query.key), query.query, query.key) };
@@ -295,7 +319,11 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   image(): Image {
-    const head = { initial: this.#initialBytes, proofs: neededProofs(this.#proofs, this.#states) };
+    const head = {
+      initial: this.#initialBytes,
+      proofs: neededProofs(this.#proofs, this.#states),
+      uploads: this.#uploads.open,
+    };
     return keyedImage(head, this.#states.cells.freeze());
   }
 
@@ -350,6 +378,13 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       states: this.#states,
       convert: (state, from, to) => this.#upgradeState({ state, dueMs: Infinity }, from, to).state,
     };
+  }
+
+  #applyToMachine(command: unknown, at: At): unknown {
+    if (isRoomEdit(command)) return this.#edit(command, at);
+    if (!isRoomUpload(command)) return this.#convertKeys(command as KeyedConvertCommand[1]);
+    this.forgetUndo();
+    return this.#uploads.add(at.session, command, (edit) => this.#edit(edit, at));
   }
 
   #edit({ replaceRoom: key, record, overwrites }: RoomEdit, at: At): RoomEditResult {

@@ -31,6 +31,7 @@ import { KeyStates } from "./key-states.ts";
 import { encodeCopy, KeyedMachine, type KeyedMachineParts } from "./keyed-machine.ts";
 import { checkRoomEdit, isRoomEdit } from "./room-edits.ts";
 import { checkFeedRequest, type FeedRequest, spansOfFeed } from "./room-feed.ts";
+import { checkRoomUpload, isRoomUpload, UPLOADS_SINCE } from "./room-uploads.ts";
 import { StateCells, type StateCodec } from "./state-cells.ts";
 
 /**
@@ -40,6 +41,7 @@ import { StateCells, type StateCodec } from "./state-cells.ts";
 const LOSSLESS_SINCE = 3;
 
 const checkKeyLength = checkText(KEY_LENGTH_MAX);
+const checkPiece = checkTuple(checkInt(0, 2 ** 32), checkInt(0, 2 ** 32));
 const checkPositions = checkList(checkTuple(checkInt(0, POSITIONS - 1), checkInt(1, POSITIONS)), POSITIONS);
 const OPTIONS = { options: argument.options({ endsSessionsOnMove: argument.flag }) };
 
@@ -49,7 +51,19 @@ function spanOfRoom(key: string): Span {
 
 function spansOfCommand([key, command]: readonly [string, unknown]): readonly Access[] {
   if (key !== "") return [{ span: spanOfRoom(key), writes: true }];
-  return isRoomEdit(command) ? [{ span: spanOfRoom(command.replaceRoom), writes: true }] : [];
+  const edited = editedRoomOf(command);
+  return edited === null ? [] : [{ span: spanOfRoom(edited), writes: true }];
+}
+
+function editedRoomOf(command: unknown): string | null {
+  if (isRoomEdit(command)) return command.replaceRoom;
+  return isRoomUpload(command) ? command.uploadRoom : null;
+}
+
+/** Checks a command with the empty key. */
+function checkMachineCommand(command: unknown): unknown {
+  if (isRoomEdit(command)) return checkRoomEdit(command);
+  return isRoomUpload(command) ? checkRoomUpload(command) : checkConvert(command);
 }
 
 function checkKey(value: unknown): string {
@@ -100,15 +114,13 @@ export function keyed<State, Command, Result, Query, Answer>(
     version,
     ...(versionMin === undefined ? {} : { versionMin }),
     versionFor: ([key, command]) => (key === "" ? 1 : (machine.versionFor?.(command) ?? version)),
-    logVersionFor: ([key]) => (key === "" ? CONVERTS_SINCE : 1),
+    logVersionFor: ([key, command]) => (key !== "" ? 1 : isRoomUpload(command) ? UPLOADS_SINCE : CONVERTS_SINCE),
     reducer: definition,
     keyMemory: busyKeys,
     codecs: {
       command: cbor((value) => {
         const [key, command] = expectTuple(value, 2);
-        return key === ""
-          ? [key, (isRoomEdit(command) ? checkRoomEdit(command) : checkConvert(command)) as Command]
-          : [checkKey(key), checkCommand(command)];
+        return key === "" ? [key, checkMachineCommand(command) as Command] : [checkKey(key), checkCommand(command)];
       }),
       result: codecs.result,
       query: cbor(createKeyedQueryCheck(createQueryCheck(definition))),
@@ -117,8 +129,10 @@ export function keyed<State, Command, Result, Query, Answer>(
       event: codecs.event,
     },
     positions: {
-      ofCommand: ([key, command]) =>
-        key !== "" ? positionOf(key) : isRoomEdit(command) ? positionOf(command.replaceRoom) : null,
+      ofCommand: ([key, command]) => {
+        const room = key === "" ? editedRoomOf(command) : key;
+        return room === null ? null : positionOf(room);
+      },
       ofQuery: (query) => ("key" in query ? positionOf(query.key) : null),
       ofWatch: (key: string | FeedRequest) => (typeof key === "string" ? positionOf(key) : null),
     },
@@ -135,7 +149,7 @@ export function keyed<State, Command, Result, Query, Answer>(
     create(context) {
       const parts = createParts(context);
       const initial = encodeCopy(parts.reducer, parts.reducer.initialState());
-      return new KeyedMachine(parts, { initial, proofs: [] }, version);
+      return new KeyedMachine(parts, { initial, proofs: [], uploads: [] }, version);
     },
     restore(context, versionInForce) {
       const parts = createParts(context);
@@ -160,10 +174,11 @@ function createKeyedQueryCheck<Query>(
   check: Check<Query>,
 ): Check<FullKeyedShape<unknown, unknown, unknown, Query, unknown>["query"]> {
   return (value) => {
-    const { kind, key, query, after, limit, positions, prefix, content, afterRevision } = (value ?? {}) as Readonly<
-      Record<string, unknown>
-    >;
-    if (kind === "ask" || kind === "peek") return { kind, key: checkKey(key), query: check(query) };
+    const { kind, key, query, after, limit, positions, prefix, content, afterRevision, piece } = (value ??
+      {}) as Readonly<Record<string, unknown>>;
+    const inPieces = piece === undefined ? null : { piece: checkPiece(piece) };
+    if (kind === "ask") return { kind, key: checkKey(key), query: check(query), ...inPieces };
+    if (kind === "peek") return { kind, key: checkKey(key), query: check(query), ...inPieces };
     if (kind === "list") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 1, KEY_LIST_MAX) };
     if (kind === "outdated") return { kind, after: checkKeyLength(after), limit: expectInt(limit, 0, KEY_LIST_MAX) };
     if (kind === "ranking")
@@ -175,6 +190,7 @@ function createKeyedQueryCheck<Query>(
     if (kind === "page") {
       return {
         kind,
+        ...inPieces,
         positions: checkPositions(positions),
         prefix: checkKeyLength(prefix),
         after: checkKeyLength(after),

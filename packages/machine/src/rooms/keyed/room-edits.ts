@@ -46,6 +46,10 @@ export function isRoomEdit(command: unknown): command is RoomEdit {
   return typeof command === "object" && command !== null && "replaceRoom" in command;
 }
 
+export function isRoomDeletion(command: unknown): boolean {
+  return isRoomEdit(command) && command.record === null;
+}
+
 export function checkRoomEdit({ replaceRoom, record, overwrites }: RoomEdit): RoomEdit {
   if (replaceRoom === "") throw new TypeError("expected a key, not an empty text");
   return {

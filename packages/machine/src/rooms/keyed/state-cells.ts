@@ -323,7 +323,7 @@ export class StateCells<State> {
     } else if (!oversized.has(key)) {
       oversized.add(key);
       this.#busyKeys.warn(
-        `the state of key ${JSON.stringify(key)} has more than ${this.#readableBytesMax} bytes, which is too large to read or watch as a whole (TOO_LARGE). Commands and queries for parts still work. Shrink the state, or split it over several keys`,
+        `the state of key ${JSON.stringify(key)} has more than ${this.#readableBytesMax} bytes, which is too large to watch (TOO_LARGE), and slow to read as a whole. Commands and queries still work. Shrink the state, or split it over several keys`,
       );
     }
     this.#usage.oversizedKeys = oversized.size;

@@ -1,0 +1,51 @@
+import { cbor, crc32c, encodeAnswer, encodeCbor } from "@quorate/base";
+
+/** The largest answer that can be read in pieces. */
+const ANSWER_BYTES_MAX = 256 << 20;
+/** So many answers are kept for their readers. A reader that gives up leaves its answer until others replace it. */
+const KEPT_MAX = 4;
+
+/** Asks for a piece of the encoded answer. `checksum` is that of the earlier pieces; 0 for the first. */
+export type PieceRequest = readonly [offset: number, checksum: number];
+
+/** If `checksum` is not the one asked for, the answer has changed, and `bytes` are the start of the new one. */
+export interface AnswerPiece {
+  readonly kind: "piece";
+  readonly offset: number;
+  readonly bytes: Uint8Array;
+  readonly total: number;
+  readonly checksum: number;
+}
+
+const anyValue = cbor((value) => value);
+
+/**
+ * Serves answers that are too large for one message. It keeps an answer while it is read, so that a
+ * room that changes all the time can be read too. This is no replicated state.
+ */
+export class AnswerPieces {
+  readonly #machine: string;
+  readonly #pieceBytes: number;
+  /** By checksum and query, so that a client gets only what it may ask for. */
+  readonly #kept = new Map<string, Uint8Array>();
+
+  constructor(machine: string, resultBytesMax: number) {
+    this.#machine = machine;
+    this.#pieceBytes = Math.ceil(resultBytesMax / 2);
+  }
+
+  read(query: unknown, [offset, checksum]: PieceRequest, answer: () => unknown): AnswerPiece {
+    const queryId = encodeCbor(query).join();
+    let whole = offset === 0 ? undefined : this.#kept.get(`${checksum} ${queryId}`);
+    if (whole === undefined) {
+      whole = encodeAnswer(this.#machine, anyValue, answer(), ANSWER_BYTES_MAX);
+      const present = crc32c(whole) >>> 0;
+      if (present !== checksum) [offset, checksum] = [0, present];
+    }
+    const end = offset + this.#pieceBytes;
+    this.#kept.delete(`${checksum} ${queryId}`);
+    if (end < whole.length) this.#kept.set(`${checksum} ${queryId}`, whole);
+    if (this.#kept.size > KEPT_MAX) this.#kept.delete(this.#kept.keys().next().value!);
+    return { kind: "piece", offset, bytes: whole.subarray(offset, end), total: whole.length, checksum };
+  }
+}

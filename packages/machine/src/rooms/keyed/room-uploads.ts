@@ -1,0 +1,84 @@
+import { checkBytes, checkInt, checkList, checkText, checkTuple, concatenate, type Check } from "@quorate/base";
+import { KEY_LENGTH_MAX } from "./definition.ts";
+import { checkRoomEdit, type RoomEdit, type RoomEditResult, type RoomRecord } from "./room-edits.ts";
+
+/** The first log version that knows {@link RoomUpload}. */
+export const UPLOADS_SINCE = 4;
+
+/**
+ * A {@link RoomEdit} whose state is too large for one command. Its record has the piece of the state at
+ * `offset`. The last piece replaces the room. Older releases refuse it, because it has no `replaceRoom`.
+ */
+export interface RoomUpload {
+  readonly uploadRoom: string;
+  readonly record: RoomRecord;
+  readonly overwrites: boolean;
+  readonly offset: number;
+  /** The size and the checksum of the whole state. */
+  readonly total: number;
+  readonly checksum: number;
+}
+
+/** `more`: send the next piece. `gap`: start again, because the session has ended or the room has moved. */
+export type RoomUploadResult = RoomEditResult | "more" | "gap";
+
+/** The pieces that have arrived. */
+export type OpenUpload = readonly [session: number, key: string, checksum: number, pieces: readonly Uint8Array[]];
+
+const checkNatural = checkInt(0, Number.MAX_SAFE_INTEGER);
+
+export const checkOpenUploads: Check<readonly OpenUpload[]> = checkList(
+  checkTuple(checkNatural, checkText(KEY_LENGTH_MAX), checkNatural, checkList(checkBytes(Infinity), Infinity)),
+  Infinity,
+);
+
+export function isRoomUpload(command: unknown): command is RoomUpload {
+  return typeof command === "object" && command !== null && "uploadRoom" in command;
+}
+
+export function checkRoomUpload(upload: RoomUpload): RoomUpload {
+  const { replaceRoom, record, overwrites } = checkRoomEdit({ ...upload, replaceRoom: upload.uploadRoom });
+  const [offset, total, checksum] = [
+    checkNatural(upload.offset),
+    checkNatural(upload.total),
+    checkNatural(upload.checksum),
+  ];
+  if (record === null || offset + record[0].length > total) throw new TypeError("expected a piece of the state");
+  return { uploadRoom: replaceRoom, record, overwrites, offset, total, checksum };
+}
+
+/** Collects the pieces of imports. They are replicated state, and go when their session ends. */
+export class RoomUploads {
+  /** Replaced at each change, so that images can keep it. */
+  open: readonly OpenUpload[];
+
+  constructor(open: readonly OpenUpload[]) {
+    this.open = open;
+  }
+
+  /** Calls `edit` after the last piece. If that throws, nothing has changed. */
+  add(session: number, upload: RoomUpload, edit: (edit: RoomEdit) => RoomEditResult): RoomUploadResult {
+    const {
+      uploadRoom: key,
+      record: [piece, ...facts],
+      overwrites,
+      offset,
+      total,
+      checksum,
+    } = upload;
+    const earlier = this.open.find((each) => each[0] === session && each[1] === key && each[2] === checksum);
+    const pieces = offset === 0 ? [] : (earlier?.[3] ?? []);
+    if (pieces.reduce((sum, { length }) => sum + length, 0) !== offset) return "gap";
+    const isLast = offset + piece.length === total;
+    const result = isLast
+      ? edit({ replaceRoom: key, record: [concatenate([...pieces, piece]), ...facts], overwrites })
+      : "more";
+    const others = this.open.filter((each) => each !== earlier);
+    this.open = isLast ? others : [...others, [session, key, checksum, [...pieces, piece]]];
+    return result;
+  }
+
+  sessionEnded(session: number): void {
+    if (this.open.length > 0) this.open = this.open.filter(([owner]) => owner !== session);
+  }
+}
