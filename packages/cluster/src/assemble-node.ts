@@ -113,7 +113,7 @@ export class AssembledNode {
         this.#machineErrors.add(group, fault);
       },
     });
-    this.#historyTrimmer = new HistoryTrimmer(clock, () => this.connectInProcess(), parts.warn);
+    this.#historyTrimmer = new HistoryTrimmer(parts, () => this.connectInProcess());
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();

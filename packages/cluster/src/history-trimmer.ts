@@ -1,8 +1,9 @@
+import type { Clock } from "@quorate/base";
 import { routerOf } from "@quorate/client";
-import { type Clock, reasonOf } from "@quorate/base";
 import type { MachineHistory } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import type { Bugs } from "./runtime/bugs.ts";
 import { OwnClient } from "./runtime/own-client.ts";
 import type { Warn, WarningKind } from "./runtime/warnings.ts";
 
@@ -15,6 +16,7 @@ const WARNING_INTERVAL_MS = 600_000;
  */
 export class HistoryTrimmer {
   readonly #clock: Clock;
+  readonly #bugs: Bugs;
   readonly #client: OwnClient;
   readonly #warn: Warn;
   /** These three are by group and machine. */
@@ -22,7 +24,8 @@ export class HistoryTrimmer {
   readonly #trimmedAtBytes = new Map<string, number>();
   readonly #warnedMs = new Map<string, number>();
 
-  constructor(clock: Clock, connect: () => Quorate, warn: Warn) {
+  constructor({ clock, bugs, warn }: { clock: Clock; bugs: Bugs; warn: Warn }, connect: () => Quorate) {
+    this.#bugs = bugs;
     this.#clock = clock;
     this.#client = new OwnClient(clock, connect);
     this.#warn = warn;
@@ -44,7 +47,8 @@ export class HistoryTrimmer {
       this.#trimmedAtBytes.set(what, bytes);
       this.#warnRarely("history-shortened", what, "was shortened. Watches and scans that lag may fail with COMPACTED");
     } catch (error) {
-      this.#warnRarely("history-not-shortened", what, `could not be shortened: ${reasonOf(error)}`);
+      const { message } = this.#bugs.triage("history trimmer", error);
+      this.#warnRarely("history-not-shortened", what, `could not be shortened: ${message}`);
     } finally {
       this.#running.delete(what);
     }
