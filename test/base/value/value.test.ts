@@ -69,6 +69,7 @@ test("every value comes back as structuredClone would copy it, with its keys and
 
 /** Runs in a process of its own, because cbor-x loads its add-on only at the start. */
 const MARKED_TEXTS = `
+import { decodeCbor, encodeCbor } from "@quorate/base";
 const texts = [1, 16, 62, 64, 65, 70, 300, 70_000].map((length) => "\\uFEFF" + "a".repeat(length - 1));
 const value = [...texts, texts.map((text) => ({ [text]: "\\uFEFF" + text })), "b".repeat(100)];
 const decoded = decodeCbor(encodeCbor(value));

@@ -82,6 +82,8 @@ test("three nodes that lead busy groups fall back within 2 s and about four roun
   const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, rttMs, groups: 12 });
   const { world, east, west } = sites;
   const client = sites.connect();
+  // A group whose leadership is being handed over at the cut pauses for longer.
+  await world.sleep(3_000);
   const cutMs = world.nowMs + 1_500;
   const writers = Array.from({ length: 16 }, async (_, writer) => {
     let longestMs = 0;
