@@ -16,7 +16,7 @@ function reached(entry: URL, files = new Set<string>(), outside = new Set<string
 for (const entry of ["index.ts", "codec/index.ts"]) {
   test(`what ${entry} leads to needs no Node and no ws`, () => {
     const outside = reached(new URL(`../../packages/net/src/${entry}`, import.meta.url));
-    const allowed = ["@quorate/client", "@quorate/log", "@quorate/machine", "@quorate/paxos", "@quorate/paxos/ballot"];
+    const allowed = ["base", "client", "log", "machine", "paxos", "paxos/ballot"].map((name) => `@quorate/${name}`);
     assert.ok(outside.size > 0);
     for (const name of outside) assert.ok(allowed.includes(name), name);
   });

@@ -440,8 +440,12 @@ describe("a host whose peers the test plays", () => {
     mendDisk(node.disk);
     node.clock.advance(1_000);
     assert.deepEqual(
-      node.take("announcement").map(({ diskFull }) => diskFull),
-      [true, false],
+      node.take("announcement").map(({ diskFull, diskLow = false }) => ({ diskFull, diskLow })),
+      [
+        { diskFull: true, diskLow: false },
+        { diskFull: true, diskLow: true },
+        { diskFull: false, diskLow: false },
+      ],
     );
   });
 
