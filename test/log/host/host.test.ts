@@ -438,12 +438,13 @@ describe("a host whose peers the test plays", () => {
     replica.stepDown();
     node.clock.advance(1_000);
     mendDisk(node.disk);
-    node.clock.advance(1_000);
+    node.clock.advance(3_000);
     assert.deepEqual(
       node.take("announcement").map(({ diskFull, diskLow = false }) => ({ diskFull, diskLow })),
       [
         { diskFull: true, diskLow: false },
         { diskFull: true, diskLow: true },
+        { diskFull: false, diskLow: true },
         { diskFull: false, diskLow: false },
       ],
     );
