@@ -78,6 +78,7 @@ export type {
   PositionOwner,
   Restore,
   Shape,
+  StateHistory,
   StateMachine,
   Watcher,
 } from "./contract/state-machine.ts";
@@ -85,7 +86,7 @@ export { cbor, decodeCbor, encodeCbor } from "@quorate/base";
 export type { Encodable, RequiresEncodable } from "@quorate/base";
 export { machineAddress } from "./contract/versions.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
-export type { FrozenMachine } from "./contract/composite.ts";
+export type { FrozenMachine, MachineHistory } from "./contract/composite.ts";
 export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
 export type { BatchPlace, CallTracer, MachineCall } from "./contract/machine-calls.ts";
 export type { EnterKey, PostponeFailure, Sharding } from "./contract/state-machine.ts";

@@ -18,8 +18,6 @@ export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./sessio
 export { settlementError } from "./contract/settlement-error.ts";
 export { MACHINE_NAME_LENGTH_MAX, machineNameOf } from "./contract/versions.ts";
 export { findNote, noteActivation } from "./contract/batch.ts";
-export type { FrozenMachine, MachineHistory } from "./contract/composite.ts";
-export type { StateHistory } from "./contract/state-machine.ts";
 export {
   type BatchPlace,
   CALL_KINDS,
