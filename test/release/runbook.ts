@@ -71,7 +71,7 @@ export function testRunbook(installed: () => string): void {
       assert.ok(Number(written) > 0);
       assert.equal(found, written);
       assert.match(stdout, /^5 +yes/mu);
-      assert.match(stdout, /^count\t\d+$/mu);
+      assert.match(stdout, /^kv +- +1$/mu);
     },
   );
 }

@@ -120,6 +120,11 @@ const COMMANDS: readonly CommandEntry[] = [
     load: async () => (await import("./snapshot.ts")).addSnapshot,
   },
   {
+    name: "verify",
+    summary: "read all data of a running cluster; fails if a group does not answer",
+    load: async () => (await import("./verify.ts")).addVerify,
+  },
+  {
     name: "log",
     summary: "inspect and check the data folder of a stopped node",
     load: async () => (await import("./log.ts")).addLog,

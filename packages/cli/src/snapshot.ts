@@ -4,8 +4,10 @@ import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
 import type { SavedSnapshot } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { ACTORS_MACHINE } from "@quorate/sdk";
 import {
   readSavedFile,
+  type RestoredCluster,
   restoreSnapshot,
   type SavedCluster,
   type SavedFolders,
@@ -123,18 +125,36 @@ async function restore(file: string, options: RestoreOptions): Promise<void> {
       from: restored.note.cluster,
       startsAt: revision,
       nodes: made,
+      machines: restored.machines,
     });
     return;
   }
   print(
     `restored ${describeSnapshot(restored)} as cluster ${restored.cluster}, which continues from revision ${restored.revision}`,
   );
-  const peers = restored.nodes.map(({ node }) => `${node}=HOST:PORT`).join(",");
-  print("Start each node with your own addresses:");
-  for (const { node, folder } of restored.nodes)
-    print(
-      `  quorate serve --cluster ${shellWord(restored.cluster)} --id ${node} --data ${shellWord(folder)} --peers ${peers}`,
-    );
+  for (const line of describeStart(restored)) print(line);
+}
+
+/** Returns the commands that start and check a restored cluster. */
+function describeStart({ cluster, nodes, machines }: RestoredCluster): readonly string[] {
+  const own = machines.filter(({ name }) => name !== ACTORS_MACHINE);
+  const flags = [
+    `--peers ${nodes.map(({ node }) => `${node}=HOST:PORT`).join(",")}`,
+    ...(own.length > 0 ? ["--machine FILE"] : []),
+    ...(own.length < machines.length ? ["--actors"] : []),
+  ].join(" ");
+  const names = own.map(({ name, version }) => `${JSON.stringify(name)} in version ${version}`).join(", ");
+  return [
+    "Start each node with your own addresses:",
+    ...nodes.map(
+      ({ node, folder }) =>
+        `  quorate serve --cluster ${shellWord(cluster)} --id ${node} --data ${shellWord(folder)} ${flags}`,
+    ),
+    ...(own.length > 0 ? [`FILE must export ${names}. Repeat --machine if they are in several files.`] : []),
+    "Unless all addresses are on loopback, add --tls (see quorate certs). Add your --tokens, --site and --zone, if any.",
+    "Then read all data:",
+    "  quorate verify --endpoints HOST:PORT --timeout 60s",
+  ];
 }
 
 /** Returns warnings about what is lost when a restored cluster replaces the original one. */

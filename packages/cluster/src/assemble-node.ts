@@ -271,6 +271,7 @@ export class AssembledNode {
       node: id,
       endpoints: peers.endpoints,
       replica: (group) => this.#findReplica(group),
+      whyStopped: (group) => this.keyedGroups.findLack(group),
       leaders: () => this.#host?.leaders() ?? new Map(),
       clusterId: () => this.#host?.timelines?.clusterId ?? 0,
       timeline: () => this.standby.timelineForClients(),

@@ -9,7 +9,7 @@ export {
   groupsOn,
   readClusterView,
 } from "./groups/cluster-view.ts";
-export { GroupMachines } from "./groups/group-machines.ts";
+export { GroupMachines, isBuiltInMachine } from "./groups/group-machines.ts";
 export type { GroupCounts } from "./groups/group-replicas.ts";
 export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";

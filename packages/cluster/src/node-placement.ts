@@ -5,6 +5,7 @@ import type { SupportedMachine } from "@quorate/machine";
 import type { ClientPort } from "@quorate/net";
 import {
   explainedGroupCodec,
+  explainMissingMachine,
   forwardedRequestCodec,
   nodeReportCodec,
   NodeReporter,
@@ -67,6 +68,8 @@ export class NodePlacement {
   readonly #catchUp: CatchUp;
   readonly #roundTrips: RoundTripMeter;
   #hasCaughtUp = false;
+  /** Whether the last call of `hasCaughtUp` has found a group whose machines this program lacks. */
+  lacksMachine = false;
   /** Null until the node serves. */
   #host: Host | null = null;
 
@@ -116,8 +119,11 @@ export class NodePlacement {
     const nodes = new Set([this.#context.node, ...this.#host.leaders().values()]);
     const entries = [...nodes].map((node) => ({ ...UNREGISTERED, node }));
     const view = await readView({ nodes: entries }, (node, topic, content) => this.ask(node, topic, content));
+    this.lacksMachine = explainMissingMachine(view, this.#context.node) !== null;
     this.#hasCaughtUp =
-      view.nodes.every(({ report }) => report !== null) && this.#catchUp.findIncomplete(view).length === 0;
+      !this.lacksMachine &&
+      view.nodes.every(({ report }) => report !== null) &&
+      this.#catchUp.findIncomplete(view).length === 0;
     return this.#hasCaughtUp;
   }
 

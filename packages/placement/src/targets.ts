@@ -1,7 +1,7 @@
 import { crowdingAt } from "./crowding.ts";
 import { type GroupState, lacksVoters, type MemberState } from "./groups.ts";
 import type { PlanDraft } from "./plan-draft.ts";
-import type { ViewedNode } from "./view.ts";
+import type { NodeReport, ViewedNode } from "./view.ts";
 
 /**
  * Returns whether a node can run a new replica of a group. Its program must support the state machines
@@ -9,10 +9,12 @@ import type { ViewedNode } from "./view.ts";
  */
 export function canRun({ report }: ViewedNode, { group, versions }: GroupState): boolean {
   if (report?.groups.some((replica) => replica.group === group && replica.role === "stopped")) return false;
-  return versions.every(([name, version]) =>
-    report?.machines.some(
-      (machine) => machine.name === name && machine.versionMin <= version && version <= machine.versionMax,
-    ),
+  return versions.every((needed) => report !== null && supports(report, needed));
+}
+
+export function supports({ machines }: NodeReport, [name, version]: readonly [string, number]): boolean {
+  return machines.some(
+    (machine) => machine.name === name && machine.versionMin <= version && version <= machine.versionMax,
   );
 }
 

@@ -42,7 +42,8 @@ export interface QuorateNode extends Quorate {
  * started. `createNode` does not wait for that. Calls of clients wait instead.
  *
  * @throws QuorateError `PORT_IN_USE`, `NOT_WRITABLE`, `FOLDER_IN_USE`, `WRONG_CLUSTER`, `WIPED`,
- * `NOT_FORMED`, `LOG_CORRUPT`, `LOG_NEWER`, `DISK_FULL` or `BAD_OPTION`. After an error, nothing is
+ * `NOT_FORMED`, `LOG_CORRUPT`, `DISK_FULL` or `BAD_OPTION`; `UNKNOWN_MACHINE`, `LOG_OLDER` or
+ * `LOG_NEWER` if the data needs a machine or a version that is missing. After an error, nothing is
  * left running.
  */
 export async function createNode(options: NodeOptions): Promise<QuorateNode> {

@@ -280,10 +280,12 @@ test("a program that lacks a machine of the saved groups opens none, and does no
   assert.deepEqual(opened(), []);
 });
 
-test("of the errors of keyed groups, only a lost upgrade of rooms prevents the start", async () => {
+test("of the errors of keyed groups, only a missing machine or version prevents the start", async () => {
   for (const [code, detail, starts] of [
     ["LOG_OLDER", { keys: 1 }, false],
-    ["LOG_OLDER", {}, true],
+    ["LOG_OLDER", {}, false],
+    ["LOG_NEWER", {}, false],
+    ["UNKNOWN_MACHINE", {}, false],
     ["LOG_CORRUPT", { keys: 1 }, true],
   ] as const) {
     const error = new QuorateError(code, "not-applied", "the replica has stopped", detail);
@@ -295,9 +297,9 @@ test("of the errors of keyed groups, only a lost upgrade of rooms prevents the s
 
 test("a node serves only while all its groups have a leader, even if it has only keyspaces", async () => {
   const { node, groups } = await start(catalogOf(2, {}, registered([], [])), { keyedNames: [] });
-  assert.equal(groups.isServing, true);
+  assert.equal(groups.whyNotReady, "");
   node.opened[1].set({ leader: 0 });
-  assert.deepEqual([groups.isServing, groups.problem], [false, "group 3 has no leader"]);
+  assert.deepEqual([groups.whyNotReady, groups.problem], ["some groups have no leader", "group 3 has no leader"]);
 });
 
 test("a node whose log has no catalog yet waits for it", async () => {

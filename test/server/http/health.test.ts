@@ -21,8 +21,9 @@ test("a node that has failed tells strangers nothing about its data", async () =
   const { reply } = livenessPage({
     host: () => host,
     replica: () => null,
-    areGroupsServing: () => true,
+    groupObstacle: () => "",
     hasCaughtUp: () => Promise.resolve(true),
+    lacksMachine: () => false,
     waitsFor: () => "",
   });
   const { status, body } = await reply(null as never);
@@ -38,8 +39,9 @@ test("a probe that arrives during an election gets the answer after it", async (
   const { reply } = readinessPage({
     host: () => null,
     replica: () => replica as never,
-    areGroupsServing: () => true,
+    groupObstacle: () => "",
     hasCaughtUp: () => Promise.resolve(true),
+    lacksMachine: () => false,
     waitsFor: () => "",
   });
   assert.equal((await reply(null as never)).status, 200);

@@ -16,6 +16,7 @@ import {
   needsOf,
   RANGES_MACHINE,
   rangesMachine,
+  SESSION_MACHINE,
   type Shape,
 } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, initialPositions, MAIN_GROUP } from "@quorate/ranges";
@@ -110,6 +111,12 @@ export class GroupMachines {
       ...(tracer === undefined ? {} : { tracer }),
     });
   }
+}
+
+/** Returns whether every node has this machine, whatever its options. */
+export function isBuiltInMachine(name: string): boolean {
+  const { definitions } = new GroupMachines({ machines: [], skippedRequests: [], onFault: () => undefined });
+  return name === SESSION_MACHINE || definitions.some((machine) => machine.name === name);
 }
 
 function isInKeyedGroups(machine: MachineDefinition<Shape>): boolean {

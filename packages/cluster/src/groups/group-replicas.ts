@@ -91,6 +91,11 @@ export class GroupReplicas {
     };
   }
 
+  /** Returns why the replica of a group has stopped; null if it runs, or if there is none. */
+  errorOf(group: number): QuorateError | null {
+    return this.#replicas.get(group)?.error ?? null;
+  }
+
   /** The errors of the replicas that have stopped. */
   get errors(): readonly QuorateError[] {
     return [...this.#replicas.values()].flatMap(({ error }) => error ?? []);

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { type Code, QuorateError } from "@quorate/base";
 import { type CatalogCommand, catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { groupMapAnswer } from "@quorate/client";
 import type { Disk, Host, Replica } from "@quorate/log";
@@ -13,6 +13,7 @@ import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
 import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
 import { type GroupCounts, GroupReplicas, type GroupReplicasContext } from "./group-replicas.ts";
 import { GroupsFile, type SavedGroups } from "./groups-file.ts";
+import { untilReplayed } from "./until-replayed.ts";
 
 /** What {@link KeyedGroups} needs from its node. */
 export interface KeyedGroupsContext extends GroupReplicasContext {
@@ -42,6 +43,9 @@ const LEADER_WAIT_MS = 1_000;
 
 /** The number of groups in a cluster that cannot add any yet, because it has nodes of an older release. */
 const FIXED_GROUPS_DEFAULT = 64;
+
+/** The errors of a replica whose program lacks a machine, or a version of one. */
+const LACKS_MACHINE: ReadonlySet<Code> = new Set<Code>(["LOG_NEWER", "LOG_OLDER", "UNKNOWN_MACHINE"]);
 
 /** Time limit of a command to the catalog, in milliseconds. The next check sends it again. */
 const CALL_TIMEOUT_MS = 5_000;
@@ -108,20 +112,34 @@ export class KeyedGroups {
    * a second, because too few of their members run.
    *
    * @param main - this node's replica of the main group.
-   * @throws QuorateError `UNKNOWN_MACHINE` if this program lacks a machine of these groups.
+   * @throws QuorateError `UNKNOWN_MACHINE`, `LOG_OLDER` or `LOG_NEWER` if this program lacks a machine of these
+   * groups, or a version that their data needs.
    */
   async start(main: Replica): Promise<void> {
     this.#main = main;
     this.#watch = new CatalogWatch(main, () => this.#endPause());
     main.followLeader(() => this.#checkSoon());
+    const { clock } = this.#context;
+    // Without the file, only the catalog says which groups this node has.
+    await untilReplayed(clock, [main]);
     await this.#update();
     const missing = this.#findMissingMachines();
     if (missing.length > 0) throw missingMachines(this.#context.node, missing);
     await this.#replicas.untilServed(LEADER_WAIT_MS, (group) => this.#host!.status().fetching.includes(group));
+    await untilReplayed(clock, this.#replicas.all);
+    this.#replicas.findStopped();
     // A rolling upgrade must stop here, or these groups would lose one replica after the other.
-    const { errors } = this.#replicas;
-    const lostUpgrade = errors.find(({ code, detail }) => code === "LOG_OLDER" && detail["keys"] !== undefined);
-    if (lostUpgrade !== undefined) throw lostUpgrade;
+    const lack = this.#replicas.errors.find(({ code }) => LACKS_MACHINE.has(code));
+    if (lack !== undefined) throw lack;
+  }
+
+  /** Returns what callers are told if the replica of `group` has stopped for lack of a machine; otherwise null. */
+  findLack(group: number): QuorateError | null {
+    const error = this.#replicas.errorOf(group);
+    if (error === null || !LACKS_MACHINE.has(error.code)) return null;
+    // `UNKNOWN_MACHINE` would say that the log lacks the machine, and callers would try no other node.
+    const code = error.code === "UNKNOWN_MACHINE" ? "LOG_NEWER" : error.code;
+    return new QuorateError(code, "not-applied", `node ${this.#context.node} has stopped a replica. ${error.message}`);
   }
 
   /**
@@ -200,9 +218,11 @@ export class KeyedGroups {
     };
   }
 
-  /** Whether all replicas of keyed groups on this node run and know a leader. */
-  get isServing(): boolean {
-    return this.#replicas.groupsWithoutLeader.length === 0;
+  /** Empty if all replicas of keyed groups on this node run and know a leader. It reveals no data to strangers. */
+  get whyNotReady(): string {
+    const [error] = this.#replicas.errors;
+    if (error !== undefined) return `a group has stopped with ${error.code}. Its log says more`;
+    return this.#replicas.groupsWithoutLeader.length === 0 ? "" : "some groups have no leader";
   }
 
   /** Why keyed machines do not serve on this node; empty if they do, or if it has none. */
@@ -437,7 +457,7 @@ function missingMachines(node: number, names: readonly string[]): QuorateError {
     "UNKNOWN_MACHINE",
     "not-applied",
     `Node ${node} cannot start: its groups have the keyed state machines ${list}, and this program does not have them. ` +
-      `Start a release that has them: a machine cannot be removed from a log.`,
+      `Start a release that has them, with --machine or --actors: a machine cannot be removed from a log.`,
     { node, machines: names.join(", ") },
   );
 }

@@ -99,6 +99,11 @@ export function restoredHeadRecord(bytes: Uint8Array, revision: number): Uint8Ar
   return headCodec.encode([IMAGE_FORMAT, revision, logTimeMs, digest, limits, sessionCount, machines]);
 }
 
+export function machinesInHeadRecord(bytes: Uint8Array): readonly (readonly [name: string, version: number])[] {
+  const [, , , , , , machines] = decodeHead(bytes);
+  return machines;
+}
+
 type SessionTuple = readonly [
   id: number,
   nonce: number,

@@ -1,5 +1,5 @@
 import { concatenate } from "@quorate/base";
-import { restoredHeadRecord } from "./composite-image.ts";
+import { machinesInHeadRecord, restoredHeadRecord } from "./composite-image.ts";
 import { corruptImage } from "../contract/record-image.ts";
 
 const LENGTH_BYTES = 4;
@@ -18,6 +18,20 @@ const LENGTH_BYTES = 4;
  * format.
  */
 export function raiseRevision(chunks: readonly Uint8Array[], revision: number): readonly Uint8Array[] {
+  const { record, rest, chunksRead } = splitHead(chunks);
+  const raised = restoredHeadRecord(record, revision);
+  const length = new Uint8Array(LENGTH_BYTES);
+  new DataView(length.buffer).setUint32(0, raised.length, true);
+  return [concatenate([length, raised, rest]), ...chunks.slice(chunksRead)];
+}
+
+/** Returns the machines that a program needs to restore an image, with their versions. Throws like `raiseRevision`. */
+export function machinesInImage(chunks: readonly Uint8Array[]): readonly (readonly [name: string, version: number])[] {
+  return machinesInHeadRecord(splitHead(chunks).record);
+}
+
+/** `rest` is what follows the head in the chunks that were read. */
+function splitHead(chunks: readonly Uint8Array[]): { record: Uint8Array; rest: Uint8Array; chunksRead: number } {
   let beginning: Uint8Array = new Uint8Array(0);
   let chunksRead = 0;
   const headEnd = (): number =>
@@ -28,10 +42,5 @@ export function raiseRevision(chunks: readonly Uint8Array[], revision: number): 
     beginning = concatenate([beginning, chunk]);
     chunksRead += 1;
   }
-  const record = beginning.slice(LENGTH_BYTES, headEnd());
-  const raised = restoredHeadRecord(record, revision);
-  const length = new Uint8Array(LENGTH_BYTES);
-  new DataView(length.buffer).setUint32(0, raised.length, true);
-  const first = concatenate([length, raised, beginning.subarray(headEnd())]);
-  return [first, ...chunks.slice(chunksRead)];
+  return { record: beginning.slice(LENGTH_BYTES, headEnd()), rest: beginning.subarray(headEnd()), chunksRead };
 }

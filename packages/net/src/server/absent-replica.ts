@@ -11,6 +11,8 @@ export interface AbsentReplicaOptions {
   readonly node: number;
   readonly leaders: GroupLeaders;
   readonly clock: Clock;
+  /** See `ClientPortOptions.whyStopped`. */
+  readonly whyStopped?: (group: number) => QuorateError | null;
 }
 
 /**
@@ -56,11 +58,12 @@ export class AbsentReplica implements ServedReplica {
   }
 
   #refuse<T>(done: Done<T>): void {
-    const { group, node, clock } = this.#options;
+    const { group, node, clock, whyStopped } = this.#options;
     const { leader } = this.status();
     const hint = leader === 0 ? "no leader is known here; ask another node" : `ask node ${leader}`;
     const message = `node ${node} has no replica of group ${group}: ${hint}`;
-    const error = new QuorateError("NO_LEADER", "not-applied", message, { group, leader });
+    const reason = leader === 0 ? whyStopped?.(group) : null;
+    const error = reason ?? new QuorateError("NO_LEADER", "not-applied", message, { group, leader });
     clock.endOfTurn(() => done(error, undefined as never));
   }
 }

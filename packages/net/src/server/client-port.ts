@@ -37,6 +37,8 @@ export interface ClientPortOptions {
    * `NOT_FORMED`, outcome `not-applied`.
    */
   readonly replica: (group: number) => ServedReplica | null;
+  /** If this returns an error for a group without a replica, callers get it while no leader is known. */
+  readonly whyStopped?: (group: number) => QuorateError | null;
   /**
    * Returns the node that leads each group, as far as this node knows: `host.leaders()`. Clients
    * learn of changes within a second. By default, only the leader of group 1 is known.
@@ -245,14 +247,14 @@ class WebSocketClientPort implements ClientPort {
     return replica === null || !passOn || this.#router === null ? replica : this.#router.wrapReplica(replica, group);
   }
 
-  /** Returns null if this node has never known a leader of `group`. */
+  /** Returns null if this node has never known a leader of `group`, nor a reason for that. */
   #findAbsentReplica(group: number): AbsentReplica | null {
-    const { node, clock } = this.#options;
+    const { node, clock, whyStopped = (): null => null } = this.#options;
     const leaders = this.#leaders;
     leaders.noteRequest();
     let replica = this.#absentReplicas.get(group);
-    if (replica === undefined && leaders.leaderOf(group) !== 0) {
-      replica = new AbsentReplica({ group, node, leaders, clock });
+    if (replica === undefined && (leaders.leaderOf(group) !== 0 || whyStopped(group) !== null)) {
+      replica = new AbsentReplica({ group, node, leaders, clock, whyStopped });
       this.#absentReplicas.set(group, replica);
     }
     return replica ?? null;

@@ -21,10 +21,12 @@ export interface HealthContext {
   readonly replica: () => Replica | null;
   /** Describes why the node does not serve yet. */
   readonly waitsFor: () => string;
-  /** Returns whether all replicas of keyed groups on this node know a leader. */
-  readonly areGroupsServing: () => boolean;
+  /** Returns why a replica of a keyed group on this node does not serve; empty if all do. */
+  readonly groupObstacle: () => string;
   /** Returns whether this node has caught up since its start (see `CatchUp`). */
   readonly hasCaughtUp: () => Promise<boolean>;
+  /** Returns whether it cannot catch up, because its program lacks a machine or a version. */
+  readonly lacksMachine: () => boolean;
 }
 
 /**
@@ -47,7 +49,13 @@ export function livenessPage({ host }: HealthContext): HttpPage {
  * was chosen before the request. All its replicas of keyed groups must also know a leader, and must
  * have caught up since the start. Otherwise the status is 503, with the reason.
  */
-export function readinessPage({ replica, waitsFor, areGroupsServing, hasCaughtUp }: HealthContext): HttpPage {
+export function readinessPage({
+  replica,
+  waitsFor,
+  groupObstacle,
+  hasCaughtUp,
+  lacksMachine,
+}: HealthContext): HttpPage {
   return {
     permissions: NO_PERMISSIONS,
     async reply() {
@@ -59,9 +67,13 @@ export function readinessPage({ replica, waitsFor, areGroupsServing, hasCaughtUp
         const why = error.code === "NO_LEADER" ? "no quorum confirms a leader" : error.code;
         return plainText(503, `not ready: ${why}`);
       }
-      if (!areGroupsServing()) return plainText(503, "not ready: some groups have no leader");
-      if (!(await hasCaughtUp())) return plainText(503, "not ready: some replicas still lack data, or cannot vote");
-      return plainText(200, "ok");
+      const obstacle = groupObstacle();
+      if (obstacle !== "") return plainText(503, `not ready: ${obstacle}`);
+      if (await hasCaughtUp()) return plainText(200, "ok");
+      const why = lacksMachine()
+        ? "it lacks a state machine or a version that the cluster uses. quorate member wait names it"
+        : "some replicas still lack data, or cannot vote";
+      return plainText(503, `not ready: ${why}`);
     },
   };
 }

@@ -22,10 +22,12 @@ export interface NodePagesContext {
   readonly replica: () => Replica | null;
   /** Describes why the node does not serve yet. */
   readonly waitsFor: () => string;
-  /** Returns whether all replicas of keyed groups on this node know a leader. */
-  readonly areGroupsServing: () => boolean;
+  /** Returns why a replica of a keyed group on this node does not serve; empty if all do. */
+  readonly groupObstacle: () => string;
   /** Returns whether this node has caught up since its start (see `CatchUp`). */
   readonly hasCaughtUp: () => Promise<boolean>;
+  /** Returns whether it cannot catch up, because its program lacks a machine or a version. */
+  readonly lacksMachine: () => boolean;
   readonly status: () => ReplicaReport;
   /** Returns the replicas of this node, of all groups. */
   readonly replicas: LiveViewOptions["replicas"];

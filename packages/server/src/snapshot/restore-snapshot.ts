@@ -1,8 +1,10 @@
 import { join } from "node:path";
 
 import { argument, QuorateError } from "@quorate/base";
+import { isBuiltInMachine } from "@quorate/cluster";
 import type { Disk } from "@quorate/log";
 import { createNodeDisk } from "@quorate/log/node";
+import { machinesInImage } from "@quorate/machine";
 import { NODE_MAX } from "@quorate/paxos";
 
 import { RESTORE_SNAPSHOT_ARGUMENTS } from "../arguments.ts";
@@ -30,6 +32,8 @@ export interface RestoredCluster extends SavedCluster {
    */
   readonly revision: number;
   readonly nodes: readonly RestoredNode[];
+  /** The machines that each node must be given, with the versions of their data. Actors are `quorate.actors`. */
+  readonly machines: readonly { readonly name: string; readonly version: number }[];
 }
 
 /**
@@ -57,9 +61,16 @@ export async function restoreSnapshot(options: RestoreSnapshotOptions): Promise<
   const members = [...nodes].sort((one, other) => one - other).map((node) => ({ node, incarnation: randomSeed() }));
   const createdNodes = members.map((member) => ({ ...member, folder: join(data, String(member.node)) }));
   const diskOf = (node: number): Disk => createNodeDisk(join(data, String(node)));
-  const read = (onSnapshot: OnSnapshot): Promise<unknown> => readSavedFile(file, onSnapshot);
+  // During an upgrade, the groups may have different versions of one machine.
+  const needed = new Map<string, RestoredCluster["machines"][number]>();
+  const read = (onSnapshot: OnSnapshot): Promise<unknown> =>
+    readSavedFile(file, (snapshot, chunks) => {
+      for (const [name, version] of machinesInImage(chunks)) needed.set(`${name} ${version}`, { name, version });
+      return onSnapshot(snapshot, chunks);
+    });
   await restoreFolders({ cluster, members, groupCount: saved.keyedGroups.length, nowMs, diskOf, read });
-  return { ...saved, cluster, revision: restoredRevision(saved.head.revision, nowMs), nodes: createdNodes };
+  const machines = [...needed.values()].filter(({ name }) => !isBuiltInMachine(name));
+  return { ...saved, cluster, revision: restoredRevision(saved.head.revision, nowMs), nodes: createdNodes, machines };
 }
 
 function checkOptions({ nodes, replace = false }: RestoreSnapshotOptions, cluster: string, oldName: string): void {
