@@ -4,14 +4,15 @@ import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
-import { lacksVoters, type Note, showNote } from "@quorate/placement";
+import { explainMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
-import { CatchUp, type ClusterView, readClusterView } from "@quorate/cluster";
+import { CatchUp, type ClusterView, groupsOn, readClusterView } from "@quorate/cluster";
 import { parseNodeIds, type Quorate } from "@quorate/sdk";
-import { readAvailableView } from "./available-view.ts";
+import { readAvailableCatalog, readAvailableView } from "./available-view.ts";
 import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
+import { explainUndoneTransfer, explainUndoneVote } from "./member-undo.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
-import { print, printJson, printTable } from "./output.ts";
+import { print, printJson, printMessage, printTable } from "./output.ts";
 
 /** Milliseconds between two checks of whether a membership change is complete. */
 const POLL_MS = 200;
@@ -90,11 +91,14 @@ async function list(options: CommonOptions): Promise<void> {
  */
 export async function waitForNode(node: number, options: CommonOptions): Promise<void> {
   const endMs = performance.now() + timeoutOf(options).timeoutMs;
-  await withCluster(options, async (quorate) => {
+  await withChange(options, "group list", async (quorate) => {
     await quorate.kv.get("quorate/ready", { at: node, ...timeoutOf(options) });
     const catchUp = new CatchUp(node);
     for (;;) {
-      const obstacle = findObstacle(node, catchUp, await readClusterView(quorate, timeoutOf(options)));
+      const cluster = await readClusterView(quorate, timeoutOf(options));
+      const lack = explainMissingMachine(cluster.view, node);
+      if (lack !== null) throw new QuorateError("UNKNOWN_MACHINE", "not-applied", lack);
+      const obstacle = findObstacle(node, catchUp, cluster);
       if (obstacle === null) return;
       if (performance.now() > endMs)
         throw new QuorateError("DEADLINE", "not-applied", `${showNote(obstacle)}. To see more: quorate group list`);
@@ -126,33 +130,71 @@ export function findObstacle(node: number, catchUp: CatchUp, { catalog, view, gr
 }
 
 async function changeMember(change: MemberChange, doneText: string, options: ChangeOptions): Promise<void> {
-  const limit = timeoutOf(options);
-  const [wasDone, reports] = await withChange(options, "member list", async (quorate) => {
-    const before = await reportsOf(quorate.client, limit);
-    if (change.action === "remove" && !change.force && !options.allowFewer)
-      refuseFewer(
-        await findFewer(quorate, change.node, before, limit),
-        `To let another node take its place, run quorate node remove ${change.node}`,
-      );
-    return [isDone(change, before), await completeChange(quorate.client, change, limit)] as const;
+  const { action, node } = change;
+  const { isChanged, remainingGroups } = await withChange(options, "member list", async (quorate) => {
+    const before = await reportsOf(quorate.client, timeoutOf(options));
+    const isChanged = !isDone(change, before);
+    if (action === "remove")
+      return { isChanged, remainingGroups: await removeMember(quorate, change, before, options) };
+    await changeAndWarn(quorate, change, before, options);
+    return { isChanged, remainingGroups: 0 };
   });
-  const remainingGroups = change.action === "remove" ? (reports.get(change.node)?.groups ?? 0) : 0;
-  if (options.json) printJson(change);
-  else if (remainingGroups > 0) print(describeRemainingGroups(change.node, remainingGroups));
-  else if (wasDone) print(`node ${change.node} has this role already: nothing was changed`);
-  else print(`node ${change.node} ${doneText}`);
+  if (options.json) printJson({ ...change, isChanged, remainingGroups });
+  else if (remainingGroups > 0) print(describeRemainingGroups(node, remainingGroups));
+  else if (!isChanged) print(`node ${node} has this role already: nothing was changed`);
+  else print(`node ${node} ${doneText}`);
+}
+
+/** Adds a voter or transfers the leadership, and warns if the placement controller may undo that. */
+async function changeAndWarn(
+  quorate: Quorate,
+  change: MemberChange,
+  before: ReadonlyMap<number, Report>,
+  options: CommonOptions,
+): Promise<void> {
+  const limit = timeoutOf(options);
+  const voters = parseNodeIds(newestReport(before).voters);
+  const warn = async (): Promise<boolean> => {
+    const catalog = await readAvailableCatalog(quorate, limit).catch(unlessNoCatalog);
+    if (catalog === null) return false;
+    const warning =
+      change.action === "add"
+        ? explainUndoneVote(catalog, change.node, voters)
+        : explainUndoneTransfer(catalog, change.node);
+    if (warning !== null) printMessage(warning);
+    return warning !== null;
+  };
+  // The controller may undo the change before this command has seen it complete.
+  const [hasWarned] = await Promise.all([warn(), completeChange(quorate.client, change, limit)]);
+  if (!hasWarned && change.action === "add") await warn();
+}
+
+/** Returns the number of keyed groups that still have a replica on the node, even if it is down. */
+async function removeMember(
+  quorate: Quorate,
+  change: MemberChange,
+  before: ReadonlyMap<number, Report>,
+  options: ChangeOptions,
+): Promise<number> {
+  const { node, force } = change;
+  const { groups = [] } = (await readAvailableView(quorate, timeoutOf(options)).catch(unlessNoCatalog)) ?? {};
+  if (!force && !options.allowFewer)
+    refuseFewer(findFewer(node, before, groups), `To let another node take its place, run quorate node remove ${node}`);
+  await completeChange(quorate.client, change, timeoutOf(options));
+  return groupsOn(groups, node).filter(({ group }) => group !== MAIN_GROUP).length;
+}
+
+/** A log of the first release has no catalog until its upgrade, and so neither keyed groups nor a controller. */
+function unlessNoCatalog(error: unknown): null {
+  if (error instanceof QuorateError && error.code === "UNKNOWN_MACHINE") return null;
+  throw error;
 }
 
 /** Says what the main group would lose with this member; null if it is neither a voter nor a standby replica. */
-async function findFewer(
-  quorate: Quorate,
-  node: number,
-  reports: ReadonlyMap<number, Report>,
-  limit: { readonly timeoutMs: number },
-): Promise<string | null> {
+function findFewer(node: number, reports: ReadonlyMap<number, Report>, groups: ClusterView["groups"]): string | null {
   const voters = parseNodeIds(newestReport(reports).voters);
   if (voters.includes(node)) return `The main group would go from ${voters.length} voters to ${voters.length - 1}`;
-  const main = (await readAvailableView(quorate, limit)).groups.find(({ group }) => group === MAIN_GROUP);
+  const main = groups.find(({ group }) => group === MAIN_GROUP);
   const isStandby = main?.nonVoters.some(({ member }) => member.node === node && member.isStandby);
   return isStandby ? "The main group would lose a standby replica" : null;
 }

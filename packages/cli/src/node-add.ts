@@ -2,7 +2,15 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import { QuorateError } from "@quorate/base";
 import type { Member, Members } from "@quorate/paxos";
-import { type AskNode, type GroupState, type NodeReport, nodeReportCodec, stepCodec, TOPICS } from "@quorate/placement";
+import {
+  type AskNode,
+  explainMissingMachine,
+  type GroupState,
+  type NodeReport,
+  nodeReportCodec,
+  stepCodec,
+  TOPICS,
+} from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { createAskNode, readClusterView } from "@quorate/cluster";
@@ -18,7 +26,7 @@ const POLL_MS = 200;
  * main group, waits until the new disk votes there. Returns the text that the command prints.
  *
  * @throws QuorateError `DEADLINE` if this takes longer than `--timeout`. The message says what is
- * still missing.
+ * still missing. `UNKNOWN_MACHINE` if the node was added, but lacks a machine of the keyed groups.
  */
 export function addNodeToCluster(node: number, options: CommonOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
@@ -58,7 +66,7 @@ class NodeAddition {
    */
   async takeNextStep(): Promise<string> {
     const node = this.#node;
-    const { catalog, groups } = await readClusterView(this.#quorate, timeoutOf(this.#options));
+    const { catalog, view, groups } = await readClusterView(this.#quorate, timeoutOf(this.#options));
     const ask = createAskNode(this.#quorate.client);
     const report = await askReport(ask, node);
     if (report === null) return "it does not answer. Start it with --join";
@@ -76,6 +84,8 @@ class NodeAddition {
     if (main.voters.some(({ member, hasCaughtUp }) => member.node === node && !hasCaughtUp))
       return "it cannot vote in the main group before it has all data. To continue to wait, run the command again";
     if (entry.state !== "up") await changeNodeState(this.#quorate, node, "up", this.#options);
+    const lack = explainMissingMachine(view, node);
+    if (lack !== null) throw new QuorateError("UNKNOWN_MACHINE", "applied", `node ${node} is a member. ${lack}`);
     return "";
   }
 }

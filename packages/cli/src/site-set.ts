@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from "node:util";
+
 import type { Command } from "commander";
 
 import type { SiteSettings, StandbySettings } from "@quorate/catalog";
@@ -5,7 +7,7 @@ import { changeSiteSettings, readClusterView } from "@quorate/cluster";
 import { findFewerCopies, REPLICAS } from "@quorate/placement";
 import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
 import { timeoutOf } from "./options.ts";
-import { print, printJson } from "./output.ts";
+import { print, printJson, printMessage } from "./output.ts";
 import { leadersOption, replicasOption } from "./site-options.ts";
 import { operatorOf, standbyChangeOf, type StandbyOptions, withStandbyOptions } from "./site-standby.ts";
 
@@ -13,7 +15,8 @@ type SiteSetOptions = FewerOptions & SiteSettings & StandbyOptions;
 
 const HELP = `
 Give each node its site first: quorate serve --site <name>. Settings that you leave out stay as they are.
-The cluster then moves replicas and leaders by itself. To follow it, run: quorate site status
+The command stores the settings, and does not wait for the moves of replicas and leaders that they cause.
+To follow them, run: quorate site status
 
 With --replicas, the cluster also chooses the voters of the main group: it gives votes to non-voters
 until there are that many, and takes away further votes while one site has half of them.`;
@@ -35,21 +38,21 @@ export function addSiteSet(command: Command): void {
         return setStandby(standbyChange, options);
       }
       if (Object.keys(change).length === 0) command.error("error: no setting given");
-      const settings = await withChange(options, "site status", async (quorate) => {
+      const [before, settings] = await withChange(options, "site status", async (quorate) => {
         const { view } = await readClusterView(quorate, timeoutOf(options));
-        const { replicas = view.replicas } = change;
-        if (replicas < view.replicas && !options.allowFewer)
-          refuseFewer(findFewerCopies(view, { replicas }), `Keep ${view.replicas} replicas`);
-        return changeSiteSettings(quorate, change, timeoutOf(options));
+        const { replicas } = change;
+        if (replicas !== undefined && replicas !== view.sites?.replicas && !options.allowFewer)
+          refuseFewer(findFewerCopies(view, { replicas }), "Leave out --replicas");
+        return [view.sites ?? {}, await changeSiteSettings(quorate, change, timeoutOf(options))] as const;
       });
-      if (options.json) return printJson(settings);
-      print(describeSettings(settings));
-      print("The cluster moves replicas and leaders by itself. To see what it survives, run: quorate site status");
+      if (options.json) printJson(settings);
+      else print(describeSettings(settings));
+      reportPendingMoves(before, settings, "what the cluster survives now");
     });
 }
 
 async function setStandby(change: Partial<StandbySettings> | null, options: FewerOptions): Promise<void> {
-  const settings = await withChange(options, "site status", async (quorate) => {
+  const [before, settings] = await withChange(options, "site status", async (quorate) => {
     const { view } = await readClusterView(quorate, timeoutOf(options));
     const { primary, standby } = change ?? {};
     if (!options.allowFewer && view.standby !== undefined && change === null)
@@ -57,12 +60,28 @@ async function setStandby(change: Partial<StandbySettings> | null, options: Fewe
     if (!options.allowFewer && view.standby === undefined && primary !== undefined && standby !== undefined)
       refuseFewer(findFewerCopies(view, { roles: { primary, standby } }), `Add nodes in site ${primary} first`);
     const operator = operatorOf(quorate, { timeout: timeoutOf(options).timeoutMs });
-    return change === null ? operator.remove().then(() => null) : operator.set(change);
+    const after = await (change === null ? operator.remove().then(() => null) : operator.set(change));
+    return [view.standby ?? null, after] as const;
   });
-  if (options.json) return printJson(settings);
-  if (settings === null) return print("The cluster has no standby, and spreads its voters over all sites.");
-  print(`Site ${settings.primary} is to be the primary and ${settings.standby} its standby, in mode ${settings.mode}.`);
-  print("The cluster moves its replicas by itself. To see when the standby is ready, run: quorate site status");
+  if (options.json) printJson(settings);
+  else if (settings === null) print("The cluster is to have no standby, and to spread its voters over all sites.");
+  else
+    print(
+      `Site ${settings.primary} is to be the primary and ${settings.standby} its standby, in mode ${settings.mode}.`,
+    );
+  reportPendingMoves(
+    before,
+    settings,
+    settings === null ? "what the cluster survives now" : "when the standby is ready",
+  );
+}
+
+/** @param shown - what `site status` shows about the moves. */
+function reportPendingMoves(before: object | null, after: object | null, shown: string): void {
+  const state = isDeepStrictEqual(before, after)
+    ? "these settings were stored already: nothing was changed"
+    : "the settings are stored, but take effect only as replicas and leaders move. This command does not wait for that";
+  printMessage(`${state}. To see ${shown}, run: quorate site status`);
 }
 
 /** Returns the settings as a sentence. */

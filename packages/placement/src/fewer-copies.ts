@@ -29,7 +29,14 @@ export function findFewerCopies(view: View, change: LayoutChange): string | null
     if (isFirstStandby) before = before === 2 ? 1 : countWantedVoters(before, replicas);
     else if (group === MAIN_GROUP && roles !== null && roles.primary !== view.standby?.primary)
       after = countWantedVoters(pool, Math.max(3, before));
-    else if (group === MAIN_GROUP) after = Math.min(before, pool, replicas < view.replicas ? replicas : before);
+    else if (group === MAIN_GROUP) {
+      // Once `replicas` is set, even to its default, the planner takes surplus votes from a site that has half of them.
+      const sites = voters.map(({ member }) => staying.find(({ node }) => node === member.node)?.site);
+      const hasHalf = (site?: string): boolean =>
+        site !== undefined && 2 * sites.filter((each) => each === site).length >= sites.length;
+      const shrinks = replicas < view.replicas || (change.replicas !== undefined && sites.some(hasHalf));
+      after = Math.min(before, pool, shrinks ? replicas : before);
+    }
     return after < before ? ["voters", before, after] : ["copies", before + copies, after + standby];
   };
   const fewer = groupsOf(view)
