@@ -46,6 +46,29 @@ test("a history that fits on the disks is kept whole", async (context) => {
   assert.equal((await kv.status()).compactedTo, 0);
 });
 
+test("a machine whose `history` throws is reported, and stops no node", async (context) => {
+  const broken: typeof notes = {
+    ...notes,
+    create: (...args) => Object.assign(notes.create(...args), { history: () => assert.fail("no history") }),
+    restore: (...args) => {
+      const restore = notes.restore(...args);
+      return {
+        push: (chunk) => restore.push(chunk),
+        end: () => Object.assign(restore.end(), { history: () => assert.fail("no history") }),
+      };
+    },
+  };
+  const faults: string[] = [];
+  const onMachineFault = (_group: number, { during }: { during: string }): void => void faults.push(during);
+  const cluster = await startCluster(context, { machines: [broken], hooks: { onMachineFault } });
+  for (const { disk } of cluster.nodes) disk.memory.bytesMax = 20 * MIB;
+  const room = cluster.connect().keyed(notes).at("a");
+  await room.call("before");
+  await cluster.world.sleep(2_000);
+  await room.call("after");
+  assert.deepEqual([...new Set(faults)], ["history"]);
+});
+
 test("if not even a session can be stored, a new client reads DISK_FULL", async (context) => {
   const cluster = await startOnDisks(context, 6 * MIB);
   const { kv } = cluster.connect();

@@ -8,7 +8,7 @@ import type { SessionLimits } from "../session/limits.ts";
  */
 export interface MachineFault {
   readonly machine: string;
-  readonly during: MachineCall["during"] | "watch" | "image";
+  readonly during: MachineCall["during"] | "watch" | "image" | "history";
   /** The key of a keyed machine, if the fault concerns one. */
   readonly key?: string;
   readonly revision: number;

@@ -220,13 +220,18 @@ class ComposedMachine implements Composite {
 
   listHistories(): readonly MachineHistory[] {
     return this.#activeMachines.all.flatMap(({ definition: { name, codecs }, machine }) => {
-      const history = machine.history?.();
-      if (history === undefined) return [];
-      return {
-        machine: name,
-        bytes: history.bytes,
-        planShortening: (bytesMax) => codecs.command.encode(history.planShortening(bytesMax)),
-      };
+      try {
+        const history = ignoreRejection(machine.history?.());
+        if (history === undefined) return [];
+        return {
+          machine: name,
+          bytes: history.bytes,
+          planShortening: (bytesMax) => codecs.command.encode(history.planShortening(bytesMax)),
+        };
+      } catch (error) {
+        this.#noteFault(name, "history", error);
+        return [];
+      }
     });
   }
 
