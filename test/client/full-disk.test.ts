@@ -84,3 +84,16 @@ test("during a disk shortage, new calls fail with DISK_FULL at once", async () =
   const error = await errorWithin(clock, 0, call(client, "second", 10_000));
   assert.deepEqual([error.code, error.outcome], ["DISK_FULL", "not-applied"]);
 });
+
+test("a renewal that waits for disk space holds back no calls, even after the session's lifetime", async () => {
+  const world = await startShortage(500);
+  const { clock, client } = world;
+  world.isDiskFull = false;
+  await errorWithin(clock, 600, world.unanswered);
+  world.isDiskFull = true;
+  await clock.pass(15_000);
+  for (let count = 0; count < 30; count++) {
+    const error = await errorWithin(clock, 600, call(client, "second", 600));
+    assert.match(error.message, /was refused/u);
+  }
+});

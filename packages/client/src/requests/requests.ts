@@ -198,7 +198,7 @@ export class Requests implements RequestOwner {
     const responder = chooseResponder(request.content);
     if (responder === "any") links.replicas.avoid(link, frame.message);
     else if (responder === "leader" && code === "OVERLOADED") links.refusals.pauseAt(link, frame);
-    else if (waitsForSpace) links.refusals.noteFullDisk(link, frame);
+    else if (waitsForSpace) this.#waitForSpace(request, link, frame);
     else if (responder === "leader") links.calls.handleRefusal(link, frame);
     if (request.content.kind === "read" || waitsForSpace) request.pauseAfterRefusal(clock.nowMs(), limits, seed);
     this.#waiting.set(request.serial, request);
@@ -360,6 +360,17 @@ export class Requests implements RequestOwner {
         ? refusedError(reasonInMessage(frame.message), request.describe(), outcome, {}, request.id)
         : requestError(request, code, outcome, `ended: ${frame.message}`);
     this.#finish(request, error, null);
+  }
+
+  /** A session command may be applied twice. So it gives up its number if that holds back the window. */
+  #waitForSpace(request: Request, link: Link, frame: ErrorFrame): void {
+    this.#options.links.refusals.noteFullDisk(link, frame);
+    const { session, number } = request;
+    if (session === null) return;
+    session.lacksSpace = true;
+    if (number !== session.releasedTo + 1) return;
+    session.markFinished(number);
+    request.number = session.nextNumber();
   }
 
   /** Delays only this call. It then gets a new number. */

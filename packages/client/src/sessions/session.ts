@@ -10,6 +10,8 @@ export class Session implements SessionLease {
   /** The cluster that has opened it; 0 if its node has not said so. */
   readonly clusterId: number;
   readonly clock: LeaseClock;
+  /** Whether full disks have refused one of its session commands since the last renewal. */
+  lacksSpace = false;
   readonly #windowMax: number;
   readonly #drift: number;
   readonly #renewalMayBeDue: () => void;
@@ -110,6 +112,7 @@ export class Session implements SessionLease {
    */
   handleRenewal(sent: LeaseTime, ttlMs: number): void {
     if (this.isOver) return;
+    this.lacksSpace = false;
     const localLease = new LocalLease(this.clock, sent, ttlMs, this.#drift);
     this.#ttlMs = ttlMs;
     if (!localLease.isLongerThan(this.#localLease)) return;

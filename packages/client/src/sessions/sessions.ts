@@ -109,6 +109,8 @@ export class Sessions {
       this.#open();
       return null;
     }
+    // Full disks take no renewal, but they take deletes. The log says so if the session has ended.
+    if (session.lacksSpace && this.#unansweredRenewals > 0) return session;
     const isAlive = this.#isAlive();
     if (!this.#options.endsWithClient) this.#renewForCall(session, isAlive);
     return isAlive ? session : null;
