@@ -10,6 +10,9 @@ const CHECKPOINT_WAIT_MS = 30_000;
 /** Delay between two such copies in milliseconds, so that they do not load the disk much. */
 const COPY_INTERVAL_MS = 5_000;
 
+/** While the disk is full, all groups that have changed take a checkpoint this often. */
+const FULL_CHECKPOINT_MS = 5_000;
+
 /**
  * Keeps the log of all groups within its target size. This is `logBytesMax`, or the total size of
  * the newest snapshots if that is more. With a lower target, a large state would be written again
@@ -37,6 +40,7 @@ export class LogBudget {
   readonly #requestedSlots = new Map<number, number>();
   /** When the oldest segment is copied if the log is still too long by then. */
   #copyAtMs: number;
+  #checkpointAllAtMs = Infinity;
 
   constructor(clock: Clock, limits: LogLimits, folder: OpenedFolder, replicas: ReadonlyMap<number, GroupReplica>) {
     this.#clock = clock;
@@ -54,6 +58,8 @@ export class LogBudget {
   requestCheckpoints(lacksSpace: boolean = false): void {
     const { wal } = this.#folder.log;
     const nowMs = this.#clock.nowMs();
+    if (wal.isDiskFull) this.#shrinkSnapshots(nowMs);
+    else this.#checkpointAllAtMs = Infinity;
     const isWithinTarget = wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#folder.snapshots.totalBytes;
     if (!wal.isDiskFull && !lacksSpace && isWithinTarget) {
       this.#copyAtMs = nowMs + CHECKPOINT_WAIT_MS;
@@ -71,9 +77,21 @@ export class LogBudget {
       const replica = this.#replicas.get(group);
       if (replica === undefined || replica.appliedTo < slot || (this.#requestedSlots.get(group) ?? 0) >= slot) continue;
       this.#requestedSlots.set(group, slot);
-      const coveredTo = Math.max(this.#folder.snapshots.latest(group)?.slot ?? 0, replica.checkpointingTo);
-      if (coveredTo < slot) replica.requestCheckpoint(slot);
+      this.#requestCheckpoint(replica, slot);
     }
+  }
+
+  /** Deleted data leaves the disk only with the next snapshot of its group, which may need no old segment. */
+  #shrinkSnapshots(nowMs: number): void {
+    this.#checkpointAllAtMs = Math.min(this.#checkpointAllAtMs, nowMs + FULL_CHECKPOINT_MS);
+    if (nowMs < this.#checkpointAllAtMs) return;
+    this.#checkpointAllAtMs = Infinity;
+    for (const replica of this.#replicas.values()) this.#requestCheckpoint(replica, replica.appliedTo);
+  }
+
+  #requestCheckpoint(replica: GroupReplica, slot: number): void {
+    const coveredTo = Math.max(this.#folder.snapshots.latest(replica.group)?.slot ?? 0, replica.checkpointingTo);
+    if (coveredTo < slot) replica.requestCheckpoint(slot);
   }
 
   #isRunning(group: number): boolean {

@@ -103,9 +103,16 @@ export class FullDiskPolicy {
 
   /** Whether this node and a quorum can still store commands that free space. */
   hasReserve(members: Members): boolean {
-    return (
-      !this.#announces("logExhausted", this.#context.node, 0) &&
-      this.#hasQuorumWithout(members, ({ node, incarnation }) => this.#announces("logExhausted", node, incarnation))
+    return !this.#isExhausted && this.#hasQuorumWithReserve(members);
+  }
+
+  get #isExhausted(): boolean {
+    return this.#announces("logExhausted", this.#context.node, 0);
+  }
+
+  #hasQuorumWithReserve(members: Members): boolean {
+    return this.#hasQuorumWithout(members, ({ node, incarnation }) =>
+      this.#announces("logExhausted", node, incarnation),
     );
   }
 
@@ -123,8 +130,15 @@ export class FullDiskPolicy {
     return quorum.isAcceptQuorum(bits);
   }
 
-  /** A voter with little space qualifies only once this disk has stayed full, and if that voter could accept writes. */
+  /**
+   * A voter with little space qualifies only once this disk has stayed full, and if that voter could accept writes.
+   * A full one qualifies if it could accept commands that free space, and this node cannot.
+   */
   #findSuccessors(members: Members): readonly number[] {
+    if (this.#isExhausted && this.lacksQuorum(members) && this.#hasQuorumWithReserve(members))
+      return members.voters
+        .filter(({ node, incarnation }) => !this.#announces("logExhausted", node, incarnation))
+        .map(({ node }) => node);
     const acceptsLow = this.#attempts > HANDOVER_ATTEMPTS_MAX && this.#hasQuorumWithSpace(members);
     return members.voters
       .filter(({ node, incarnation }) => node !== this.#context.node && !this.#announces("diskFull", node, incarnation))

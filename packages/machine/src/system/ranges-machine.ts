@@ -27,13 +27,15 @@ import { machineNameOf } from "../contract/versions.ts";
 export { RANGES_MACHINE } from "./transactions/commands.ts";
 export type { OwnedPositions } from "./transactions/queries.ts";
 
-const FINISHING_KINDS: ReadonlySet<RangesCommand["kind"]> = new Set([
+const FULL_DISK_KINDS: ReadonlySet<RangesCommand["kind"]> = new Set([
   "resolve",
   "inquire",
   "forget",
   "unclaim",
   "release",
   "release-slice",
+  "pause",
+  "resume",
 ]);
 
 /** The message types of `rangesMachine`. */
@@ -118,10 +120,11 @@ class RangesMachine implements StateMachine<RangesShape> {
     return command.parts.some((part) => this.#tryPart("needsMemory", part, at));
   }
 
-  /** The steps of a transaction that only frees space, and those that finish any attempt. */
+  /** The steps of a transaction that only frees space, those that finish any attempt, and those of a backup. */
   freesSpace(command: RangesCommand, at: At): boolean {
-    if (command.kind !== "reserve" && command.kind !== "decide") return FINISHING_KINDS.has(command.kind);
-    if (command.kind === "decide" && command.abort !== null) return true;
+    if (command.kind !== "reserve" && command.kind !== "decide") return FULL_DISK_KINDS.has(command.kind);
+    // An abort carries its parts. If it is refused, the driver frees the participants all the same.
+    if (command.kind === "decide" && command.abort?.cause === "DISK_FULL") return false;
     return command.parts.every((part) => part.kind === "read" || this.#tryPart("freesSpace", part, at));
   }
 

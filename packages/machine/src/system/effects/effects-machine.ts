@@ -246,6 +246,11 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
     return kind === "deliver";
   }
 
+  /** A backup needs the pause. */
+  freesSpace({ kind }: EffectsCommand): boolean {
+    return kind === "drop" || kind === "drop-all" || kind === "pause" || kind === "resume";
+  }
+
   dueMs(): number {
     return this.#pauses.size === 0 ? this.#outbox.dueMs() : Math.min(this.#outbox.dueMs(), ...this.#pauses.values());
   }
