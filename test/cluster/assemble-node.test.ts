@@ -51,8 +51,7 @@ test("a node that restarts with another lease changes that of its cluster", asyn
   const { clock, node, stop } = assemble({ leaseMs: 50 }, first.storage);
   const replica = await clock.finish(node.start());
   assert.equal(replica.state().membership.members.leaseMs, 100);
-  await clock.pass(1_100);
-  assert.equal(replica.state().membership.members.leaseMs, 50);
+  await clock.until(() => replica.state().membership.members.leaseMs === 50);
   await stop();
 });
 

@@ -21,6 +21,7 @@ import {
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
 import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
+import { createNodeContext } from "../../packages/cluster/src/runtime/node-context.ts";
 import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
 import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
 
@@ -72,11 +73,16 @@ export class TestClock implements Clock {
   /** Lets time pass until `promise` settles. */
   async finish<T>(promise: Promise<T>): Promise<T> {
     const run = track(promise);
-    for (await setImmediate(); run.outcome === "pending"; await setImmediate()) {
-      assert.ok(this.#time.nextMs < Infinity, "the call never ends");
+    await this.until(() => run.outcome !== "pending");
+    return promise;
+  }
+
+  /** Lets time pass until `isTrue` returns true. */
+  async until(isTrue: () => unknown): Promise<void> {
+    for (await setImmediate(); !isTrue(); await setImmediate()) {
+      assert.ok(this.#time.nextMs < Infinity, `never true: ${String(isTrue)}`);
       this.#step();
     }
-    return promise;
   }
 
   #step(): void {
@@ -283,6 +289,18 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
     rangeOf: (_key: string) => ({ from: "", end: "~", group: 9 }),
   });
   return cluster;
+}
+
+/** The context of node 1 in `cluster`. */
+export function fakeNode(clock: Clock, cluster = fakeCluster(), fields: object = {}) {
+  const [closing, warnings] = [new AbortController(), [] as string[]];
+  const context = createNodeContext({
+    ...{ node: 1, clock, seed: 1, bugs, machines: [], replicas: () => [], mainReplica: () => null },
+    ...{ signal: closing.signal, ask: cluster.ask, connect: cluster.connect },
+    warn: (_kind, what) => void warnings.push(what),
+    ...fields,
+  });
+  return { ...context, warnings, close: () => (closing.abort(), context.client.close()) };
 }
 
 export function nodeOf(node: number, more: object = {}) {

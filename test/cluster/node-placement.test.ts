@@ -2,34 +2,19 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { nodeReportCodec, stepCodec, TOPICS } from "@quorate/placement";
 import { NodePlacement } from "../../packages/cluster/src/node-placement.ts";
-import { bugs, failure, fakeCluster, fakeReplica, gate, inTurn, NO_BYTES, nodeReportOf, TestClock } from "./fakes.ts";
+import { failure, fakeCluster, fakeNode, fakeReplica, NO_BYTES, nodeReportOf, TestClock } from "./fakes.ts";
 
-/** Node 3, which has a replica of group 2. Its controller gets no answer. */
+/** Node 3, which has a replica of group 2. */
 function start() {
   const [clock, cluster] = [new TestClock(), fakeCluster()];
   const relay = (answer: Promise<unknown>, done) => void answer.then((value) => done(null, value), done);
-  const placement = new NodePlacement({
-    bugs,
-    ...{ node: 3, clock, machines: [], replicas: () => [fakeReplica()] },
-    connect: () => ({
-      machine: () => ({ read: gate }),
-      lock: { tryAcquire: gate, acquire: gate },
-      close: async () => undefined,
-    }),
-    port: () => ({ askNode: (node, topic, content, done) => relay(cluster.ask(node, topic, content), done) }),
+  const node = fakeNode(clock, cluster, { node: 3, replicas: () => [fakeReplica()] });
+  const placement = new NodePlacement(node, {
+    machines: [],
     startStep: (step, _replica, done) => relay(cluster.answer(step), done),
   } as never);
   return { clock, cluster, placement };
 }
-
-test("a request to another node ends with its answer, its error, or after 3 s", async () => {
-  const { clock, cluster, placement } = start();
-  cluster.on.echo = inTurn(NO_BYTES, failure("NO_REPLICA"), gate());
-  assert.deepEqual([await placement.ask(1, "echo", NO_BYTES), clock.timers], [NO_BYTES, 0]);
-  await assert.rejects(placement.ask(1, "echo", NO_BYTES), { code: "NO_REPLICA" });
-  await assert.rejects(clock.finish(placement.ask(1, "echo", NO_BYTES)), { code: "DEADLINE" });
-  assert.equal(clock.nowMs(), 3_000);
-});
 
 test("a step needs a replica of its group, and the controller gets its refusal", async () => {
   const { cluster, placement } = start();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeWaitReason, watchWaitReason } from "../../packages/cluster/src/wait-reason.ts";
-import { inTurn, TestClock } from "./fakes.ts";
+import { fakeNode, inTurn, TestClock } from "./fakes.ts";
 
 test("a node that does not serve yet says what it waits for", () => {
   assert.equal(describeWaitReason(null, false), "starts");
@@ -18,9 +18,11 @@ test("a node that does not serve yet says what it waits for", () => {
   }
 });
 
-test("the reason is reported each second, and marked when it is new", async () => {
+test("the reason is reported regularly, and marked when it is new", async () => {
   const [clock, reports] = [new TestClock(), [] as string[]];
-  watchWaitReason(clock, inTurn("a", "a", "b") as never, (what, isNew) => reports.push(isNew ? `${what}!` : what));
-  await clock.pass(4_000);
+  watchWaitReason(fakeNode(clock), inTurn("a", "a", "b") as never, (what, isNew) =>
+    reports.push(isNew ? `${what}!` : what),
+  );
+  await clock.until(() => reports.length === 4);
   assert.deepEqual(reports, ["a!", "a", "b!", "b"]);
 });

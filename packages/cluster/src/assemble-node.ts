@@ -18,10 +18,10 @@ import { changeMembers } from "./member-change.ts";
 import { memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
-import { answerTopics } from "./runtime/node-requests.ts";
+import { createNodeContext, type NodeContext } from "./runtime/node-context.ts";
+import { answerTopics, askThrough } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
-import type { Warn } from "./runtime/warnings.ts";
 import { NodeStandby } from "./standby/node-standby.ts";
 import { StandbyCheck } from "./standby/standby-check.ts";
 import { statusFields } from "./status-fields.ts";
@@ -57,7 +57,8 @@ export class AssembledNode {
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
   readonly #standbyCheck: StandbyCheck;
-  readonly #warn: Warn = (kind, what) => this.#options.hooks.onWarning?.(kind, what);
+  readonly #closing = new AbortController();
+  readonly #context: NodeContext;
   readonly #historyTrimmer: HistoryTrimmer;
   #host: Host | null = null;
   #replica: Replica | null = null;
@@ -65,17 +66,29 @@ export class AssembledNode {
   #served: ServedReplica | null = null;
   /** Reports an error that ends the start; `null` once the node has started. */
   #failStart: ((error: QuorateError) => void) | null = null;
-  #stopUpkeep: () => void = () => undefined;
   #ownClientCount = 0;
 
   constructor(options: AssembleNodeOptions) {
     const { clock, hooks } = options;
     this.#options = options;
     const bugs = (this.bugs = new Bugs(clock, hooks.onBug));
+    const context = (this.#context = createNodeContext({
+      node: options.id,
+      clock,
+      seed: options.seed,
+      bugs,
+      warn: (kind, what) => hooks.onWarning?.(kind, what),
+      signal: this.#closing.signal,
+      machines: options.machines,
+      replicas: () => this.#replicas,
+      mainReplica: () => this.#replica,
+      ask: askThrough(clock, () => this.clients),
+      connect: () => this.connectInProcess(),
+    }));
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
     const standbyCheck = (this.#standbyCheck = new StandbyCheck({
       clock,
-      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      ask: this.#context.ask,
       findLeader: (group) => this.#host?.leaders().get(group),
       findReplica: (group) => this.#replicas.find((replica) => replica.group === group),
     }));
@@ -90,20 +103,8 @@ export class AssembledNode {
       mainReplica: () => this.#replica,
       connect: () => this.connectInProcess(),
     });
-    const parts = { node: options.id, clock, bugs, warn: this.#warn };
-    this.effects = new NodeEffects({
-      ...parts,
-      machines: options.machines,
-      standbyCheck,
-      connect: () => this.connectInProcess(),
-    });
-    this.dates = new NodeDates({
-      ...parts,
-      seed: random48Bits(options.seed, "dates"),
-      machines: options.machines,
-      ask: (node, topic, content) => this.placement.ask(node, topic, content),
-      mainReplica: () => this.#replica,
-    });
+    this.effects = new NodeEffects({ ...context, standbyCheck });
+    this.dates = new NodeDates(context);
     this.machines = new GroupMachines({
       ...options,
       onEffects: (group) => this.effects.wake(group),
@@ -113,7 +114,7 @@ export class AssembledNode {
         this.#machineErrors.add(group, fault);
       },
     });
-    this.#historyTrimmer = new HistoryTrimmer(parts, () => this.connectInProcess());
+    this.#historyTrimmer = new HistoryTrimmer(context);
     this.keyedGroups = this.#createKeyedGroups();
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
@@ -136,9 +137,9 @@ export class AssembledNode {
    * replicas serve (see `createNode`). After an error, nothing is left running.
    */
   async start(): Promise<Replica> {
-    const { clock, leaseMs, hooks } = this.#options;
-    const stopWaiting = watchWaitReason(
-      clock,
+    const { leaseMs, hooks } = this.#options;
+    const waiting = watchWaitReason(
+      this.#context,
       () => this.waitsFor(),
       (what, isNew) => hooks.onWaiting?.(what, isNew),
     );
@@ -152,17 +153,13 @@ export class AssembledNode {
       throw error;
     } finally {
       this.#failStart = null;
-      stopWaiting();
+      void waiting.stop();
     }
     this.placement.start(this.#host!);
     this.ranges.start(replica);
     this.standby.start(this.#host!, replica);
-    const stopAdjusting = leaseMs === undefined ? undefined : adjustLease(clock, replica, leaseMs);
-    const stopReporting = reportCheckpointErrors(clock, replica, hooks.onError);
-    this.#stopUpkeep = () => {
-      stopReporting();
-      stopAdjusting?.();
-    };
+    if (leaseMs !== undefined) adjustLease(this.#context, replica, leaseMs);
+    reportCheckpointErrors(this.#context, replica, hooks.onError);
     return replica;
   }
 
@@ -179,11 +176,10 @@ export class AssembledNode {
     const host = this.#host;
     const replica = this.#replica;
     this.#replica = null;
-    this.#stopUpkeep();
+    this.#closing.abort();
     void this.transactions.close();
     void this.effects.close();
-    void this.#historyTrimmer.close();
-    this.dates.close();
+    void this.#context.client.close();
     void this.ranges.close();
     const arbitersClosed = this.standby.close();
     this.clients.close();
@@ -300,7 +296,7 @@ export class AssembledNode {
       observe: (replica) =>
         this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, this.#serve(replica))),
       connect: () => this.connectInProcess(),
-      warn: this.#warn,
+      warn: this.#context.warn,
       report: hooks.onGroupFailed,
     });
   }
@@ -331,12 +327,12 @@ export class AssembledNode {
       bugs: this.bugs,
       hasSite: site !== undefined,
       connectArbiter,
-      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      ask: this.#context.ask,
       endpoints: () => [...peers.endpoints.values()],
       replicas: () => this.#replicas,
       openGroup: (group) => this.keyedGroups.openUnknown(group),
       connect: () => this.connectInProcess(),
-      warn: this.#warn,
+      warn: this.#context.warn,
     });
   }
 
@@ -350,23 +346,17 @@ export class AssembledNode {
       groups: this.keyedGroups,
       definitions: this.machines.definitions,
       connect: () => this.connectInProcess(),
-      ask: (node, topic, content) => this.placement.ask(node, topic, content),
+      ask: this.#context.ask,
       moveSlice: (order) => this.transactions.moveSlice(order),
       busyMs,
     });
   }
 
   #createPlacement(): NodePlacement {
-    const { id, clock, repairAfterMs, hooks } = this.#options;
-    return new NodePlacement({
-      node: id,
-      clock,
-      bugs: this.bugs,
+    const { repairAfterMs, hooks } = this.#options;
+    return new NodePlacement(this.#context, {
       machines: this.machines.composeMainGroup().machines,
       repairAfterMs,
-      replicas: () => this.#replicas,
-      connect: () => this.connectInProcess(),
-      port: () => this.clients,
       startStep: hooks.startStep ?? startStep,
     });
   }

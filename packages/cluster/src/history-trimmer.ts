@@ -1,11 +1,8 @@
-import type { Clock } from "@quorate/base";
 import { routerOf } from "@quorate/client";
 import type { MachineHistory } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "./runtime/bugs.ts";
-import { OwnClient } from "./runtime/own-client.ts";
-import type { Warn, WarningKind } from "./runtime/warnings.ts";
+import type { NodeContext } from "./runtime/node-context.ts";
+import type { WarningKind } from "./runtime/warnings.ts";
 
 const TIMEOUT_MS = 2_000;
 const WARNING_INTERVAL_MS = 600_000;
@@ -15,20 +12,14 @@ const WARNING_INTERVAL_MS = 600_000;
  * replicas drop the same revisions.
  */
 export class HistoryTrimmer {
-  readonly #clock: Clock;
-  readonly #bugs: Bugs;
-  readonly #client: OwnClient;
-  readonly #warn: Warn;
+  readonly #node: NodeContext;
   /** These three are by group and machine. */
   readonly #running = new Set<string>();
   readonly #trimmedAtBytes = new Map<string, number>();
   readonly #warnedMs = new Map<string, number>();
 
-  constructor({ clock, bugs, warn }: { clock: Clock; bugs: Bugs; warn: Warn }, connect: () => Quorate) {
-    this.#bugs = bugs;
-    this.#clock = clock;
-    this.#client = new OwnClient(clock, connect);
-    this.#warn = warn;
+  constructor(node: NodeContext) {
+    this.#node = node;
   }
 
   /** See `HostOptions.onHistoryTooLong`, which is also called again after a failure. */
@@ -39,7 +30,7 @@ export class HistoryTrimmer {
     this.#running.add(what);
     try {
       const command = planShortening(bytesMax);
-      await this.#client.use(({ client }) =>
+      await this.#node.client.use(({ client }) =>
         (group === MAIN_GROUP ? client : routerOf(client).callerOf(group)).call(machine, command, {
           timeoutMs: TIMEOUT_MS,
         }),
@@ -47,21 +38,17 @@ export class HistoryTrimmer {
       this.#trimmedAtBytes.set(what, bytes);
       this.#warnRarely("history-shortened", what, "was shortened. Watches and scans that lag may fail with COMPACTED");
     } catch (error) {
-      const { message } = this.#bugs.triage("history trimmer", error);
+      const { message } = this.#node.bugs.triage("history trimmer", error);
       this.#warnRarely("history-not-shortened", what, `could not be shortened: ${message}`);
     } finally {
       this.#running.delete(what);
     }
   }
 
-  close(): Promise<void> {
-    return this.#client.close();
-  }
-
   #warnRarely(kind: WarningKind, what: string, outcome: string): void {
-    const nowMs = this.#clock.nowMs();
+    const nowMs = this.#node.clock.nowMs();
     if (nowMs - (this.#warnedMs.get(kind + what) ?? -Infinity) < WARNING_INTERVAL_MS) return;
     this.#warnedMs.set(kind + what, nowMs);
-    this.#warn(kind, `disk space is short, and ${what} ${outcome}`);
+    this.#node.warn(kind, `disk space is short, and ${what} ${outcome}`);
   }
 }

@@ -1,8 +1,7 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import type { Host, Replica } from "@quorate/log";
+import type { Host } from "@quorate/log";
 import type { SupportedMachine } from "@quorate/machine";
-import type { ClientPort } from "@quorate/net";
 import {
   explainedGroupCodec,
   explainMissingMachine,
@@ -18,18 +17,12 @@ import {
   stepCodec,
   TOPICS,
 } from "@quorate/placement";
-import type { LiveReplica, Quorate } from "@quorate/sdk";
+import type { LiveReplica } from "@quorate/sdk";
 import { toLiveReplicas } from "./groups/live-replicas.ts";
-import type { Bugs } from "./runtime/bugs.ts";
+import type { NodeContext } from "./runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "./runtime/node-requests.ts";
 import type { NodeHooks } from "./node-options.ts";
 import { CatchUp } from "./groups/catch-up.ts";
-
-/**
- * Time limit of a request to another node. Needed because a frozen process keeps its connections
- * open.
- */
-const ANSWER_TIMEOUT_MS = 3_000;
 
 /**
  * The catalog entry of a node whose entry is not needed, because only its report matters. The
@@ -37,22 +30,11 @@ const ANSWER_TIMEOUT_MS = 3_000;
  */
 const UNREGISTERED = { incarnation: 0, life: 0, zone: "", keyed: [], state: "up" } as const;
 
-/** What {@link NodePlacement} needs from its node. */
-export interface NodePlacementContext {
-  /** The id of this node. */
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
+export interface NodePlacementOptions {
   /** The state machines that this program supports. */
   readonly machines: readonly SupportedMachine[];
   /** See `NodeOptions.repairAfterMs`. */
   readonly repairAfterMs: number | undefined;
-  /** Returns the open replicas of this node, of all groups. */
-  readonly replicas: () => readonly Replica[];
-  /** Returns a new client that is connected to this node without a network. */
-  readonly connect: () => Quorate;
-  /** Returns the port that sends requests to other nodes. */
-  readonly port: () => Pick<ClientPort, "askNode">;
   readonly startStep: NonNullable<NodeHooks["startStep"]>;
 }
 
@@ -61,7 +43,8 @@ export interface NodePlacementContext {
  * for the groups that it leads, and runs a controller.
  */
 export class NodePlacement {
-  readonly #context: NodePlacementContext;
+  readonly #context: NodeContext;
+  readonly #options: NodePlacementOptions;
   readonly #controller: PlacementController;
   /** Null until the node serves. */
   #reporter: NodeReporter | null = null;
@@ -73,11 +56,13 @@ export class NodePlacement {
   /** Null until the node serves. */
   #host: Host | null = null;
 
-  constructor(context: NodePlacementContext) {
-    const { node, clock, bugs, repairAfterMs, connect } = context;
+  constructor(context: NodeContext, options: NodePlacementOptions) {
+    const { node, clock, bugs, ask, connect } = context;
+    const { repairAfterMs } = options;
     this.#context = context;
+    this.#options = options;
     this.#catchUp = new CatchUp(node);
-    this.#roundTrips = new RoundTripMeter(clock, (to, topic, content) => this.ask(to, topic, content));
+    this.#roundTrips = new RoundTripMeter(clock, ask);
     this.#controller = new PlacementController({
       node,
       clock,
@@ -85,7 +70,7 @@ export class NodePlacement {
         const quorate = connect();
         return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
       },
-      ask: (to, topic, content) => this.ask(to, topic, content),
+      ask,
       explain: (error) => bugs.triage("placement controller", error).message,
       ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
     });
@@ -93,7 +78,8 @@ export class NodePlacement {
 
   /** Must be called once the node serves. */
   start(host: Host): void {
-    const { clock, machines, replicas, repairAfterMs } = this.#context;
+    const { clock, replicas } = this.#context;
+    const { machines, repairAfterMs } = this.#options;
     this.#host = host;
     this.#reporter = new NodeReporter({
       clock,
@@ -118,7 +104,7 @@ export class NodePlacement {
     if (this.#hasCaughtUp || this.#host === null) return this.#hasCaughtUp;
     const nodes = new Set([this.#context.node, ...this.#host.leaders().values()]);
     const entries = [...nodes].map((node) => ({ ...UNREGISTERED, node }));
-    const view = await readView({ nodes: entries }, (node, topic, content) => this.ask(node, topic, content));
+    const view = await readView({ nodes: entries }, this.#context.ask);
     this.lacksMachine = explainMissingMachine(view, this.#context.node) !== null;
     this.#hasCaughtUp =
       !this.lacksMachine &&
@@ -146,35 +132,19 @@ export class NodePlacement {
     [TOPICS.echo]: () => new Uint8Array(0),
     [TOPICS.forward]: (bytes) => {
       const { node, topic, content } = decodeContent(forwardedRequestCodec, bytes);
-      return this.ask(node, topic, content);
+      return this.#context.ask(node, topic, content);
     },
   };
 
   #startStep(step: Step): Promise<Uint8Array> {
-    const { node, replicas, startStep } = this.#context;
+    const { node, replicas } = this.#context;
     const replica = replicas().find(({ group }) => group === step.group);
     if (replica === undefined) {
       const message = `node ${node} has no replica of group ${step.group}`;
       throw new QuorateError("NO_LEADER", "not-applied", message);
     }
     return new Promise((resolve, reject) =>
-      startStep(step, replica, (error) => (error === null ? resolve(new Uint8Array(0)) : reject(error))),
+      this.#options.startStep(step, replica, (error) => (error === null ? resolve(new Uint8Array(0)) : reject(error))),
     );
-  }
-
-  /** Sends a request to a node, with a time limit. */
-  ask(node: number, topic: string, content: Uint8Array): Promise<Uint8Array> {
-    const { clock, port } = this.#context;
-    return new Promise((resolve, reject) => {
-      const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () => {
-        const message = `node ${node} did not answer within ${ANSWER_TIMEOUT_MS} ms`;
-        reject(new QuorateError("DEADLINE", "unknown", message));
-      });
-      port().askNode(node, topic, content, (error, answer) => {
-        cancelTimeout();
-        if (error === null) resolve(answer);
-        else reject(error);
-      });
-    });
   }
 }

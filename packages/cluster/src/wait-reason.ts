@@ -1,25 +1,30 @@
-import { type Clock, nameNodes } from "@quorate/base";
+import { nameNodes } from "@quorate/base";
 import type { Host } from "@quorate/log";
-import { repeat } from "./runtime/timers.ts";
+import type { Duty } from "./runtime/duty.ts";
+import type { NodeContext } from "./runtime/node-context.ts";
 
 /** Milliseconds between two calls of `report` in `watchWaitReason`. */
 const POLL_MS = 1_000;
 
 /**
  * Calls `report` each second with the reason why the node does not serve yet, until the returned
- * function is called. `isNew` says whether the reason has changed.
+ * duty is stopped. `isNew` says whether the reason has changed.
  */
 export function watchWaitReason(
-  clock: Clock,
+  node: NodeContext,
   reason: () => string,
   report: (what: string, isNew: boolean) => void,
-): () => void {
+): Duty {
   let lastReason = "";
-  return repeat(clock, POLL_MS, () => {
+  const round = (): number => {
     const what = reason();
     report(what, what !== lastReason);
     lastReason = what;
-  });
+    return POLL_MS;
+  };
+  const duty = node.duty("start", { round, wakeMs: POLL_MS });
+  duty.start();
+  return duty;
 }
 
 /** Describes why the node does not serve yet. */

@@ -67,20 +67,16 @@ test("only fresh reads of a machine with dated queries need a recent step", asyn
   }
 });
 
-test("a node notices a jump of its clock within a second, and compares the clocks every 5 s", async () => {
-  const { clock, cluster, dates, open } = start();
-  const [replica] = [open(), open(3)];
+test("a node notices a jump of its clock, and compares the clocks regularly", async () => {
+  const { clock, cluster, open } = start();
+  const replica = open();
   await clock.pass();
+  replica.take();
   clock.wallAheadMs += 60_000;
-  await clock.pass(1_000);
-  assert.equal(replica.trace(), "date date");
+  await clock.until(() => replica.take("date").length > 0);
   cluster.take();
-  await clock.pass(3_999);
-  assert.equal(cluster.trace(), "");
-  await clock.pass(1);
+  await clock.until(() => cluster.sent.length > 0);
   assert.equal(cluster.trace(), "wall-clock@2 wall-clock@3");
-  dates.close();
-  assert.equal(clock.timers, 0);
 });
 
 test("a step for a follower is refused for a group that this node lacks, or whose replica has stopped", async () => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkBytes, tupleCodec } from "@quorate/base";
 import { Bugs } from "../../../packages/cluster/src/runtime/bugs.ts";
-import { answerTopics, decodeContent } from "../../../packages/cluster/src/runtime/node-requests.ts";
+import { answerTopics, askThrough, decodeContent } from "../../../packages/cluster/src/runtime/node-requests.ts";
 import { failure, NO_BYTES, nothing, TestClock } from "../fakes.ts";
 
 test("the sender of a node request gets the error of its topic, and only a fault of the node counts as a bug", async () => {
@@ -21,4 +21,13 @@ test("the sender of a node request gets the error of its topic, and only a fault
     const { code, outcome } = await new Promise((resolve) => answerTopics(topics, bugs)(topic, NO_BYTES, resolve));
     assert.deepEqual({ code, outcome, bugCount: bugs.count }, expected);
   }
+});
+
+test("a request to another node ends with its answer, its error, or a deadline", async () => {
+  const [clock, answers] = [new TestClock(), [[null, NO_BYTES], [failure("NO_REPLICA")]]];
+  const askNode = (_node, _topic, _content, done) => answers.length > 0 && done(...answers.shift()!);
+  const ask = () => askThrough(clock, () => ({ askNode }))(1, "echo", NO_BYTES);
+  assert.deepEqual([await ask(), clock.timers], [NO_BYTES, 0]);
+  await assert.rejects(ask(), { code: "NO_REPLICA" });
+  await assert.rejects(clock.finish(ask()), { code: "DEADLINE" });
 });

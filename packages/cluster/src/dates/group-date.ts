@@ -1,8 +1,7 @@
-import { checkInt, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
+import { checkInt, type Codec, QuorateError, tupleCodec } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
 import { DATE_AHEAD_MS, DATE_MACHINE, DATE_SLACK_MS, dateMachine, type Reply, type SetDate } from "@quorate/machine";
-import type { Bugs } from "../runtime/bugs.ts";
-import type { Warn } from "../runtime/warnings.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import { type MajorityBounds, type MajorityClock, seconds, WRONG_MS } from "./majority-clock.ts";
 
 /** The node request that asks the leader of a group for a step with the present date. */
@@ -14,15 +13,10 @@ const FRESH_MS = 500;
 /** If the wall clock moves this far against the monotonic one, it was set, or the machine has slept. */
 const JUMP_MS = 500;
 
-export interface GroupDateContext {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
+export interface GroupDateContext extends NodeContext {
   readonly majority: MajorityClock;
-  readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
   /** Returns a number that no other request without a session has. */
   readonly nextNonce: () => number;
-  readonly warn: Warn;
 }
 
 /** What the leader knows after it has set the date. Both are offsets from its monotonic clock. */

@@ -1,6 +1,5 @@
-import { checkNumber, type Clock, type Codec, QuorateError, tupleCodec } from "@quorate/base";
-import type { Bugs } from "../runtime/bugs.ts";
-import type { Warn } from "../runtime/warnings.ts";
+import { checkNumber, type Codec, QuorateError, tupleCodec } from "@quorate/base";
+import type { NodeContext } from "../runtime/node-context.ts";
 
 /** The node request for the reading of one node's wall clock. */
 export const WALL_CLOCK_TOPIC = "wall-clock";
@@ -29,24 +28,15 @@ interface Sample extends DateBounds {
   readonly node: number;
 }
 
-export interface MajorityClockContext {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
-  /** Sends a request to a node, with a time limit. */
-  readonly ask: (node: number, topic: string, content: Uint8Array) => Promise<Uint8Array>;
-  readonly warn: Warn;
-}
-
 /** Reads the wall clocks of several nodes, so that no minority of them decides the date (rule 45). */
 export class MajorityClock {
   /** What is wrong with the clock of a node, as last seen. */
   readonly problems: Map<number, string> = new Map();
-  readonly #context: MajorityClockContext;
+  readonly #context: NodeContext;
   /** All groups share a request. An answer is not kept, because its clock may be corrected at any time. */
   readonly #asked = new Map<number, Promise<Sample | null>>();
 
-  constructor(context: MajorityClockContext) {
+  constructor(context: NodeContext) {
     this.#context = context;
   }
 

@@ -1,48 +1,35 @@
 import { QuorateError } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
-import type { Replica } from "@quorate/log";
-import {
-  DATE_MACHINE,
-  EFFECTS_MACHINE,
-  type MachineDefinition,
-  machineNameOf,
-  needsOf,
-  RANGES_MACHINE,
-  type Shape,
-} from "@quorate/machine";
+import { random48Bits, type Replica } from "@quorate/log";
+import { DATE_MACHINE, EFFECTS_MACHINE, machineNameOf, needsOf, RANGES_MACHINE } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
+import type { Duty } from "../runtime/duty.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
-import { repeat } from "../runtime/timers.ts";
 import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
-import { MajorityClock, type MajorityClockContext, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
+import { MajorityClock, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
 
 const TICK_MS = 1_000;
 const TICKS_PER_CHECK = 5;
 
-export interface NodeDatesContext extends MajorityClockContext {
-  /** A random integer below 2^48, new at each start. */
-  readonly seed: number;
-  readonly machines: readonly MachineDefinition<Shape>[];
-  readonly mainReplica: () => Replica | null;
-}
-
 /** Sets the dates of the groups that this node leads. Unless a machine uses dates, it only answers requests. */
 export class NodeDates {
-  readonly #context: NodeDatesContext;
+  readonly #context: NodeContext;
   readonly #groupContext: GroupDateContext;
   readonly #groups = new Map<number, GroupDate>();
   /** The machines whose commands can run a reducer that uses dates. */
   readonly #commanded: ReadonlySet<string>;
   readonly #queried: ReadonlySet<string>;
-  #stopTicking: (() => void) | null = null;
+  readonly #duty: Duty;
   #ticks = 0;
 
-  constructor(context: NodeDatesContext) {
-    let nonce = context.seed;
+  constructor(context: NodeContext) {
+    let nonce = random48Bits(context.seed, "dates");
     this.#context = context;
     this.#groupContext = { ...context, majority: new MajorityClock(context), nextNonce: () => ++nonce };
+    this.#duty = context.duty("dates", { round: () => this.#tick(), wakeMs: TICK_MS });
     const namesOf = (need: "dates" | "datedQueries"): string[] =>
       context.machines.filter((machine) => needsOf(machine)[need]).map(({ name }) => name);
     const dated = namesOf("dates");
@@ -81,9 +68,7 @@ export class NodeDates {
     if (this.#commanded.size === 0) return served;
     const date = new GroupDate(this.#groupContext, replica);
     this.#groups.set(replica.group, date);
-    this.#stopTicking ??= repeat(this.#context.clock, TICK_MS, () =>
-      this.#context.bugs.guard("dates", () => this.#tick()),
-    );
+    this.#duty.start();
     date.confirm();
     const submit: ServedReplica["submit"] = (request, releasedTo, machine, command, done) => {
       if (!this.#commanded.has(machineNameOf(machine)) || !date.holdsCommands)
@@ -105,16 +90,12 @@ export class NodeDates {
     };
   }
 
-  close(): void {
-    this.#stopTicking?.();
-  }
-
   get #problems(): readonly string[] {
     const standing = [...this.#groups.values()].map(({ problem }) => problem).filter((problem) => problem !== "");
     return [...this.#groupContext.majority.problems.values(), ...standing.slice(0, 1)];
   }
 
-  #tick(): void {
+  #tick(): number {
     const checks = ++this.#ticks % TICKS_PER_CHECK === 0;
     for (const [group, date] of this.#groups) {
       if (date.isStopped) this.#groups.delete(group);
@@ -123,5 +104,6 @@ export class NodeDates {
     }
     // Only leaders compare clocks, so no other node would notice that a problem has ended.
     if (![...this.#groups.values()].some(({ leads }) => leads)) this.#groupContext.majority.problems.clear();
+    return TICK_MS;
   }
 }

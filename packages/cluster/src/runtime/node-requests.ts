@@ -1,6 +1,26 @@
-import { type Codec, QuorateError, reasonOf } from "@quorate/base";
-import type { AnswerNodeRequest } from "@quorate/net";
+import { type Clock, type Codec, QuorateError, reasonOf } from "@quorate/base";
+import type { AnswerNodeRequest, ClientPort } from "@quorate/net";
+import type { AskNode } from "@quorate/placement";
 import type { Bugs } from "./bugs.ts";
+
+/** Needed because a frozen process keeps its connections open. */
+const ANSWER_TIMEOUT_MS = 3_000;
+
+/** Returns a function that sends requests to other nodes through `port`, with a time limit. */
+export function askThrough(clock: Clock, port: () => Pick<ClientPort, "askNode">): AskNode {
+  return (node, topic, content) =>
+    new Promise((resolve, reject) => {
+      const cancelTimeout = clock.after(ANSWER_TIMEOUT_MS, () => {
+        const message = `node ${node} did not answer within ${ANSWER_TIMEOUT_MS} ms`;
+        reject(new QuorateError("DEADLINE", "unknown", message));
+      });
+      port().askNode(node, topic, content, (error, answer) => {
+        cancelTimeout();
+        if (error === null) resolve(answer);
+        else reject(error);
+      });
+    });
+}
 
 /**
  * Answers the requests of one topic. The topic defines the bytes of request and answer. If the
