@@ -93,15 +93,11 @@ export class AssembledNode {
       findReplica: (group) => this.#replicas.find((replica) => replica.group === group),
     }));
     this.transactions = new NodeTransactions({
-      clock,
-      bugs,
+      ...context,
       standbyCheck,
-      seed: random48Bits(options.seed, "attempts"),
       definitions: () => this.machines.definitions,
       isStandbySet: () => this.keyedGroups.catalog?.standby !== undefined,
       countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
-      mainReplica: () => this.#replica,
-      connect: () => this.connectInProcess(),
     });
     this.effects = new NodeEffects({ ...context, standbyCheck });
     this.dates = new NodeDates(context);

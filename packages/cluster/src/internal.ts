@@ -20,7 +20,7 @@ export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
-export { callGroup, queryGroup } from "./runtime/own-client.ts";
+export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
 export { type Moved, RangeOperator } from "./admin/range-operations.ts";
@@ -35,4 +35,4 @@ export {
 } from "./standby/messages.ts";
 export { StandbyOperator } from "./admin/standby-operations.ts";
 export { resetDates } from "./admin/reset-dates.ts";
-export { callEffects, hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";
+export { hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";

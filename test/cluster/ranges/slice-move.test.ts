@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32c } from "@quorate/base";
-import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { SliceMove } from "../../../packages/cluster/src/ranges/slice-move.ts";
-import { aborting, catalogOf, failure, fakeCluster, inTurn, TestClock } from "../fakes.ts";
+import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
+import { aborting, catalogOf, failure, fakeCluster, fakeNode, inTurn, TestClock } from "../fakes.ts";
 
 const RESERVED = { kind: "slice-reserved", version: 3, revision: 20 };
 const UNTIL_RESERVED = "measure@2 status@3 reserve-slice@2";
@@ -31,7 +31,7 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
   const note = (kind: string, answer: unknown) => async () => (cluster.sent.push({ kind }), answer);
   let ids = 0;
   const context = {
-    ...{ clock, calls: new GroupCalls(clock, cluster.connect), createId: () => `id${++ids}`, endsSessions },
+    ...{ clock, calls: new AttemptCalls(fakeNode(clock, cluster)), createId: () => `id${++ids}`, endsSessions },
     cleanUp: { finishCommit: note("finish", isResolved), inquire: note("inquire", verdict) },
     standby:
       standby === ""

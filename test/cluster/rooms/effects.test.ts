@@ -3,7 +3,7 @@ import { test, type TestContext } from "node:test";
 import { callEffects, freezeGroups, listEffects, RangeOperator } from "@quorate/cluster";
 import { EFFECTS_MACHINE, effectsCommands, machineNameOf } from "@quorate/machine";
 import { ALL_KEYS } from "@quorate/ranges";
-import { queryEffects } from "../../../packages/cluster/src/effects/effect-calls.ts";
+import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";
 import { startCluster } from "../virtual-cluster.ts";
 import { inboxes, move, sales } from "./shop.ts";

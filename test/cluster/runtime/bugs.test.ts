@@ -4,8 +4,8 @@ import { RangeOperator } from "@quorate/cluster";
 import type { QuorateError } from "@quorate/base";
 import { ALL_KEYS } from "@quorate/ranges";
 import { Bugs } from "../../../packages/cluster/src/runtime/bugs.ts";
-import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { OwnClient } from "../../../packages/cluster/src/runtime/own-client.ts";
+import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { failure, TestClock } from "../fakes.ts";
 import { inboxes, sales } from "../rooms/shop.ts";
 import { accounts, keysIn, startBank } from "../transactions/accounts.ts";
@@ -38,7 +38,7 @@ test("each bug is counted, and reported at a limited rate for each duty; an expe
 test("a bug in the driver of a transaction is reported and shown in the status, and the transaction commits once", async (t) => {
   const { hooks, plant, found } = prepare(t);
   const { cluster, world, q, a, b, balances, countLeft } = await startBank(t, { hooks });
-  plant(GroupCalls.prototype, "call");
+  plant(AttemptCalls.prototype, "call");
   assert.equal((await q.atomic().call(a, -30).call(b, 30).commit()).succeeded, true);
   assert.deepEqual(found(), [{ code: "ASSERTION", cause: BUG, duty: "transaction driver" }]);
   const status = (await cluster.leader(2)).assembled.status();
@@ -51,7 +51,7 @@ test("a bug in the driver of a transaction is reported and shown in the status, 
 test("the clean-up finishes a commit although a bug has stopped its driver, and then its own first try", async (t) => {
   const { hooks, found } = prepare(t);
   const { world, q, a, b, balances, countLeft } = await startBank(t, { hooks });
-  t.mock.method(GroupCalls.prototype, "resolve", () => Promise.reject(BUG), { times: 2 });
+  t.mock.method(AttemptCalls.prototype, "resolve", () => Promise.reject(BUG), { times: 2 });
   assert.equal((await q.atomic().call(a, -30).call(b, 30).commit()).succeeded, true);
   await world.until(async () => (await countLeft()) === 0);
   assert.deepEqual(
@@ -64,7 +64,7 @@ test("the clean-up finishes a commit although a bug has stopped its driver, and 
 test("a move goes on after a bug", async (t) => {
   const { hooks, plant, found } = prepare(t);
   const { q, balances } = await startBank(t, { hooks });
-  plant(GroupCalls.prototype, "ask");
+  plant(AttemptCalls.prototype, "ask");
   const operator = new RangeOperator(q, { clock: q.process.clock, timeoutMs: 30_000 });
   await operator.split({ machine: accounts.name, ...ALL_KEYS });
   const { ranges } = (await operator.read()).catalog;

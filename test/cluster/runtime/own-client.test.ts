@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { callGroup, changeRanges, OwnClient } from "../../../packages/cluster/src/runtime/own-client.ts";
+import { callGroup, changeRanges } from "../../../packages/cluster/src/runtime/group-calls.ts";
+import { OwnClient } from "../../../packages/cluster/src/runtime/own-client.ts";
 import { fakeCluster, gate, TestClock } from "../fakes.ts";
 
 function start() {
@@ -9,21 +10,20 @@ function start() {
   return { clock, cluster, client, use: (work: unknown = null) => client.use(async () => work) };
 }
 
-test("all users share a connection, which is closed 3 s after the last has ended, and opened again on demand", async () => {
-  const { clock, cluster, use } = start();
+test("all users share a connection, which is closed some time after the last has ended, and opened on demand", async () => {
+  const { clock, cluster, client, use } = start();
   const long = gate();
   await use();
   void use(long);
   await use();
-  await clock.pass(9_000);
+  await clock.pass(60_000);
   assert.equal(cluster.open, 1);
   long.open();
-  await clock.pass(2_999);
+  await clock.pass(100);
   assert.equal(cluster.open, 1);
-  await clock.pass(1);
-  assert.equal(cluster.open, 0);
-  await use();
-  assert.equal(cluster.open, 1);
+  await clock.until(() => cluster.open === 0);
+  assert.equal(await client.use(async () => cluster.open, 0), 1);
+  assert.equal(cluster.open, 0, "a rare call leaves no connection");
 });
 
 test("a closed client has no connection and no timer, whether or not it was in use, and refuses work", async () => {

@@ -5,7 +5,7 @@ import { fromReducer, keyed } from "@quorate/machine";
 import { startStep } from "@quorate/placement";
 import { groupOf, initialGroupMap } from "@quorate/ranges";
 import { describeReport } from "../../../packages/cli/src/loss-report.ts";
-import { queryEffects } from "../../../packages/cluster/src/effects/effect-calls.ts";
+import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { cutFromStandby } from "../../../sim/src/scenarios/losses/cuts.ts";
 import { books } from "../../../sim/src/scenarios/losses/transfers.ts";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RANGES_MACHINE } from "@quorate/machine";
+import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { CleanUp } from "../../../packages/cluster/src/transactions/clean-up.ts";
-import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
-import { bugs, catalogOf, failure, fakeCluster, fakeReplica, gate, TestClock, track } from "../fakes.ts";
+import { bugs, catalogOf, failure, fakeCluster, fakeNode, fakeReplica, gate, TestClock, track } from "../fakes.ts";
 
 const ATTEMPT = { id: "a", coordinator: 3, beganAt: 1, patienceMs: 2_000 };
 const INTENT = { intents: [{ attempt: ATTEMPT, revision: 4, slice: null }] };
@@ -19,7 +19,7 @@ function start(unfinished: object, state: object = {}) {
   const cleanUp = new CleanUp({
     bugs,
     clock,
-    calls: new GroupCalls(clock, cluster.connect),
+    calls: new AttemptCalls(fakeNode(clock, cluster)),
     releases: { tryRound: (...all: unknown[]) => node.rounds.push(all) },
     findReplica: () => (node.hasReplica ? replica : undefined),
     onRecovered: () => node.recovered++,

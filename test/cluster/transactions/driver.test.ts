@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rangesResults } from "@quorate/machine";
+import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { Driver } from "../../../packages/cluster/src/transactions/driver.ts";
-import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
-import { bugs, aborting, callback, failure, fakeCluster, NO_BYTES, TestClock } from "../fakes.ts";
+import { aborting, bugs, callback, failure, fakeCluster, fakeNode, NO_BYTES, TestClock } from "../fakes.ts";
 
 const ATTEMPT = { id: "a", coordinator: 2, beganAt: 1, patienceMs: 2_000 };
 const CLAIMANT = { id: "c", sinceMs: 1 };
@@ -18,7 +18,7 @@ async function drive({ groups = [2, 3, 4], reserve = reserved, decided = committ
   cluster.on.reserve = reserve;
   const context = {
     bugs,
-    calls: new GroupCalls(clock, cluster.connect),
+    calls: new AttemptCalls(fakeNode(clock, cluster)),
     cleanUp: { finishCommit: (...all: unknown[]) => run.finished.push(all) },
     count: (outcome: string) => run.counted.push(outcome),
     submit(command, submitted) {

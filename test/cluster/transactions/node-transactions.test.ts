@@ -12,11 +12,11 @@ import {
 import { FIRST_KEYED_GROUP, GROUPS_MAX } from "@quorate/ranges";
 import { NodeTransactions } from "../../../packages/cluster/src/transactions/node-transactions.ts";
 import {
-  bugs,
   aborting,
   callback,
   failure,
   fakeCluster,
+  fakeNode,
   fakeReplica,
   gate,
   inTurn,
@@ -36,8 +36,7 @@ function start(state: object = {}, { isStandbySet = false, mainState = {} } = {}
   const replica = fakeReplica({ versions: new Map([[RANGES_MACHINE, 2]]), ...state });
   const main = fakeReplica({ group: 1, ...mainState });
   const transactions = new NodeTransactions({
-    bugs,
-    ...{ clock, seed: 1, connect: cluster.connect, mainReplica: () => main },
+    ...fakeNode(clock, cluster, { mainReplica: () => main }),
     ...{ isStandbySet: () => isStandbySet, countGroups: () => 2 },
     definitions: () => [{ name: "m" }, { name: "games", sharding: { endsSessionsOnMove: true } }],
   } as never);

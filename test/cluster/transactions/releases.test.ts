@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { GroupCalls } from "../../../packages/cluster/src/runtime/group-calls.ts";
+import { AttemptCalls } from "../../../packages/cluster/src/transactions/attempt-calls.ts";
 import { Releases } from "../../../packages/cluster/src/transactions/releases.ts";
-import { failure, fakeCluster, gate, TestClock } from "../fakes.ts";
+import { failure, fakeCluster, fakeNode, gate, TestClock } from "../fakes.ts";
 
 const RELEASABLE = { upTo: 5, groups: [3, 4] };
 const SLICES = [{ id: "s", target: 5 }] as never;
@@ -11,7 +11,7 @@ const SLICES = [{ id: "s", target: 5 }] as never;
 function start(lagging = 0) {
   const [clock, cluster] = [new TestClock(), fakeCluster()];
   const check = { isStored: async (groups: number[]) => !groups.includes(lagging) };
-  return { clock, cluster, releases: new Releases(clock, new GroupCalls(clock, cluster.connect), check as never) };
+  return { clock, cluster, releases: new Releases(clock, new AttemptCalls(fakeNode(clock, cluster)), check as never) };
 }
 
 test("receipts and kept slices go only when the standby has all groups that they concern", async () => {

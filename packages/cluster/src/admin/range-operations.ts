@@ -5,8 +5,8 @@ import { type AskNode, bytesOf, chooseCut, chooseMiddlePosition, countPositions,
 import { FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
+import { changeRanges } from "../runtime/group-calls.ts";
 import { delay } from "../runtime/timers.ts";
-import { changeRanges } from "../runtime/own-client.ts";
 import {
   addEmptyGroups,
   findLowerPart,

@@ -28,11 +28,11 @@ import { must } from "@quorate/paxos";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type Bugs, unlessBug } from "../runtime/bugs.ts";
+import { callEffects, queryEffects } from "../runtime/group-calls.ts";
 import type { OwnClient } from "../runtime/own-client.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { delay } from "../runtime/timers.ts";
-import { callEffects, queryEffects } from "./effect-calls.ts";
 import { Lanes } from "./lanes.ts";
 import { type LongExchanges, slowdownMs } from "./long-exchanges.ts";
 

@@ -1,47 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import { routerOf } from "@quorate/client";
-import {
-  type CallOptions,
-  EFFECTS_MACHINE,
-  effectsAddress,
-  type EffectsAnswer,
-  effectsAnswers,
-  type EffectsCommand,
-  effectsCommands,
-  effectsQueries,
-  type EffectsQuery,
-  type EffectsResult,
-  effectsResults,
-  type PendingEffect,
-  QUEUE,
-  routeOf,
-} from "@quorate/machine";
-import type { Quorate } from "@quorate/sdk";
-
-type Connection = Pick<Quorate, "client">;
-
-/** Sends a command to `quorate.effects` in a group. */
-export async function callEffects(
-  { client }: Connection,
-  group: number,
-  command: EffectsCommand,
-  options: CallOptions,
-): Promise<EffectsResult> {
-  const reply = await routerOf(client)
-    .callerOf(group)
-    .call(effectsAddress(command), effectsCommands.encode(command), options);
-  return effectsResults.decode(reply.bytes);
-}
-
-export async function queryEffects(
-  { client }: Connection,
-  group: number,
-  query: EffectsQuery,
-  options: CallOptions,
-): Promise<EffectsAnswer & { readonly revision: number }> {
-  const reply = await routerOf(client).callerOf(group).read(EFFECTS_MACHINE, effectsQueries.encode(query), options);
-  return { ...effectsAnswers.decode(reply.bytes), revision: reply.revision };
-}
+import { type CallOptions, type PendingEffect, QUEUE, routeOf } from "@quorate/machine";
+import { type Connection, queryEffects } from "../runtime/group-calls.ts";
 
 /** Yields the effects that a group has not delivered, oldest first. */
 export async function* listEffects(

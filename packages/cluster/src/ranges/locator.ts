@@ -19,9 +19,10 @@ import type { Quorate } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
 import type { KnownGroups } from "../groups/known-groups.ts";
 import { unlessBug } from "../runtime/bugs.ts";
+import { queryGroup } from "../runtime/group-calls.ts";
 import { delay } from "../runtime/timers.ts";
 import { findMetaRow } from "./meta-table.ts";
-import { type OwnClient, queryGroup } from "../runtime/own-client.ts";
+import type { OwnClient } from "../runtime/own-client.ts";
 
 /** Time limits in milliseconds. The client asks again after an error. */
 const WAIT_MS = 2_000;

@@ -13,9 +13,10 @@ import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "../runtime/bugs.ts";
+import { changeRanges, queryGroup } from "../runtime/group-calls.ts";
 import { delay } from "../runtime/timers.ts";
 import { MovePace } from "./move-pace.ts";
-import { changeRanges, type OwnClient, queryGroup } from "../runtime/own-client.ts";
+import type { OwnClient } from "../runtime/own-client.ts";
 
 /** Moves the first slice of a span by two-phase commit. */
 export type MoveSlice = (order: {

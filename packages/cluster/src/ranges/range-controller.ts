@@ -12,8 +12,9 @@ import {
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "../runtime/bugs.ts";
+import { changeRanges } from "../runtime/group-calls.ts";
 import { writeMetaTable } from "./meta-table.ts";
-import { changeRanges, type OwnClient } from "../runtime/own-client.ts";
+import type { OwnClient } from "../runtime/own-client.ts";
 import {
   addEmptyGroups,
   findLowerPart,

@@ -32,7 +32,7 @@ import {
   tenantOf,
 } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { changeRanges } from "../runtime/own-client.ts";
+import { changeRanges } from "../runtime/group-calls.ts";
 
 /** The ranges of a cluster, as the leaders of its groups report them. */
 export interface RangeView {

@@ -3,8 +3,8 @@ import { catalogMachine, rangesOf, type RepairReport } from "@quorate/catalog";
 import { fitWrites, type HalfTransaction, pageOfHalves } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/group-calls.ts";
 import { delay } from "../runtime/timers.ts";
-import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/own-client.ts";
 
 /** What repairs have found. The catalog has all of it but the half transactions. */
 export interface LossReport extends RepairReport {

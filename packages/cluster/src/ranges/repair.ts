@@ -3,7 +3,7 @@ import { catalogMachine, rangesOf } from "@quorate/catalog";
 import { type ClosedGroup, planRepair } from "@quorate/placement";
 import { ALL_KEYS, FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/own-client.ts";
+import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/group-calls.ts";
 import { storeHalves } from "./repair-report.ts";
 
 const LIMIT = { timeoutMs: 10_000 };

@@ -13,8 +13,8 @@ import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { delay } from "../runtime/timers.ts";
+import { abortOf, type AttemptCalls } from "../transactions/attempt-calls.ts";
 import type { CleanUp } from "../transactions/clean-up.ts";
-import { abortOf, type GroupCalls } from "../runtime/group-calls.ts";
 import type { Releases } from "../transactions/releases.ts";
 
 export const SLICE_BYTES: number = 256 << 10;
@@ -57,7 +57,7 @@ export type MoveResult =
 
 export interface MoveContext {
   readonly clock: Clock;
-  readonly calls: GroupCalls;
+  readonly calls: AttemptCalls;
   readonly cleanUp: CleanUp;
   readonly createId: () => string;
   readonly endsSessions: boolean;
@@ -98,7 +98,7 @@ export class SliceMove {
   async #try(claimant: Claimant | null): Promise<MoveResult> {
     const { calls, createId, endsSessions, standby } = this.#context;
     const { machine, span, from, to, bytesMax = SLICE_BYTES } = this.#request;
-    const [{ report }, { revision: beganAt }] = await Promise.all([
+    const [report, { readAt: beganAt }] = await Promise.all([
       calls.ask(from, { kind: "measure", machine, span, keysMax: Math.ceil(bytesMax / KEY_BYTES_MIN), bytesMax }),
       calls.ask(to, { kind: "status" }),
     ]);
@@ -183,9 +183,12 @@ export class SliceMove {
   async #readPiece(id: string, offset: number): Promise<{ bytes: Uint8Array; total: number; checksum: number }> {
     for (;;) {
       try {
-        return (
-          await this.#context.calls.ask(this.#request.from, { kind: "export", id, offset, bytesMax: this.#pieceBytes })
-        ).report;
+        return await this.#context.calls.ask(this.#request.from, {
+          kind: "export",
+          id,
+          offset,
+          bytesMax: this.#pieceBytes,
+        });
       } catch (error) {
         this.#shrinkPieces(error);
       }

@@ -12,7 +12,7 @@ import {
 import { must } from "@quorate/paxos";
 import type { Bugs } from "../runtime/bugs.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
-import type { GroupCalls } from "../runtime/group-calls.ts";
+import type { AttemptCalls } from "./attempt-calls.ts";
 import type { Releases } from "./releases.ts";
 
 const CHECK_MS = 200;
@@ -23,7 +23,7 @@ const UNFINISHED_QUERY = rangesQueries.encode({ kind: "unfinished", limit: PARTS
 export interface CleanUpContext {
   readonly clock: Clock;
   readonly bugs: Bugs;
-  readonly calls: GroupCalls;
+  readonly calls: AttemptCalls;
   readonly releases: Releases;
   readonly findReplica: (group: number) => Replica | undefined;
   /** Called for each attempt that is finished here instead of by its driver. */

@@ -19,8 +19,8 @@ import {
 } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import type { Bugs } from "../runtime/bugs.ts";
+import { abortOf, type AttemptCalls } from "./attempt-calls.ts";
 import type { CleanUp } from "./clean-up.ts";
-import { abortOf, type GroupCalls } from "../runtime/group-calls.ts";
 
 const DUTY = "transaction driver";
 /** The outcome of the call is unknown, because an earlier copy may have been applied. This copy was not. */
@@ -30,7 +30,7 @@ export type Commit = Extract<CommitRequest, { kind: "commit" }>;
 
 export interface DriverContext {
   readonly bugs: Bugs;
-  readonly calls: GroupCalls;
+  readonly calls: AttemptCalls;
   readonly cleanUp: CleanUp;
   /** Submits a command to the coordinator once, under the client's request id (rule 32). */
   readonly submit: (command: RangesCommand, done: Done<Reply>) => void;

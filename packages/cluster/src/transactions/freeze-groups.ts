@@ -1,9 +1,8 @@
 import { type Clock, QuorateError } from "@quorate/base";
-import { routerOf } from "@quorate/client";
-import { PATIENCE_MS_MAX, RANGES_ADDRESS, type RangesCommand, rangesCommands, rangesResults } from "@quorate/machine";
+import { PATIENCE_MS_MAX, type RangesCommand } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { callEffects } from "../effects/effect-calls.ts";
+import { callEffects, callRanges } from "../runtime/group-calls.ts";
 import { FREEZE_TOPIC, freezeCodec } from "./backup-images.ts";
 import { type BackupSources, rankSources } from "./backup-sources.ts";
 
@@ -76,9 +75,7 @@ async function send(
   timeoutMs: number,
 ): Promise<boolean> {
   if (group === MAIN_GROUP) return (await callEffects({ client }, group, command, { timeoutMs })) === "done";
-  const caller = routerOf(client).callerOf(group);
-  const { bytes } = await caller.call(RANGES_ADDRESS, rangesCommands.encode(command), { timeoutMs });
-  return rangesResults.decode(bytes).kind === "done";
+  return (await callRanges({ client }, group, command, { timeoutMs })).kind === "done";
 }
 
 /** Asks the next node whenever one refuses or is slow. Not all at once, because each that succeeds writes a snapshot. */

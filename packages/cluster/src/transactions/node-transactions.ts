@@ -1,6 +1,6 @@
-import { type Clock, QuorateError, reasonOf } from "@quorate/base";
+import { QuorateError, reasonOf } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
-import type { Done, Replica } from "@quorate/log";
+import { type Done, random48Bits, type Replica } from "@quorate/log";
 import {
   ATTEMPTS_SINCE,
   CALL_MARK,
@@ -19,28 +19,21 @@ import {
 } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
-import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "../runtime/bugs.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
+import { AttemptCalls } from "./attempt-calls.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp } from "./clean-up.ts";
 import { type Commit, Driver } from "./driver.ts";
-import { GroupCalls } from "../runtime/group-calls.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
 import { Releases } from "./releases.ts";
 import { type MoveRequest, type MoveResult, SliceMove } from "../ranges/slice-move.ts";
 
-export interface NodeTransactionsContext {
-  readonly clock: Clock;
-  readonly bugs: Bugs;
-  /** A random integer, new at each start. */
-  readonly seed: number;
+export interface NodeTransactionsContext extends NodeContext {
   readonly definitions: () => readonly MachineDefinition<Shape>[];
-  readonly mainReplica: () => Replica | null;
-  readonly connect: () => Quorate;
   readonly standbyCheck: StandbyCheck;
   /** Whether the catalog names a standby. Other groups may get their standby replicas before those of this node. */
   readonly isStandbySet: () => boolean;
@@ -58,16 +51,18 @@ export class NodeTransactions {
   recovered = 0;
   readonly #context: NodeTransactionsContext;
   readonly #replicas = new Map<number, Replica>();
-  readonly #calls: GroupCalls;
+  readonly #calls: AttemptCalls;
   readonly #cleanUp: CleanUp;
   readonly #releases: Releases;
   readonly #lines: Lines;
+  readonly #idPrefix: string;
   #attemptCount = 0;
 
   constructor(context: NodeTransactionsContext) {
-    const { clock, bugs, connect } = context;
+    const { clock, bugs } = context;
     this.#context = context;
-    this.#calls = new GroupCalls(clock, connect);
+    this.#calls = new AttemptCalls(context);
+    this.#idPrefix = random48Bits(context.seed, "attempts").toString(36);
     this.#lines = new Lines(clock);
     this.#releases = new Releases(clock, this.#calls, context.standbyCheck);
     this.#cleanUp = new CleanUp({
@@ -199,7 +194,7 @@ export class NodeTransactions {
   }
 
   #createId(): string {
-    return `${this.#context.seed.toString(36)}-${(++this.#attemptCount).toString(36)}`;
+    return `${this.#idPrefix}-${(++this.#attemptCount).toString(36)}`;
   }
 }
 

@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import type { KeptSlice, RangesCommand, Releasable } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { StandbyCheck } from "../standby/standby-check.ts";
-import type { GroupCalls } from "../runtime/group-calls.ts";
+import type { AttemptCalls } from "./attempt-calls.ts";
 
 const ROUND_MS = 1_000;
 /** A round writes to each group, so a coordinator with many partners has fewer. */
@@ -11,12 +11,12 @@ const ROUND_MS_PER_GROUP = 100;
 /** Deletes receipts and kept slices once the standby has what they stand for (standby rules 13 and 14). */
 export class Releases {
   readonly #clock: Clock;
-  readonly #calls: GroupCalls;
+  readonly #calls: AttemptCalls;
   readonly #check: StandbyCheck;
   /** By group: when its next round may begin; Infinity while one runs. */
   readonly #nextMs = new Map<number, number>();
 
-  constructor(clock: Clock, calls: GroupCalls, check: StandbyCheck) {
+  constructor(clock: Clock, calls: AttemptCalls, check: StandbyCheck) {
     this.#clock = clock;
     this.#calls = calls;
     this.#check = check;

@@ -15,8 +15,8 @@ import {
   turnRequests,
 } from "@quorate/machine";
 import type { Bugs } from "../runtime/bugs.ts";
-import type { GroupCalls } from "../runtime/group-calls.ts";
 import { delay } from "../runtime/timers.ts";
+import type { AttemptCalls } from "./attempt-calls.ts";
 
 const DUTY = "queue of transactions";
 /** A request waits this long for those before it. The client then asks again, which shows that it is alive. */
@@ -42,13 +42,13 @@ interface Waiter extends Claimant {
 export class Turns {
   readonly #clock: Clock;
   readonly #bugs: Bugs;
-  readonly #calls: GroupCalls;
+  readonly #calls: AttemptCalls;
   readonly #replica: Replica;
   readonly #queue = new SpanIndex<Waiter>();
   /** The requests that wait, or whose claim is being renewed. */
   readonly #active = new Set<TurnRequest>();
 
-  constructor({ clock, bugs }: { clock: Clock; bugs: Bugs }, calls: GroupCalls, replica: Replica) {
+  constructor({ clock, bugs }: { clock: Clock; bugs: Bugs }, calls: AttemptCalls, replica: Replica) {
     this.#clock = clock;
     this.#bugs = bugs;
     this.#calls = calls;
