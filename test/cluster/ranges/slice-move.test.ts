@@ -25,6 +25,7 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
     "reserve-slice": RESERVED,
     export: exporting(Uint8Array.of(1, 2, 3)),
     import: { revision: 30 },
+    inquire: verdict === null ? failure("DEADLINE") : { kind: "verdict", committedAt: verdict },
     catalog: catalogOf(2),
     ...on,
   };
@@ -32,7 +33,7 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
   let ids = 0;
   const context = {
     ...{ clock, calls: new AttemptCalls(fakeNode(clock, cluster)), createId: () => `id${++ids}`, endsSessions },
-    cleanUp: { finishCommit: note("finish", isResolved), inquire: note("inquire", verdict) },
+    cleanUp: { finishCommit: note("finish", isResolved) },
     standby:
       standby === ""
         ? null
@@ -100,10 +101,10 @@ test("other aborts are not retried, nor is any after the node has begun to stop"
 
 test("if the outcome of an import is unknown, only the target decides (rule 33)", async () => {
   for (const [error, verdict, expected, last] of [
-    [failure("DEADLINE", "unknown"), 30, "moved", "inquire finish"],
-    [failure("DEADLINE", "unknown"), 0, "silent", "inquire"],
-    [failure("DEADLINE", "unknown"), null, "silent", "inquire"],
-    [failure("TOO_LARGE", "unknown"), 0, "TOO_LARGE", "inquire"],
+    [failure("DEADLINE", "unknown"), 30, "moved", "inquire@3 resolve@2 finish"],
+    [failure("DEADLINE", "unknown"), 0, "silent", "inquire@3 resolve@2"],
+    [failure("DEADLINE", "unknown"), null, "silent", "inquire@3"],
+    [failure("TOO_LARGE", "unknown"), 0, "TOO_LARGE", "inquire@3 resolve@2"],
     [failure("DISK_FULL"), 30, "DISK_FULL", "resolve@2"],
   ] as const) {
     const { outcome, trace } = await move({ import: error }, { verdict } as never);

@@ -47,8 +47,7 @@ test("a transaction over three groups applies all parts or none", async (t) => {
     { code: "TOO_LARGE" },
   );
   assert.deepEqual(await bank.balances(), [70, 10, 20]);
-  await bank.world.sleep(1_000);
-  assert.equal(await bank.countLeft(), 0);
+  await bank.world.until(async () => (await bank.countLeft()) === 0);
 });
 
 test("transfers between the same rooms take turns, and none is aborted", async (t) => {
@@ -181,6 +180,5 @@ test("a coordinator forgets a commit whose participant the catalog has lost", as
   const decide = { kind: "decide", attempt, claimant: null, parts: [], votes, results: [], abort: null } as const;
   await routerOf(q.client).callerOf(2).call(RANGES_ADDRESS, rangesCommands.encode(decide));
   assert.equal(await countLeft(), 1);
-  await world.sleep(8_000);
-  assert.equal(await countLeft(), 0);
+  await world.until(async () => (await countLeft()) === 0);
 });

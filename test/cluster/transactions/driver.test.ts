@@ -19,7 +19,7 @@ async function drive({ groups = [2, 3, 4], reserve = reserved, decided = committ
   const context = {
     bugs,
     calls: new AttemptCalls(fakeNode(clock, cluster)),
-    cleanUp: { finishCommit: (...all: unknown[]) => run.finished.push(all) },
+    cleanUp: { finishCommit: (outcome: unknown) => run.finished.push(outcome) },
     count: (outcome: string) => run.counted.push(outcome),
     submit(command, submitted) {
       run.decide = command;

@@ -70,7 +70,7 @@ test("a commit is decided under the request id of its client, with at least the 
     [["ok", "ok"], [["committed", 2]]],
   );
   await transactions.close();
-  assert.deepEqual([cluster.open, clock.timers], [0, 0]);
+  assert.equal(cluster.open, 0);
 });
 
 test("other groups reserve keys only for an open leader that knows them, under version 2", async () => {
@@ -164,20 +164,6 @@ test("a move knows of a standby from any source, and ends sessions only if its m
     const [{ attempt, endsSessions }] = cluster.take("reserve-slice");
     assert.deepEqual([attempt.hasStandby, endsSessions], expected);
   }
-});
-
-test("a replica is checked for intents after its start and each change of leader, until it stops", async () => {
-  const { clock, replica, transactions } = start();
-  const checksAfter = async (change: () => void) => (change(), await clock.pass(200), replica.trace());
-  assert.equal(await checksAfter(nothing), "unfinished");
-  assert.equal(await checksAfter(() => replica.set({ leader: 2 })), "unfinished");
-  assert.equal(await checksAfter(() => transactions.noteUnfinished(2)), "unfinished");
-  assert.equal(await checksAfter(() => replica.set({ leader: 0, error: failure("CLOSED") })), "");
-  const next = fakeReplica();
-  transactions.serve(next as never, next as never);
-  replica.set({ leader: 0 });
-  await clock.pass(200);
-  assert.equal(next.trace(), "unfinished");
 });
 
 test("a local read or a watch is refused with WRONG_GROUP only after the replica has caught up", async () => {

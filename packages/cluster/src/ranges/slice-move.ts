@@ -58,7 +58,8 @@ export type MoveResult =
 export interface MoveContext {
   readonly clock: Clock;
   readonly calls: AttemptCalls;
-  readonly cleanUp: CleanUp;
+  /** That of the target. Without a replica of it on this node, the target's leader resolves the move, a second later. */
+  readonly cleanUp: CleanUp | undefined;
   readonly createId: () => string;
   readonly endsSessions: boolean;
   /** Null in a cluster without a standby. */
@@ -121,15 +122,15 @@ export class SliceMove {
     const revision = await this.#transfer(attempt, claimant, slice);
     if (typeof revision !== "number") return aborted(revision);
     // The next slice, and whoever updates the tables, may then rely on the source's forward.
-    const isResolved = await this.#context.cleanUp.finishCommit(to, { id: attempt.id, revision, participants: [from] });
-    if (isResolved) await standby?.releases.releaseSlice(attempt.id, from, to);
+    const isResolved = await this.#context.cleanUp?.finishCommit({ id: attempt.id, revision, participants: [from] });
+    if (isResolved === true) await standby?.releases.releaseSlice(attempt.id, from, to);
     const heldMs = this.#context.clock.nowMs() - this.#reservedAtMs;
     return { kind: "moved", span: slice.span, keys: report.keys, bytes: report.bytes, revision, heldMs };
   }
 
   /** Returns the revision of the import, or why there is none. */
   async #transfer(attempt: Attempt, claimant: Claimant | null, slice: MachineSpan): Promise<number | Abort> {
-    const { calls, cleanUp, endsSessions, standby } = this.#context;
+    const { calls, endsSessions, standby } = this.#context;
     const { from, to } = this.#request;
     let isDeciding = false;
     try {
@@ -157,7 +158,7 @@ export class SliceMove {
     } catch (error) {
       const abort = abortOf(error, isDeciding ? to : from, 0);
       if (isDeciding && (error as QuorateError).outcome !== "not-applied")
-        return (await cleanUp.inquire(attempt, [from])) || abort;
+        return (await calls.inquire(attempt, [from])) || abort;
       await calls.resolve([from], attempt.id, 0);
       return abort;
     }

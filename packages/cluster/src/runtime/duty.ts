@@ -89,8 +89,8 @@ export class Duty {
 
   /**
    * Lets a round start work that later rounds must not wait for. If a task of this name is running, the duty is woken
-   * at its end instead. A failed task keeps its name for `backoff.firstMs`, and its problem until it succeeds, or a
-   * round no longer asks for it.
+   * at its end instead. A failed task keeps its name for `backoff.firstMs`, and a round follows. Its problem lasts
+   * until it succeeds, or a round no longer asks for it.
    */
   spawn(name: string, work: () => Promise<unknown>, onEnd: () => void = () => undefined): void {
     const task = this.#tasks.get(name) ?? { isRunning: false, isWanted: false, problem: "" };
@@ -113,6 +113,7 @@ export class Duty {
     }
     task.isRunning = false;
     if (task.isWanted) this.wake();
+    else if (this.#tasks.get(name) === task) this.start();
   }
 
   #schedule(pauseMs: number): void {

@@ -3,6 +3,7 @@ import { catalogMachine } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
 import {
   type Abort,
+  type Attempt,
   clipReason,
   COMMIT_ADDRESS,
   type CommitRequest,
@@ -111,6 +112,14 @@ export class AttemptCalls {
       }
     };
     return (await Promise.all(groups.map(resolveAt))).every(Boolean);
+  }
+
+  /** Asks the coordinator for the outcome, and passes it on (rule 35). Returns null without an answer. */
+  async inquire(attempt: Attempt, participants: readonly number[]): Promise<number | null> {
+    const verdict = await this.tryCall(attempt.coordinator, { kind: "inquire", attempt });
+    if (verdict?.kind !== "verdict") return null;
+    await this.resolve(participants, attempt.id, verdict.committedAt, verdict.writes);
+    return verdict.committedAt;
   }
 
   close(): Promise<void> {

@@ -31,6 +31,7 @@ export type Commit = Extract<CommitRequest, { kind: "commit" }>;
 export interface DriverContext {
   readonly bugs: Bugs;
   readonly calls: AttemptCalls;
+  /** That of the coordinator. */
   readonly cleanUp: CleanUp;
   /** Submits a command to the coordinator once, under the client's request id (rule 32). */
   readonly submit: (command: RangesCommand, done: Done<Reply>) => void;
@@ -39,7 +40,7 @@ export interface DriverContext {
 }
 
 /** What the participants have answered to `reserve`. */
-interface Ballots {
+interface Reservations {
   readonly votes: Vote[];
   readonly results: PartResult[];
   readonly writes: GroupWrites[];
@@ -53,7 +54,7 @@ export class Driver {
   readonly #context: DriverContext;
   readonly #attempt: Attempt;
   readonly #commit: Commit;
-  readonly #ballots: Ballots = { votes: [], results: [], writes: [], holders: [], abort: null };
+  readonly #reservations: Reservations = { votes: [], results: [], writes: [], holders: [], abort: null };
   #isAnswered = false;
 
   constructor(context: DriverContext, attempt: Attempt, commit: Commit) {
@@ -81,13 +82,13 @@ export class Driver {
     const others = this.#commit.groups.slice(1);
     if (others.length > 0 && mayReserve)
       return Promise.all(others.map((each) => this.#reserve(each))).then(() => this.#decide(done));
-    if (others.length > 0) this.#ballots.abort = { cause: "blocked", part: 0, reason: "" };
+    if (others.length > 0) this.#reservations.abort = { cause: "blocked", part: 0, reason: "" };
     this.#decide(done);
   }
 
   async #reserve({ group, parts }: GroupParts): Promise<void> {
     const attempt = this.#attempt;
-    const ballots = this.#ballots;
+    const reservations = this.#reservations;
     try {
       const result = await this.#context.calls.call(
         group,
@@ -95,20 +96,20 @@ export class Driver {
         attempt.patienceMs,
       );
       must(result.kind === "reserved", "a group that does not abort an attempt reserves its parts");
-      ballots.holders.push(group);
-      ballots.votes.push({ group, revision: result.revision });
-      ballots.results.push(...result.results);
-      ballots.writes.push(...(result.writes ?? []));
+      reservations.holders.push(group);
+      reservations.votes.push({ group, revision: result.revision });
+      reservations.results.push(...result.results);
+      reservations.writes.push(...(result.writes ?? []));
     } catch (error) {
       const abort = abortOf(this.#context.bugs.triage(DUTY, error), group, parts[0]!.index);
-      if (abort.cause === "silent") ballots.holders.push(group);
-      ballots.abort = earlierAbort(ballots.abort, abort);
+      if (abort.cause === "silent") reservations.holders.push(group);
+      reservations.abort = earlierAbort(reservations.abort, abort);
     }
   }
 
   /** An abort is submitted too, because an earlier copy of the call may have committed (rule 32). */
   #decide(done: Done<Reply>): void {
-    const { votes, results, abort } = this.#ballots;
+    const { votes, results, abort } = this.#reservations;
     const { groups, claimant } = this.#commit;
     must(abort !== null || votes.length === groups.length - 1, "a commit has the vote of every participant");
     const decide = {
@@ -119,7 +120,7 @@ export class Driver {
       votes,
       results: abort === null ? results : [],
       abort,
-      ...(this.#ballots.writes.length > 0 ? { writes: fitWrites(this.#ballots.writes) } : {}),
+      ...(this.#reservations.writes.length > 0 ? { writes: fitWrites(this.#reservations.writes) } : {}),
     } as const;
     this.#context.submit(decide, (error, reply) => {
       if (error !== null) return this.#guard(done, () => this.#handleError(error, done));
@@ -130,22 +131,21 @@ export class Driver {
 
   #handleCommit({ bytes, revision }: Reply): Promise<unknown> | void {
     const { calls, cleanUp, count } = this.#context;
-    const { id, coordinator } = this.#attempt;
-    const participants = this.#ballots.holders;
+    const { id } = this.#attempt;
+    const participants = this.#reservations.holders;
     const commit = readCommit(bytes);
     // The stored result may be that of another driver for the same call (rule 32).
     if (commit?.id !== id) return calls.resolve(participants, id, 0).then(() => this.#unclaim());
-    must(this.#ballots.abort === null, "an attempt that a participant has aborted does not commit");
+    must(this.#reservations.abort === null, "an attempt that a participant has aborted does not commit");
     count("committed");
-    if (participants.length > 0)
-      return cleanUp.finishCommit(coordinator, { id, revision, participants, writes: commit.writes });
+    if (participants.length > 0) return cleanUp.finishCommit({ id, revision, participants, writes: commit.writes });
   }
 
   #handleError(error: QuorateError, done: Done<Reply>): void {
     const { bugs, calls, count } = this.#context;
     // If `decide` may still be applied, only the coordinator can tell the participants (rule 33).
     if (error.outcome === "not-applied" || NEVER_APPLIES.has(error.code))
-      bugs.guard(DUTY, () => calls.resolve(this.#ballots.holders, this.#attempt.id, 0));
+      bugs.guard(DUTY, () => calls.resolve(this.#reservations.holders, this.#attempt.id, 0));
     const abort = readAbort(error);
     if (abort === null) return done(error, undefined as never);
     count(abort.cause);

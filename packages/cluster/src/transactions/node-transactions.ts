@@ -25,7 +25,7 @@ import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { AttemptCalls } from "./attempt-calls.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
-import { CleanUp } from "./clean-up.ts";
+import { CleanUp, type CleanUpContext } from "./clean-up.ts";
 import { type Commit, Driver } from "./driver.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
@@ -50,61 +50,61 @@ export class NodeTransactions {
   /** The intents and outcomes that this node has finished for a driver. */
   recovered = 0;
   readonly #context: NodeTransactionsContext;
-  readonly #replicas = new Map<number, Replica>();
   readonly #calls: AttemptCalls;
-  readonly #cleanUp: CleanUp;
+  /** By keyed group, while its replica runs. */
+  readonly #cleanUps = new Map<number, CleanUp>();
+  readonly #cleanUpContext: CleanUpContext;
   readonly #releases: Releases;
   readonly #lines: Lines;
   readonly #idPrefix: string;
   #attemptCount = 0;
 
   constructor(context: NodeTransactionsContext) {
-    const { clock, bugs } = context;
+    const { clock } = context;
     this.#context = context;
     this.#calls = new AttemptCalls(context);
     this.#idPrefix = random48Bits(context.seed, "attempts").toString(36);
     this.#lines = new Lines(clock);
     this.#releases = new Releases(clock, this.#calls, context.standbyCheck);
-    this.#cleanUp = new CleanUp({
-      clock,
-      bugs,
-      releases: this.#releases,
+    this.#cleanUpContext = {
+      ...context,
       calls: this.#calls,
-      findReplica: (group) => this.#replicas.get(group),
+      releases: this.#releases,
       onRecovered: () => this.recovered++,
-    });
+    };
   }
 
   get topics(): Readonly<Record<string, AnswerTopic>> {
     return {
       [FREEZE_TOPIC]: (content) => {
         const group = decodeContent(freezeCodec, content);
-        const replica = group === MAIN_GROUP ? this.#context.mainReplica() : this.#replicas.get(group);
+        const replica = group === MAIN_GROUP ? this.#context.mainReplica() : this.#cleanUps.get(group)?.replica;
         return freezeReplica(replica ?? undefined, group);
       },
     };
   }
 
   status(): StatusFields {
-    const { problem } = this.#cleanUp;
-    return problem === "" ? {} : { transactionProblem: problem };
+    const stuck = [...this.#cleanUps.values()].find(({ duty }) => duty.problem !== "");
+    return stuck === undefined ? {} : { transactionProblem: stuck.duty.problem };
   }
 
   /** Must be called when a replica of `group` has something to clean up. */
   noteUnfinished(group: number): void {
-    if (this.#replicas.has(group)) this.#cleanUp.flag(group);
+    this.#cleanUps.get(group)?.duty.start();
   }
 
   /** Returns `served` for a keyed group, which also takes calls and reads for `COMMIT_ADDRESS`. */
   serve(replica: Replica, served: ServedReplica): ServedReplica {
     const { group } = replica;
-    this.#replicas.set(group, replica);
+    const cleanUp = new CleanUp(this.#cleanUpContext, replica);
+    this.#cleanUps.set(group, cleanUp);
     replica.followLeader(() => {
-      if (this.#replicas.get(group) === replica && replica.state().error !== null) this.#replicas.delete(group);
+      if (this.#cleanUps.get(group) === cleanUp && replica.state().error !== null) this.#cleanUps.delete(group);
       // A snapshot reports its intents when it is read, which may be long before the replica shows them.
-      this.noteUnfinished(group);
+      cleanUp.duty.start();
     });
-    this.#cleanUp.flag(group);
+    cleanUp.duty.start();
     const turns = new Turns(this.#context, this.#calls, replica);
     return {
       ...served,
@@ -116,7 +116,7 @@ export class NodeTransactions {
           );
         if (machine !== COMMIT_ADDRESS) return served.submit(request, releasedTo, machine, command, done);
         this.#handle(
-          replica,
+          cleanUp,
           turns,
           command,
           (each, submitted) =>
@@ -139,23 +139,24 @@ export class NodeTransactions {
     const { clock, definitions, mainReplica, isStandbySet, standbyCheck: check } = this.#context;
     const endsSessions =
       definitions().find(({ name }) => name === request.machine)?.sharding?.endsSessionsOnMove === true;
-    const replicas = [mainReplica(), this.#replicas.get(request.to)];
+    const cleanUp = this.#cleanUps.get(request.to);
+    const replicas = [mainReplica(), cleanUp?.replica];
     const standby = replicas.some(hasStandby) || isStandbySet() ? { check, releases: this.#releases } : null;
     return new SliceMove(
-      { clock, calls: this.#calls, cleanUp: this.#cleanUp, createId: () => this.#createId(), endsSessions, standby },
+      { clock, calls: this.#calls, cleanUp, createId: () => this.#createId(), endsSessions, standby },
       request,
     ).run();
   }
 
   close(): Promise<void> {
-    this.#cleanUp.close();
     return this.#calls.close();
   }
 
-  #handle(replica: Replica, turns: Turns, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
+  #handle(cleanUp: CleanUp, turns: Turns, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
+    const { group } = cleanUp.replica;
     let request: CommitRequest;
     try {
-      request = decodeRequest(bytes, replica.group);
+      request = decodeRequest(bytes, group);
     } catch (cause) {
       const error = new QuorateError("BAD_COMMAND", "not-applied", `this is not a transaction: ${reasonOf(cause)}`);
       return this.#context.clock.endOfTurn(() => done(error, undefined as never));
@@ -166,20 +167,20 @@ export class NodeTransactions {
     }
     const limited = limitWeakClaim(request, this.#context.clock);
     if (limited.kind === "claim") return submit(limited, done);
-    if (limited.line === undefined) return this.#drive(replica, limited, submit, done);
-    this.#lines.enter(`${replica.group} ${limited.line}`, (leave) =>
-      this.#drive(replica, limited, submit, (error, reply) => {
+    if (limited.line === undefined) return this.#drive(cleanUp, limited, submit, done);
+    this.#lines.enter(`${group} ${limited.line}`, (leave) =>
+      this.#drive(cleanUp, limited, submit, (error, reply) => {
         done(error, reply);
         leave();
       }),
     );
   }
 
-  #drive(replica: Replica, request: Commit, submit: Submit, done: Done<Reply>): void {
-    const { revision, openBallot, versions, membership } = replica.state();
+  #drive(cleanUp: CleanUp, request: Commit, submit: Submit, done: Done<Reply>): void {
+    const { group, revision, openBallot, versions, membership } = cleanUp.replica.state();
     const attempt = {
       id: this.#createId(),
-      coordinator: replica.group,
+      coordinator: group,
       beganAt: revision,
       // An early inquiry would also abort the attempts of other clients (rule 35).
       patienceMs: Math.max(PATIENCE_MS_MIN, request.patienceMs),
@@ -189,7 +190,7 @@ export class NodeTransactions {
     // The others would hold their keys while the driver waits for a group that does not exist.
     const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
     const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
-    const context = { bugs: this.#context.bugs, calls: this.#calls, cleanUp: this.#cleanUp, submit, count };
+    const context = { bugs: this.#context.bugs, calls: this.#calls, cleanUp, submit, count };
     new Driver(context, attempt, request).run(mayReserve, done);
   }
 

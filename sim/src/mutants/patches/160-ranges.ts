@@ -49,10 +49,10 @@ export const rangeBugs: readonly Mutant[] = [
   ]),
   bug("161a", "A driver reports an abort without `decide`, although an earlier copy of the call may commit.", "V2 R4", [
     DRIVER,
-    "const { votes, results, abort } = this.#ballots;",
-    `const { votes, results, abort } = this.#ballots;
+    "const { votes, results, abort } = this.#reservations;",
+    `const { votes, results, abort } = this.#reservations;
     if (abort !== null) {
-      void this.#context.calls.resolve(this.#ballots.holders, this.#attempt.id, 0);
+      void this.#context.calls.resolve(this.#reservations.holders, this.#attempt.id, 0);
       return done(null, { bytes: rangesResults.encode({ kind: "aborted", abort }), revision: 0, logTimeMs: 0 });
     }`,
   ]),
