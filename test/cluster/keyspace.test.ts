@@ -20,8 +20,7 @@ async function setUp(t: TestContext) {
   const away = 5 - home;
   const move = async (from: string, end: string, to = away) => {
     const span = { from: PREFIX + from, end: PREFIX + end };
-    const { transactions } = cluster.node(1).assembled;
-    const moved = await transactions.moveSlice({ machine: KEYSPACE_MACHINE, span, from: 5 - to, to });
+    const moved = await cluster.node(1).moveSlice({ machine: KEYSPACE_MACHINE, span, from: 5 - to, to });
     assert.deepEqual(moved.kind === "moved" ? moved.span : moved, span);
   };
   return { cluster, q, orders, home, away, move };

@@ -374,7 +374,7 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
   if (target === "index.ts") return "the face of a package is not imported from inside it";
   const allowed = arrows[from];
   if (allowed === undefined) return `${from}/ is no folder of the order inside ${roomName}`;
-  return allowed.includes(to) || (file === "transactions/node-transactions.ts" && target === "ranges/slice-move.ts")
+  return allowed.includes(to)
     ? null
     : `inside ${roomName}, ${from === "" ? file : `${from}/`} may not import ${target}`;
 }

@@ -95,7 +95,6 @@ export class AssembledNode {
     this.transactions = new NodeTransactions({
       ...context,
       standbyCheck,
-      definitions: () => this.machines.definitions,
       isStandbySet: () => this.keyedGroups.catalog?.standby !== undefined,
       countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
     });
@@ -162,7 +161,8 @@ export class AssembledNode {
   /** The first half of an orderly stop: gives up the controller's lock, and the leadership of all groups. */
   async handOver(): Promise<void> {
     const { id, clock, hostLimits } = this.#options;
-    await Promise.all([this.placement.close(), this.ranges.close()]);
+    this.ranges.close();
+    await this.placement.close();
     await this.keyedGroups.close();
     await handOverAll(clock, id, this.#replicas, hostLimits.protocol.electionTimeoutMs);
   }
@@ -176,7 +176,7 @@ export class AssembledNode {
     void this.transactions.close();
     void this.effects.close();
     void this.#context.client.close();
-    void this.ranges.close();
+    this.ranges.close();
     const arbitersClosed = this.standby.close();
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
@@ -333,17 +333,13 @@ export class AssembledNode {
   }
 
   #createRanges(): NodeRanges {
-    const { id, clock, rangeLimits = {}, busyMs = (): number => 0 } = this.#options;
+    const { rangeLimits = {}, busyMs = (): number => 0 } = this.#options;
     return new NodeRanges({
-      node: id,
-      clock,
-      bugs: this.bugs,
+      ...this.#context,
       limits: rangeLimits,
       groups: this.keyedGroups,
       definitions: this.machines.definitions,
-      connect: () => this.connectInProcess(),
-      ask: this.#context.ask,
-      moveSlice: (order) => this.transactions.moveSlice(order),
+      transactions: this.transactions,
       busyMs,
     });
   }

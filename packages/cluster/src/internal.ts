@@ -23,6 +23,7 @@ export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts"
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";
+export type { MoveRequest, MoveResult } from "./ranges/slice-move.ts";
 export { type Moved, RangeOperator } from "./admin/range-operations.ts";
 export { listRanges, type OwnedRange, rangesByMachine, type RangeView } from "./ranges/range-view.ts";
 export { judge } from "./standby/judge.ts";

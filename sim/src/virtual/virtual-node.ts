@@ -1,5 +1,5 @@
 import type { Clock, QuorateError } from "@quorate/base";
-import type { Dial } from "@quorate/client";
+import { type Dial, pause } from "@quorate/client";
 import {
   LOG_LIMITS,
   type LogLimits,
@@ -15,7 +15,7 @@ import {
 import { createPeerTransportOver, type OpenSocket, type PeerTransport } from "@quorate/net";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
+import { type AssembledNode, assembleNode, type MoveRequest, type MoveResult, type NodeHooks } from "@quorate/cluster";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { type DiskWorld, FaultyDisk } from "../world/faulty-disk.ts";
 import { MachineClocks } from "../world/machine-clocks.ts";
@@ -132,6 +132,16 @@ export class VirtualNode implements End {
     const node = this.#running?.node;
     if (group === MAIN_GROUP) return node?.replica ?? undefined;
     return node?.keyedGroups.replicas.find((replica) => replica.group === group);
+  }
+
+  /** Moves about the first 256 KiB of a span to another group, without an order in the catalog. */
+  async moveSlice(request: MoveRequest): Promise<MoveResult> {
+    const [move, { clock }] = [this.assembled.ranges.prepareSlice(request), this.process!];
+    for (;;) {
+      const result = await move.attempt();
+      if (result.kind !== "conflict") return result;
+      await pause(clock, result.pauseMs);
+    }
   }
 
   hasLinkTo({ id }: VirtualNode): boolean {

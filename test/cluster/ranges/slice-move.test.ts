@@ -17,7 +17,7 @@ function exporting(all: Uint8Array, pieceBytes = Infinity) {
 
 /** Moves the keys from "b" to "z" from group 2 to group 3. The first slice ends at "k". */
 async function move(on: object = {}, { endsSessions = false, standby = "", ...answers } = {}) {
-  const { isResolved = true, verdict = null, signal } = answers as never;
+  const { isResolved = true, verdict = null } = answers as never;
   const [clock, cluster] = [new TestClock(), fakeCluster()];
   cluster.on = {
     measure: { keys: 4, bytes: 5_000, end: "k" },
@@ -39,8 +39,10 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
         ? null
         : { check: { isStored: async () => standby === "in sync" }, releases: { releaseSlice: note("release", null) } },
   };
-  const request = { machine: "m", span: { from: "b", end: "z" }, from: 2, to: 3, signal };
-  const result = await clock.finish(new SliceMove(context as never, request as never).run());
+  const request = { machine: "m", span: { from: "b", end: "z" }, from: 2, to: 3 };
+  const slice = new SliceMove(context as never, request as never);
+  let result = await clock.finish(slice.attempt());
+  while (result.kind === "conflict") result = await clock.finish(slice.attempt());
   const sent = [...cluster.sent];
   const all = (kind: string) => sent.filter((each) => each.kind === kind);
   return { result, outcome: result.kind === "moved" ? "moved" : result.abort.cause, all, trace: cluster.trace() };
@@ -88,13 +90,12 @@ test("a late attempt is retried twice, each time with twice the patience", async
   assert.deepEqual([outcome, all("import").map(({ attempt }) => attempt.patienceMs)], ["late", [2_005, 4_010, 8_020]]);
 });
 
-test("other aborts are not retried, nor is any after the node has begun to stop", async () => {
-  for (const [error, signal, cause] of [
-    [failure("DISK_FULL"), undefined, "DISK_FULL"],
-    [failure("DEADLINE", "unknown"), undefined, "silent"],
-    [aborting("blocked"), AbortSignal.abort(), "blocked"],
+test("other aborts are not retried", async () => {
+  for (const [error, cause] of [
+    [failure("DISK_FULL"), "DISK_FULL"],
+    [failure("DEADLINE", "unknown"), "silent"],
   ] as const) {
-    const { outcome, trace, all } = await move({ "reserve-slice": error }, { signal } as never);
+    const { outcome, trace, all } = await move({ "reserve-slice": error });
     assert.deepEqual([outcome, trace, all("resolve")[0].committedAt], [cause, `${UNTIL_RESERVED} resolve@2`, 0]);
   }
 });

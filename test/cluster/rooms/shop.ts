@@ -57,5 +57,5 @@ export const sales = keyed(
 /** Moves a room between groups 2 and 3. */
 export async function move(cluster: VirtualCluster, machine: string, key: string, from: number): Promise<string> {
   const span = { from: positionBound(positionOf(key)), end: positionBound(positionOf(key) + 1) };
-  return (await cluster.node(1).assembled.transactions.moveSlice({ machine, span, from, to: 5 - from })).kind;
+  return (await cluster.node(1).moveSlice({ machine, span, from, to: 5 - from })).kind;
 }

@@ -124,12 +124,11 @@ test("a slice moves with its rooms, while calls, watches and listings go on", as
   for (const key of keys) await q.keyed(accounts).at(key).call(1);
   const watch = a.watch()[Symbol.asyncIterator]();
   assert.equal((await watch.next()).value, 101);
-  const { transactions } = cluster.node(1).assembled;
   const span = spanOfPositions(initialPositions(2, 3));
   const other = cluster.connect();
   await routerOf(other.client).owners("accounts", ALL_KEYS);
   const [moved, balance] = await Promise.all([
-    transactions.moveSlice({ machine: "accounts", span, from: 2, to: 4 }),
+    cluster.node(1).moveSlice({ machine: "accounts", span, from: 2, to: 4 }),
     a.call(1),
   ]);
   assert.deepEqual([moved.kind, balance, (await watch.next()).value, await a.call(1)], ["moved", 102, 102, 103]);
@@ -151,7 +150,7 @@ test("a slice moves with its rooms, while calls, watches and listings go on", as
 
   const blob = q.keyed(blobs).at(a.key);
   for (let count = 0; count < 4; count++) await blob.call("x".repeat(50_000));
-  assert.equal((await transactions.moveSlice({ machine: "blobs", span, from: 2, to: 3 })).kind, "moved");
+  assert.equal((await cluster.node(1).moveSlice({ machine: "blobs", span, from: 2, to: 3 })).kind, "moved");
   assert.equal((await blob.read()).length, 200_000, "a room above the limit of commands is uploaded in pieces");
   await bank.world.sleep(2_000);
   assert.equal(await bank.countLeft(), 0);

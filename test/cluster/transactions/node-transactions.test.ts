@@ -38,7 +38,6 @@ function start(state: object = {}, { isStandbySet = false, mainState = {} } = {}
   const transactions = new NodeTransactions({
     ...fakeNode(clock, cluster, { mainReplica: () => main }),
     ...{ isStandbySet: () => isStandbySet, countGroups: () => 2 },
-    definitions: () => [{ name: "m" }, { name: "games", sharding: { endsSessionsOnMove: true } }],
   } as never);
   const served = transactions.serve(replica as never, replica as never);
   cluster.on.reserve = { kind: "reserved", results: [] };
@@ -151,19 +150,14 @@ test("attempts leave receipts as soon as the group or the catalog names a standb
   }
 });
 
-test("a move knows of a standby from any source, and ends sessions only if its machine says so", async () => {
-  for (const [machine, state, options, expected] of [
-    ["m", {}, {}, [undefined, false]],
-    ["games", WITH_STANDBY, {}, [true, true]],
-    ["m", {}, { mainState: WITH_STANDBY }, [true, false]],
-    ["m", {}, { isStandbySet: true }, [true, false]],
-  ] as const) {
-    const { cluster, transactions } = start(state, options);
-    cluster.on = { measure: { end: "b" }, "reserve-slice": failure("DISK_FULL") };
-    await transactions.moveSlice({ machine, span: SPAN, from: 3, to: 2 });
-    const [{ attempt, endsSessions }] = cluster.take("reserve-slice");
-    assert.deepEqual([attempt.hasStandby, endsSessions], expected);
-  }
+test("a move knows of a standby from any source", () => {
+  for (const { state = {}, options = {}, hasStandby } of [
+    { hasStandby: false },
+    { state: WITH_STANDBY, hasStandby: true },
+    { options: { mainState: WITH_STANDBY }, hasStandby: true },
+    { options: { isStandbySet: true }, hasStandby: true },
+  ])
+    assert.equal(start(state, options).transactions.contextFor(2).standby !== null, hasStandby);
 });
 
 test("a local read or a watch is refused with WRONG_GROUP only after the replica has caught up", async () => {

@@ -5,45 +5,32 @@ import {
   type MachineRange,
   MOVE_TEXT_LENGTH_MAX,
   type RangeMove,
-  rangesOf,
   runnableMoves,
 } from "@quorate/catalog";
-import type { Abort } from "@quorate/machine";
 import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "../runtime/bugs.ts";
+import { type Duty, IDLE } from "../runtime/duty.ts";
 import { changeRanges, queryGroup } from "../runtime/group-calls.ts";
-import { delay } from "../runtime/timers.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
+import type { AttemptCalls } from "../transactions/attempt-calls.ts";
 import { MovePace } from "./move-pace.ts";
-import type { OwnClient } from "../runtime/own-client.ts";
-
-/** Moves the first slice of a span by two-phase commit. */
-export type MoveSlice = (order: {
-  readonly machine: string;
-  readonly span: Span;
-  readonly from: number;
-  readonly to: number;
-  readonly bytesMax: number;
-  readonly misses: number;
-  readonly signal: AbortSignal;
-}) => Promise<
-  | { readonly kind: "moved"; readonly span: Span; readonly bytes: number; readonly heldMs: number }
-  | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null }
->;
+import type { MoveRequest, MoveResult, SliceMove } from "./slice-move.ts";
 
 /** What {@link Mover} needs from its node. */
-export interface MoverContext {
-  readonly clock: Clock;
-  readonly bugs: Bugs;
+export interface MoverContext extends NodeContext {
   readonly limits: RangeLimits;
-  readonly client: OwnClient;
+  /** A move has one connection, also for its reads and for the catalog. */
+  readonly calls: AttemptCalls;
   readonly catalog: () => CatalogState | null;
-  readonly leads: (group: number) => boolean;
-  /** Returns the number of commands that the replicas of this node have applied. */
-  readonly countCommands: () => number;
-  readonly moveSlice: MoveSlice;
-  readonly signal: AbortSignal;
+  readonly prepareSlice: (request: MoveRequest) => SliceMove;
+}
+
+interface Slice {
+  /** All that the source owns without a gap. The slice is its first part. */
+  readonly span: Span;
+  readonly move: SliceMove;
+  readonly beganMs: number;
 }
 
 /** How far a move has got on this node. */
@@ -52,6 +39,8 @@ interface Run {
   /** What is left, in the order in which it moves. */
   readonly spans: MachineRange[];
   readonly pace: MovePace;
+  /** The slice whose last attempt has met a conflict. */
+  slice: Slice | null;
   bytes: number;
   /** The number of spans that stay because of sessions. */
   pinned: number;
@@ -73,8 +62,9 @@ const LIMIT = { timeoutMs: 5_000 };
  * but the ownership in the two logs, so the next leader continues it.
  */
 export class Mover {
+  /** Must be started after each change of the catalog. A wake would end the rest after a slice. */
+  readonly duty: Duty;
   readonly #context: MoverContext;
-  #isActive = false;
   #run: Run | null = null;
   /** The moves that this node has ended, and that the local catalog may still list. */
   #ended: number[] = [];
@@ -83,118 +73,130 @@ export class Mover {
 
   constructor(context: MoverContext) {
     this.#context = context;
+    this.duty = context.duty("mover", { round: () => this.#round() });
   }
 
   get progress(): readonly MoveProgress[] {
     const run = this.#run;
-    return run === null ? [] : [{ id: run.move.id, bytes: run.bytes, problem: run.problem }];
+    return run === null ? [] : [{ id: run.move.id, bytes: run.bytes, problem: this.duty.problem || run.problem }];
   }
 
-  /** Must be called after each change of the catalog. */
-  wake(): void {
-    if (!this.#isActive) void this.#work();
-  }
-
-  async #work(): Promise<void> {
-    const { clock, bugs, catalog, signal } = this.#context;
-    this.#isActive = true;
-    while (!signal.aborted && (catalog()?.ranges?.moves.length ?? 0) > 0) {
-      let restMs = POLL_MS;
-      try {
-        restMs = await this.#round();
-      } catch (error) {
-        const { message } = bugs.triage("mover", error);
-        if (this.#run !== null) this.#run.problem = message;
-      }
-      if (!signal.aborted) await delay(clock, this.#run?.problem === PAUSED ? PAUSED_MS : restMs);
-    }
-    this.#run = null;
-    this.#isActive = false;
-  }
-
-  /** Returns the pause before the next round, in milliseconds. */
   async #round(): Promise<number> {
-    const { clock, client, catalog, leads, limits } = this.#context;
-    const ranges = rangesOf(catalog()!);
-    this.#ended = this.#ended.filter((id) => ranges.moves.some((move) => move.id === id));
-    const own = runnableMoves(ranges).filter(({ id, to }) => !this.#ended.includes(id) && leads(to));
+    const { clock, catalog, replicas, limits } = this.#context;
+    // A round with a conflict succeeds, so the duty would forget why the move has made no progress.
+    if (this.#run !== null) this.#run.problem = this.duty.problem || this.#run.problem;
+    const ranges = catalog()?.ranges;
+    this.#ended = this.#ended.filter((id) => ranges?.moves.some((move) => move.id === id));
+    const leads = (to: number): boolean =>
+      replicas().some((each) => each.group === to && each.state().openBallot !== 0);
+    const own = (ranges === undefined ? [] : runnableMoves(ranges)).filter(
+      ({ id, to }) => !this.#ended.includes(id) && leads(to),
+    );
     if (!own.some(({ id }) => id === this.#run?.move.id))
       this.#run = own[0] === undefined ? null : begin(own[0], clock, limits);
     const run = this.#run;
-    if (run === null) return POLL_MS;
-    const beganMs = clock.nowMs();
-    await client.use((quorate) => this.#step(quorate, run));
-    return run.pace.endSlice(clock.nowMs() - beganMs);
+    if (run === null) return (ranges?.moves.length ?? 0) > 0 ? POLL_MS : IDLE;
+    const isStuck = run.problem !== "" && run.slice === null && clock.nowMs() - run.progressMs > limits.moveRetryMs;
+    if (run.spans.length > 0 && !isStuck) return this.#moveNext(run);
+    await this.#end(run);
+    return 0;
   }
 
-  async #step(quorate: Quorate, run: Run): Promise<void> {
-    const { clock, limits } = this.#context;
-    const isStuck = run.problem !== "" && clock.nowMs() - run.progressMs > limits.moveRetryMs;
-    if (run.spans.length > 0 && !isStuck) {
-      run.problem = (await this.#moveNext(quorate, run)) ?? "";
-      run.progressMs = clock.nowMs();
-      return;
-    }
-    const pinned = run.pinned === 0 ? "" : "rooms stay because clients have sessions in them";
-    const problem = (run.spans.length > 0 ? run.problem : pinned)
+  async #end({ move: { id }, spans, pinned, problem: lastProblem }: Run): Promise<void> {
+    const pinnedProblem = pinned === 0 ? "" : "rooms stay because clients have sessions in them";
+    const problem = (spans.length > 0 ? lastProblem : pinnedProblem)
       .slice(0, MOVE_TEXT_LENGTH_MAX)
       .replace(/[\uD800-\uDFFF]$/u, "");
-    await changeRanges(quorate, { kind: "end-move", id: run.move.id, problem }, LIMIT);
-    this.#ended.push(run.move.id);
+    await this.#context.calls.use((quorate) => changeRanges(quorate, { kind: "end-move", id, problem }, LIMIT));
+    this.#ended.push(id);
   }
 
-  async #moveNext(quorate: Quorate, run: Run): Promise<typeof PAUSED | void> {
-    const { moveSlice, catalog, countCommands, signal } = this.#context;
-    const { move, spans, pace } = run;
-    const rest = spans[0]!;
+  /** Makes one attempt to move a slice, and returns the pause after it. */
+  async #moveNext(run: Run): Promise<number> {
+    const { clock } = this.#context;
+    const slice = run.slice ?? (await this.#chooseSlice(run));
+    run.slice = null;
+    if (slice === null) {
+      continueAt(run, run.spans[0]!.end);
+      return 0;
+    }
+    const result = await slice.move.attempt();
+    if (result.kind === "conflict") {
+      run.slice = slice;
+      return result.pauseMs;
+    }
+    const isPaused = result.kind === "aborted" && result.abort.cause === "standby";
+    if (result.kind === "moved") await this.#noteMoved(run, result);
+    else if (!isPaused) this.#skipPinned(run, slice.span, result);
+    run.problem = isPaused ? PAUSED : "";
+    run.progressMs = clock.nowMs();
+    return isPaused ? PAUSED_MS : run.pace.endSlice(clock.nowMs() - slice.beganMs);
+  }
+
+  /** Returns null if the source owns nothing more of the first span. */
+  async #chooseSlice({ move, spans, pace, bytes: movedBytes }: Run): Promise<Slice | null> {
+    const { clock, calls, replicas, prepareSlice } = this.#context;
+    const [beganMs, rest] = [clock.nowMs(), spans[0]!];
     const { machine } = rest;
-    const continueAt = (from: string): void => void spans.splice(0, 1, ...(from < rest.end ? [{ ...rest, from }] : []));
     const [{ places }, { sizes }] = await Promise.all([
-      queryGroup(quorate, move.from, { kind: "places", machine, span: rest }, LIMIT),
-      queryGroup(quorate, move.from, { kind: "status" }, LIMIT),
+      calls.ask(move.from, { kind: "places", machine, span: rest }),
+      calls.ask(move.from, { kind: "status" }),
     ]);
     const place = places.find(({ state }) => state !== "forwarded");
-    if (place === undefined) return continueAt(rest.end);
+    if (place === undefined) return null;
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
-    const bytes = sizes.reduce((sum, size) => sum + size.bytes, run.bytes);
+    const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
+    const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
     // The source may have no replica on this node.
-    pace.noteLoad({ onNode: countCommands(), atSource: place.revision, bytes });
+    pace.noteLoad({ onNode, atSource: place.revision, bytes });
     const bytesMax = move.bytes === 0 && machine === KEYSPACE_MACHINE ? pace.reduce(TAIL_BYTES_MAX) : pace.sliceBytes;
-    const result = await moveSlice({
-      machine,
-      span,
-      from: move.from,
-      to: move.to,
-      bytesMax,
-      misses: pace.misses,
-      signal,
-    });
-    if (result.kind === "moved") {
-      continueAt(result.span.end);
-      pace.noteHeld(result.heldMs);
-      run.bytes += result.bytes;
-      this.totals.slices++;
-      this.totals.bytes += result.bytes;
-      return publish(quorate, move.to, { machine, ...result.span });
-    }
-    const { abort, pinned } = result;
-    if (abort.cause === "standby") return PAUSED;
-    if (abort.cause === "late" || abort.cause === "silent") pace.noteMiss();
+    const request = { machine, span, from: move.from, to: move.to, bytesMax, misses: pace.misses };
+    return { span, move: prepareSlice(request), beganMs };
+  }
+
+  #noteMoved(run: Run, { span, bytes, heldMs }: Extract<MoveResult, { kind: "moved" }>): Promise<void> {
+    const { machine } = run.spans[0]!;
+    continueAt(run, span.end);
+    run.pace.noteHeld(heldMs);
+    run.bytes += bytes;
+    this.totals.slices++;
+    this.totals.bytes += bytes;
+    return this.#context.calls.use((quorate) => publish(quorate, run.move.to, { machine, ...span }));
+  }
+
+  /** Lets the move go around the rooms that have sessions. Throws if the slice has stayed for another reason. */
+  #skipPinned(run: Run, span: Span, { abort, pinned }: Extract<MoveResult, { kind: "aborted" }>): void {
+    const rest = run.spans[0]!;
+    if (abort.cause === "late" || abort.cause === "silent") run.pace.noteMiss();
     if (pinned === null)
       throw new QuorateError("REFUSED", "not-applied", `a slice did not move (${abort.cause}): ${abort.reason}`);
     if (pinned.from > span.from)
-      return void spans.splice(0, 1, { ...rest, end: pinned.from }, { ...rest, from: pinned.from });
+      return void run.spans.splice(0, 1, { ...rest, end: pinned.from }, { ...rest, from: pinned.from });
     run.pinned++;
     // Each gap takes two rows of the root table.
-    continueAt(2 * countRootRanges(catalog()!) < RANGES_MAX ? pinned.end : rest.end);
+    continueAt(run, 2 * countRootRanges(this.#context.catalog()!) < RANGES_MAX ? pinned.end : rest.end);
   }
+}
+
+function continueAt({ spans }: Run, from: string): void {
+  const rest = spans[0]!;
+  spans.splice(0, 1, ...(from < rest.end ? [{ ...rest, from }] : []));
 }
 
 function begin(move: RangeMove, clock: Clock, limits: RangeLimits): Run {
   const pace = new MovePace(limits.moveRestPercent);
-  return { move, spans: [...move.spans], pace, bytes: 0, pinned: 0, problem: "", progressMs: clock.nowMs() };
+  return {
+    move,
+    spans: [...move.spans],
+    pace,
+    slice: null,
+    bytes: 0,
+    pinned: 0,
+    problem: "",
+    progressMs: clock.nowMs(),
+  };
 }
 
 /** Writes a moved slice into the root table at once, because clients of older releases follow no forwards. */

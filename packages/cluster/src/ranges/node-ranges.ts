@@ -1,37 +1,31 @@
-import type { Clock } from "@quorate/base";
 import { catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
 import type { MachineDefinition, Shape } from "@quorate/machine";
-import { type AskNode, RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
-import type { LiveRanges, Quorate } from "@quorate/sdk";
+import { RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
+import type { LiveRanges } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
-import type { Bugs } from "../runtime/bugs.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
+import type { NodeTransactions } from "../transactions/node-transactions.ts";
 import { readNames } from "./keyspace-names.ts";
 import { Locator } from "./locator.ts";
-import { Mover, type MoveSlice } from "./mover.ts";
-import { OwnClient } from "../runtime/own-client.ts";
+import { Mover } from "./mover.ts";
 import { queryLocally } from "../runtime/read-locally.ts";
 import { RangeController } from "./range-controller.ts";
 import { RangeReporter } from "./range-reporter.ts";
+import { type MoveRequest, SliceMove } from "./slice-move.ts";
 
 /** A leader checks the size of a group this often while the group gets commands of `splitBytes`. */
 const SIZE_CHECKS = 16;
 
 /** What {@link NodeRanges} needs from its node. */
-export interface NodeRangesContext {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
+export interface NodeRangesContext extends NodeContext {
   readonly limits: Partial<RangeLimits>;
   readonly groups: KeyedGroups;
   readonly definitions: readonly MachineDefinition<Shape>[];
-  /** Returns a new client that is connected to this node without a network. */
-  readonly connect: () => Quorate;
-  readonly ask: AskNode;
-  readonly moveSlice: MoveSlice;
+  readonly transactions: NodeTransactions;
   /** See `AssembleNodeOptions.busyMs`. */
   readonly busyMs: () => number;
 }
@@ -52,52 +46,50 @@ export class NodeRanges {
   readonly reporter: RangeReporter;
   readonly #context: NodeRangesContext;
   readonly #closing = new AbortController();
-  readonly #client: OwnClient;
   readonly #locator: Locator;
   readonly #mover: Mover;
   readonly #controller: RangeController;
-  #main: Replica | null = null;
 
   constructor(context: NodeRangesContext) {
-    const { clock, bugs, groups, connect, definitions, ask, moveSlice } = context;
-    const client = new OwnClient(clock, connect);
-    const shared = {
-      clock,
-      bugs,
-      client,
-      limits: { ...RANGE_LIMITS, ...context.limits },
-      signal: this.#closing.signal,
-    };
+    const { clock, bugs, groups, client, definitions, transactions } = context;
+    const shared = { ...context, limits: { ...RANGE_LIMITS, ...context.limits } };
     this.#context = context;
-    this.#client = client;
     this.#locator = new Locator(clock, groups, client);
     this.reporter = new RangeReporter(clock, () => groups.replicas, definitions, {
       stepBytes: shared.limits.splitBytes / SIZE_CHECKS,
       onStep: (group) => bugs.guard("size check", () => this.#checkSize(group, shared.limits.splitBytes)),
     });
-    const leads = (group: number): boolean =>
-      groups.replicas.some((replica) => replica.group === group && replica.state().openBallot !== 0);
-    const countCommands = (): number =>
-      [this.#main!, ...groups.replicas].reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
-    this.#mover = new Mover({ ...shared, moveSlice, leads, countCommands, catalog: () => groups.catalog });
-    this.#controller = new RangeController({ ...shared, ask, catalogIfLeading: () => this.#catalogIfLeading() });
+    const prepareSlice = (request: MoveRequest): SliceMove => this.prepareSlice(request);
+    this.#mover = new Mover({ ...shared, calls: transactions.calls, prepareSlice, catalog: () => groups.catalog });
+    this.#controller = new RangeController({
+      ...shared,
+      signal: this.#closing.signal,
+      catalogIfLeading: () => this.#catalogIfLeading(),
+    });
   }
 
   /** Must be called once the node serves. */
   start(main: Replica): void {
     const wake = (): void => {
-      this.#mover.wake();
+      this.#mover.duty.start();
       this.#controller.wake();
     };
-    this.#main = main;
     this.#context.groups.onCatalog = wake;
     main.followLeader(() => this.#controller.wake());
     wake();
   }
 
-  close(): Promise<void> {
+  /** A slice that is under way still moves, as long as the node runs. */
+  close(): void {
     this.#closing.abort();
-    return this.#client.close();
+    void this.#mover.duty.stop();
+  }
+
+  prepareSlice(request: MoveRequest): SliceMove {
+    const { definitions, transactions } = this.#context;
+    const endsSessions =
+      definitions.find(({ name }) => name === request.machine)?.sharding?.endsSessionsOnMove === true;
+    return new SliceMove({ ...transactions.contextFor(request.to), endsSessions }, request);
   }
 
   get counts(): RangeCounts {
@@ -138,7 +130,7 @@ export class NodeRanges {
       locateCodecs.answer.encode(await this.#locator.locate(decodeContent(locateCodecs.request, content))),
     [NAMES_TOPIC]: async (content) => {
       const request = decodeContent(namesCodecs.request, content);
-      return namesCodecs.answer.encode(await this.#client.use((quorate) => readNames(quorate, request)));
+      return namesCodecs.answer.encode(await this.#context.client.use((quorate) => readNames(quorate, request)));
     },
     [RANGE_TOPICS.report]: async (content) => {
       const { node, busyMs } = this.#context;
@@ -157,7 +149,7 @@ export class NodeRanges {
   async #checkSize(group: number, splitBytes: number): Promise<void> {
     const { groups, ask } = this.#context;
     const replica = groups.replicas.find((each) => each.group === group);
-    const leader = this.#main?.state().leader ?? 0;
+    const leader = this.#context.mainReplica()?.state().leader ?? 0;
     // The end of a move causes a round anyway.
     if (replica === undefined || leader === 0 || (groups.catalog?.ranges?.moves.length ?? 0) > 0) return;
     const { sizes } = await queryLocally(replica, { kind: "status" });
@@ -166,7 +158,7 @@ export class NodeRanges {
   }
 
   #catalogIfLeading(): CatalogState | null {
-    const { openBallot, versions } = this.#main!.state();
-    return openBallot !== 0 && (versions.get(catalogMachine.name) ?? 0) >= 2 ? this.#context.groups.catalog : null;
+    const { openBallot = 0, versions } = this.#context.mainReplica()?.state() ?? {};
+    return openBallot !== 0 && (versions?.get(catalogMachine.name) ?? 0) >= 2 ? this.#context.groups.catalog : null;
   }
 }

@@ -1,4 +1,4 @@
-import { type Clock, crc32c, QuorateError } from "@quorate/base";
+import { crc32c, QuorateError } from "@quorate/base";
 import {
   type Abort,
   type Attempt,
@@ -11,11 +11,8 @@ import {
 } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { StandbyCheck } from "../standby/standby-check.ts";
-import { delay } from "../runtime/timers.ts";
-import { abortOf, type AttemptCalls } from "../transactions/attempt-calls.ts";
-import type { CleanUp } from "../transactions/clean-up.ts";
-import type { Releases } from "../transactions/releases.ts";
+import { abortOf } from "../transactions/attempt-calls.ts";
+import type { AttemptContext } from "../transactions/node-transactions.ts";
 
 export const SLICE_BYTES: number = 256 << 10;
 /** Limits the keys of a slice, as if none were smaller than this. */
@@ -37,8 +34,6 @@ export interface MoveRequest extends MachineSpan {
   readonly bytesMax?: number;
   /** The earlier attempts that have run out of time. Each doubles the patience. */
   readonly misses?: number;
-  /** Ends the retries. A running attempt is completed. */
-  readonly signal?: AbortSignal;
 }
 
 export type MoveResult =
@@ -55,15 +50,14 @@ export type MoveResult =
   /** `pinned` is the start of the span, if its sessions keep it in place. After `silent`, the slice may still move. */
   | { readonly kind: "aborted"; readonly abort: Abort; readonly pinned: Span | null };
 
-export interface MoveContext {
-  readonly clock: Clock;
-  readonly calls: AttemptCalls;
-  /** That of the target. Without a replica of it on this node, the target's leader resolves the move, a second later. */
-  readonly cleanUp: CleanUp | undefined;
-  readonly createId: () => string;
+/** A conflict that another attempt, after this pause, may not have. */
+export interface MoveConflict {
+  readonly kind: "conflict";
+  readonly pauseMs: number;
+}
+
+export interface MoveContext extends AttemptContext {
   readonly endsSessions: boolean;
-  /** Null in a cluster without a standby. */
-  readonly standby: { readonly check: StandbyCheck; readonly releases: Releases } | null;
 }
 
 /** Moves the first slice of a span to another group, which is the coordinator. */
@@ -71,29 +65,29 @@ export class SliceMove {
   readonly #context: MoveContext;
   readonly #request: MoveRequest;
   #pieceBytes = PIECE_BYTES_MAX;
+  readonly #claimant: Claimant;
+  #tries = 0;
   #misses: number;
   #reservedAtMs = 0;
 
   constructor(context: MoveContext, request: MoveRequest) {
     this.#context = context;
     this.#request = request;
+    this.#claimant = { id: context.createId(), sinceMs: Math.max(0, context.clock.wallMs()) };
     this.#misses = request.misses ?? 0;
   }
 
-  async run(): Promise<MoveResult> {
-    const { clock, createId } = this.#context;
-    const claimant = { id: createId(), sinceMs: Math.max(0, clock.wallMs()) };
-    for (let tries = 1; ; tries++) {
-      const result = await this.#try(tries > CLAIM_AFTER_TRIES ? claimant : null).catch((error: unknown) =>
-        aborted(abortOf(error, this.#request.from, 0)),
-      );
-      if (result.kind === "moved" || result.pinned !== null) return result;
-      const { cause } = result.abort;
-      // After `pinned`, a session has arrived since the measurement.
-      const mayRetry = cause === "blocked" || cause === "pinned" || (cause === "late" && ++this.#misses <= MISSES_MAX);
-      if (!mayRetry || tries === TRIES_MAX || this.#request.signal?.aborted === true) return result;
-      await delay(clock, Math.min(PAUSE_MS_MAX, 2 ** tries));
-    }
+  /** Makes one attempt. After some conflicts, it claims the keys, and after some seconds of them, it gives up. */
+  async attempt(): Promise<MoveResult | MoveConflict> {
+    const tries = ++this.#tries;
+    const result = await this.#try(tries > CLAIM_AFTER_TRIES ? this.#claimant : null).catch((error: unknown) =>
+      aborted(abortOf(error, this.#request.from, 0)),
+    );
+    if (result.kind === "moved" || result.pinned !== null) return result;
+    const { cause } = result.abort;
+    // After `pinned`, a session has arrived since the measurement.
+    const mayRetry = cause === "blocked" || cause === "pinned" || (cause === "late" && ++this.#misses <= MISSES_MAX);
+    return mayRetry && tries < TRIES_MAX ? { kind: "conflict", pauseMs: Math.min(PAUSE_MS_MAX, 2 ** tries) } : result;
   }
 
   async #try(claimant: Claimant | null): Promise<MoveResult> {

@@ -1,4 +1,4 @@
-import { QuorateError, reasonOf } from "@quorate/base";
+import { type Clock, QuorateError, reasonOf } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import { type Done, random48Bits, type Replica } from "@quorate/log";
 import {
@@ -7,7 +7,6 @@ import {
   COMMIT_ADDRESS,
   type CommitRequest,
   commitRequests,
-  type MachineDefinition,
   PARTS_MAX,
   PATIENCE_MS_MIN,
   RANGES_ADDRESS,
@@ -15,7 +14,6 @@ import {
   type RangesCommand,
   rangesCommands,
   type Reply,
-  type Shape,
 } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
@@ -30,10 +28,8 @@ import { type Commit, Driver } from "./driver.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
 import { Releases } from "./releases.ts";
-import { type MoveRequest, type MoveResult, SliceMove } from "../ranges/slice-move.ts";
 
 export interface NodeTransactionsContext extends NodeContext {
-  readonly definitions: () => readonly MachineDefinition<Shape>[];
   readonly standbyCheck: StandbyCheck;
   /** Whether the catalog names a standby. Other groups may get their standby replicas before those of this node. */
   readonly isStandbySet: () => boolean;
@@ -41,16 +37,27 @@ export interface NodeTransactionsContext extends NodeContext {
   readonly countGroups: () => number;
 }
 
+/** What an attempt needs that another part drives. */
+export interface AttemptContext {
+  readonly clock: Clock;
+  readonly calls: AttemptCalls;
+  /** That of the coordinator. Without a replica of it on this node, its leader resolves a commit, a second later. */
+  readonly cleanUp: CleanUp | undefined;
+  readonly createId: () => string;
+  /** Null in a cluster without a standby. */
+  readonly standby: { readonly check: StandbyCheck; readonly releases: Releases } | null;
+}
+
 type Submit = (command: RangesCommand, done: Done<Reply>) => void;
 
-/** Runs the transactions that this node coordinates as a leader, and the moves that it is asked for. */
+/** Runs the transactions that this node coordinates as a leader, and finishes those that others have left. */
 export class NodeTransactions {
   /** The attempts of transactions that this node has driven: "committed", or by the cause of their abort. */
   readonly outcomes: Map<string, number> = new Map();
   /** The intents and outcomes that this node has finished for a driver. */
   recovered = 0;
+  readonly calls: AttemptCalls;
   readonly #context: NodeTransactionsContext;
-  readonly #calls: AttemptCalls;
   /** By keyed group, while its replica runs. */
   readonly #cleanUps = new Map<number, CleanUp>();
   readonly #cleanUpContext: CleanUpContext;
@@ -62,13 +69,13 @@ export class NodeTransactions {
   constructor(context: NodeTransactionsContext) {
     const { clock } = context;
     this.#context = context;
-    this.#calls = new AttemptCalls(context);
+    this.calls = new AttemptCalls(context);
     this.#idPrefix = random48Bits(context.seed, "attempts").toString(36);
     this.#lines = new Lines(clock);
-    this.#releases = new Releases(clock, this.#calls, context.standbyCheck);
+    this.#releases = new Releases(clock, this.calls, context.standbyCheck);
     this.#cleanUpContext = {
       ...context,
-      calls: this.#calls,
+      calls: this.calls,
       releases: this.#releases,
       onRecovered: () => this.recovered++,
     };
@@ -105,7 +112,7 @@ export class NodeTransactions {
       cleanUp.duty.start();
     });
     cleanUp.duty.start();
-    const turns = new Turns(this.#context, this.#calls, replica);
+    const turns = new Turns(this.#context, this.calls, replica);
     return {
       ...served,
       snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
@@ -134,22 +141,16 @@ export class NodeTransactions {
     };
   }
 
-  /** Moves about the first 256 KiB of a span to another group. Retries conflicts for some seconds. */
-  moveSlice(request: MoveRequest): Promise<MoveResult> {
-    const { clock, definitions, mainReplica, isStandbySet, standbyCheck: check } = this.#context;
-    const endsSessions =
-      definitions().find(({ name }) => name === request.machine)?.sharding?.endsSessionsOnMove === true;
-    const cleanUp = this.#cleanUps.get(request.to);
-    const replicas = [mainReplica(), cleanUp?.replica];
-    const standby = replicas.some(hasStandby) || isStandbySet() ? { check, releases: this.#releases } : null;
-    return new SliceMove(
-      { clock, calls: this.#calls, cleanUp, createId: () => this.#createId(), endsSessions, standby },
-      request,
-    ).run();
+  contextFor(coordinator: number): AttemptContext {
+    const { clock, mainReplica, isStandbySet, standbyCheck: check } = this.#context;
+    const cleanUp = this.#cleanUps.get(coordinator);
+    const needsStandby = [mainReplica(), cleanUp?.replica].some(hasStandby) || isStandbySet();
+    const standby = needsStandby ? { check, releases: this.#releases } : null;
+    return { clock, calls: this.calls, cleanUp, createId: () => this.#createId(), standby };
   }
 
   close(): Promise<void> {
-    return this.#calls.close();
+    return this.calls.close();
   }
 
   #handle(cleanUp: CleanUp, turns: Turns, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
@@ -190,7 +191,7 @@ export class NodeTransactions {
     // The others would hold their keys while the driver waits for a group that does not exist.
     const hasGroups = request.groups.at(-1)!.group < FIRST_KEYED_GROUP + this.#context.countGroups();
     const mayReserve = hasGroups && openBallot !== 0 && (versions.get(RANGES_MACHINE) ?? 0) >= ATTEMPTS_SINCE;
-    const context = { bugs: this.#context.bugs, calls: this.#calls, cleanUp, submit, count };
+    const context = { bugs: this.#context.bugs, calls: this.calls, cleanUp, submit, count };
     new Driver(context, attempt, request).run(mayReserve, done);
   }
 

@@ -187,8 +187,7 @@ class Workers {
     };
     // The group that lacks the actor refuses.
     const move = async (from: number, to: number): Promise<void> => {
-      if ((await node.assembled.transactions.moveSlice({ ...slice, from, to })).kind === "moved")
-        this.#run.hit("actor moved");
+      if ((await node.moveSlice({ ...slice, from, to })).kind === "moved") this.#run.hit("actor moved");
     };
     const [one, other] = [FIRST_KEYED_GROUP, FIRST_KEYED_GROUP + 1];
     node.process!.clock.after(0, () => this.#run.spawn(Promise.all([move(one, other), move(other, one)])));

@@ -183,7 +183,7 @@ async function moveRooms(run: ScenarioRun, cluster: VirtualCluster, endMs: numbe
     const node = random.pick(cluster.nodes);
     if (node.replica() === undefined) continue;
     node.process!.clock.after(0, () => {
-      const moving = node.assembled.transactions.moveSlice({ machine: relays.name, span, ...groups });
+      const moving = node.moveSlice({ machine: relays.name, span, ...groups });
       run.spawn(moving.then(({ kind }) => kind === "moved" && run.hit("room moved")));
     });
   }

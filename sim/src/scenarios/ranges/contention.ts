@@ -30,7 +30,7 @@ export async function contend(run: ScenarioRun, cluster: VirtualCluster, ghost: 
   for (const [name, write] of Object.entries({ call, atomic, transact }))
     if ((await attempt(() => write(newcomer))).outcome !== "ok") run.fail("R6", `${name} does not end in time`);
   const move = drawMove(ghost, keyTarget(HOT), random);
-  const result = move === null ? null : await cluster.node(1).assembled.transactions.moveSlice(move);
+  const result = move === null ? null : await cluster.node(1).moveSlice(move);
   if (result?.kind === "aborted") run.fail("R6", `a move ends with ${JSON.stringify(result.abort)}`);
   state.isOver = true;
   await Promise.all([...writers, newcomer.close()]);

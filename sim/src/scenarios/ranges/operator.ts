@@ -44,7 +44,7 @@ export function createMoveTarget(run: ScenarioRun, cluster: VirtualCluster, ghos
     const drawn = drawMove(ghost, target, random);
     if (drawn === null || drawn.from === group) return null;
     const move = { ...drawn, span: intersect(drawn.span, smallestSpanOf(target)), to: group ?? drawn.to };
-    return (await cluster.node(1).assembled.transactions.moveSlice(move)).kind === "moved" ? move : null;
+    return (await cluster.node(1).moveSlice(move)).kind === "moved" ? move : null;
   };
 }
 
@@ -100,6 +100,6 @@ export async function driveMoves(
     const node = random.pick(cluster.nodes);
     const move = drawMove(ghost, random.pick(targets), random);
     if (move !== null && node.replica() !== undefined)
-      node.process!.clock.after(0, () => run.spawn(node.assembled.transactions.moveSlice(move)));
+      node.process!.clock.after(0, () => run.spawn(node.moveSlice(move)));
   }
 }

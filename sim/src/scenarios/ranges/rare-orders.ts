@@ -27,7 +27,7 @@ export async function arriveTooLate(run: ScenarioRun, { cluster, ghost, stepFaul
   const move = kind === "import" ? drawMove(ghost, random.pick(lists.targets), random) : null;
   const client = cluster.connect();
   stepFaults.delayNext(run, kind, 1, TOO_LATE_MS);
-  await (move === null ? lists.appendToAll(client) : cluster.node(1).assembled.transactions.moveSlice(move));
+  await (move === null ? lists.appendToAll(client) : cluster.node(1).moveSlice(move));
   await run.world.sleep(20);
   await stepFaults.heal(run);
   await client.close();
@@ -96,7 +96,7 @@ export async function cutDuringMove(run: ScenarioRun, { cluster, ghost, stepFaul
   if (move === null) return [];
   const client = cluster.connect();
   stepFaults.delayNext(run, "import", 1, 100);
-  const moved = cluster.node(1).assembled.transactions.moveSlice(move);
+  const moved = cluster.node(1).moveSlice(move);
   await run.world.sleep(30);
   // This raises the revision of the source far above that of the target, as a heavy load would.
   const attempt = { id: "none", coordinator: move.from, beganAt: 100_000, patienceMs: 1 };
