@@ -176,7 +176,6 @@ export class AssembledNode {
     void this.transactions.close();
     void this.effects.close();
     void this.#context.client.close();
-    this.ranges.close();
     const arbitersClosed = this.standby.close();
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));

@@ -45,7 +45,6 @@ export interface RangeCounts {
 export class NodeRanges {
   readonly reporter: RangeReporter;
   readonly #context: NodeRangesContext;
-  readonly #closing = new AbortController();
   readonly #locator: Locator;
   readonly #mover: Mover;
   readonly #controller: RangeController;
@@ -63,7 +62,7 @@ export class NodeRanges {
     this.#mover = new Mover({ ...shared, calls: transactions.calls, prepareSlice, catalog: () => groups.catalog });
     this.#controller = new RangeController({
       ...shared,
-      signal: this.#closing.signal,
+
       catalogIfLeading: () => this.#catalogIfLeading(),
     });
   }
@@ -72,16 +71,16 @@ export class NodeRanges {
   start(main: Replica): void {
     const wake = (): void => {
       this.#mover.duty.start();
-      this.#controller.wake();
+      this.#controller.duty.wake();
     };
     this.#context.groups.onCatalog = wake;
-    main.followLeader(() => this.#controller.wake());
+    main.followLeader(() => this.#controller.duty.wake());
     wake();
   }
 
   /** A slice that is under way still moves, as long as the node runs. */
   close(): void {
-    this.#closing.abort();
+    void this.#controller.duty.stop();
     void this.#mover.duty.stop();
   }
 
@@ -105,7 +104,7 @@ export class NodeRanges {
 
   /** Returns fields for the status of the node; none while all is well. */
   status(): Readonly<Record<string, string | number>> {
-    const problem = this.#controller.problem || (this.#mover.progress[0]?.problem ?? "");
+    const problem = this.#controller.duty.problem || (this.#mover.progress[0]?.problem ?? "");
     return {
       ...(this.counts.hasRepairReport ? { repairReport: 1 } : {}),
       ...(problem === "" ? {} : { rangeProblem: problem }),
@@ -140,7 +139,7 @@ export class NodeRanges {
     [RANGE_TOPICS.survey]: async (content) =>
       rangeCodecs.segments.encode(await this.reporter.survey(decodeContent(rangeCodecs.survey, content))),
     [RANGE_TOPICS.oversized]: () => {
-      this.#controller.wake();
+      this.#controller.duty.wake();
       return new Uint8Array(0);
     },
   };

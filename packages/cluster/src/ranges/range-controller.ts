@@ -1,20 +1,11 @@
-import type { Clock } from "@quorate/base";
 import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
-import {
-  type AskNode,
-  bytesOf,
-  chooseShare,
-  LoadHistory,
-  planRanges,
-  type RangeLimits,
-  type RangeStep,
-} from "@quorate/placement";
+import { bytesOf, chooseShare, LoadHistory, planRanges, type RangeLimits, type RangeStep } from "@quorate/placement";
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "../runtime/bugs.ts";
+import type { Duty } from "../runtime/duty.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import { writeMetaTable } from "./meta-table.ts";
-import type { OwnClient } from "../runtime/own-client.ts";
 import {
   addEmptyGroups,
   findLowerPart,
@@ -27,15 +18,10 @@ import {
 import { repairGroups } from "./repair.ts";
 
 /** What {@link RangeController} needs from its node. */
-export interface RangeControllerContext {
-  readonly clock: Clock;
-  readonly bugs: Bugs;
+export interface RangeControllerContext extends NodeContext {
   readonly limits: RangeLimits;
-  readonly client: OwnClient;
-  readonly ask: AskNode;
   /** Returns null unless this node leads the main group, and version 2 of the catalog is in force. */
   readonly catalogIfLeading: () => CatalogState | null;
-  readonly signal: AbortSignal;
 }
 
 const SPLIT_WORDS = { size: "too large", load: "too busy", tail: "filling up at its end" };
@@ -50,6 +36,8 @@ const ROUND_MS_PER_GROUP = 30;
  * active on the leader of the main group. It needs no lock: the catalog refuses outdated plans.
  */
 export class RangeController {
+  /** Must be woken by each change of the catalog, and of the leader of the main group. */
+  readonly duty: Duty;
   readonly #context: RangeControllerContext;
   #history: LoadHistory | null = null;
   /** The ranges that this controller has last written to the meta table. */
@@ -62,56 +50,27 @@ export class RangeController {
   readonly #writtenMiddles = new Map<number, string>();
   /** Until this time, rounds follow soon while a group has no leader, because a split waits for a new one. */
   #awaitsGroupUntilMs = -Infinity;
-  #cancel: (() => void) | null = null;
-  #dueMs = Infinity;
-  #isRunning = false;
-  #isWanted = false;
-  /** Why the last round failed; empty if it did not. */
-  problem = "";
 
   constructor(context: RangeControllerContext) {
+    const backoff = { firstMs: SOON_MS, mostMs: Math.max(SOON_MS, context.limits.rangeRoundMs) };
     this.#context = context;
-    context.signal.addEventListener("abort", () => this.#cancel?.());
+    this.duty = context.duty("range controller", { round: () => this.#round(), wakeMs: SOON_MS, backoff });
   }
 
-  /** Runs the next round soon, and later ones regularly as long as this node leads. */
-  wake(): void {
-    this.#isWanted = true;
-    // Frequent calls must not postpone the round.
-    if (!this.#isRunning && this.#dueMs > this.#context.clock.nowMs() + SOON_MS) this.#schedule(SOON_MS);
+  async #round(): Promise<number> {
+    const { catalogIfLeading, limits, ask } = this.#context;
+    const catalog = catalogIfLeading();
+    if (catalog === null || catalog.groups.length === 0) [this.#history, this.#metaRows] = [null, ""];
+    else await this.#control(await readRangeView(catalog, ask, false));
+    return Math.max(SOON_MS, limits.rangeRoundMs, (catalog?.groups.length ?? 0) * ROUND_MS_PER_GROUP);
   }
 
-  #schedule(pauseMs: number): void {
-    const { clock, signal } = this.#context;
-    this.#cancel?.();
-    this.#dueMs = clock.nowMs() + pauseMs;
-    if (!signal.aborted) this.#cancel = clock.after(pauseMs, () => void this.#run());
-  }
-
-  async #run(): Promise<void> {
-    const { catalogIfLeading, limits, ask, bugs } = this.#context;
-    let catalog: CatalogState | null = null;
-    this.#isWanted = false;
-    this.#isRunning = true;
-    try {
-      catalog = catalogIfLeading();
-      if (catalog === null || catalog.groups.length === 0) [this.#history, this.#metaRows] = [null, ""];
-      else await this.#runRound(await readRangeView(catalog, ask, false));
-      this.problem = "";
-    } catch (error) {
-      this.problem = bugs.triage("range controller", error).message;
-    }
-    this.#isRunning = false;
-    const roundMs = Math.max(SOON_MS, limits.rangeRoundMs, (catalog?.groups.length ?? 0) * ROUND_MS_PER_GROUP);
-    this.#schedule(this.#isWanted ? SOON_MS : roundMs);
-  }
-
-  async #runRound(view: RangeView): Promise<void> {
+  async #control(view: RangeView): Promise<void> {
     const { clock, limits, client } = this.#context;
     const { catalog } = view;
     const ranges = rangesOf(catalog);
     if (ranges.repair !== null || view.groups.some(({ isClosed }) => isClosed)) {
-      this.#isWanted = true;
+      this.duty.wake();
       this.#metaRows = "";
       return client.use(repairGroups);
     }
@@ -126,7 +85,7 @@ export class RangeController {
     this.#stalledMs.clear();
     // A new group would begin with versions that the others lack, and could not give ranges back.
     const mayAddGroup = isComplete(view) && !view.groups.some(({ isUpgrading }) => isUpgrading);
-    if (!mayAddGroup && nowMs < this.#awaitsGroupUntilMs) this.#isWanted = true;
+    if (!mayAddGroup && nowMs < this.#awaitsGroupUntilMs) this.duty.wake();
     const step = planRanges(
       { ...ranges, groups, nodes, mayAddGroup, mayMove: (name) => mayMove(catalog, name) },
       limits,
