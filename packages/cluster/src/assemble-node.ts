@@ -98,7 +98,7 @@ export class AssembledNode {
       isStandbySet: () => this.keyedGroups.catalog?.standby !== undefined,
       countGroups: () => this.keyedGroups.known?.groups.length ?? 0,
     });
-    this.effects = new NodeEffects({ ...context, standbyCheck });
+    this.effects = new NodeEffects(context, standbyCheck);
     this.dates = new NodeDates(context);
     this.machines = new GroupMachines({
       ...options,
@@ -174,7 +174,6 @@ export class AssembledNode {
     this.#replica = null;
     this.#closing.abort();
     void this.transactions.close();
-    void this.effects.close();
     void this.#context.client.close();
     const arbitersClosed = this.standby.close();
     this.clients.close();

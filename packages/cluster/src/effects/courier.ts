@@ -1,5 +1,5 @@
-import { type Clock, type Code, decodeCbor, QuorateError } from "@quorate/base";
-import { routerOf } from "@quorate/client";
+import { type Code, decodeCbor, QuorateError } from "@quorate/base";
+import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
   type Backlog,
@@ -27,15 +27,18 @@ import {
 import { must } from "@quorate/paxos";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import { type Bugs, unlessBug } from "../runtime/bugs.ts";
+import { unlessBug } from "../runtime/bugs.ts";
+import { type Duty, IDLE } from "../runtime/duty.ts";
 import { callEffects, queryEffects } from "../runtime/group-calls.ts";
-import type { OwnClient } from "../runtime/own-client.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
+import { readLocally } from "../runtime/read-locally.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
 import { delay } from "../runtime/timers.ts";
 import { Lanes } from "./lanes.ts";
 import { type LongExchanges, slowdownMs } from "./long-exchanges.ts";
 
+const NO_BACKLOG = { pending: 0, failed: 0 };
 const CALL = { timeoutMs: 5_000 };
 /** One look starts this many fresh channels, and as many failed ones. */
 const LOOK_CHANNELS = 64;
@@ -64,13 +67,8 @@ const SKIPPED: Omit<Failure, "id"> = {
   pauseMs: 100 * 365 * 86_400_000,
 };
 
-export interface CourierContext {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
-  readonly client: OwnClient;
+export interface CourierContext extends NodeContext {
   readonly standbyCheck: StandbyCheck;
-  readonly machines: readonly MachineDefinition<Shape>[];
   readonly longExchanges: LongExchanges;
   readonly onFailure: (group: number, effect: PendingEffect, reason: string) => void;
 }
@@ -82,71 +80,53 @@ type Run = readonly (PendingEffect & { readonly backlog: Backlog | undefined })[
 /** Delivers the effects of one group while this node leads it. It remembers nothing that safety depends on. */
 export class Courier {
   /** As last seen; 0 unless this node leads. */
-  backlog: Pick<EffectsAnswer, "pending" | "failed"> = { pending: 0, failed: 0 };
-  /** Why the last round failed, other than by the failure of an effect; empty if it did not. */
-  problem = "";
+  backlog: Pick<EffectsAnswer, "pending" | "failed"> = NO_BACKLOG;
+  readonly duty: Duty;
   readonly #context: CourierContext;
   readonly #replica: Replica;
   readonly #lanes = new Lanes();
-  /** The groups whose receipts are about to be checked. */
-  readonly #forgetting = new Set<number>();
-  readonly #timers = new Set<() => void>();
   #leads: boolean;
-  #isWoken = false;
-  #isClosed = false;
 
   constructor(context: CourierContext, replica: Replica) {
     this.#context = context;
     this.#replica = replica;
+    this.duty = context.duty("courier", { round: () => this.#look() });
     this.#leads = replica.state().leader === context.node;
     replica.followLeader((leader) => {
       this.#leads = leader === context.node;
-      this.backlog = { pending: 0, failed: 0 };
-      this.problem = "";
-      this.wake();
+      this.backlog = NO_BACKLOG;
+      this.duty.wake();
     });
+  }
+
+  /** Why the effects are delayed, other than by the failure of one; empty if they are not. */
+  get problem(): string {
+    const { problem } = this.duty;
+    return problem === "" || !this.#leads ? "" : `the effects of group ${this.#replica.group} are delayed: ${problem}`;
   }
 
   /** May be called within a step. */
   wake(): void {
-    if (this.#isWoken || !this.#leads || this.#isClosed) return;
-    this.#isWoken = true;
-    this.#context.clock.endOfTurn(() => {
-      this.#isWoken = false;
-      this.#guard(() => this.#look());
-    });
+    if (this.#leads) this.duty.wake();
   }
 
-  close(): void {
-    this.#isClosed = true;
-    for (const cancel of this.#timers) cancel();
-  }
-
-  #guard(look: () => void): void {
-    this.#context.bugs.guard("courier", look, (error) => {
-      this.problem = this.#describe(error);
-      this.#after(LATER_MS, () => this.wake());
-    });
-  }
-
-  #describe({ message }: QuorateError): string {
-    return `the effects of group ${this.#replica.group} are delayed: ${message}`;
-  }
-
-  #look(): void {
+  async #look(): Promise<number> {
+    if (!this.#leads) return IDLE;
     const query = effectsQueries.encode({ kind: "next", limit: LOOK_CHANNELS, ...this.#lanes.exclusions() });
-    this.#replica.read("stale", 0, EFFECTS_MACHINE, query, (error, reply) => {
-      if (!this.#leads || this.#isClosed) return;
-      if (error === null) return this.#guard(() => this.#begin(effectsAnswers.decode(reply.bytes), reply.revision));
-      const state = this.#replica.state();
-      if (state.error !== null) this.backlog = { pending: 0, failed: 0 };
-      else if (state.versions.has(EFFECTS_MACHINE)) this.#after(LATER_MS, () => this.wake());
-    });
+    try {
+      const { bytes, revision } = await readLocally(this.#replica, EFFECTS_MACHINE, query);
+      if (this.#leads && !this.duty.isStopped) this.#begin(effectsAnswers.decode(bytes), revision);
+    } catch (error) {
+      const { error: stopped, versions } = this.#replica.state();
+      if (stopped === null && versions.has(EFFECTS_MACHINE)) throw error;
+      unlessBug(error);
+      this.backlog = NO_BACKLOG;
+    }
+    return IDLE;
   }
 
   #begin({ pending, failed, sources, effects, backlogs }: EffectsAnswer, asOf: number): void {
     this.backlog = { pending, failed };
-    if (pending === 0) this.problem = "";
     const runs = new Map<string, Run>();
     for (const [index, effect] of effects.entries()) {
       const backlog = backlogs?.[index];
@@ -158,30 +138,28 @@ export class Courier {
       this.#lanes.enter(run[0]!, waitingLaneOf(run[0]!) ?? { machine: routeOf(channel)[2], ...ALL_KEYS });
       // The log may have more.
       this.wake();
-      void this.#work((quorate) => this.#deliver(quorate, run, asOf)).then(() => {
-        this.#lanes.leave(channel);
-        this.wake();
-      });
+      this.#spawn(
+        `deliver ${channel}`,
+        0,
+        (quorate) => this.#deliver(quorate, run, asOf),
+        () => this.#lanes.leave(channel),
+      );
     }
-    for (const source of sources) {
-      if (this.#forgetting.has(source)) continue;
-      this.#forgetting.add(source);
-      this.#after(FORGET_MS, () => {
-        void this.#work((quorate) => this.#forget(quorate, source)).then(() => {
-          this.#forgetting.delete(source);
-          this.wake();
-        });
-      });
-    }
+    for (const source of sources)
+      this.#spawn(`forget ${source}`, FORGET_MS, (quorate) => this.#forget(quorate, source));
   }
 
-  /** What `work` does not finish is still in the log, so the next look finds it again. */
-  async #work(work: (quorate: Quorate) => Promise<boolean>): Promise<void> {
-    const { client, bugs } = this.#context;
-    const outcome = this.#leads && (await client.use(work).catch((error: unknown) => bugs.triage("courier", error)));
-    const isFinished = outcome === true;
-    if (this.#leads) this.problem = outcome instanceof QuorateError ? this.#describe(outcome) : "";
-    if (!isFinished && !this.#isClosed) await new Promise<void>((resolve) => this.#after(LATER_MS, resolve));
+  /** `work` returns false if it must pause. What it does not finish is still in the log, so the next look finds it. */
+  #spawn(name: string, afterMs: number, work: (quorate: Quorate) => Promise<boolean>, onEnd?: () => void): void {
+    const { clock, client, signal } = this.#context;
+    const run = async (): Promise<void> => {
+      if (afterMs > 0) await pause(clock, afterMs, signal);
+      if (this.#leads && !(await client.use(work))) await pause(clock, LATER_MS, signal);
+    };
+    this.duty.spawn(name, run, () => {
+      onEnd?.();
+      this.duty.wake();
+    });
   }
 
   /** Sends the first effects of a channel, and records how far it got. Returns false if it must pause. */
@@ -241,7 +219,7 @@ export class Courier {
 
   /** Waits until the sender's previous group has finished its effects (rule 49). */
   async #await(quorate: Quorate, { group, id }: EffectId): Promise<Outcome> {
-    for (let polls = 0; polls < BARRIER_POLLS_MAX && !this.#isClosed; polls++) {
+    for (let polls = 0; polls < BARRIER_POLLS_MAX && !this.duty.isStopped; polls++) {
       const { ids } = await queryEffects(quorate, group, { kind: "finished", ids: [id] }, CALL);
       if (ids.length > 0) return "done";
       await delay(this.#context.clock, LATER_MS);
@@ -263,14 +241,6 @@ export class Courier {
       // Each `forget` turns away the deliveries that are under way, so go on only while receipts pile up.
       if (result !== "done" || !isPile) return true;
     }
-  }
-
-  #after(ms: number, run: () => void): void {
-    const cancel = this.#context.clock.after(ms, () => {
-      this.#timers.delete(cancel);
-      run();
-    });
-    this.#timers.add(cancel);
   }
 }
 

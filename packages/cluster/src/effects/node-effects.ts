@@ -1,19 +1,8 @@
-import type { Clock } from "@quorate/base";
 import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import {
-  EFFECTS_MACHINE,
-  type MachineDefinition,
-  machineNameOf,
-  needsOf,
-  type PendingEffect,
-  type Shape,
-} from "@quorate/machine";
+import { EFFECTS_MACHINE, machineNameOf, needsOf, type PendingEffect } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
-import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "../runtime/bugs.ts";
-import { OwnClient } from "../runtime/own-client.ts";
-import type { Warn } from "../runtime/warnings.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";
@@ -22,37 +11,19 @@ import { LongExchanges } from "./long-exchanges.ts";
 
 const WARNING_PAUSE_MS = 10_000;
 
-export interface NodeEffectsContext {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
-  readonly machines: readonly MachineDefinition<Shape>[];
-  readonly standbyCheck: StandbyCheck;
-  readonly connect: () => Quorate;
-  readonly warn: Warn;
-}
-
 /** Delivers the effects of the groups that this node leads. It does nothing for a log without `quorate.effects`. */
 export class NodeEffects {
-  readonly #context: NodeEffectsContext;
-  readonly #courierContext: CourierContext;
+  readonly #context: CourierContext;
   readonly #replicas = new Map<number, Replica>();
   /** The groups whose logs have the machine. Null until the replica is open. */
   readonly #couriers = new Map<number, Courier | null>();
   #warnedMs = -Infinity;
-  #isClosed = false;
 
-  constructor(context: NodeEffectsContext) {
-    const { node, clock, bugs, machines, standbyCheck, connect } = context;
-    this.#context = context;
-    this.#courierContext = {
-      node,
-      clock,
-      bugs,
-      machines,
+  constructor(context: NodeContext, standbyCheck: StandbyCheck) {
+    this.#context = {
+      ...context,
       standbyCheck,
-      client: new OwnClient(clock, connect),
-      longExchanges: new LongExchanges(clock),
+      longExchanges: new LongExchanges(context.clock),
       onFailure: (group, effect, reason) => this.#warn(group, effect, reason),
     };
   }
@@ -68,7 +39,7 @@ export class NodeEffects {
     const { pending, failed } = this.backlog;
     if (this.#couriers.size === 0) return {};
     const problem = [...this.#couriers.values()].find((courier) => courier !== null && courier.problem !== "")?.problem;
-    const longExchanges = this.#courierContext.longExchanges.describe().join("\n");
+    const longExchanges = this.#context.longExchanges.describe().join("\n");
     return {
       effectsPending: pending,
       effectsFailed: failed,
@@ -97,11 +68,11 @@ export class NodeEffects {
     replica.followLeader(() => {
       if (this.#replicas.get(group) !== replica || replica.state().error === null) return;
       this.#replicas.delete(group);
-      this.#couriers.get(group)?.close();
+      void this.#couriers.get(group)?.duty.stop();
       this.#couriers.delete(group);
     });
     if (!this.#couriers.has(group)) return;
-    this.#couriers.get(group)?.close();
+    void this.#couriers.get(group)?.duty.stop();
     this.#couriers.set(group, null);
     this.wake(group);
   }
@@ -114,16 +85,10 @@ export class NodeEffects {
     // The state of a replica must not be read within its step.
     this.#context.clock.endOfTurn(() => {
       const replica = this.#replicas.get(group);
-      if (replica === undefined || this.#couriers.get(group) !== null || this.#isClosed) return;
-      this.#couriers.set(group, new Courier(this.#courierContext, replica));
+      if (replica === undefined || this.#couriers.get(group) !== null) return;
+      this.#couriers.set(group, new Courier(this.#context, replica));
       this.wake(group);
     });
-  }
-
-  close(): Promise<void> {
-    this.#isClosed = true;
-    for (const courier of this.#couriers.values()) courier?.close();
-    return this.#courierContext.client.close();
   }
 
   #warn(group: number, { id, channel }: PendingEffect, reason: string): void {

@@ -1,10 +1,17 @@
 import type { Replica } from "@quorate/log";
-import { decodeReport, RANGES_MACHINE, rangesQueries, type RangesQuery, type RangesReport } from "@quorate/machine";
+import {
+  decodeReport,
+  RANGES_MACHINE,
+  rangesQueries,
+  type RangesQuery,
+  type RangesReport,
+  type Reply,
+} from "@quorate/machine";
 
 /** Returns the answer of this replica, which needs no leader and may be old. */
-export function readLocally(replica: Replica, machine: string, query: Uint8Array): Promise<Uint8Array> {
+export function readLocally(replica: Replica, machine: string, query: Uint8Array): Promise<Reply> {
   return new Promise((resolve, reject) =>
-    replica.read("stale", 0, machine, query, (error, reply) => (error === null ? resolve(reply.bytes) : reject(error))),
+    replica.read("stale", 0, machine, query, (error, reply) => (error === null ? resolve(reply) : reject(error))),
   );
 }
 
@@ -13,5 +20,6 @@ export async function queryLocally<Q extends NonNullable<RangesQuery>>(
   replica: Replica,
   query: Q,
 ): Promise<Extract<RangesReport, { kind: Q["kind"] }>> {
-  return decodeReport<Q["kind"]>(query.kind, await readLocally(replica, RANGES_MACHINE, rangesQueries.encode(query)));
+  const { bytes } = await readLocally(replica, RANGES_MACHINE, rangesQueries.encode(query));
+  return decodeReport<Q["kind"]>(query.kind, bytes);
 }

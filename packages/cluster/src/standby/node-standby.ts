@@ -273,5 +273,5 @@ export class NodeStandby {
 
 async function readOwnCatalog(main: Replica): Promise<CatalogState> {
   const { name, codecs } = catalogMachine;
-  return codecs.answer.decode(await readLocally(main, name, codecs.query.encode(null)));
+  return codecs.answer.decode((await readLocally(main, name, codecs.query.encode(null))).bytes);
 }
