@@ -7,19 +7,19 @@ import {
   type ControllerClient,
   forwardedRequestCodec,
   nodeReportCodec,
-  PlacementController,
   type PlacementStatus,
   stepCodec,
   TOPICS,
 } from "@quorate/placement";
 import { TestTime } from "../log/test-time.ts";
 import { ModelCluster, type ModelNode, type ModelOptions } from "./model-cluster.ts";
+import { runController, type RunningController } from "./run-controller.ts";
 
 /** A model cluster with the real controllers on its nodes, in virtual time. */
 export class ControlledCluster {
   readonly model: ModelCluster;
   readonly time = new TestTime();
-  readonly controllers = new Map<number, PlacementController>();
+  readonly controllers = new Map<number, RunningController>();
   /** The node that holds the lock; 0: none. */
   holder = 0;
   /** How often a controller asked for the lock. */
@@ -45,8 +45,7 @@ export class ControlledCluster {
   }
 
   startController(node: number): void {
-    const controller = new PlacementController({
-      explain: (error) => (error as Error).message,
+    const controller = runController({
       node,
       clock: this.time.clock(() => this.controllers.get(node) === controller),
       connect: () => {
@@ -61,7 +60,6 @@ export class ControlledCluster {
       ask: (to, topic, content) => this.#ask(node, to, topic, content),
     });
     this.controllers.set(node, controller);
-    controller.start();
   }
 
   /** Ends a controller without a word. Its lock becomes free, as when its session expires. */

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lock } from "@quorate/lock";
-import { CONTROLLER_LOCK, PlacementController } from "@quorate/placement";
+import { CONTROLLER_LOCK } from "@quorate/placement";
 import { ServedCluster } from "../client/served-cluster.ts";
+import { runController, type RunningController } from "./run-controller.ts";
 
 /** Starts a cluster of three nodes, and a controller that has acquired the lock. */
-async function startControl(): Promise<{ world: ServedCluster; controller: PlacementController }> {
+async function startControl(): Promise<{ world: ServedCluster; controller: RunningController }> {
   const world = new ServedCluster();
   world.startAll();
   world.cluster.awaitLeader();
   const clock = world.cluster.time.clock();
   const catalog = { nodes: [], groups: [{ firstMembers: [] }], inMainGroup: [] };
-  const controller = new PlacementController({
-    explain: (error) => (error as Error).message,
+  const controller = runController({
     node: 1,
     clock,
     connect: () => {
@@ -25,7 +25,6 @@ async function startControl(): Promise<{ world: ServedCluster; controller: Place
     },
     ask: () => Promise.reject(new Error("not expected")),
   });
-  controller.start();
   await world.run(20_000, () => controller.status(0).token > 0);
   assert.ok(controller.status(0).token > 0);
   return { world, controller };

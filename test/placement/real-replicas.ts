@@ -12,13 +12,13 @@ import {
   groupsOf,
   nodeReportCodec,
   NodeReporter,
-  PlacementController,
   readView,
   stepCodec,
   TOPICS,
 } from "@quorate/placement";
 import { count, GroupClient } from "../log/host/group-client.ts";
 import { MemoryCluster } from "../log/memory-cluster.ts";
+import { runController, type RunningController } from "./run-controller.ts";
 
 const FIRST_KEYED_GROUP = 2;
 
@@ -35,7 +35,7 @@ export class RealReplicas {
   readonly cluster: MemoryCluster;
   readonly nodes = new Map<number, RunningNode>();
   readonly states = new Map<number, NodeState>();
-  readonly controller: PlacementController;
+  readonly controller: RunningController;
   readonly #first = new Map<number, Members>();
   readonly #clients = new Map<number, GroupClient>();
   readonly #incarnations = new Map<number, number>();
@@ -53,15 +53,13 @@ export class RealReplicas {
     }
     for (let id = 1; id <= nodes; id++) this.#start(id);
     this.cluster.time.until("all groups have leaders", () => this.#leaders().length === groups);
-    this.controller = new PlacementController({
-      explain: (error) => (error as Error).message,
+    this.controller = runController({
       node: 1,
       clock: this.cluster.time.clock(),
       connect: () => this.#client,
       ask: this.#ask,
       repairAfterMs,
     });
-    this.controller.start();
   }
 
   /** Lets everything run until `met` returns true. */

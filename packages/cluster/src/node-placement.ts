@@ -19,10 +19,13 @@ import {
 } from "@quorate/placement";
 import type { LiveReplica } from "@quorate/sdk";
 import { toLiveReplicas } from "./groups/live-replicas.ts";
+import type { Duty } from "./runtime/duty.ts";
 import type { NodeContext } from "./runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "./runtime/node-requests.ts";
 import type { NodeHooks } from "./node-options.ts";
 import { CatchUp } from "./groups/catch-up.ts";
+
+const DUTY = "placement controller";
 
 /**
  * The catalog entry of a node whose entry is not needed, because only its report matters. The
@@ -46,6 +49,7 @@ export class NodePlacement {
   readonly #context: NodeContext;
   readonly #options: NodePlacementOptions;
   readonly #controller: PlacementController;
+  readonly #duty: Duty;
   /** Null until the node serves. */
   #reporter: NodeReporter | null = null;
   readonly #catchUp: CatchUp;
@@ -71,9 +75,12 @@ export class NodePlacement {
         return { catalog: quorate.machine(catalogMachine), lock: quorate.lock, close: () => quorate.close() };
       },
       ask,
-      explain: (error) => bugs.triage("placement controller", error).message,
+      explain: (error) => bugs.triage(DUTY, error).message,
       ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
     });
+    const { roundMs } = this.#controller;
+    const backoff = { firstMs: roundMs, mostMs: roundMs };
+    this.#duty = context.duty(DUTY, { round: () => this.#controller.round(), wakeMs: roundMs, backoff });
   }
 
   /** Must be called once the node serves. */
@@ -88,11 +95,12 @@ export class NodePlacement {
       machines,
       ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
     });
-    this.#controller.start();
+    this.#duty.start();
   }
 
   /** Stops the controller, so that another node can take over. Never rejects. */
   close(): Promise<void> {
+    void this.#duty.stop();
     return this.#controller.close();
   }
 
@@ -126,7 +134,10 @@ export class NodePlacement {
     },
     [TOPICS.step]: (content) => this.#startStep(decodeContent(stepCodec, content)),
     [TOPICS.placement]: (content) =>
-      placementStatusCodec.encode(this.#controller.status(decodeContent(explainedGroupCodec, content))),
+      placementStatusCodec.encode({
+        ...this.#controller.status(decodeContent(explainedGroupCodec, content)),
+        problem: this.#duty.problem,
+      }),
     [TOPICS.roundTrips]: async (content) =>
       roundTripCodecs.answer.encode(await this.#roundTrips.measure(decodeContent(roundTripCodecs.request, content))),
     [TOPICS.echo]: () => new Uint8Array(0),

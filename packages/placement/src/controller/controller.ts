@@ -84,38 +84,41 @@ interface SentStep {
  * members than its present ones. Without any controller, all groups keep working.
  */
 export class PlacementController {
+  /** The usual pause between two rounds. */
+  readonly roundMs: number;
   readonly #options: ControllerOptions;
-  readonly #roundMs: number;
   #control: Control | null = null;
   #lastPlan: (Omit<Plan, "steps"> & { readonly madeMs: number; readonly steps: readonly SentStep[] }) | null = null;
   /** The last step that was sent to each group. */
   readonly #lastSteps = new Map<number, SentStep>();
-  /** See `PlacementStatus.problem`. */
-  #problem = "";
   /** Until this time, rounds follow each other after `URGENT_ROUND_MS`. */
   #urgentUntilMs = -Infinity;
-  #cancelRound: () => void = () => undefined;
   #isClosed = false;
 
   constructor(options: ControllerOptions) {
     this.#options = options;
     const roundMs = (options.repairAfterMs ?? REPAIR_AFTER_MS) / ROUNDS_UNTIL_REPAIR;
-    this.#roundMs = Math.min(ROUND_MS_MAX, Math.max(ROUND_MS_MIN, roundMs));
+    this.roundMs = Math.min(ROUND_MS_MAX, Math.max(ROUND_MS_MIN, roundMs));
   }
 
-  start(): void {
-    const { clock } = this.#options;
-    const pauseMs = clock.nowMs() < this.#urgentUntilMs ? URGENT_ROUND_MS : this.#roundMs;
-    this.#cancelRound = clock.after(pauseMs, () => void this.#run());
+  /** Runs one round, and returns the pause before the next one, in milliseconds. */
+  async round(): Promise<number> {
+    try {
+      if (this.#control?.held.signal.aborted === true) await this.#endControl();
+      this.#control ??= await this.#acquireControl();
+      if (this.#control !== null) await this.#runRound(this.#control);
+    } finally {
+      if (this.#isClosed) await this.#endControl();
+    }
+    return this.#options.clock.nowMs() < this.#urgentUntilMs ? URGENT_ROUND_MS : this.roundMs;
   }
 
   /**
-   * Stops the controller, and releases the lock, so that another node can take over. If the main
+   * Releases the lock, so that another node can take over, and sends no further step. If the main
    * group does not answer, this takes as long as closing a client. Never rejects.
    */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#cancelRound();
     await this.#endControl();
   }
 
@@ -124,7 +127,7 @@ export class PlacementController {
    *
    * @param group - the group whose last step to return (`PlacementStatus.lastStep`); 0 for none.
    */
-  status(group: number): PlacementStatus {
+  status(group: number): Omit<PlacementStatus, "problem"> {
     const nowMs = this.#options.clock.nowMs();
     const toStatus = ({ step, sentMs, refusal }: SentStep): StepStatus => ({
       group: step.group,
@@ -137,25 +140,10 @@ export class PlacementController {
       node: this.#options.node,
       token: this.#control === null || this.#control.held.signal.aborted ? 0 : this.#control.held.token,
       planAgeMs: this.#lastPlan === null ? null : Math.round(nowMs - this.#lastPlan.madeMs),
-      problem: this.#problem,
       steps: this.#lastPlan?.steps.map(toStatus) ?? [],
       notes: this.#lastPlan?.notes ?? [],
       lastStep: lastStep === undefined ? null : toStatus(lastStep),
     };
-  }
-
-  /** Runs one round, and schedules the next one. Never rejects. */
-  async #run(): Promise<void> {
-    try {
-      if (this.#control?.held.signal.aborted === true) await this.#endControl();
-      this.#control ??= await this.#acquireControl();
-      if (this.#control !== null) await this.#runRound(this.#control);
-      this.#problem = "";
-    } catch (error) {
-      this.#problem = this.#options.explain(error);
-    }
-    if (this.#isClosed) await this.#endControl();
-    else this.start();
   }
 
   /**
@@ -200,9 +188,9 @@ export class PlacementController {
     const begun = new Set(steps.filter(({ refusal }) => refusal === "").map(({ step }) => step.group));
     const changesStandby = ({ step, refusal }: SentStep): boolean =>
       refusal === "" && step.kind === "change" && step.target.standby !== undefined;
-    if (steps.some(changesStandby)) this.#urgentUntilMs = clock.nowMs() + this.#roundMs;
+    if (steps.some(changesStandby)) this.#urgentUntilMs = clock.nowMs() + this.roundMs;
     if (begun.size > 0 && groupsOf(view).some((group) => begun.has(group.group) && lacksVoters(group)))
-      this.#urgentUntilMs = clock.nowMs() + this.#roundMs;
+      this.#urgentUntilMs = clock.nowMs() + this.roundMs;
     // The catalog lists only the keyed groups, so add the main group.
     for (const { node, incarnation, life } of findEmptiedNodes(view, catalog.groups.length + 1)) {
       const command = { kind: "change-state", node, incarnation, life, state: "removed" } as const;
