@@ -275,12 +275,10 @@ export class AssembledNode {
   }
 
   #createKeyedGroups(): KeyedGroups {
-    const { id, disk, clock, zone, site, upgradesAutomatically, groups = null, hooks } = this.#options;
+    const { disk, zone, site, upgradesAutomatically, groups = null, hooks } = this.#options;
     return new KeyedGroups({
-      node: id,
+      ...this.#context,
       disk,
-      clock,
-      bugs: this.bugs,
       zone,
       site,
       groupCount: groups,
@@ -289,8 +287,6 @@ export class AssembledNode {
       beforeOpen: (options) => this.#completeOptions(options),
       observe: (replica) =>
         this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, this.#serve(replica))),
-      connect: () => this.connectInProcess(),
-      warn: this.#context.warn,
       report: hooks.onGroupFailed,
     });
   }

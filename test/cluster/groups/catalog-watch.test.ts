@@ -17,8 +17,8 @@ test("the catalog is read again only after it has changed, under one watch at a 
   assert.equal(replica.trace(), "watch catalog");
   replica.on.catalog = { ...catalogOf(0), revision: 6 };
   watchers.wake();
-  assert.deepEqual([watch.hasChanged, watchers.changes], [true, 1]);
-  assert.deepEqual([(await watch.read())!.revision, watch.hasChanged, watchers.open], [6, false, 1]);
+  assert.equal(watchers.changes, 1);
+  assert.deepEqual([(await watch.read())!.revision, watchers.open], [6, 1]);
   watch.close();
   assert.equal(watchers.open, 0);
 });

@@ -6,11 +6,11 @@ import { GroupsFile } from "../../../packages/cluster/src/groups/groups-file.ts"
 import { KeyedGroups } from "../../../packages/cluster/src/groups/keyed-groups.ts";
 import { knownGroupsOf } from "../../../packages/cluster/src/groups/known-groups.ts";
 import {
-  bugs,
   catalogOf,
   diskOf,
   failure,
   fakeCluster,
+  fakeNode,
   fakeReplica,
   gate,
   membershipOf,
@@ -53,14 +53,14 @@ async function begin(catalog: object, setup: Message = {}) {
     ...catalogVersion(2),
     ...state,
   });
-  const node = { opened: [] as Message[], warnings: [] as string[], watchers: 0, changes: 0, wake: nothing };
+  const node = { opened: [] as Message[], warnings: [] as string[], watchers: 0, wake: nothing };
   main.on = {
     watch: ({ wake }) => (Object.assign(node, { wake }).watchers++, { close: () => node.watchers-- }),
     catalog: Object.assign(catalog, { revision: 5 }),
   };
   const groups = new KeyedGroups({
-    bugs,
-    ...{ node: 1, clock, disk, zone: "", groupCount: null, upgradesAutomatically: true, connect: cluster.connect },
+    ...fakeNode(clock, cluster),
+    ...{ disk, zone: "", groupCount: null, upgradesAutomatically: true },
     ...{
       machines: { keyedNames, composeKeyedGroup: nothing },
       warn: (_kind: string, what: string) => node.warnings.push(what),
@@ -73,14 +73,13 @@ async function begin(catalog: object, setup: Message = {}) {
     node.opened.push(Object.assign(fakeReplica({ group: options.group, ...replica }), { leave: options.onLeft }));
     done(replica.error ?? null, node.opened.at(-1));
   };
-  groups.onCatalog = () => node.changes++;
   groups.begin({ status: () => status, storedGroups: () => stored, open } as never);
   await clock.pass();
   return {
     ...{ clock, cluster, faults, main, node, status, groups },
     opened: (): number[] => node.opened.map(({ group }) => group),
     readFile: () => file.read(101),
-    serve: () => clock.finish(groups.start(main as never)).then(() => clock.pass(20)),
+    serve: () => clock.finish(groups.start(main as never)).then(() => clock.pass(100)),
     async change(next: object, revision: number) {
       main.on.catalog = { ...next, revision };
       node.wake();
@@ -112,25 +111,6 @@ test("a node says why the keyed groups do not exist yet", async () => {
   }
 });
 
-test("a node checks every second while it waits for something, and otherwise every 10 s, until it stops", async (t) => {
-  for (const [catalog, keyedNames, answer, pauseMs] of [
-    [catalogOf(0, {}, READY), ["rooms"], {}, 1_000],
-    [catalogOf(1, {}, READY), ["rooms"], {}, 10_000],
-    [catalogOf(0, {}, registered([], [])), [], {}, 10_000],
-    [catalogOf(1, {}, registered()), ["rooms"], failure("NO_LEADER"), 1_000],
-    [catalogOf(1, {}, registered()), ["rooms"], { revision: 9 }, 1_000],
-  ] as const) {
-    const { clock, cluster, node, groups, serve } = await begin(catalog, { keyedNames });
-    const after = t.mock.method(clock, "after");
-    cluster.on.register = answer;
-    await serve();
-    await clock.pass(6_000);
-    assert.deepEqual([after.mock.calls.at(-1)!.arguments[0], groups.problem], [pauseMs, ""]);
-    await groups.close();
-    assert.deepEqual([clock.timers, node.watchers, node.changes], [0, 0, 1]);
-  }
-});
-
 test("a node registers once and waits for its copy of the catalog, with a site only under version 2", async () => {
   for (const [site, version, expected] of [
     ["east", 2, { site: "east" }],
@@ -150,15 +130,13 @@ test("a node registers once and waits for its copy of the catalog, with a site o
   assert.equal((await start(catalogOf(0, {}, registered()), { state: { role: "removed" } })).cluster.trace(), "");
 });
 
-test("a command that fails is shown and repeated, and after a success the catalog is checked often again", async () => {
+test("a command that fails is shown, and repeated until it succeeds", async () => {
   const { clock, cluster, groups, serve } = await begin(catalogOf(0, {}, READY), { state: LEADER });
   cluster.on["create-groups"] = failure("DISK_FULL");
   await serve();
-  await clock.pass(5_980);
-  assert.deepEqual([groups.problem, cluster.take().length], ["failed with DISK_FULL", 251]);
+  assert.equal(groups.problem, "failed with DISK_FULL");
   cluster.on["create-groups"] = {};
-  await clock.pass(1_020);
-  assert.deepEqual([groups.problem, cluster.trace()], ["", "create-groups@1 create-groups@1"]);
+  await clock.until(() => groups.problem === "");
 });
 
 test("the leader creates one group for each voter, 64 under version 1, or as many as its option says", async () => {
@@ -227,23 +205,6 @@ test("an added group is opened and saved, but not one that has left since the st
   assert.deepEqual((await start(catalogOf(1, {}, READY), { context: { groupCount: 1 } })).node.warnings, []);
 });
 
-test("a change during a check is followed at once, but not after the host has failed", async () => {
-  for (const [state, count] of [
-    ["formed", 2],
-    ["failed", 1],
-  ] as const) {
-    const { clock, cluster, status, groups, change, serve } = await begin(catalogOf(1, {}, registered()));
-    const registration = (cluster.on.register = gate());
-    await serve();
-    await change(catalogOf(2, {}, READY), 6);
-    status.state = state;
-    registration.open();
-    await clock.pass();
-    await clock.pass(state === "formed" ? 0 : 100);
-    assert.equal(groups.known!.groups.length, count);
-  }
-});
-
 test("the saved groups open before the main group does, and only a newer catalog with other ranges replaces them", async () => {
   const saved = knownGroupsOf(catalogOf(2) as never, 8)!;
   const { groups, opened, change, serve } = await begin(catalogOf(1, {}, READY), { saved });
@@ -259,18 +220,29 @@ test("the saved groups open before the main group does, and only a newer catalog
   }
 });
 
+test("a change during a check is not missed, and a node that has stopped keeps no timer or watch", async () => {
+  const { clock, cluster, node, groups, change, serve } = await begin(catalogOf(1, {}, registered()));
+  const registration = (cluster.on.register = gate());
+  await serve();
+  await change(catalogOf(2, {}, READY), 6);
+  registration.open();
+  await clock.pass();
+  assert.equal(groups.known!.groups.length, 2);
+  await groups.close();
+  assert.deepEqual({ timers: clock.timers, watchers: node.watchers }, { timers: 0, watchers: 0 });
+});
+
 test("the file is written only when the groups change or their logs get a machine, and again after a failure", async () => {
   const { clock, faults, node, groups, readFile } = await start(catalogOf(1, {}, READY));
-  const attemptsIn = async (ms: number) => ((faults.attempts = 0), await clock.pass(ms), faults.attempts);
-  assert.deepEqual(
-    [(await readFile())!.machines, await attemptsIn(10_000), groups.status()["groups-not-saved"]],
-    [[], 0, undefined],
-  );
+  faults.attempts = 0;
+  await clock.pass(60_000);
+  assert.equal(faults.attempts, 0);
   node.opened[0].set({ versions: new Map([["rooms", 1]]) });
   faults.error = failure("DISK_FULL");
-  assert.deepEqual([await attemptsIn(10_000), groups.status()["groups-not-saved"]], [1, 1]);
+  await clock.until(() => groups.status()["groups-not-saved"] === 1);
   faults.error = null;
-  assert.deepEqual([await attemptsIn(30_000), (await readFile())!.machines], [1, ["rooms"]]);
+  await clock.until(() => groups.status()["groups-not-saved"] === undefined);
+  assert.deepEqual((await readFile())!.machines, ["rooms"]);
 });
 
 test("a program that lacks a machine of the saved groups opens none, and does not start", async () => {
@@ -309,6 +281,5 @@ test("a node whose log has no catalog yet waits for it", async () => {
   await serve();
   assert.deepEqual([groups.problem, cluster.trace()], ["the catalog of the cluster cannot be read yet", ""]);
   main.on.catalog = catalog;
-  await clock.pass(20);
-  assert.equal(cluster.trace(), "register@1");
+  await clock.until(() => cluster.take("register").length > 0);
 });

@@ -51,7 +51,7 @@ test("the decision has the votes and results of the other groups, and the clean-
   ]);
   assert.deepEqual([decide.results.map(({ index }) => index), decide.abort, "writes" in decide], [[3, 4], null, false]);
   assert.deepEqual([done.codes, done.value.revision, counted], [["ok"], 99, ["committed"]]);
-  assert.deepEqual(finished, [[2, { id: "a", revision: 99, participants: [3, 4], writes: undefined }]]);
+  assert.deepEqual(finished, [{ id: "a", revision: 99, participants: [3, 4], writes: undefined }]);
 });
 
 test("the decision has the writes that the participants have named for their receipts", async () => {

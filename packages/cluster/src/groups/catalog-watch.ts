@@ -21,7 +21,7 @@ export class CatalogWatch {
   #watcher: Watcher<Uint8Array> | null = null;
   #last: ReadCatalog | null = null;
   /** Whether the catalog has changed since `read` began, or the replica has closed the watch. */
-  hasChanged = false;
+  #hasChanged = false;
 
   constructor(replica: Pick<Replica, "read" | "watch">, onChange: () => void) {
     this.#replica = replica;
@@ -30,10 +30,10 @@ export class CatalogWatch {
 
   /** Returns the last state again if the replica has stopped; null if its log has no catalog yet. */
   async read(): Promise<ReadCatalog | null> {
-    if (this.#watcher !== null && !this.hasChanged) return this.#last;
+    if (this.#watcher !== null && !this.#hasChanged) return this.#last;
     // A new watch for each change also replaces one that a snapshot has closed.
     this.close();
-    this.hasChanged = false;
+    this.#hasChanged = false;
     this.#watcher = await new Promise((resolve) =>
       this.#replica.watch(0, name, codecs.watch.encode(null), this.#wake, (error, watcher) =>
         resolve(error === null ? watcher : null),
@@ -55,7 +55,7 @@ export class CatalogWatch {
   }
 
   readonly #wake = (): void => {
-    this.hasChanged = true;
+    this.#hasChanged = true;
     this.#onChange();
   };
 }

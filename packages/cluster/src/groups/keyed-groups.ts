@@ -5,9 +5,8 @@ import type { Disk, Host, Replica } from "@quorate/log";
 import { machineAddress } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "../runtime/bugs.ts";
-import type { Warn } from "../runtime/warnings.ts";
+import type { Duty } from "../runtime/duty.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
 import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
 import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
@@ -16,17 +15,13 @@ import { GroupsFile, type SavedGroups } from "./groups-file.ts";
 import { untilReplayed } from "./until-replayed.ts";
 
 /** What {@link KeyedGroups} needs from its node. */
-export interface KeyedGroupsContext extends GroupReplicasContext {
-  readonly bugs: Bugs;
+export interface KeyedGroupsContext extends GroupReplicasContext, Omit<NodeContext, "machines"> {
   readonly disk: Disk;
   /** The failure domain of this node; empty if it is not set. */
   readonly zone: string;
   readonly site: string | undefined;
   /** The option `NodeOptions.groups`; null if it is not set. */
   readonly groupCount: number | null;
-  readonly warn: Warn;
-  /** Returns a new client that is connected to this node without a network. */
-  readonly connect: () => Quorate;
 }
 
 const DUTY = "keyed groups";
@@ -64,6 +59,7 @@ export class KeyedGroups {
   readonly #context: KeyedGroupsContext;
   readonly #file: GroupsFile;
   readonly #replicas: GroupReplicas;
+  readonly #duty: Duty;
   readonly #closing = new AbortController();
   #host: Host | null = null;
   /** This node's replica of the main group; null until it is open. */
@@ -84,12 +80,8 @@ export class KeyedGroups {
   #saved: SavedGroups | null = null;
   /** The revision at which the last command to the catalog was applied. */
   #commandRevision = 0;
-  /** Why a check, or its command to the catalog, failed; empty once a command has succeeded. */
-  #lastError = "";
   /** Until this time, the catalog is checked every `CHECK_MS.urgent`. */
   #urgentUntilMs = 0;
-  #endPause: () => void = () => undefined;
-  #work: Promise<void> = Promise.resolve();
   /** Called after `catalog` has changed. */
   onCatalog: () => void = () => undefined;
 
@@ -97,6 +89,8 @@ export class KeyedGroups {
     this.#context = context;
     this.#file = new GroupsFile(context.disk, context.clock);
     this.#replicas = new GroupReplicas(context);
+    const backoff = { firstMs: CHECK_MS.urgent, mostMs: CHECK_MS.normal };
+    this.#duty = context.duty(DUTY, { round: () => this.#check(), backoff });
     this.#mayAddMachines = context.upgradesAutomatically;
   }
 
@@ -104,7 +98,6 @@ export class KeyedGroups {
   begin(host: Host): void {
     this.#host = host;
     this.#checkSoon();
-    this.#work = this.#followCatalog();
   }
 
   /**
@@ -117,7 +110,7 @@ export class KeyedGroups {
    */
   async start(main: Replica): Promise<void> {
     this.#main = main;
-    this.#watch = new CatalogWatch(main, () => this.#endPause());
+    this.#watch = new CatalogWatch(main, () => this.#duty.wake());
     main.followLeader(() => this.#checkSoon());
     const { clock } = this.#context;
     // Without the file, only the catalog says which groups this node has.
@@ -238,14 +231,14 @@ export class KeyedGroups {
     if (entry === null) return "the leader of the main group has not registered itself yet";
     if (entry.keyed.length < this.#context.machines.keyedNames.length)
       return "they are new to this cluster. To use them, run: quorate upgrade activate";
-    return explainMissingGroups(this.#catalog.state, entry, membership.members.voters) || this.#lastError;
+    return explainMissingGroups(this.#catalog.state, entry, membership.members.voters) || this.#duty.problem;
   }
 
   /** Stops everything except the replicas, which the host closes. */
   async close(): Promise<void> {
     this.#closing.abort();
-    this.#endPause();
-    await this.#work;
+    await this.#duty.stop();
+    await this.#save().catch((error: unknown) => this.#context.bugs.triage(DUTY, error));
     this.#watch?.close();
   }
 
@@ -264,53 +257,24 @@ export class KeyedGroups {
     return (this.#main?.state().versions.get(catalogMachine.name) ?? 0) >= 2;
   }
 
-  async #followCatalog(): Promise<void> {
-    const { signal } = this.#closing;
-    const note = (error: unknown): void => {
-      this.#lastError = this.#context.bugs.triage(DUTY, error).message;
-    };
-    while (!signal.aborted) {
-      try {
-        await this.#check();
-      } catch (error) {
-        note(error);
-        if (!signal.aborted) await this.#pause(false);
-      }
-    }
-    await this.#save().catch(note);
-  }
-
-  async #check(): Promise<void> {
-    const { signal } = this.#closing;
+  async #check(): Promise<number> {
     await this.#update();
     const command = this.#nextCommand();
-    if (command !== null && !signal.aborted) await this.#call(command);
-    await this.#save();
-    this.#replicas.findStopped();
-    // A host that has failed closes the watch, and `#update` never reads it again.
-    const isChanged = this.#watch?.hasChanged === true && this.#host!.status().state === "formed";
-    if (!signal.aborted && !isChanged) await this.#pause(command === null);
+    try {
+      if (command !== null && !this.#closing.signal.aborted) await this.#call(command);
+    } finally {
+      await this.#save();
+      this.#replicas.findStopped();
+    }
+    const areGroupsKnown = this.#knownGroups !== null || !this.#needsGroups;
+    if (command === null && !this.#isCatalogOutdated && areGroupsKnown) return CHECK_MS.idle;
+    return this.#context.clock.nowMs() < this.#urgentUntilMs ? CHECK_MS.urgent : CHECK_MS.normal;
   }
 
   /** Checks the catalog immediately, and then often for `URGENT_MS`. */
   #checkSoon(): void {
     this.#urgentUntilMs = this.#context.clock.nowMs() + URGENT_MS;
-    this.#endPause();
-  }
-
-  /** @param hasNoCommand - whether the last check found no command that this node must send. */
-  #pause(hasNoCommand: boolean): Promise<void> {
-    const areGroupsKnown = this.#knownGroups !== null || !this.#needsGroups;
-    const isIdle = hasNoCommand && !this.#isCatalogOutdated && areGroupsKnown;
-    const isUrgent = this.#context.clock.nowMs() < this.#urgentUntilMs;
-    return new Promise((resolve) => {
-      const pauseMs = isIdle ? CHECK_MS.idle : isUrgent ? CHECK_MS.urgent : CHECK_MS.normal;
-      const cancel = this.#context.clock.after(pauseMs, resolve);
-      this.#endPause = () => {
-        cancel();
-        resolve();
-      };
-    });
+    if (this.#host !== null) this.#duty.wake();
   }
 
   /**
@@ -318,7 +282,7 @@ export class KeyedGroups {
    * node.
    */
   #update(): Promise<void> {
-    // `start` and the loop may both call this, and the watch serves one reader at a time.
+    // `start` and the duty may both call this, and the watch serves one reader at a time.
     const update = (): Promise<void> => this.#updateNow();
     // The caller of an earlier update has got its error.
     this.#updated = this.#updated.then(update, update);
@@ -420,20 +384,12 @@ export class KeyedGroups {
   }
 
   async #call(command: CatalogCommand): Promise<void> {
-    const quorate = this.#context.connect();
-    try {
-      const options = { timeoutMs: CALL_TIMEOUT_MS, signal: this.#closing.signal };
-      const address = machineAddress(catalogMachine, command);
-      const reply = await quorate.client.call(address, catalogMachine.codecs.command.encode(command), options);
-      this.#commandRevision = reply.revision;
-      this.#lastError = "";
-      this.#urgentUntilMs = this.#context.clock.nowMs() + URGENT_MS;
-    } catch (error) {
-      // The next check sends the command again. Until then, the status of the node shows the error.
-      this.#lastError = this.#context.bugs.triage(DUTY, error).message;
-    } finally {
-      await quorate.close();
-    }
+    const { clock, client } = this.#context;
+    const options = { timeoutMs: CALL_TIMEOUT_MS, signal: this.#closing.signal };
+    const [address, bytes] = [machineAddress(catalogMachine, command), catalogMachine.codecs.command.encode(command)];
+    const reply = await client.use((quorate) => quorate.client.call(address, bytes, options), 0);
+    this.#commandRevision = reply.revision;
+    this.#urgentUntilMs = clock.nowMs() + URGENT_MS;
   }
 
   /** Writes the file in the data folder if the groups have changed. */
