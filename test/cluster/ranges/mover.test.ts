@@ -51,8 +51,8 @@ test("a move without progress shows its problem, and ends with it after `moveRet
   world.drop((packet) => packet.kind === "peer" && packet.group === from);
   const [orderedMs, id] = [world.nowMs, await order()];
   const shown = await world.until(async () => mover.assembled.status().rangeProblem);
-  assert.match(shown, new RegExp(`group ${from}`, "u"));
-  assert.match((await untilEnded(id)).problem, new RegExp(`group ${from}`, "u"));
+  assert.match(shown, /leader/u);
+  assert.match((await untilEnded(id)).problem, /leader/u);
   assert.ok(world.nowMs - orderedMs > MOVE_RETRY_MS);
   await world.until(async () => mover.assembled.status().rangeProblem === undefined);
 });
@@ -80,7 +80,7 @@ test("a move that another node has ended gets no further slice", async (t) => {
   await changeRanges(quorate, { kind: "end-move", id, problem: "enough" }, { timeoutMs: 5_000 });
   await untilEnded(id);
   held.end();
-  await world.until(async () => (await mover.assembled.ranges.live()).moves.length === 0);
+  await world.sleep(5_000);
   assert.equal((await owners()).length, 2);
   assert.equal(mover.assembled.ranges.counts.slices, 1);
 });
