@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { fromReducer } from "@quorate/machine";
 import { createCluster } from "./virtual-cluster.ts";
 
-test("after a kill, a node replays about a second of slow commands, however few bytes they have", async (t) => {
-  const COMMAND_MS = 20;
+test("after a kill, a node replays a few seconds of slow commands, however few bytes they have", async (t) => {
+  const COMMAND_MS = 40;
   let applied = 0;
   const slow = fromReducer({
     name: "slow",
@@ -23,5 +23,5 @@ test("after a kill, a node replays about a second of slow commands, however few 
   applied = 0;
   await cluster.node(1).restart();
   assert.equal(await counter.read(), 500);
-  assert.ok(applied * COMMAND_MS <= 2_000, `${applied} commands were replayed`);
+  assert.ok(applied * COMMAND_MS <= 5_000, `${applied} commands were replayed`);
 });

@@ -102,8 +102,8 @@ export interface LogLimits {
   readonly replayBytesMax: number;
   /**
    * If applying the entries of all groups that no snapshot covers yet took longer than this many milliseconds, groups
-   * take a checkpoint early, because a start after a crash applies them again. The default is 1,000. A group
-   * under load may always have 64 ms of such entries for each MiB of its snapshot.
+   * take a checkpoint early, because a start after a crash applies them again. The default is 3,000. A group
+   * under load may always have 256 ms of such entries for each MiB of its snapshot.
    */
   readonly replayMsMax: number;
   /**
@@ -185,7 +185,7 @@ export const LOG_LIMITS: LogLimits = {
   checkpointEntries: 100_000,
   checkpointBytes: 64 * 1024 * 1024,
   replayBytesMax: 128 * 1024 * 1024,
-  replayMsMax: 1_000,
+  replayMsMax: 3_000,
   checkpointRetryMs: 1_000,
   closeMsMax: 5_000,
   heldForMs: 5_000,

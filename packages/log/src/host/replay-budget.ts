@@ -17,7 +17,7 @@ const QUIET_INTERVALS = 3;
 const REPLAY_COST = 4;
 
 /** Each millisecond of applying entries pays for this many bytes of a snapshot, which take a fraction of that time. */
-const SNAPSHOT_BYTES_PER_MS = 16 * 1024;
+const SNAPSHOT_BYTES_PER_MS = 4 * 1024;
 
 /**
  * Limits the log entries that the next start must read into memory and apply again: those that no
