@@ -18,7 +18,7 @@ import { changeMembers } from "./member-change.ts";
 import { memberIncarnation, mustReach } from "./must-reach.ts";
 import type { AssembleNodeOptions } from "./node-options.ts";
 import { Bugs } from "./runtime/bugs.ts";
-import { createNodeContext, type NodeContext } from "./runtime/node-context.ts";
+import { createNodeContext, type NodeContext, type NodePart } from "./runtime/node-context.ts";
 import { answerTopics, askThrough } from "./runtime/node-requests.ts";
 import { NodeRanges } from "./ranges/node-ranges.ts";
 import { adjustLease, reportCheckpointErrors } from "./replica-upkeep.ts";
@@ -56,7 +56,7 @@ export class AssembledNode {
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
-  readonly #standbyCheck: StandbyCheck;
+  readonly #parts: readonly NodePart[];
   readonly #closing = new AbortController();
   readonly #context: NodeContext;
   readonly #historyTrimmer: HistoryTrimmer;
@@ -86,12 +86,12 @@ export class AssembledNode {
       connect: () => this.connectInProcess(),
     }));
     this.#machineErrors = new MachineErrors(clock, hooks.onError);
-    const standbyCheck = (this.#standbyCheck = new StandbyCheck({
+    const standbyCheck = new StandbyCheck({
       clock,
       ask: this.#context.ask,
       findLeader: (group) => this.#host?.leaders().get(group),
       findReplica: (group) => this.#replicas.find((replica) => replica.group === group),
-    }));
+    });
     this.transactions = new NodeTransactions({
       ...context,
       standbyCheck,
@@ -114,6 +114,18 @@ export class AssembledNode {
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
     this.standby = this.#createStandby();
+    // A request passes the parts in this order. Transactions come first, because the `decide` that they submit must be
+    // sampled for its load, and wait for the date, like any other command. Dates come last, so that nothing delays a
+    // command once the date is set. The parts after them take no requests for replicas.
+    this.#parts = [
+      this.transactions,
+      this.ranges,
+      this.effects,
+      this.dates,
+      this.placement,
+      this.standby,
+      standbyCheck,
+    ];
     this.clients = this.#createClientPort();
   }
 
@@ -150,9 +162,7 @@ export class AssembledNode {
       this.#failStart = null;
       void waiting.stop();
     }
-    this.placement.start(this.#host!);
-    this.ranges.start(replica);
-    this.standby.start(this.#host!, replica);
+    for (const part of this.#parts) part.start?.(this.#host!, replica);
     if (leaseMs !== undefined) adjustLease(this.#context, replica, leaseMs);
     reportCheckpointErrors(this.#context, replica, hooks.onError);
     return replica;
@@ -161,8 +171,7 @@ export class AssembledNode {
   /** The first half of an orderly stop: gives up the controller's lock, and the leadership of all groups. */
   async handOver(): Promise<void> {
     const { id, clock, hostLimits } = this.#options;
-    this.ranges.close();
-    await this.placement.close();
+    await Promise.all(this.#parts.map(async (part) => part.handOver?.()));
     await this.keyedGroups.close();
     await handOverAll(clock, id, this.#replicas, hostLimits.protocol.electionTimeoutMs);
   }
@@ -173,26 +182,22 @@ export class AssembledNode {
     const replica = this.#replica;
     this.#replica = null;
     this.#closing.abort();
-    void this.transactions.close();
     void this.#context.client.close();
-    const arbitersClosed = this.standby.close();
+    const closing = this.#parts.map(async (part) => part.close?.());
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
-    await arbitersClosed;
+    await Promise.all(closing);
     const checkpointError = replica?.state().checkpointError ?? null;
     if (checkpointError !== null) this.#options.hooks.onError(checkpointError);
   }
 
   /** Returns the status of the node and, unless `replica` is null, of that replica. */
   status(replica: Replica | null = this.#replica): ReplicaReport {
-    const parts = { ...this.keyedGroups.status(), ...this.ranges.status(), ...this.standby.status() };
     const fields = {
       ...this.#options.hooks.moreStatus?.(),
-      ...parts,
+      ...this.keyedGroups.status(),
+      ...merge(this.#parts.map((part) => part.status?.())),
       clusterId: this.#host?.status().state === "formed" ? this.#host.timelines!.clusterId.toString(16) : "",
-      ...this.dates.status(),
-      ...this.effects.status(),
-      ...this.transactions.status(),
       ...(this.bugs.count === 0 ? {} : { bugs: this.bugs.count, bug: this.bugs.last }),
     };
     return statusFields(this.#options, this.#host, replica, fields, this.#machineErrors, this.keyedGroups);
@@ -247,15 +252,7 @@ export class AssembledNode {
   #createClientPort(): ClientPort {
     const { cluster, id, peers, clock, seed, portLimits, hooks } = this.#options;
     const { relayObserver: observer } = hooks;
-    const topics = {
-      ...groupTopics(this.keyedGroups),
-      ...this.placement.topics,
-      ...this.standby.topics,
-      ...this.#standbyCheck.topics,
-      ...this.ranges.topics,
-      ...this.transactions.topics,
-      ...this.dates.topics,
-    };
+    const topics = merge([groupTopics(this.keyedGroups), ...this.#parts.map((part) => part.topics)]);
     return createClientPort({
       cluster,
       node: id,
@@ -285,14 +282,14 @@ export class AssembledNode {
       machines: this.machines,
       upgradesAutomatically,
       beforeOpen: (options) => this.#completeOptions(options),
-      observe: (replica) =>
-        this.transactions.serve(replica, this.ranges.reporter.observe(replica.group, this.#serve(replica))),
+      observe: (replica) => this.#serve(replica),
       report: hooks.onGroupFailed,
     });
   }
 
   #serve(replica: Replica): ServedReplica {
-    return this.effects.serve(replica, this.dates.serve(replica, this.#options.hooks.serve(replica)));
+    const served = this.#options.hooks.serve(replica);
+    return this.#parts.reduceRight((inner, part) => part.serve?.(replica, inner) ?? inner, served);
   }
 
   #completeOptions(options: ReplicaOptions): ReplicaOptions {
@@ -388,4 +385,8 @@ export class AssembledNode {
       onFailed: (error) => (this.#failStart ?? hooks.onFailed)(error),
     });
   }
+}
+
+function merge<T>(records: readonly (Readonly<Record<string, T>> | undefined)[]): Readonly<Record<string, T>> {
+  return Object.fromEntries(records.flatMap((record) => Object.entries(record ?? {})));
 }

@@ -20,7 +20,7 @@ import {
 import type { LiveReplica } from "@quorate/sdk";
 import { toLiveReplicas } from "./groups/live-replicas.ts";
 import type { Duty } from "./runtime/duty.ts";
-import type { NodeContext } from "./runtime/node-context.ts";
+import type { NodeContext, NodePart } from "./runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "./runtime/node-requests.ts";
 import type { NodeHooks } from "./node-options.ts";
 import { CatchUp } from "./groups/catch-up.ts";
@@ -45,7 +45,7 @@ export interface NodePlacementOptions {
  * Connects a node to the placement of replicas and leaders: the node reports its load, starts steps
  * for the groups that it leads, and runs a controller.
  */
-export class NodePlacement {
+export class NodePlacement implements NodePart {
   readonly #context: NodeContext;
   readonly #options: NodePlacementOptions;
   readonly #controller: PlacementController;
@@ -83,7 +83,6 @@ export class NodePlacement {
     this.#duty = context.duty(DUTY, { round: () => this.#controller.round(), wakeMs: roundMs, backoff });
   }
 
-  /** Must be called once the node serves. */
   start(host: Host): void {
     const { clock, replicas } = this.#context;
     const { machines, repairAfterMs } = this.#options;
@@ -99,7 +98,7 @@ export class NodePlacement {
   }
 
   /** Stops the controller, so that another node can take over. Never rejects. */
-  close(): Promise<void> {
+  handOver(): Promise<void> {
     void this.#duty.stop();
     return this.#controller.close();
   }

@@ -6,7 +6,7 @@ import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { DATE_TOPIC, dateCodec } from "@quorate/sdk";
 import type { Duty } from "../runtime/duty.ts";
-import type { NodeContext } from "../runtime/node-context.ts";
+import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { DATE_STEP_TOPIC, GroupDate, type GroupDateContext, groupCodec, noLeader } from "./group-date.ts";
 import { MajorityClock, WALL_CLOCK_TOPIC, wallClockCodec } from "./majority-clock.ts";
@@ -15,7 +15,7 @@ const TICK_MS = 1_000;
 const TICKS_PER_CHECK = 5;
 
 /** Sets the dates of the groups that this node leads. Unless a machine uses dates, it only answers requests. */
-export class NodeDates {
+export class NodeDates implements NodePart {
   readonly #context: NodeContext;
   readonly #groupContext: GroupDateContext;
   readonly #groups = new Map<number, GroupDate>();

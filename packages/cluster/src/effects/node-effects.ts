@@ -2,7 +2,7 @@ import type { StatusFields } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import { EFFECTS_MACHINE, machineNameOf, needsOf, type PendingEffect } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
-import type { NodeContext } from "../runtime/node-context.ts";
+import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { waitForStandby } from "../standby/wait-for-standby.ts";
 import { Courier, type CourierContext } from "./courier.ts";
@@ -12,7 +12,7 @@ import { LongExchanges } from "./long-exchanges.ts";
 const WARNING_PAUSE_MS = 10_000;
 
 /** Delivers the effects of the groups that this node leads. It does nothing for a log without `quorate.effects`. */
-export class NodeEffects {
+export class NodeEffects implements NodePart {
   readonly #context: CourierContext;
   readonly #replicas = new Map<number, Replica>();
   /** The groups whose logs have the machine. Null until the replica is open. */
@@ -48,7 +48,7 @@ export class NodeEffects {
     };
   }
 
-  /** Must be called when a replica is open. Returns `served`, which confirms a delivery only when the standby has it. */
+  /** Returns `served`, which confirms a delivery only when the standby has it. */
   serve(replica: Replica, served: ServedReplica): ServedReplica {
     const { clock, machines } = this.#context;
     this.#add(replica);

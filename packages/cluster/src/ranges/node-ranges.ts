@@ -1,12 +1,14 @@
 import { catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
 import { LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { NAMES_TOPIC, namesCodecs } from "@quorate/kv";
-import type { Replica } from "@quorate/log";
+import type { Host, Replica } from "@quorate/log";
 import type { MachineDefinition, Shape } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
 import { RANGE_LIMITS, RANGE_TOPICS, rangeCodecs, type RangeLimits } from "@quorate/placement";
+import { MAIN_GROUP } from "@quorate/ranges";
 import type { LiveRanges } from "@quorate/sdk";
 import type { KeyedGroups } from "../groups/keyed-groups.ts";
-import type { NodeContext } from "../runtime/node-context.ts";
+import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import type { NodeTransactions } from "../transactions/node-transactions.ts";
 import { readNames } from "./keyspace-names.ts";
@@ -42,8 +44,8 @@ export interface RangeCounts {
 }
 
 /** The work of one node on ranges: it answers lookups, reports its groups, runs moves, and may control them. */
-export class NodeRanges {
-  readonly reporter: RangeReporter;
+export class NodeRanges implements NodePart {
+  readonly #reporter: RangeReporter;
   readonly #context: NodeRangesContext;
   readonly #locator: Locator;
   readonly #mover: Mover;
@@ -54,7 +56,7 @@ export class NodeRanges {
     const shared = { ...context, limits: { ...RANGE_LIMITS, ...context.limits } };
     this.#context = context;
     this.#locator = new Locator(clock, groups, client);
-    this.reporter = new RangeReporter(clock, () => groups.replicas, definitions, {
+    this.#reporter = new RangeReporter(clock, () => groups.replicas, definitions, {
       stepBytes: shared.limits.splitBytes / SIZE_CHECKS,
       onStep: (group) => bugs.guard("size check", () => this.#checkSize(group, shared.limits.splitBytes)),
     });
@@ -67,8 +69,11 @@ export class NodeRanges {
     });
   }
 
-  /** Must be called once the node serves. */
-  start(main: Replica): void {
+  serve({ group }: Replica, served: ServedReplica): ServedReplica {
+    return group === MAIN_GROUP ? served : this.#reporter.observe(group, served);
+  }
+
+  start(_host: Host, main: Replica): void {
     const wake = (): void => {
       this.#mover.duty.start();
       this.#controller.duty.wake();
@@ -79,7 +84,7 @@ export class NodeRanges {
   }
 
   /** A slice that is under way still moves, as long as the node runs. */
-  close(): void {
+  handOver(): void {
     void this.#controller.duty.stop();
     void this.#mover.duty.stop();
   }
@@ -115,7 +120,7 @@ export class NodeRanges {
   async live(): Promise<LiveRanges> {
     const { catalog } = this.#context.groups;
     const ordered = catalog === null ? [] : rangesOf(catalog).moves;
-    const groups = await this.reporter.report(true);
+    const groups = await this.#reporter.report(true);
     return {
       owned: groups.flatMap(({ group, revision, ranges }) => ranges.map((range) => ({ ...range, group, revision }))),
       moves: this.#mover.progress.flatMap(({ id, bytes: moved }) =>
@@ -133,11 +138,11 @@ export class NodeRanges {
     },
     [RANGE_TOPICS.report]: async (content) => {
       const { node, busyMs } = this.#context;
-      const groups = await this.reporter.report(decodeContent(rangeCodecs.measures, content));
+      const groups = await this.#reporter.report(decodeContent(rangeCodecs.measures, content));
       return rangeCodecs.report.encode({ node, busyMs: busyMs(), groups, moves: this.#mover.progress });
     },
     [RANGE_TOPICS.survey]: async (content) =>
-      rangeCodecs.segments.encode(await this.reporter.survey(decodeContent(rangeCodecs.survey, content))),
+      rangeCodecs.segments.encode(await this.#reporter.survey(decodeContent(rangeCodecs.survey, content))),
     [RANGE_TOPICS.oversized]: () => {
       this.#controller.duty.wake();
       return new Uint8Array(0);

@@ -1,10 +1,13 @@
 import type { Clock } from "@quorate/base";
-import type { Replica } from "@quorate/log";
+import type { StatusFields } from "@quorate/client";
+import type { Host, Replica } from "@quorate/log";
 import type { MachineDefinition, Shape } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
 import type { AskNode } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "./bugs.ts";
 import { Duty, type DutyOptions } from "./duty.ts";
+import type { AnswerTopic } from "./node-requests.ts";
 import { OwnClient } from "./own-client.ts";
 import type { Warn } from "./warnings.ts";
 
@@ -32,6 +35,22 @@ export interface NodeContext {
   readonly connect: () => Quorate;
   /** Returns a duty that stops with the node. Its first round follows `start` or `wake`. */
   readonly duty: (name: string, options: DutyOptions) => Duty;
+}
+
+/** A feature of a node. `AssembledNode` has them in one list, and calls each method of all that have it. */
+export interface NodePart {
+  /** Answers the requests of nodes and operators. */
+  readonly topics?: Readonly<Record<string, AnswerTopic>>;
+  /** Called when a replica is open. Returns what clients reach in place of `served`. */
+  serve?(replica: Replica, served: ServedReplica): ServedReplica;
+  /** Called once the node serves. */
+  start?(host: Host, main: Replica): void;
+  /** Returns fields for the status of the node. */
+  status?(): StatusFields;
+  /** Called first in an orderly stop, while the node still leads its groups. */
+  handOver?(): Promise<void> | void;
+  /** Ends what `NodeContext.signal` does not. Never rejects. */
+  close?(): Promise<void>;
 }
 
 export function createNodeContext(fields: Omit<NodeContext, "client" | "duty">): NodeContext {

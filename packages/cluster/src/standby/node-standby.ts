@@ -7,6 +7,7 @@ import { type AskNode, CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, 
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { Bugs } from "../runtime/bugs.ts";
+import type { NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import { repeat } from "../runtime/timers.ts";
 import { readLocally } from "../runtime/read-locally.ts";
@@ -61,7 +62,7 @@ interface Parts {
 }
 
 /** Everything that a node does for a standby site, above its replicas (docs/protocol-standby.md). */
-export class NodeStandby {
+export class NodeStandby implements NodePart {
   readonly #options: NodeStandbyOptions;
   readonly #closing = new AbortController();
   readonly #arbiters = new Map<string, { readonly arbiter: Arbiter; usedMs: number }>();

@@ -17,7 +17,7 @@ import {
 } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, MAIN_GROUP } from "@quorate/ranges";
-import type { NodeContext } from "../runtime/node-context.ts";
+import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
@@ -51,7 +51,7 @@ export interface AttemptContext {
 type Submit = (command: RangesCommand, done: Done<Reply>) => void;
 
 /** Runs the transactions that this node coordinates as a leader, and finishes those that others have left. */
-export class NodeTransactions {
+export class NodeTransactions implements NodePart {
   /** The attempts of transactions that this node has driven: "committed", or by the cause of their abort. */
   readonly outcomes: Map<string, number> = new Map();
   /** The intents and outcomes that this node has finished for a driver. */
@@ -104,6 +104,7 @@ export class NodeTransactions {
   /** Returns `served` for a keyed group, which also takes calls and reads for `COMMIT_ADDRESS`. */
   serve(replica: Replica, served: ServedReplica): ServedReplica {
     const { group } = replica;
+    if (group === MAIN_GROUP) return served;
     const cleanUp = new CleanUp(this.#cleanUpContext, replica);
     this.#cleanUps.set(group, cleanUp);
     replica.followLeader(() => {
@@ -149,8 +150,9 @@ export class NodeTransactions {
     return { clock, calls: this.calls, cleanUp, createId: () => this.#createId(), standby };
   }
 
-  close(): Promise<void> {
-    return this.calls.close();
+  /** Does not wait for the end of its sessions, which needs the client port. */
+  async close(): Promise<void> {
+    void this.calls.close();
   }
 
   #handle(cleanUp: CleanUp, turns: Turns, bytes: Uint8Array, submit: Submit, done: Done<Reply>): void {
