@@ -1,5 +1,5 @@
 import { argument, type Clock, type Code, QuorateError } from "@quorate/base";
-import { type Client, CLIENT_LIMITS } from "@quorate/client";
+import { type Client, CLIENT_LIMITS, pause } from "@quorate/client";
 import { NAMES_TOPIC, namesCodecs, type NamesPage, type NamesRequest } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import { POSITIONS } from "@quorate/ranges";
@@ -59,6 +59,6 @@ async function readPage(
       if (FINAL.has(error.code) || clock.nowMs() + PAUSE_MS >= endMs)
         throw new QuorateError(failure.code, "not-applied", failure.message, failure.detail, null, failure);
     }
-    await new Promise<void>((resolve) => void clock.after(PAUSE_MS, resolve));
+    await pause(clock, PAUSE_MS, options.signal);
   }
 }

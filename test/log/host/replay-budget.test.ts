@@ -60,15 +60,15 @@ test("a quiet node within its budget takes no checkpoint", () => {
   for (let second = 0; second < 5; second++) assert.deepEqual(check(), []);
 });
 
-test("once the replay of all groups takes over a second, those whose snapshot is cheap by comparison take a checkpoint", () => {
+test("once the replay of all groups takes too long, those whose snapshot is cheap by comparison take a checkpoint", () => {
   const group = (snapshotKib: number, replayMs: number) => [1, snapshotKib, replayMs] as const;
   for (const { what, groups, requests } of [
-    { what: "within the limit", groups: [group(0, 500), group(0, 500)], requests: [] },
-    { what: "above it together", groups: [group(0, 500), group(0, 501), group(0, 1)], requests: [1, 2] },
-    { what: "a large state is not rewritten for that", groups: [group(64 * 1024, 2_000)], requests: [] },
-    { what: "nor does it shelter a small one", groups: [group(1024 * 1024, 0), group(9, 1_001)], requests: [2] },
+    { what: "within the limit", groups: [group(0, 1_500), group(0, 1_500)], requests: [] },
+    { what: "above it together", groups: [group(0, 1_500), group(0, 1_501), group(0, 1)], requests: [1, 2] },
+    { what: "a large state is not rewritten for that", groups: [group(64 * 1024, 8_000)], requests: [] },
+    { what: "nor does it shelter a small one", groups: [group(1024 * 1024, 0), group(9, 3_001)], requests: [2] },
   ])
     assert.deepEqual(createBudget(...groups)(), requests, what);
-  const quiet = createBudget(group(64 * 1024, 2_000));
+  const quiet = createBudget(group(64 * 1024, 8_000));
   assert.deepEqual([quiet(), quiet(), quiet()], [[], [], [1]], "a quiet node has time for a large state");
 });
