@@ -1,11 +1,8 @@
 // npm run bench -- peers [--rounds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- engine|apply [--seconds N] [--value-bytes N] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
-// npm run bench -- sim [--seconds N] [--json]
-// npm run bench -- groups [--json]
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
-// npm run bench -- idle [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- rooms|rooms-restart [--data PATH] [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- idle-groups [--groups N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- busy-groups [--groups N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
@@ -21,9 +18,6 @@
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
 // npm run bench -- scale [--nodes N,...] [--rate CALLS_PER_NODE] [--groups N] [--warm-up N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
-// npm run bench -- recover [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
-// npm run bench -- memory [--nodes N] [--writes N] [--keys N] [--value-bytes N] [--folder PATH] [--json]
-// npm run bench -- snapshot [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- start [--folder PATH] [--json]
 // npm run bench -- page [--seconds N] [--folder PATH] [--json]
 import { resolve } from "node:path";
@@ -35,27 +29,21 @@ import { THIS_CHECKOUT } from "./checkout.ts";
 import { runLoad } from "./cluster-load.ts";
 import { measureDrains } from "./drain.ts";
 import { engineRates } from "./engine.ts";
-import { groupsCost } from "./groups.ts";
 import { measureIdleGroups } from "./idle-groups.ts";
-import { measureIdleKeys } from "./idle-keys.ts";
 import { measureJoins } from "./join.ts";
 import { runKeyedLoad } from "./keyed-load.ts";
 import { measureKilledLeader } from "./killed-leader.ts";
 import { measureKills } from "./kills.ts";
 import { measureLogSize } from "./log-size.ts";
-import { memoryUse } from "./memory.ts";
 import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { measureRanges } from "./ranges.ts";
-import { recoverTimes } from "./recover.ts";
 import { measureRepair } from "./repair.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
 import { measureSilentLeader } from "./silent-leader.ts";
-import { simRates } from "./sim.ts";
 import { measureSites } from "./sites/acceptance.ts";
 import { projectNines } from "./sites/nines.ts";
 import { measureScale } from "./sites/scale.ts";
-import { snapshotStall } from "./snapshot.ts";
 import { measureSpread } from "./spread.ts";
 import { startTimes } from "./start.ts";
 import { fileSystemOf } from "./sync-rate.ts";
@@ -104,7 +92,6 @@ function numberOr(name: Exclude<keyof typeof values, "kill" | "json" | "one-node
 }
 
 const seconds = numberOr("seconds", 8);
-const writes = numberOr("writes", 1_000_000);
 const valueBytes = numberOr("value-bytes", 256);
 const groups = numberOr("groups", 64);
 /** The part of the highest possible rate that clients send while nodes fail or restart. */
@@ -129,13 +116,10 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   engine: () => ({ valueBytes, rates: engineRates(seconds, valueBytes) }),
   apply: () => applyCost(seconds, valueBytes),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),
-  sim: async () => ({ rates: await simRates(seconds) }),
-  groups: () => ({ costs: groupsCost() }),
   put: () => runLoad({ name: "put", ...loadSizes(), oneNode }),
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),
   lock: () => runLoad({ name: "lock", ...loadSizes(), oneNode }),
   call: () => runKeyedLoad({ ...loadSizes(), groups, keys: numberOr("keys", 10_000), killsNode: kill }),
-  idle: () => measureIdleKeys(folder, groups, numberOr("keys", 100_000), valueBytes, restSeconds, seconds),
   rooms: () => measureRooms(roomsOptions()),
   "rooms-restart": () => measureRoomsRestart(roomsOptions()),
   "idle-groups": () =>
@@ -195,13 +179,6 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       seconds: numberOr("seconds", 10),
     }),
   wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
-  recover: async () => ({
-    writes,
-    valueBytes,
-    times: await recoverTimes(folder, writes, numberOr("keys", 100_000), valueBytes),
-  }),
-  memory: () => memoryUse(folder, numberOr("nodes", 3), writes, numberOr("keys", 10_000), valueBytes),
-  snapshot: () => snapshotStall(folder, numberOr("keys", 1_000_000), valueBytes),
   page: () => pageCost(folder, seconds),
   start: async () => ({ milliseconds: await startTimes(folder) }),
 };
