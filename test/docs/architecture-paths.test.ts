@@ -7,8 +7,11 @@ import { parseSync, Visitor } from "oxc-parser";
 const root = new URL("../../", import.meta.url);
 const page = readFileSync(new URL("ARCHITECTURE.md", root), "utf8");
 
-const section = /^## Life of a write\n([\s\S]*?)^## /m.exec(page)?.[1] ?? "";
-const stages = section.split(/^\d+\. /m).slice(1);
+const sectionOf = (what: string): string => new RegExp(`^## Life of a ${what}\\n([\\s\\S]*?)^## `, "m").exec(page)![1]!;
+const stagesOf = (what: string): string[] =>
+  sectionOf(what)
+    .split(/^\d+\. /m)
+    .slice(1);
 
 /** Returns the functions that a stage links to. `callsNext`: an arrow leads to the next one. */
 function functionsOf(stage: string): { name: string; file: string; callsNext: boolean }[] {
@@ -42,6 +45,7 @@ function bodiesOf(file: string, name: string): readonly string[] {
 }
 
 test("the life of a write has eight stages, and one diagram that shows each of them", () => {
+  const [section, stages] = [sectionOf("write"), stagesOf("write")];
   assert.equal(stages.length, 8);
   const diagrams = [...section.matchAll(/^```mermaid\n([\s\S]*?)^```/gm)];
   assert.equal(diagrams.length, 1);
@@ -50,6 +54,7 @@ test("the life of a write has eight stages, and one diagram that shows each of t
 
 test("each stage names functions that are in their files, and that call each other as the arrows say", () => {
   const wrong: string[] = [];
+  const stages = ["write", "transaction", "move", "failover"].flatMap(stagesOf);
   for (const [index, functions] of stages.map(functionsOf).entries()) {
     if (functions.length === 0) wrong.push(`stage ${index + 1} names no function`);
     for (const [at, { name, file, callsNext }] of functions.entries()) {
