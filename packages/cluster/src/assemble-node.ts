@@ -306,20 +306,14 @@ export class AssembledNode {
   }
 
   #createStandby(): NodeStandby {
-    const { id, cluster, clock, site, peers, connectArbiter } = this.#options;
+    const { cluster, site, peers, connectArbiter } = this.#options;
     return new NodeStandby({
-      node: id,
+      ...this.#context,
       cluster,
-      clock,
-      bugs: this.bugs,
       hasSite: site !== undefined,
       connectArbiter,
-      ask: this.#context.ask,
       endpoints: () => [...peers.endpoints.values()],
-      replicas: () => this.#replicas,
       openGroup: (group) => this.keyedGroups.openUnknown(group),
-      connect: () => this.connectInProcess(),
-      warn: this.#context.warn,
     });
   }
 

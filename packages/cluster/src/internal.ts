@@ -15,7 +15,6 @@ export { GROUPS_FILE } from "./groups/groups-file.ts";
 export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
 export { changeSiteSettings } from "./admin/site-settings.ts";
-export { delay } from "./runtime/timers.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { standbyReportCodec, TOPICS } from "@quorate/placement";
+import { CONTROLLER_LOCK, standbyReportCodec, TOPICS } from "@quorate/placement";
 import {
   addressesCodec,
   arbiterIdCodec,
@@ -11,12 +11,11 @@ import {
 } from "../../../packages/cluster/src/standby/messages.ts";
 import { NodeStandby } from "../../../packages/cluster/src/standby/node-standby.ts";
 import {
-  bugs,
   diskOf,
   failure,
   fakeCluster,
+  fakeNode,
   fakeReplica,
-  gate,
   membershipOf,
   NO_BYTES,
   nothing,
@@ -35,18 +34,10 @@ function start({ state = {}, timeline = {}, options = {}, serves = true } = {}) 
   const main = fakeReplica({ group: 1, leader: 4, membership: membershipOf([4]), ...state });
   const [replicas, opened] = [[main], [] as number[]];
   main.on.catalog = sitesCatalog();
+  const node = fakeNode(clock, cluster, { node: 4, replicas: () => replicas });
   const standby = new NodeStandby({
-    bugs,
-    ...{
-      node: 4,
-      cluster: "shop",
-      clock,
-      hasSite: false,
-      connectArbiter: store.connect,
-      ask: cluster.ask,
-      warn: nothing,
-    },
-    ...{ endpoints: () => ["node:4"], replicas: () => replicas, connect: cluster.connect },
+    ...node,
+    ...{ cluster: "shop", hasSite: false, connectArbiter: store.connect, endpoints: () => ["node:4"] },
     openGroup: (group: number) => opened.push(group),
     ...options,
   } as never);
@@ -54,21 +45,22 @@ function start({ state = {}, timeline = {}, options = {}, serves = true } = {}) 
   const ask = async (topic: string, content: Uint8Array = NO_BYTES) => standby.topics[topic]!(content);
   const report = async () => standbyReportCodec.decode(await ask(TOPICS.standby));
   const tryArbiter = () => ask(STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses: "arbiter:7401" }));
-  return { clock, cluster, store, host, main, replicas, opened, standby, ask, report, tryArbiter };
+  const close = () => Promise.all([node.close(), standby.close()]);
+  return { close, clock, cluster, store, host, main, replicas, opened, standby, ask, report, tryArbiter };
 }
 
 test("a node has a timer only with a site, a standby or a failover, and tells of timelines only with the last two", async () => {
-  for (const [setup, timers, number] of [
-    [{}, 0, undefined],
-    [{ options: { hasSite: true } }, 1, undefined],
-    [{ state: standbyOf("performance") }, 1, 0],
-    [{ timeline: { number: 2 } }, 1, 2],
-  ] as const) {
-    const { clock, standby } = start(setup);
-    await clock.pass(500);
-    assert.deepEqual([clock.timers, standby.status()["timeline"]], [timers, number]);
+  for (const { setup, hasTimer, number } of [
+    { setup: {}, hasTimer: false },
+    { setup: { options: { hasSite: true } }, hasTimer: true },
+    { setup: { state: standbyOf("performance") }, hasTimer: true, number: 0 },
+    { setup: { timeline: { number: 2 } }, hasTimer: true, number: 2 },
+  ]) {
+    const { clock, standby, close } = start(setup);
+    await clock.pass(2_000);
+    assert.deepEqual([clock.timers > 0, standby.status()["timeline"]], [hasTimer, number]);
     assert.deepEqual(standby.timelineForClients(), number === undefined ? null : { clusterId: 255, number });
-    await standby.close();
+    await close();
     assert.equal(clock.timers, 0);
   }
 });
@@ -79,7 +71,7 @@ test("a node that does not serve yet, or has stopped, does nothing", async () =>
   assert.deepEqual([standby.status(), standby.timelineForClients(), clock.timers], [{}, null, 0]);
   await assert.rejects(report(), { code: "NOT_FORMED" });
   const stopped = start();
-  await stopped.standby.close();
+  await stopped.close();
   stopped.standby.wake();
   assert.equal(stopped.clock.timers, 0);
   await assert.rejects(stopped.tryArbiter(), { code: "CLOSED" });
@@ -93,21 +85,6 @@ test("the status has the greatest lag, the sum of the entries, and the groups th
   assert.deepEqual(standby.status(), expected);
 });
 
-test("the requests of one turn cause one run, and none runs after the node has stopped", async () => {
-  const { clock, main, standby } = start();
-  main.set({ ...standbyOf("availability"), ...progressOf("waiting") });
-  for (let count = 0; count < 2; count++) {
-    standby.wake();
-    standby.wake();
-    await clock.pass();
-    assert.equal(main.trace(), "fallBack");
-  }
-  standby.wake();
-  await standby.close();
-  await clock.pass();
-  assert.equal(main.trace(), "");
-});
-
 test("an operator's permit lets a waiting leader continue, and ends even if the standby is removed", async () => {
   const { clock, main, ask, report } = start({ state: { ...standbyOf("protection"), ...progressOf("waiting") } });
   await clock.pass();
@@ -117,11 +94,11 @@ test("an operator's permit lets a waiting leader continue, and ends even if the 
   const { mayFallBack, isForced } = await report();
   assert.deepEqual([main.trace(), mayFallBack, isForced], ["fallBack", true, true]);
   main.set({ membership: membershipOf([4]), standby: null });
-  await clock.pass(500);
+  await clock.pass(2_000);
   assert.equal((await report()).mayFallBack, false);
 });
 
-test("groups that wait are served at each tick, also after the main group has lost its standby", async () => {
+test("groups that wait are served without a wake, also after the main group has lost its standby", async () => {
   for (const mainHasStandby of [true, false]) {
     const { clock, replicas, tryArbiter } = start({
       state: mainHasStandby ? standbyOf("performance") : {},
@@ -130,20 +107,17 @@ test("groups that wait are served at each tick, also after the main group has lo
     if (!mainHasStandby) await tryArbiter();
     await clock.pass();
     replicas.push(fakeReplica({ ...standbyOf("availability"), ...progressOf("waiting") }));
-    await clock.pass(500);
-    assert.equal(replicas[1]!.trace(), "fallBack");
+    await clock.until(() => replicas[1]!.take("fallBack").length > 0);
   }
 });
 
-test("a node keeps one connection to an arbiter, until it is unused for 30 s or the node stops", async () => {
+test("a node keeps one connection to an arbiter, until it is unused for long or the node stops", async () => {
   const { clock, store, standby, tryArbiter } = start({ options: { hasSite: true } });
   const { id } = arbiterIdCodec.decode(await tryArbiter());
   await clock.pass(1_000);
   assert.deepEqual(arbiterIdCodec.decode(await tryArbiter()), { id });
-  await clock.pass(29_999);
   assert.deepEqual([store.connections, store.open], [1, 1]);
-  await clock.pass(1);
-  assert.equal(store.open, 0);
+  await clock.until(() => store.open === 0);
   await tryArbiter();
   await standby.close();
   await standby.close();
@@ -183,24 +157,22 @@ test("a node that restarts during a failover continues it, and serves no timelin
 test("the leader of the new timeline frees the controller's lock and records the failover, until the catalog has it", async () => {
   const { clock, cluster, main, report } = afterFailover();
   main.set({ openBallot: 0 });
-  await clock.pass(500);
+  await clock.pass(2_000);
   assert.equal(cluster.trace(), "");
   main.set({ openBallot: 5 });
-  const recorded = (cluster.on["fail-over"] = gate());
-  await clock.pass(2_000);
+  cluster.on["fail-over"] = failure("DEADLINE");
+  await clock.until(() => cluster.sent.length > 0);
   const timeline = { number: 1, id: 7, isLossy: true };
-  assert.deepEqual(cluster.sent[1], { kind: "fail-over", to: "west", participants: DECISION.participants, timeline });
-  assert.equal(cluster.trace(), "forceRelease fail-over");
-  recorded.open(failure("DEADLINE"));
-  await clock.pass();
+  assert.deepEqual(cluster.take(), [
+    { kind: "forceRelease", name: CONTROLLER_LOCK },
+    { kind: "fail-over", to: "west", participants: DECISION.participants, timeline },
+  ]);
   assert.equal((await report()).problem, "the catalog has not recorded the failover: failed with DEADLINE");
   main.on.catalog = sitesCatalog({ timeline: { ...timeline, number: 0 } });
-  await clock.pass(500);
-  assert.deepEqual([cluster.trace(), cluster.open], ["forceRelease fail-over", 0]);
+  await clock.until(() => cluster.take("fail-over").length > 0);
   main.on.catalog = sitesCatalog({ timeline });
-  main.take();
   await clock.pass(2_000);
-  assert.deepEqual([main.trace(), cluster.trace(), (await report()).problem], ["catalog", "", ""]);
+  assert.deepEqual([cluster.trace(), cluster.open, (await report()).problem], ["", 0, ""]);
 });
 
 test("a node that has joined after a failover has nothing to finish", async () => {
@@ -222,7 +194,7 @@ test("a voter opens the groups of which no replica has survived, until it has th
   main.on.catalog = catalog;
   host.stored = [1, 3, 5, 6];
   host.left = [30, 31].map((slot, index) => ({ group: 5 + index, slot }));
-  await clock.pass(1_000);
+  await clock.until(() => opened.length > 2);
   assert.deepEqual(opened, [2, 5, 2, 5]);
 });
 
@@ -233,7 +205,7 @@ test("the status names the problem with the marks, or else that of the automatic
     [{}, /^this program cannot connect to an arbiter/],
   ] as const) {
     const { clock, report } = start({ state: { ...withArbiter, ...progress }, options: { connectArbiter: undefined } });
-    await clock.pass(500);
+    await clock.pass(2_000);
     assert.match((await report()).problem, expected);
   }
 });

@@ -1,12 +1,11 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine, type Cut, type MachineRange, mayMove, type MoveOrder, rangesOf } from "@quorate/catalog";
-import { routerOf } from "@quorate/client";
+import { pause, routerOf } from "@quorate/client";
 import { type AskNode, bytesOf, chooseCut, chooseMiddlePosition, countPositions, weightOf } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
-import { delay } from "../runtime/timers.ts";
 import {
   addEmptyGroups,
   findLowerPart,
@@ -173,7 +172,7 @@ export class RangeOperator {
     // This creates the groups if the cluster has none.
     if (within?.machine === KEYSPACE_MACHINE)
       await routerOf(this.#quorate.client).locate(within.machine, within.from, this.#limit);
-    for (let endMs = clock.nowMs() + (timeoutMs || Infinity); ; await delay(clock, POLL_MS)) {
+    for (let endMs = clock.nowMs() + (timeoutMs || Infinity); ; await pause(clock, POLL_MS)) {
       const view = await this.read();
       const { catalog } = view;
       if (catalog.groups.length === 0)
@@ -223,7 +222,7 @@ export class RangeOperator {
     for (const order of orders)
       ids.push(await changeRanges(this.#quorate, { kind: "order-move", order, cut, plannedAt: null }, this.#limit));
     const total = orders.reduce((sum, { bytes }) => sum + bytes, 0);
-    for (; ; await delay(clock, POLL_MS)) {
+    for (; ; await pause(clock, POLL_MS)) {
       const catalog = await this.#quorate.machine(catalogMachine).read("without-groups", this.#limit);
       const { moves, ended } = rangesOf(catalog);
       const open = moves.filter(({ id }) => ids.includes(id));

@@ -1,11 +1,11 @@
 import { type Clock, nameNodes, QuorateError } from "@quorate/base";
 import { catalogMachine, type CatalogState, type StandbyCommand, type StandbySettings } from "@quorate/catalog";
+import { pause } from "@quorate/client";
 import { describeStandby, readStandbyReports, readStandbyStatus, type StandbyStatus } from "@quorate/placement";
 import { isTransient, type Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { unlessBug } from "../runtime/bugs.ts";
 import { refuseOlderNodes } from "./site-settings.ts";
-import { delay } from "../runtime/timers.ts";
 import { refusal } from "../standby/context.ts";
 import {
   addressesCodec,
@@ -88,7 +88,7 @@ export class StandbyOperator {
 
   /** Returns the first status for which `holds` is true. `what` names that state in the error. */
   async until(what: string, holds: (status: StandbyStatus) => boolean): Promise<StandbyStatus> {
-    for (const endMs = this.#clock.nowMs() + this.#limit.timeoutMs; ; await delay(this.#clock, POLL_MS)) {
+    for (const endMs = this.#clock.nowMs() + this.#limit.timeoutMs; ; await pause(this.#clock, POLL_MS)) {
       const status = await this.status();
       if (holds(status)) return status;
       if (this.#clock.nowMs() < endMs) continue;
@@ -193,7 +193,7 @@ export class StandbyOperator {
 
   async #requireReady(first: StandbyStatus): Promise<void> {
     const endMs = this.#clock.nowMs() + READY_MS_MAX;
-    for (let status = first; ; status = await delay(this.#clock, POLL_MS).then(() => this.status())) {
+    for (let status = first; ; status = await pause(this.#clock, POLL_MS).then(() => this.status())) {
       // A switchover that is half done can be turned back.
       if ((status.isReady && (status.lagMs ?? Infinity) <= SWITCHOVER_LAG_MS_MAX) || status.groups.moving !== undefined)
         return;
@@ -208,7 +208,7 @@ export class StandbyOperator {
     const endMs = this.#clock.nowMs() + this.#limit.timeoutMs;
     const catalog = this.#quorate.machine(catalogMachine);
     let why = "the catalog does not name it";
-    for (; this.#clock.nowMs() < endMs; await delay(this.#clock, POLL_MS)) {
+    for (; this.#clock.nowMs() < endMs; await pause(this.#clock, POLL_MS)) {
       const state = await catalog.read("without-groups", this.#limit).catch((error: unknown) => {
         if (unlessBug(error).code === "CLOSED") throw error;
         why = unlessBug(error).message;

@@ -34,7 +34,6 @@ import type { NodeContext } from "../runtime/node-context.ts";
 import { readLocally } from "../runtime/read-locally.ts";
 import type { StandbyCheck } from "../standby/standby-check.ts";
 import { hasStandby, waitForStandby } from "../standby/wait-for-standby.ts";
-import { delay } from "../runtime/timers.ts";
 import { Lanes } from "./lanes.ts";
 import { type LongExchanges, slowdownMs } from "./long-exchanges.ts";
 
@@ -171,7 +170,7 @@ export class Courier {
     const { id, awaits } = run[0]!;
     const pauseMs = slowdownMs(run);
     if (pauseMs > 0) {
-      await delay(clock, pauseMs);
+      await pause(clock, pauseMs);
       // An endless exchange is mostly in this pause, so an operator could not end it if a drop went unnoticed.
       if ((await queryEffects(quorate, group, { kind: "finished", ids: [id] }, CALL)).ids.length > 0) return true;
     }
@@ -222,7 +221,7 @@ export class Courier {
     for (let polls = 0; polls < BARRIER_POLLS_MAX && !this.duty.isStopped; polls++) {
       const { ids } = await queryEffects(quorate, group, { kind: "finished", ids: [id] }, CALL);
       if (ids.length > 0) return "done";
-      await delay(this.#context.clock, LATER_MS);
+      await pause(this.#context.clock, LATER_MS);
     }
     return new QuorateError("DEADLINE", "not-applied", `it waits for effect ${group}:${id}, from before a move`);
   }

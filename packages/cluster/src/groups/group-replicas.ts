@@ -1,10 +1,10 @@
 import type { Clock, QuorateError } from "@quorate/base";
 import type { CatalogGroup } from "@quorate/catalog";
+import { pause } from "@quorate/client";
 import type { Done, Host, Replica, ReplicaOptions } from "@quorate/log";
 import { probeRead, type ServedReplica } from "@quorate/net";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
-import { delay } from "../runtime/timers.ts";
 import { electionPriorities } from "./election-priorities.ts";
 import { findKnownGroup, type KnownGroups } from "./known-groups.ts";
 import type { GroupMachines } from "./group-machines.ts";
@@ -159,7 +159,7 @@ export class GroupReplicas {
       if (running.every(([, { leader }]) => leader !== 0)) return;
       if (running.every(([, { replica }]) => replica !== null)) openedMs ??= clock.nowMs();
       if (openedMs !== null && clock.nowMs() - openedMs >= leaderMsMax) return;
-      await delay(clock, POLL_MS);
+      await pause(clock, POLL_MS);
     }
   }
 

@@ -1,8 +1,8 @@
 import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { CatalogGroup, NodeDisk } from "@quorate/catalog";
+import { pause } from "@quorate/client";
 import { type Disk, readWholeFile, replaceFile } from "@quorate/log";
 import { groupMapField, type RangeHint } from "@quorate/ranges";
-import { delay } from "../runtime/timers.ts";
 import { initialCountOf, type KnownGroups } from "./known-groups.ts";
 
 /** The name of the file in the data folder. */
@@ -58,7 +58,7 @@ export class GroupsFile {
       );
       if (error === null) return groupsOfDisk(bytes, incarnation);
       if (error.code !== "OVERLOADED" || signal?.aborted === true) return null;
-      await delay(this.#clock, RETRY_MS);
+      await pause(this.#clock, RETRY_MS);
     }
   }
 

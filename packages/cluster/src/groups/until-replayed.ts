@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
+import { pause } from "@quorate/client";
 import type { Replica } from "@quorate/log";
-import { delay } from "../runtime/timers.ts";
 
 const POLL_MS = 10;
 /** A replay that makes no progress for this long may need other nodes, which a start must not wait for. */
@@ -13,7 +13,7 @@ const STALL_MS = 1_000;
 export async function untilReplayed(clock: Clock, replicas: readonly Replica[]): Promise<void> {
   const targets = replicas.map((replica) => replica.state().durableTo);
   let [applied, progressMs] = [-1, 0];
-  for (; ; await delay(clock, POLL_MS)) {
+  for (; ; await pause(clock, POLL_MS)) {
     const behind = replicas
       .map((replica) => replica.state())
       .filter(({ error, halt, appliedTo, role, openBallot }, index) => {

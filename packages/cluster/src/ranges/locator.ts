@@ -1,5 +1,5 @@
 import { type Clock, QuorateError } from "@quorate/base";
-import type { LocateRequest } from "@quorate/client";
+import { type LocateRequest, pause } from "@quorate/client";
 import type { Place, ReadLevel } from "@quorate/machine";
 import {
   GROUPS_MAX,
@@ -20,7 +20,6 @@ import type { KeyedGroups } from "../groups/keyed-groups.ts";
 import type { KnownGroups } from "../groups/known-groups.ts";
 import { unlessBug } from "../runtime/bugs.ts";
 import { queryGroup } from "../runtime/group-calls.ts";
-import { delay } from "../runtime/timers.ts";
 import { findMetaRow } from "./meta-table.ts";
 import type { OwnClient } from "../runtime/own-client.ts";
 
@@ -72,7 +71,7 @@ export class Locator {
       if (machine === KEYSPACE_MACHINE && !groups.requestGroups()) throw keyspacesNotActive();
       if (this.#clock.nowMs() >= endMs)
         throw new QuorateError("NOT_FORMED", "not-applied", `the keyed groups do not exist yet: ${groups.problem}`);
-      await delay(this.#clock, 2 * RETRY_MS);
+      await pause(this.#clock, 2 * RETRY_MS);
     }
     return groups.known;
   }
@@ -110,7 +109,7 @@ export class Locator {
         if (place?.state === "leaving") break;
       }
       if (errors.length > 0 && level === "linearizable") throw errors[0];
-      await delay(this.#clock, RETRY_MS);
+      await pause(this.#clock, RETRY_MS);
     }
     throw new QuorateError("NO_LEADER", "not-applied", "the key is being moved or repaired, and has no owner yet");
   }

@@ -1,11 +1,11 @@
 import { type Clock, QuorateError } from "@quorate/base";
+import { pause } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import { ATTEMPTS_SINCE, type MachineDefinition, machineNameOf, RANGES_MACHINE, type Shape } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { type GroupRanges, type Segment, type SizedRange, type SurveyRequest, weightOf } from "@quorate/placement";
 import { ALL_KEYS, hasKey, intersect, IntervalMap, KEYSPACE_MACHINE, positionBound, type Span } from "@quorate/ranges";
 import { queryLocally } from "../runtime/read-locally.ts";
-import { delay } from "../runtime/timers.ts";
 import { Measurements, type Page } from "./measurements.ts";
 
 /** A survey divides the bytes into about this many segments. */
@@ -139,7 +139,7 @@ export class RangeReporter {
         commands.push(command);
     };
     this.#samplers.add(sample);
-    await delay(this.#clock, SAMPLE_MS);
+    await pause(this.#clock, SAMPLE_MS);
     this.#samplers.delete(sample);
     const counts = new Map<string, number>();
     for (const key of commands.flatMap((command) => keysOf(definition!, command))) {

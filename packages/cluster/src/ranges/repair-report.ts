@@ -1,10 +1,10 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine, rangesOf, type RepairReport } from "@quorate/catalog";
+import { pause } from "@quorate/client";
 import { fitWrites, type HalfTransaction, pageOfHalves } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { callGroup, changeRanges, queryGroup, readPages } from "../runtime/group-calls.ts";
-import { delay } from "../runtime/timers.ts";
 
 /** What repairs have found. The catalog has all of it but the half transactions. */
 export interface LossReport extends RepairReport {
@@ -33,7 +33,7 @@ export async function untilRepaired(quorate: Quorate, clock: Clock, limit: Limit
     const group = FIRST_KEYED_GROUP + index;
     while ((await queryGroup(quorate, group, { kind: "status" }, limit)).isClosed) {
       if (clock.nowMs() >= endMs) throw new QuorateError("DEADLINE", "unknown", `group ${group} is not repaired yet`);
-      await delay(clock, POLL_MS);
+      await pause(clock, POLL_MS);
     }
   }
 }

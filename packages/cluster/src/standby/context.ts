@@ -1,29 +1,20 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import type { CatalogState, StandbyCommand } from "@quorate/catalog";
 import type { Host, Replica } from "@quorate/log";
-import type { AskNode } from "@quorate/placement";
-import type { Bugs } from "../runtime/bugs.ts";
-import type { Warn } from "../runtime/warnings.ts";
+import type { NodeContext } from "../runtime/node-context.ts";
 import type { Arbiter } from "./arbiter.ts";
 
 /** What the parts in this folder need from their node, once it serves. */
-export interface StandbyContext {
-  readonly node: number;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
+export interface StandbyContext extends NodeContext {
   readonly host: Host;
   readonly main: Replica;
-  /** Aborted when the node stops. */
-  readonly signal: AbortSignal;
-  /** Returns the open replicas of all groups. */
-  replicas(): readonly Replica[];
+  /** Returns the pause after a round of a duty, which is idle while nothing concerns a standby. */
+  pauseMs(): number;
   /** Reads this node's copy of the catalog, which needs no leader. */
   readCatalog(): Promise<CatalogState>;
   changeCatalog(command: StandbyCommand): Promise<void>;
   /** @param name - its addresses, or its name in the members of a group. */
   arbiter(name: string): Arbiter;
-  readonly ask: AskNode;
-  readonly warn: Warn;
 }
 
 export function refusal(why: string): QuorateError {

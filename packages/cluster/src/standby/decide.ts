@@ -1,9 +1,9 @@
 import { nameNodes, QuorateError } from "@quorate/base";
 import { addressesOfArbiter, type CatalogState, PARTICIPANTS_MAX } from "@quorate/catalog";
+import { pause } from "@quorate/client";
 import { isSameTimeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { delay } from "../runtime/timers.ts";
 import { refusal, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge, limitParticipants } from "./judge.ts";
 import {
@@ -72,7 +72,7 @@ export async function failOverHere(
   else await context.arbiter(arbiter).update(decide);
   const { decision, verdicts } = proposal!;
   if (!mayContinue(proposal!)) return resultOf(decision, verdicts, false);
-  for (const endMs = context.clock.nowMs() + OPEN_MS_MAX; ; await delay(context.clock, POLL_MS)) {
+  for (const endMs = context.clock.nowMs() + OPEN_MS_MAX; ; await pause(context.clock, POLL_MS)) {
     const final = await participant.collect(decision);
     const { timeline, detached } = participant;
     if (typeof final !== "string" && isSameTimeline(timeline, timelineOf(decision))) {

@@ -1,17 +1,15 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import { addressesOfArbiter, catalogMachine, type CatalogState } from "@quorate/catalog";
 import type { ServedTimeline } from "@quorate/client";
 import { type Host, isSameTimeline, type Replica } from "@quorate/log";
 import type { CallOptions } from "@quorate/machine";
-import { type AskNode, CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
+import { CONTROLLER_LOCK, type StandbyReport, standbyReportCodec, TOPICS } from "@quorate/placement";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
-import type { Bugs } from "../runtime/bugs.ts";
-import type { NodePart } from "../runtime/node-context.ts";
+import { type Duty, IDLE } from "../runtime/duty.ts";
+import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
-import { repeat } from "../runtime/timers.ts";
 import { readLocally } from "../runtime/read-locally.ts";
-import type { Warn } from "../runtime/warnings.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
 import { refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
@@ -35,23 +33,15 @@ const UNUSED_MS_MAX = 30_000;
 const NOTHING: Uint8Array = new Uint8Array(0);
 
 /** What {@link NodeStandby} needs from its node. */
-export interface NodeStandbyOptions {
-  readonly node: number;
+export interface NodeStandbyOptions extends NodeContext {
   readonly cluster: string;
-  readonly clock: Clock;
-  readonly bugs: Bugs;
   /** A node without a site runs no timer here, unless it finds a standby. */
   readonly hasSite: boolean;
   readonly connectArbiter: ConnectArbiter | undefined;
-  readonly ask: AskNode;
   /** The addresses of all nodes of this cluster. */
   endpoints(): readonly string[];
-  replicas(): readonly Replica[];
   /** Opens the replica of a keyed group, if this node knows the group. */
   openGroup(group: number): void;
-  /** Returns a new client that is connected to this node without a network. */
-  connect(): Quorate;
-  readonly warn: Warn;
 }
 
 interface Parts {
@@ -64,19 +54,18 @@ interface Parts {
 /** Everything that a node does for a standby site, above its replicas (docs/protocol-standby.md). */
 export class NodeStandby implements NodePart {
   readonly #options: NodeStandbyOptions;
-  readonly #closing = new AbortController();
+  readonly #duty: Duty;
   readonly #arbiters = new Map<string, { readonly arbiter: Arbiter; usedMs: number }>();
   /** Null until the node serves. */
   #parts: Parts | null = null;
-  #stopTicking: (() => void) | null = null;
+  #isTicking = false;
   /** The last timeline whose failover needs nothing more from this node. */
   #finishedTimeline = 0;
-  #isFinishing = false;
   #isRunDue = false;
-  #finishProblem = "";
 
   constructor(options: NodeStandbyOptions) {
     this.#options = options;
+    this.#duty = options.duty("standby", { round: () => this.#tick(this.#started), wakeMs: TICK_MS });
   }
 
   start(host: Host, main: Replica): void {
@@ -84,7 +73,7 @@ export class NodeStandby implements NodePart {
       ...this.#options,
       host,
       main,
-      signal: this.#closing.signal,
+      pauseMs: () => (this.#isActive ? TICK_MS : IDLE),
       readCatalog: () => readOwnCatalog(main),
       changeCatalog: (command) =>
         this.#withClient((quorate, limit) => quorate.machine(catalogMachine).call(command, limit)),
@@ -104,21 +93,20 @@ export class NodeStandby implements NodePart {
 
   /** Must be called when a leader on this node has a new request for the arbiter. */
   wake(): void {
-    if (this.#parts === null || this.#closing.signal.aborted) return;
+    if (this.#parts === null) return;
     const { clock, bugs } = this.#options;
-    this.#stopTicking ??= repeat(clock, TICK_MS, () => bugs.guard("standby", () => this.#tick(this.#parts!)));
+    this.#isTicking = true;
+    this.#duty.start();
     // Many groups fall back at the same moment, and each run looks at all of them.
     if (this.#isRunDue) return;
     this.#isRunDue = true;
     clock.endOfTurn(() => {
       this.#isRunDue = false;
-      if (!this.#closing.signal.aborted) bugs.guard("mark keeper", () => this.#parts!.keeper.run());
+      if (!this.#options.signal.aborted) bugs.guard("mark keeper", () => this.#parts!.keeper.run());
     });
   }
 
   async close(): Promise<void> {
-    this.#closing.abort();
-    this.#stopTicking?.();
     await Promise.all([...this.#arbiters.values()].map(({ arbiter }) => arbiter.close()));
     this.#arbiters.clear();
   }
@@ -138,7 +126,7 @@ export class NodeStandby implements NodePart {
 
   /** Returns null while a failover is neither possible nor over, so that clients learn nothing new. */
   timelineForClients(): ServedTimeline | null {
-    if (this.#parts === null || this.#stopTicking === null || !this.#isConcerned(this.#parts)) return null;
+    if (this.#parts === null || !this.#isTicking || !this.#isConcerned(this.#parts)) return null;
     const { clusterId, current } = this.#parts.context.host.timelines!;
     return current.isOpen ? { clusterId, number: current.number } : null;
   }
@@ -176,51 +164,48 @@ export class NodeStandby implements NodePart {
     return participant.timeline.number > 0 || context.main.state().membership.members.standby !== undefined;
   }
 
+  /** The main group may lose its standby before the others do. */
+  get #isActive(): boolean {
+    return this.#isConcerned(this.#started) || this.#arbiters.size > 0 || this.#started.keeper.permit !== null;
+  }
+
   #report(): StandbyReport {
     const { keeper, participant, watch } = this.#started;
+    const { problem } = this.#duty;
+    const unfinished = problem === "" ? "" : `the catalog has not recorded the failover: ${problem}`;
     return {
       timeline: participant.timeline.number,
       isPaused: !participant.timeline.isOpen,
       mayFallBack: keeper.permit !== null,
       isForced: keeper.permit?.isForced ?? false,
-      problem: (participant.problem || this.#finishProblem || keeper.problem || watch.problem).slice(0, 2_000),
+      problem: (participant.problem || unfinished || keeper.problem || watch.problem).slice(0, 2_000),
       groups: keeper.groups,
     };
   }
 
-  #tick(parts: Parts): void {
+  #tick(parts: Parts): number {
     const { keeper, watch, participant } = parts;
     const { bugs } = this.#options;
-    // The main group may lose its standby before the others do.
-    if (this.#isConcerned(parts) || this.#arbiters.size > 0 || keeper.permit !== null) {
+    if (this.#isActive) {
       bugs.guard("mark keeper", () => keeper.tick());
       bugs.guard("failover watch", () => watch.tick());
     }
     const { isOpen, number } = participant.timeline;
-    if (isOpen && number > this.#finishedTimeline && !this.#isFinishing) {
-      this.#isFinishing = true;
-      void this.#finish(parts)
-        .catch(
-          (error: unknown) => `the catalog has not recorded the failover: ${bugs.triage("standby", error).message}`,
-        )
-        .then((problem) => {
-          this.#finishProblem = problem;
-          this.#isFinishing = false;
-        });
-    }
+    if (isOpen && number > this.#finishedTimeline) this.#duty.spawn("finish", () => this.#finish(parts));
     for (const [addresses, { arbiter, usedMs }] of this.#arbiters) {
       if (this.#options.clock.nowMs() - usedMs < UNUSED_MS_MAX) continue;
       this.#arbiters.delete(addresses);
       void arbiter.close();
     }
+    return TICK_MS;
   }
 
   /** Starts the groups of which no replica has survived, and records the failover in the catalog. */
-  async #finish({ context: { host, main, node }, participant: { timeline, detached } }: Parts): Promise<""> {
+  async #finish({ context: { host, main, node }, participant: { timeline, detached } }: Parts): Promise<void> {
     const { takeover, number, id } = timeline;
     if (takeover === null || detached === null) {
       this.#finishedTimeline = number;
-      return "";
+      return;
     }
     const catalog = await readOwnCatalog(main);
     const stored = new Set(host.storedGroups().map(({ group }) => group));
@@ -249,22 +234,17 @@ export class NodeStandby implements NodePart {
         await quorate.machine(catalogMachine).call(command, limit);
       });
     }
-    return "";
   }
 
   async #withClient(work: (quorate: Quorate, limit: CallOptions) => Promise<unknown>): Promise<void> {
-    const quorate = this.#options.connect();
-    try {
-      await work(quorate, { timeoutMs: 5_000, signal: this.#closing.signal });
-    } finally {
-      await quorate.close();
-    }
+    const { client, signal } = this.#options;
+    await client.use((quorate) => work(quorate, { timeoutMs: 5_000, signal }), 0);
   }
 
   #arbiter(host: Host, addresses: string): Arbiter {
     const { node, cluster, clock, connectArbiter } = this.#options;
     if (connectArbiter === undefined) throw refusal("this program cannot connect to an arbiter");
-    if (this.#closing.signal.aborted) throw new QuorateError("CLOSED", "not-applied", "the node stops");
+    if (this.#options.signal.aborted) throw new QuorateError("CLOSED", "not-applied", "the node stops");
     const name = `${cluster}/${host.timelines!.clusterId.toString(16)}`;
     const arbiter = this.#arbiters.get(addresses)?.arbiter ?? new Arbiter(addresses, name, connectArbiter, node, clock);
     this.#arbiters.set(addresses, { arbiter, usedMs: clock.nowMs() });

@@ -1,7 +1,7 @@
 import { nameNodes, QuorateError } from "@quorate/base";
+import { pause } from "@quorate/client";
 import { isSameTimeline, type Timeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
-import { delay } from "../runtime/timers.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge } from "./judge.ts";
 import {
@@ -83,7 +83,7 @@ export class Participant {
     for (let pauseMs = PAUSE_MS.first; !this.timeline.isOpen && !signal.aborted;) {
       const problem = await this.#takeStep().catch((error: unknown) => this.#explain(error));
       this.problem = problem === "" ? "" : `the failover waits, because ${problem}`;
-      if (problem !== "") await delay(clock, pauseMs);
+      if (problem !== "") await pause(clock, pauseMs);
       pauseMs = Math.min(2 * pauseMs, PAUSE_MS.most);
     }
     this.problem = "";

@@ -1,6 +1,6 @@
 import { type Clock, type Code, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
-import { routerOf } from "@quorate/client";
+import { pause, routerOf } from "@quorate/client";
 import {
   type Abort,
   type Attempt,
@@ -20,7 +20,6 @@ import type { Quorate } from "@quorate/sdk";
 import { type AtRevision, callRanges, queryGroup, type ReportFor } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import { OwnClient } from "../runtime/own-client.ts";
-import { delay } from "../runtime/timers.ts";
 
 const LIMIT = { timeoutMs: 5_000 };
 const CLAIM_LIMIT = { timeoutMs: 2_000 };
@@ -108,7 +107,7 @@ export class AttemptCalls {
         const result = await this.tryCall(group, { kind: "resolve", id, committedAt, writes });
         if (result === null) return this.#isLost(group);
         if (result.kind !== "declined" || polls === PAUSE_POLLS_MAX) return result.kind === "done";
-        await delay(this.#clock, PAUSE_POLL_MS);
+        await pause(this.#clock, PAUSE_POLL_MS);
       }
     };
     return (await Promise.all(groups.map(resolveAt))).every(Boolean);

@@ -1,4 +1,5 @@
 import { type Clock, QuorateError, reasonOf } from "@quorate/base";
+import { pause } from "@quorate/client";
 import type { Done, Replica } from "@quorate/log";
 import {
   type Claimant,
@@ -15,7 +16,6 @@ import {
   turnRequests,
 } from "@quorate/machine";
 import type { Bugs } from "../runtime/bugs.ts";
-import { delay } from "../runtime/timers.ts";
 import type { AttemptCalls } from "./attempt-calls.ts";
 
 const DUTY = "queue of transactions";
@@ -116,7 +116,7 @@ export class Turns {
   async #hold(request: TurnRequest): Promise<void> {
     const endMs = this.#clock.nowMs() + request.holdMs;
     this.#active.add(request);
-    do await delay(this.#clock, POLL_MS);
+    do await pause(this.#clock, POLL_MS);
     while (this.#active.has(request) && (await this.#claim(request, [])) !== null && this.#clock.nowMs() < endMs);
     this.#active.delete(request);
   }

@@ -1,8 +1,8 @@
 import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
+import { pause } from "@quorate/client";
 import {
   type BackupSources,
-  delay,
   findSources,
   freezeGroups,
   type FrozenGroup,
@@ -176,7 +176,7 @@ function createDownload(
   return async (group, minRevision, writer) => {
     let endMs: number | null = null;
     let lostBefore = "";
-    for (; ; await delay(clock, RETRY_MS)) {
+    for (; ; await pause(clock, RETRY_MS)) {
       const refusals: QuorateError[] = [];
       // The nodes in `endpoints` may have no replica of the group. So ask all other nodes, too.
       const others = client.endpoints().map(({ endpoint }) => endpoint);
@@ -260,7 +260,7 @@ async function downloadFrom(
   let position = 0;
   const readPart = async (): ReturnType<typeof client.snapshotPart> => {
     const limit = { timeoutMs: position === 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
-    for (let endMs: number | null = null; ; await delay(clock, RETRY_MS)) {
+    for (let endMs: number | null = null; ; await pause(clock, RETRY_MS)) {
       try {
         return await client.snapshotPart(endpoint, { group, slot, position, minRevision }, limit);
       } catch (error) {
