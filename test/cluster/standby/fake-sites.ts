@@ -1,4 +1,5 @@
 /** What the nodes 1 to 3 of the primary site "east" and 4 to 6 of the standby "west" know, for unit tests. */
+import assert from "node:assert/strict";
 import { MAJORITY, type Members } from "@quorate/paxos";
 import type {
   Decision,
@@ -77,6 +78,11 @@ export function fakeArbiter(record: object = {}) {
     },
   };
   return arbiter;
+}
+
+/** Stands in for `StandbyContext.arbiter`. */
+export function arbiterNamed<T>(arbiter: T, expected = "a"): (name: string) => T {
+  return (name) => (assert.equal(name, expected), arbiter);
 }
 
 /** The host of a node whose only replica is at rest. */

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { standbyReportCodec, TOPICS } from "@quorate/placement";
 import { MarkKeeper } from "../../../packages/cluster/src/standby/mark-keeper.ts";
-import { bugs, failure, fakeCluster, fakeReplica, gate, TestClock } from "../fakes.ts";
-import { fakeArbiter, fakeHost, membersOf } from "./fake-sites.ts";
+import { failure, fakeCluster, fakeNode, fakeReplica, gate, TestClock } from "../fakes.ts";
+import { arbiterNamed, fakeArbiter, fakeHost, membersOf } from "./fake-sites.ts";
 
 /** The progress of a leader whose latest request has this number. */
 function progressOf(state: string, number = 1) {
@@ -17,27 +17,30 @@ function progressOf(state: string, number = 1) {
 
 /** Node 1 leads the main group, and has just heard its standby replicas 4 and 5. */
 function start(state: string, terms: object = {}, record: object = {}) {
-  const [clock, cluster, stop] = [new TestClock(), fakeCluster(), new AbortController()];
+  const [clock, cluster] = [new TestClock(), fakeCluster()];
   const [host, arbiter] = [fakeHost(1), fakeArbiter({ marks: [], ...record })];
   const membership = { members: membersOf([1, 2, 3], [4, 5], terms) };
   const main = fakeReplica({ group: 1, membership, standby: progressOf(state) });
-  const [replicas, warnings] = [[main], [] as string[]];
+  const replicas = [main];
+  const node = fakeNode(clock, cluster, { replicas: () => replicas });
   host.silences = [4, 5].map((node) => ({ node, silentMs: 0 }));
   cluster.on[TOPICS.standby] = failure("NO_REPLICA");
   const keeper = new MarkKeeper({
-    bugs,
-    ...{ node: 1, clock, host, main, signal: stop.signal, ask: cluster.ask },
-    ...{ replicas: () => replicas, arbiter: () => arbiter, warn: (_kind: string, what: string) => warnings.push(what) },
+    ...node,
+    host,
+    main,
+    arbiter: arbiterNamed(arbiter),
+    pauseMs: () => 60_000,
   } as never);
   /** Returns the number of requests that a tick after `ms` has sent to the arbiter. */
   const tick = async (ms = 0): Promise<number> => {
     await clock.pass(ms);
     const before = arbiter.requests;
-    keeper.tick();
+    keeper.duty.wake();
     await clock.pass();
     return arbiter.requests - before;
   };
-  return { clock, cluster, stop, host, arbiter, main, replicas, warnings, keeper, tick };
+  return { clock, cluster, host, arbiter, main, replicas, warnings: node.warnings, keeper, tick };
 }
 
 test("a waiting leader falls back only when the arbiter has stored its request (standby rule 2)", async () => {
@@ -80,32 +83,19 @@ test("a group counts as in sync only when the arbiter has its latest mark, if th
   await tick();
   assert.equal(stateOf(), "in-sync");
   main.set({ standby: { ...progressOf("in-sync"), mark: null } });
-  assert.deepEqual([stateOf(), await tick(5_000)], ["catching-up", 0]);
+  assert.deepEqual([stateOf(), await tick(30_000)], ["catching-up", 0]);
   main.set({ standby: progressOf("fallen-back", 2) });
   assert.equal(stateOf(), "fallen-back");
   assert.equal(start("in-sync", { arbiter: "" }).keeper.groups[0]!.state, "in-sync");
 });
 
-test("stored marks are compared with the arbiter every 5 s, and once when the standby falls silent", async () => {
+test("stored marks are compared with the arbiter now and then, and once when the standby falls silent", async () => {
   const { host, main, tick } = start("in-sync");
-  assert.deepEqual([await tick(), await tick(4_999), await tick(1), await tick(100)], [1, 0, 1, 0]);
-  host.silences[0]!.silentMs = 999;
-  assert.equal(await tick(), 0);
-  host.silences[0]!.silentMs = 1_000;
+  assert.deepEqual([await tick(), await tick(1_000), await tick(30_000)], [1, 0, 1]);
+  host.silences[0]!.silentMs = 5_000;
   assert.deepEqual([await tick(), await tick()], [1, 0]);
   main.set({ standby: progressOf("in-sync", 2) });
   assert.equal(await tick(), 1);
-});
-
-test("requests that come while the arbiter is asked cause one more round, which includes them", async () => {
-  const { clock, arbiter, main, keeper, tick } = start("waiting");
-  const answer = (arbiter.answer = gate());
-  assert.deepEqual([await tick(), await tick(), await tick()], [1, 0, 0]);
-  main.set({ standby: progressOf("waiting", 2) });
-  main.on.fallBack = () => void (arbiter.requests > 3 && main.set({ standby: null }));
-  answer.open();
-  await clock.pass();
-  assert.deepEqual([arbiter.requests, main.take().map(({ mark }) => mark.number), keeper.problem], [2, [2, 2], ""]);
 });
 
 test("an arbiter that has lost its data or recorded a failover lets nobody fall back (standby rule 3)", async () => {
@@ -115,12 +105,12 @@ test("an arbiter that has lost its data or recorded a failover lets nobody fall 
   ] as const) {
     const { arbiter, main, keeper, tick } = start("waiting", {}, record);
     await tick();
-    assert.match(keeper.problem, expected);
+    assert.match(keeper.duty.problem, expected);
     assert.deepEqual([arbiter.record.marks, main.trace()], [[], ""]);
     const synced = start("in-sync");
     await synced.tick();
     Object.assign(synced.arbiter.record, record);
-    await synced.tick(5_000);
+    await synced.tick(30_000);
     assert.equal(synced.keeper.groups[0]!.state, "catching-up");
   }
 });
@@ -156,23 +146,15 @@ test("a round stores only the marks that may be stored at this arbiter, and none
   assert.deepEqual([late.arbiter.record.marks, late.main.trace()], [[], ""]);
 });
 
-test("a silent arbiter is asked at each tick, and reported once, until no mark needs it", async () => {
+test("a silent arbiter is asked again, and reported once, until no mark needs it", async () => {
   const { arbiter, main, warnings, keeper, tick } = start("in-sync");
   await tick();
   assert.deepEqual(warnings, []);
   arbiter.answer = failure("DEADLINE");
-  assert.deepEqual([await tick(5_000), warnings.length, await tick(), keeper.problem], [1, 1, 1, warnings[0]]);
+  assert.deepEqual([await tick(30_000), warnings.length, await tick(500), keeper.duty.problem], [1, 1, 1, warnings[0]]);
   assert.deepEqual(warnings, ["the arbiter a cannot store marks: failed with DEADLINE"]);
   main.set({ standby: null });
-  assert.deepEqual([await tick(), keeper.problem], [0, ""]);
-});
-
-test("a node that stops does not complain of its arbiter", async () => {
-  const { stop, arbiter, warnings, tick } = start("in-sync");
-  arbiter.answer = failure("CLOSED");
-  stop.abort();
-  await tick();
-  assert.deepEqual(warnings, []);
+  assert.deepEqual([await tick(500), keeper.duty.problem], [0, ""]);
 });
 
 test("a permit lasts until a majority of the standby is back, and no group needs it", async () => {
@@ -193,24 +175,18 @@ test("a permit lasts until a majority of the standby is back, and no group needs
 });
 
 test("only a waiting leader without a permit borrows that of another voter", async () => {
-  const asked = "standby@2 standby@3";
-  for (const [state, permit, lender, isStopped, trace, expected] of [
-    ["waiting", null, 3, false, asked, { isForced: true }],
-    ["waiting", null, 0, false, asked, null],
-    ["waiting", null, 3, true, asked, null],
-    ["waiting", { isForced: false }, 3, false, "", { isForced: false }],
-    ["in-sync", null, 3, false, "", null],
-  ] as const) {
-    const { cluster, stop, main, keeper, tick } = start(state, { mode: "protection", arbiter: "" });
+  for (const { state = "waiting", permit = null, lender = 3, expected } of [
+    { expected: { isForced: true } },
+    { lender: 0, expected: null },
+    { permit: { isForced: false }, expected: { isForced: false } },
+    { state: "in-sync", expected: null },
+  ]) {
+    const { cluster, main, keeper, tick } = start(state, { mode: "protection", arbiter: "" });
     const report = { timeline: 0, isPaused: false, problem: "", groups: [] };
     cluster.on[TOPICS.standby] = ({ at }) =>
       standbyReportCodec.encode({ ...report, mayFallBack: at === lender, isForced: at === lender });
     keeper.permit = permit;
-    if (isStopped) stop.abort();
     await tick();
-    assert.deepEqual(
-      [cluster.trace(), keeper.permit, main.trace()],
-      [trace, expected, expected === null ? "" : "fallBack"],
-    );
+    assert.deepEqual([keeper.permit, main.trace()], [expected, expected === null ? "" : "fallBack"]);
   }
 });

@@ -2,11 +2,12 @@ import { addressesOfArbiter } from "@quorate/catalog";
 import { isSameTimeline, type Replica } from "@quorate/log";
 import { standbyReplicasOf, type StandbyProgress, type StandbyTerms } from "@quorate/paxos";
 import { type StandbyGroupReport, standbyReportCodec, TOPICS } from "@quorate/placement";
+import { unlessBug } from "../runtime/bugs.ts";
+import type { Duty } from "../runtime/duty.ts";
 import { compareMarks, withMarks } from "./arbiter.ts";
-import { silenceOf, type StandbyContext } from "./context.ts";
+import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import type { ArbiterRecord, GroupMark } from "./messages.ts";
 
-const DUTY = "mark keeper";
 /** The marks are compared with the arbiter's this often, because it may have been replaced by an empty one. */
 const VERIFY_MS = 5_000;
 /** A node that was heard this recently is back. */
@@ -24,18 +25,18 @@ interface LedGroup {
 export class MarkKeeper {
   /** An operator's permission to fall back. It ends when the standby is back. */
   permit: { readonly isForced: boolean } | null = null;
-  /** Why the last attempt to store marks failed; empty if it succeeded. */
-  problem = "";
+  /** Must be woken when a leader has a new request, or an operator has given a permit. */
+  readonly duty: Duty;
   readonly #context: StandbyContext;
   /** The marks of the last answer of each arbiter. */
   readonly #stored = new Map<string, ReadonlyMap<number, GroupMark>>();
-  #isStoring = false;
-  #mustRunAgain = false;
   #verifyMs = -Infinity;
   #wasSilent = false;
 
   constructor(context: StandbyContext) {
+    const onProblem = (problem: string): void => context.warn("marks-not-stored", problem);
     this.#context = context;
+    this.duty = context.duty("mark keeper", { round: () => this.#round(), onProblem });
   }
 
   get groups(): readonly StandbyGroupReport[] {
@@ -46,33 +47,30 @@ export class MarkKeeper {
     });
   }
 
-  /** Must be called regularly. */
-  tick(): void {
+  /** Only starts requests, so that a silent arbiter cannot delay a fall-back that an operator has forced. */
+  #round(): number {
     const led = this.#findLed();
     const isWaiting = ({ progress }: LedGroup): boolean => progress.state === "waiting";
-    if (this.permit === null && led.some(isWaiting)) this.#context.bugs.guard(DUTY, () => this.#borrowPermit());
+    if (this.permit === null && led.some(isWaiting)) this.duty.spawn("permit", () => this.#borrowPermit());
     const isNeeded = led.some((each) => isWaiting(each) || each.progress.state === "fallen-back");
     const isSilent = !this.#isStandbyBack();
     if (this.permit !== null && !isNeeded && !isSilent) this.permit = null;
     // A fall-back may follow. Without a read now, its first compare-and-set would probably fail.
     if (isSilent && !this.#wasSilent) this.#verifyMs = -Infinity;
     this.#wasSilent = isSilent;
-    this.run(led);
+    this.#serve(led);
+    return this.#context.pauseMs();
   }
 
-  /** Must be called when a leader has a new request, or an operator has given a permit. */
-  run(led: readonly LedGroup[] = this.#findLed()): void {
+  #serve(led: readonly LedGroup[]): void {
     const wanted = led.filter((each) => this.#mayStore(each));
     for (const { replica, terms, progress, mark } of wanted)
       if (progress.state === "waiting" && (terms.arbiter === "" || this.permit?.isForced === true))
         replica.fallBack(mark!);
     const marked = wanted.filter(({ terms }) => terms.arbiter !== "");
-    if (marked.length === 0) this.problem = "";
-    const isDue = this.#context.clock.nowMs() >= this.#verifyMs || this.problem !== "";
+    const isDue = this.#context.clock.nowMs() >= this.#verifyMs || this.duty.problem !== "";
     const hasNews = marked.some((each) => !this.#isStored(each) || each.progress.state === "waiting");
-    if (marked.length === 0 || (!isDue && !hasNews)) return;
-    if (this.#isStoring) this.#mustRunAgain = true;
-    else this.#context.bugs.guard(DUTY, () => this.#storeAll(marked));
+    if (marked.length > 0 && (isDue || hasNews)) this.duty.spawn("store", () => this.#storeAll(marked));
   }
 
   /** In mode `protection`, a silent standby stays in sync, and can take over, until an operator decides otherwise. */
@@ -87,26 +85,17 @@ export class MarkKeeper {
   }
 
   async #storeAll(marked: readonly LedGroup[]): Promise<void> {
-    const { clock, bugs, signal } = this.#context;
     const arbiters = [...new Set(marked.map(({ terms }) => terms.arbiter))];
-    this.#isStoring = true;
     const problems = await Promise.all(
       arbiters.map((name) =>
         this.#store(name).catch(
-          (error: unknown) =>
-            `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${bugs.triage(DUTY, error).message}`,
+          (error: unknown) => `the arbiter ${addressesOfArbiter(name)} cannot store marks: ${unlessBug(error).message}`,
         ),
       ),
     );
-    this.#isStoring = false;
-    if (signal.aborted) return;
-    const problem = problems.find((each) => each !== "") ?? "";
-    if (problem !== "" && this.problem === "") this.#context.warn("marks-not-stored", problem);
-    this.problem = problem;
-    this.#verifyMs = clock.nowMs() + VERIFY_MS;
-    if (!this.#mustRunAgain) return;
-    this.#mustRunAgain = false;
-    this.run();
+    this.#verifyMs = this.#context.clock.nowMs() + VERIFY_MS;
+    const problem = problems.find((each) => each !== "");
+    if (problem !== undefined) throw refusal(problem);
   }
 
   /** Returns why the arbiter refuses the marks; empty if it does not. */
@@ -149,7 +138,7 @@ export class MarkKeeper {
     const lender = answers.find((answer) => answer.status === "fulfilled" && answer.value.mayFallBack);
     if (lender?.status !== "fulfilled" || this.#context.signal.aborted) return;
     this.permit ??= { isForced: lender.value.isForced };
-    this.run();
+    this.duty.wake();
   }
 
   #isStandbyBack(): boolean {

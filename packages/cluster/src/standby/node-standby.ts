@@ -61,7 +61,6 @@ export class NodeStandby implements NodePart {
   #isTicking = false;
   /** The last timeline whose failover needs nothing more from this node. */
   #finishedTimeline = 0;
-  #isRunDue = false;
 
   constructor(options: NodeStandbyOptions) {
     this.#options = options;
@@ -94,16 +93,9 @@ export class NodeStandby implements NodePart {
   /** Must be called when a leader on this node has a new request for the arbiter. */
   wake(): void {
     if (this.#parts === null) return;
-    const { clock, bugs } = this.#options;
     this.#isTicking = true;
     this.#duty.start();
-    // Many groups fall back at the same moment, and each run looks at all of them.
-    if (this.#isRunDue) return;
-    this.#isRunDue = true;
-    clock.endOfTurn(() => {
-      this.#isRunDue = false;
-      if (!this.#options.signal.aborted) bugs.guard("mark keeper", () => this.#parts!.keeper.run());
-    });
+    this.#parts.keeper.duty.wake();
   }
 
   async close(): Promise<void> {
@@ -178,7 +170,7 @@ export class NodeStandby implements NodePart {
       isPaused: !participant.timeline.isOpen,
       mayFallBack: keeper.permit !== null,
       isForced: keeper.permit?.isForced ?? false,
-      problem: (participant.problem || unfinished || keeper.problem || watch.problem).slice(0, 2_000),
+      problem: (participant.problem || unfinished || keeper.duty.problem || watch.problem).slice(0, 2_000),
       groups: keeper.groups,
     };
   }
@@ -187,7 +179,7 @@ export class NodeStandby implements NodePart {
     const { keeper, watch, participant } = parts;
     const { bugs } = this.#options;
     if (this.#isActive) {
-      bugs.guard("mark keeper", () => keeper.tick());
+      keeper.duty.start();
       bugs.guard("failover watch", () => watch.tick());
     }
     const { isOpen, number } = participant.timeline;
