@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { bugs } from "../fakes.ts";
+import { fakeCluster, fakeNode, gate, TestClock } from "../fakes.ts";
 import { FailoverWatch } from "../../../packages/cluster/src/standby/failover-watch.ts";
-import { FakeClock } from "../../client/fake-clock.ts";
+import { arbiterNamed } from "./fake-sites.ts";
 
 /** Node 1, in the primary site "east", is the only voter. Node 2 is its standby in "west". */
 function start(node: 1 | 2, settings: object = {}) {
-  const clock = new FakeClock();
+  const clock = new TestClock();
   const world = { hasLeader: true, isOpen: true, answer: async (): Promise<void> => undefined };
   const known = {
     record: { id: "1", timeline: { number: 1 }, decision: null as unknown },
@@ -16,10 +16,8 @@ function start(node: 1 | 2, settings: object = {}) {
     silences: [] as object[],
     actions: [] as string[],
   };
-  const stop = new AbortController();
   const locks = new Map<string, AbortController>();
   const tried: string[] = [];
-  const warnings: string[] = [];
   const arbiter = {
     addresses: "arbiter:7401",
     read: async () => (known.reads++, known.record),
@@ -39,20 +37,17 @@ function start(node: 1 | 2, settings: object = {}) {
     standby: { primary: "east", standby: "west", mode: "protection", failoverAfterMs: 8_000, ...settings },
   };
   const context = {
-    bugs,
-    node,
-    clock,
+    ...fakeNode(clock, fakeCluster(), { node }),
     main,
     host: {
       leaders: () => new Map(world.hasLeader ? [[MAIN_GROUP, 1]] : []),
       status: () => ({ silences: known.silences }),
       timelines: { yieldTo: (number: number) => known.actions.push(`yield to ${number}`) },
     },
-    signal: stop.signal,
+    pauseMs: () => 500,
     changeCatalog: async ({ kind, id }) => known.actions.push(`${kind} ${id}`),
     replicas: () => [main],
-    arbiter: () => arbiter,
-    warn: (_kind: string, what: string) => warnings.push(what),
+    arbiter: arbiterNamed(arbiter, arbiter.addresses),
     readCatalog: async () => catalog,
   };
   const participant = {
@@ -65,20 +60,20 @@ function start(node: 1 | 2, settings: object = {}) {
     },
   };
   const watch = new FailoverWatch(context as never, participant as never);
+  watch.duty.start();
   /** Returns the sites whose lock is held afterwards. */
   const pass = async (seconds: number): Promise<string[]> => {
-    for (let count = 0; count < seconds; count++) await clock.pass(1_000).then(() => watch.tick());
+    await clock.pass(1_000 * seconds);
     return [...locks.keys()];
   };
-  return { world, known, state, catalog, stop, watch, locks, tried, warnings, pass };
+  return { clock, world, known, state, catalog, watch, locks, tried, warnings: context.warnings, pass };
 }
 
 test("a voter holds the lock of its site through an election, but not without a leader or on a closed timeline", async () => {
   const { world, tried, pass } = start(1);
   assert.deepEqual(await pass(1), ["east"]);
   world.hasLeader = false;
-  assert.deepEqual(await pass(2), ["east"]);
-  assert.deepEqual(await pass(1), []);
+  assert.deepEqual(await pass(1), ["east"]);
   assert.deepEqual(await pass(20), []);
   world.hasLeader = true;
   assert.deepEqual(await pass(1), ["east"]);
@@ -107,39 +102,41 @@ test("a standby asks for the primary's lock only after `failoverAfterMs` without
     world.hasLeader = false;
     await pass(7);
     assert.deepEqual(tried, ["west"]);
-    assert.deepEqual(await pass(1), ["east", "west"]);
-    assert.deepEqual([tried.includes("east"), watch.problem], [asks, ""]);
+    assert.deepEqual(await pass(2), ["east", "west"]);
+    assert.deepEqual([tried.includes("east"), watch.duty.problem], [asks, ""]);
   }
 });
 
 test("a slow arbiter gets one request at a time, and a silent one is reported once for each outage", async () => {
   const { world, watch, locks, tried, warnings, pass } = start(1);
-  const slow = new Promise<void>(setImmediate);
+  const slow = gate();
   world.answer = () => slow;
-  await Promise.all([watch.tick(), watch.tick()]);
+  await pass(3);
   assert.deepEqual(tried, ["east"]);
+  slow.open();
+  await pass(1);
   for (const count of [1, 2]) {
     locks.get("east")!.abort();
     locks.clear();
     world.answer = () => Promise.reject(new QuorateError("DEADLINE", "unknown", "timed out"));
     await pass(3);
-    assert.equal(watch.problem, "the arbiter arbiter:7401 does not answer: timed out");
+    assert.equal(watch.duty.problem, "the arbiter arbiter:7401 does not answer: timed out");
     world.answer = () => slow;
-    assert.deepEqual([await pass(1), watch.problem, warnings.length], [["east"], "", count]);
+    assert.deepEqual([await pass(1), watch.duty.problem, warnings.length], [["east"], "", count]);
   }
 });
 
 test("a voter that hears its leader keeps the lock although the leader is not open, but a standby does not count it", async () => {
-  for (const [role, leader, silentMs, held] of [
-    ["leader", 1, 9_000, ["east"]],
-    ["follower", 3, 999, ["east"]],
-    ["follower", 3, 1_000, []],
-    ["non-voter", 3, 0, ["west"]],
-  ] as const) {
+  for (const { role, leader, silentMs, held } of [
+    { role: "leader", leader: 1, silentMs: 9_000, held: ["east"] },
+    { role: "follower", leader: 3, silentMs: 500, held: ["east"] },
+    { role: "follower", leader: 3, silentMs: 5_000, held: [] },
+    { role: "non-voter", leader: 3, silentMs: 0, held: ["west"] },
+  ]) {
     const { world, known, state, locks, tried, pass } = start(role === "non-voter" ? 2 : 1);
     Object.assign(state, { role, leader });
     [world.hasLeader, known.silences] = [false, [{ node: 3, silentMs }]];
-    assert.deepEqual(await pass(4), held);
+    assert.deepEqual(await pass(6), held);
     locks.set("east", new AbortController());
     await pass(4);
     assert.equal(tried.includes("east"), true);
@@ -154,28 +151,26 @@ test("a node that was removed, or whose cluster has no standby any more, asks th
   }
 });
 
-test("the record is read every 5 s, and a standby whose lock is taken tries as often", async () => {
-  const { known, locks, tried, pass } = start(2);
+test("a standby whose lock is taken tries again only as often as it reads the record", async () => {
+  const { clock, known, locks, tried } = start(2);
   locks.set("west", new AbortController());
-  await pass(5);
-  assert.deepEqual([known.reads, tried.length], [1, 1]);
-  await pass(1);
-  assert.deepEqual([known.reads, tried.length], [2, 2]);
+  await clock.until(() => known.reads === 3);
+  assert.equal(tried.length, 3);
 });
 
 test("a participant joins a newer decision at the arbiter, and then starts no failover of its own", async () => {
-  for (const [number, participant, actions, locked] of [
-    [2, 2, ["detach"], ["west"]],
-    [2, 3, [], ["west", "east"]],
-    [1, 2, [], ["west", "east"]],
-  ] as const) {
+  for (const { number, participant, actions, takesOver } of [
+    { number: 2, participant: 2, actions: ["detach"], takesOver: false },
+    { number: 2, participant: 3, actions: [], takesOver: true },
+    { number: 1, participant: 2, actions: [], takesOver: true },
+  ]) {
     const { world, known, locks, tried, pass } = start(2, { failoverAfterMs: 1_000 });
     locks.set("east", new AbortController());
     world.hasLeader = false;
     known.record.timeline = { number };
     known.record.decision = { number, participants: [{ node: participant }] };
-    await pass(1);
-    assert.deepEqual([known.actions, tried], [actions, locked]);
+    await pass(2);
+    assert.deepEqual([known.actions, tried.includes("east")], [actions, takesOver]);
   }
 });
 
@@ -196,23 +191,15 @@ test("a node stops for a newer timeline at the arbiter that is open, or accepts 
 });
 
 test("only the open leader adopts a new record, and only of the arbiter in the settings (standby rule 3)", async () => {
-  for (const [openBallot, arbiter, arbiterId, actions] of [
-    [5, "arbiter:7401", "0", ["adopt-arbiter 1"]],
-    [5, "arbiter:7401", "1", []],
-    [5, "other:7401", "0", []],
-    [0, "arbiter:7401", "0", []],
-  ] as const) {
+  for (const { openBallot = 5, arbiter = "arbiter:7401", arbiterId = "0", actions } of [
+    { actions: ["adopt-arbiter 1"] },
+    { arbiterId: "1", actions: [] },
+    { arbiter: "other:7401", actions: [] },
+    { openBallot: 0, actions: [] },
+  ]) {
     const { known, state, pass } = start(1, { arbiter, arbiterId });
     state.openBallot = openBallot;
     await pass(1);
     assert.deepEqual(known.actions, actions);
   }
-});
-
-test("a node that stops does not complain of its arbiter", async () => {
-  const { world, stop, warnings, pass } = start(1);
-  world.answer = () => Promise.reject(new QuorateError("CLOSED", "unknown", "closed"));
-  stop.abort();
-  await pass(1);
-  assert.deepEqual(warnings, []);
 });

@@ -4,8 +4,9 @@ import type { HeldLock } from "@quorate/lock";
 import type { Replica } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { unlessBug } from "../runtime/bugs.ts";
+import type { Duty } from "../runtime/duty.ts";
 import type { Arbiter } from "./arbiter.ts";
-import { silenceOf, type StandbyContext } from "./context.ts";
+import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
 import type { Participant } from "./participant.ts";
 
@@ -23,8 +24,8 @@ const AUTOMATIC = { acceptsLoss: false, isForced: false, isDryRun: false, lockPa
  * of that site. So one cut link causes no failover, not even during a switchover, when both sites have voters.
  */
 export class FailoverWatch {
-  /** Why the arbiter cannot be used, or why the standby does not take over; empty if all is well. */
-  problem = "";
+  /** Its problem says why the arbiter cannot be used, or why the standby does not take over. */
+  readonly duty: Duty;
   readonly #context: StandbyContext;
   readonly #participant: Participant;
   /** The lock of this node's site. */
@@ -33,17 +34,18 @@ export class FailoverWatch {
   #ledMs: ReadonlyMap<number, number> = new Map();
   #tickMs: number;
   #checkMs = -Infinity;
-  #isBusy = false;
 
   constructor(context: StandbyContext, participant: Participant) {
     this.#context = context;
     this.#participant = participant;
     this.#tickMs = context.clock.nowMs();
+    const onProblem = (problem: string): void => context.warn("failover-impossible", problem);
+    this.duty = context.duty("failover watch", { round: () => this.#round(), onProblem });
   }
 
-  /** Must be called regularly. */
-  async tick(): Promise<void> {
-    const { main, host, clock, bugs, signal, warn, replicas } = this.#context;
+  /** Keeps the time without a leader even while the arbiter is slow. */
+  #round(): number {
+    const { main, host, clock, replicas } = this.#context;
     const { role, leader, membership } = main.state();
     const isVoter = role === "leader" || role === "follower";
     const led = new Set(host.leaders().keys());
@@ -52,20 +54,14 @@ export class FailoverWatch {
     const leaderless = replicas().filter(({ group }) => !led.has(group));
     this.#ledMs = new Map(leaderless.map(({ group }) => [group, this.#ledMs.get(group) ?? this.#tickMs]));
     this.#tickMs = clock.nowMs();
-    if (this.#isBusy) return;
     const name = this.#participant.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
-    this.#isBusy = true;
-    const problem = await this.#act(name, isVoter).catch(
-      (error: unknown) => bugs.triage("failover watch", error).message,
-    );
-    this.#isBusy = false;
-    if (problem !== "" && this.problem === "" && !signal.aborted) warn("failover-impossible", problem);
-    this.problem = problem;
+    this.duty.spawn("arbiter", () => this.#act(name, isVoter));
+    return this.#context.pauseMs();
   }
 
-  async #act(name: string, isVoter: boolean): Promise<string> {
+  async #act(name: string, isVoter: boolean): Promise<void> {
     const { node, main, clock, readCatalog, replicas } = this.#context;
-    if (name === "") return this.#unlock().then(() => "");
+    if (name === "") return this.#unlock();
     const arbiter = this.#context.arbiter(name);
     const { nodes, standby: settings } = await readCatalog();
     const siteOf = (id: number): string | undefined =>
@@ -73,29 +69,33 @@ export class FailoverWatch {
     const site = siteOf(node);
     const votesElsewhere = (replica: Replica): boolean =>
       replica.state().membership.members.voters.every((voter) => siteOf(voter.node) !== site);
+    // The lock says "this site is alive, do not take over". Voters without a leader give it up, although they run,
+    // because they serve nobody. The other site holds its own, since it may have the voters of some keyed groups.
     const wantsLock = isVoter ? this.#leaderlessMs(main) < LEADERLESS_MS_MAX : votesElsewhere(main);
     if (!wantsLock || this.#lock?.arbiter !== arbiter || this.#lock.held.signal.aborted) await this.#unlock();
-    if (settings === undefined || site === undefined) return "";
+    if (settings === undefined || site === undefined) return;
     const isCheckDue = clock.nowMs() >= this.#checkMs;
     if (wantsLock && this.#lock === null && (isVoter || isCheckDue)) {
       const held = await this.#use(arbiter, arbiter.tryLock(site));
       this.#lock = held === null ? null : { held, arbiter };
     }
     if (isCheckDue) await this.#checkRecord(arbiter, settings);
+    // In mode `performance`, a failover may always lose writes, which only an operator can accept.
     const { failoverAfterMs, mode, primary, standby } = settings;
-    if (failoverAfterMs === 0 || mode === "performance" || !this.#participant.timeline.isOpen) return "";
-    if (!replicas().some((each) => this.#leaderlessMs(each) >= failoverAfterMs && votesElsewhere(each))) return "";
+    if (failoverAfterMs === 0 || mode === "performance" || !this.#participant.timeline.isOpen) return;
+    // A failover cannot help a group whose voters are in this site.
+    if (!replicas().some((each) => this.#leaderlessMs(each) >= failoverAfterMs && votesElsewhere(each))) return;
     return this.#takeOver(arbiter, site === primary ? standby : primary);
   }
 
-  async #takeOver(arbiter: Arbiter, otherSite: string): Promise<string> {
+  /** From here, a cut link looks like a dead site. But a site that is only cut off still holds its lock. */
+  async #takeOver(arbiter: Arbiter, otherSite: string): Promise<void> {
     const held = await this.#use(arbiter, arbiter.tryLock(otherSite));
-    if (held === null) return "";
+    if (held === null) return;
     try {
       const { isOpen, losses } = await failOverHere(this.#context, this.#participant, AUTOMATIC);
-      return isOpen
-        ? ""
-        : `no automatic failover, because group ${losses[0]!.group} may lose writes: ${losses[0]!.why}`;
+      if (!isOpen)
+        throw refusal(`no automatic failover, because group ${losses[0]!.group} may lose writes: ${losses[0]!.why}`);
     } finally {
       await release(held);
     }

@@ -170,17 +170,16 @@ export class NodeStandby implements NodePart {
       isPaused: !participant.timeline.isOpen,
       mayFallBack: keeper.permit !== null,
       isForced: keeper.permit?.isForced ?? false,
-      problem: (participant.problem || unfinished || keeper.duty.problem || watch.problem).slice(0, 2_000),
+      problem: (participant.problem || unfinished || keeper.duty.problem || watch.duty.problem).slice(0, 2_000),
       groups: keeper.groups,
     };
   }
 
   #tick(parts: Parts): number {
     const { keeper, watch, participant } = parts;
-    const { bugs } = this.#options;
     if (this.#isActive) {
       keeper.duty.start();
-      bugs.guard("failover watch", () => watch.tick());
+      watch.duty.start();
     }
     const { isOpen, number } = participant.timeline;
     if (isOpen && number > this.#finishedTimeline) this.#duty.spawn("finish", () => this.#finish(parts));
