@@ -6,7 +6,7 @@ import { standbyCommands } from "../../../packages/catalog/src/standby.ts";
 import { withMarks } from "../../../packages/cluster/src/standby/arbiter.ts";
 import { judge, limitParticipants } from "../../../packages/cluster/src/standby/judge.ts";
 import type { Decision, GroupHoldings, NodeHoldings } from "../../../packages/cluster/src/standby/messages.ts";
-import { canContinue } from "../../../packages/cluster/src/standby/participant.ts";
+import { canContinue } from "../../../packages/cluster/src/standby/node-failover.ts";
 import { diskOf } from "../fakes.ts";
 import { DECISION, FIRST, holdingsOf, MARK, membersOf, USUAL } from "./fake-sites.ts";
 

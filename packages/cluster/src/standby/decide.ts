@@ -17,7 +17,7 @@ import {
   surveyCodec,
   timelineOf,
 } from "./messages.ts";
-import { canContinue, type Participant } from "./participant.ts";
+import { canContinue, type NodeFailover } from "./node-failover.ts";
 
 /** How long a request waits for the reports of the participants. The failover continues afterwards. */
 const OPEN_MS_MAX = 8_000;
@@ -52,10 +52,10 @@ interface Proposal {
  */
 export async function failOverHere(
   context: StandbyContext,
-  participant: Participant,
+  failover: NodeFailover,
   request: FailoverRequest,
 ): Promise<FailoverResult> {
-  const site = await surveySite(context, participant);
+  const site = await surveySite(context, failover);
   const arbiter = addressesOfArbiter(context.main.state().membership.members.standby?.arbiter ?? "");
   const mayContinue = ({ verdicts }: Proposal): boolean =>
     !request.isDryRun && (request.acceptsLoss || verdicts.every(({ why }) => why === ""));
@@ -73,14 +73,14 @@ export async function failOverHere(
   const { decision, verdicts } = proposal!;
   if (!mayContinue(proposal!)) return resultOf(decision, verdicts, false);
   for (const endMs = context.clock.nowMs() + OPEN_MS_MAX; ; await pause(context.clock, POLL_MS)) {
-    const final = await participant.collect(decision);
-    const { timeline, detached } = participant;
+    const final = await failover.collect(decision);
+    const { timeline, detached } = failover;
     if (typeof final !== "string" && isSameTimeline(timeline, timelineOf(decision))) {
       const isStopped = final.some(({ why }) => why !== "") && !detached!.decision.acceptsLoss;
       if (timeline.isOpen || isStopped) return resultOf(decision, final, timeline.isOpen);
     }
     if (context.clock.nowMs() < endMs && !context.signal.aborted) continue;
-    const why = typeof final === "string" ? final : participant.problem;
+    const why = typeof final === "string" ? final : failover.problem;
     throw new QuorateError(
       "DEADLINE",
       "unknown",
@@ -103,7 +103,7 @@ async function isAnswering(context: StandbyContext, arbiter: string, { isForced 
   }
 }
 
-async function surveySite(context: StandbyContext, participant: Participant): Promise<SiteSurvey> {
+async function surveySite(context: StandbyContext, failover: NodeFailover): Promise<SiteSurvey> {
   const catalog = await context.readCatalog();
   const present = catalog.nodes.filter(({ state }) => state !== "removed").sort((one, other) => one.node - other.node);
   const site = present.find(({ node }) => node === context.node)?.site;
@@ -112,7 +112,7 @@ async function surveySite(context: StandbyContext, participant: Participant): Pr
   const nodes = present.filter((node) => node.site === site);
   const answers = await Promise.allSettled(
     nodes.map(async (disk) => {
-      if (disk.node === context.node) return participant.survey();
+      if (disk.node === context.node) return failover.survey();
       const survey = surveyCodec.decode(await context.ask(disk.node, STANDBY_TOPICS.survey, new Uint8Array(0)));
       if (!isSameDisk(survey.holdings, disk)) throw refusal(`node ${disk.node} has another disk`);
       return survey;

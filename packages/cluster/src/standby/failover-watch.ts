@@ -8,7 +8,7 @@ import type { Duty } from "../runtime/duty.ts";
 import type { Arbiter } from "./arbiter.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
-import type { Participant } from "./participant.ts";
+import type { NodeFailover } from "./node-failover.ts";
 
 /** A voter keeps the lock for this long without a leader, so that an election does not free it. */
 const LEADERLESS_MS_MAX = 3_000;
@@ -27,7 +27,7 @@ export class FailoverWatch {
   /** Its problem says why the arbiter cannot be used, or why the standby does not take over. */
   readonly duty: Duty;
   readonly #context: StandbyContext;
-  readonly #participant: Participant;
+  readonly #failover: NodeFailover;
   /** The lock of this node's site. */
   #lock: { readonly held: HeldLock; readonly arbiter: Arbiter } | null = null;
   /** For each group without a leader, when it last had one. */
@@ -35,9 +35,9 @@ export class FailoverWatch {
   #tickMs: number;
   #checkMs = -Infinity;
 
-  constructor(context: StandbyContext, participant: Participant) {
+  constructor(context: StandbyContext, failover: NodeFailover) {
     this.#context = context;
-    this.#participant = participant;
+    this.#failover = failover;
     this.#tickMs = context.clock.nowMs();
     const onProblem = (problem: string): void => context.warn("failover-impossible", problem);
     this.duty = context.duty("failover watch", { round: () => this.#round(), onProblem });
@@ -54,7 +54,7 @@ export class FailoverWatch {
     const leaderless = replicas().filter(({ group }) => !led.has(group));
     this.#ledMs = new Map(leaderless.map(({ group }) => [group, this.#ledMs.get(group) ?? this.#tickMs]));
     this.#tickMs = clock.nowMs();
-    const name = this.#participant.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
+    const name = this.#failover.timeline.isOpen ? (membership.members.standby?.arbiter ?? "") : "";
     this.duty.spawn("arbiter", () => this.#act(name, isVoter));
     return this.#context.pauseMs();
   }
@@ -82,7 +82,7 @@ export class FailoverWatch {
     if (isCheckDue) await this.#checkRecord(arbiter, settings);
     // In mode `performance`, a failover may always lose writes, which only an operator can accept.
     const { failoverAfterMs, mode, primary, standby } = settings;
-    if (failoverAfterMs === 0 || mode === "performance" || !this.#participant.timeline.isOpen) return;
+    if (failoverAfterMs === 0 || mode === "performance" || !this.#failover.timeline.isOpen) return;
     // A failover cannot help a group whose voters are in this site.
     if (!replicas().some((each) => this.#leaderlessMs(each) >= failoverAfterMs && votesElsewhere(each))) return;
     return this.#takeOver(arbiter, site === primary ? standby : primary);
@@ -93,7 +93,7 @@ export class FailoverWatch {
     const held = await this.#use(arbiter, arbiter.tryLock(otherSite));
     if (held === null) return;
     try {
-      const { isOpen, losses } = await failOverHere(this.#context, this.#participant, AUTOMATIC);
+      const { isOpen, losses } = await failOverHere(this.#context, this.#failover, AUTOMATIC);
       if (!isOpen)
         throw refusal(`no automatic failover, because group ${losses[0]!.group} may lose writes: ${losses[0]!.why}`);
     } finally {
@@ -109,8 +109,8 @@ export class FailoverWatch {
     const { node, host, main, clock, changeCatalog } = this.#context;
     const { id, timeline, decision } = await this.#use(arbiter, arbiter.read());
     this.#checkMs = clock.nowMs() + CHECK_MS;
-    if (timeline.number > this.#participant.timeline.number) {
-      if (decision?.participants.some((each) => each.node === node) === true) await this.#participant.detach(decision);
+    if (timeline.number > this.#failover.timeline.number) {
+      if (decision?.participants.some((each) => each.node === node) === true) await this.#failover.detach(decision);
       // Marks replace the decision once it is open. A decision without a loss may never open, and this node may then
       // have the only copy. It need not stop for that one: rule 1 keeps it from serving.
       else if (decision === null || decision.acceptsLoss) host.timelines!.yieldTo(timeline.number);

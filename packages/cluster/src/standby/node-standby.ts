@@ -25,7 +25,7 @@ import {
   STANDBY_TOPICS,
   surveyCodec,
 } from "./messages.ts";
-import { Participant } from "./participant.ts";
+import { NodeFailover } from "./node-failover.ts";
 
 const TICK_MS = 500;
 /** The connection to an arbiter is closed after this long without use. */
@@ -47,7 +47,7 @@ export interface NodeStandbyOptions extends NodeContext {
 interface Parts {
   readonly context: StandbyContext;
   readonly keeper: MarkKeeper;
-  readonly participant: Participant;
+  readonly failover: NodeFailover;
   readonly watch: FailoverWatch;
 }
 
@@ -78,16 +78,16 @@ export class NodeStandby implements NodePart {
         this.#withClient((quorate, limit) => quorate.machine(catalogMachine).call(command, limit)),
       arbiter: (name) => this.#arbiter(host, addressesOfArbiter(name)),
     };
-    const participant = new Participant(context);
+    const failover = new NodeFailover(context);
     this.#parts = {
       context,
-      participant,
+      failover,
       keeper: new MarkKeeper(context),
-      watch: new FailoverWatch(context, participant),
+      watch: new FailoverWatch(context, failover),
     };
     const hasStandby = main.state().membership.members.standby !== undefined;
-    if (this.#options.hasSite || hasStandby || participant.timeline.number > 0) this.wake();
-    context.bugs.guard("failover participant", () => participant.run());
+    if (this.#options.hasSite || hasStandby || failover.timeline.number > 0) this.wake();
+    failover.duty.start();
   }
 
   /** Must be called when a leader on this node has a new request for the arbiter. */
@@ -125,13 +125,13 @@ export class NodeStandby implements NodePart {
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [TOPICS.standby]: () => standbyReportCodec.encode(this.#report()),
-    [STANDBY_TOPICS.survey]: async () => surveyCodec.encode(await this.#started.participant.survey()),
+    [STANDBY_TOPICS.survey]: async () => surveyCodec.encode(await this.#started.failover.survey()),
     [STANDBY_TOPICS.detach]: async (content) =>
-      detachedCodec.encode(await this.#started.participant.detach(decodeContent(decisionCodec, content))),
+      detachedCodec.encode(await this.#started.failover.detach(decodeContent(decisionCodec, content))),
     [STANDBY_TOPICS.failover]: async (content) => {
-      const { context, participant } = this.#started;
+      const { context, failover } = this.#started;
       return failoverCodecs.result.encode(
-        await failOverHere(context, participant, decodeContent(failoverCodecs.request, content)),
+        await failOverHere(context, failover, decodeContent(failoverCodecs.request, content)),
       );
     },
     [STANDBY_TOPICS.fallBack]: (content) => {
@@ -152,8 +152,8 @@ export class NodeStandby implements NodePart {
     throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#options.node} does not serve yet`);
   }
 
-  #isConcerned({ context, participant }: Parts): boolean {
-    return participant.timeline.number > 0 || context.main.state().membership.members.standby !== undefined;
+  #isConcerned({ context, failover }: Parts): boolean {
+    return failover.timeline.number > 0 || context.main.state().membership.members.standby !== undefined;
   }
 
   /** The main group may lose its standby before the others do. */
@@ -162,26 +162,26 @@ export class NodeStandby implements NodePart {
   }
 
   #report(): StandbyReport {
-    const { keeper, participant, watch } = this.#started;
+    const { keeper, failover, watch } = this.#started;
     const { problem } = this.#duty;
     const unfinished = problem === "" ? "" : `the catalog has not recorded the failover: ${problem}`;
     return {
-      timeline: participant.timeline.number,
-      isPaused: !participant.timeline.isOpen,
+      timeline: failover.timeline.number,
+      isPaused: !failover.timeline.isOpen,
       mayFallBack: keeper.permit !== null,
       isForced: keeper.permit?.isForced ?? false,
-      problem: (participant.problem || unfinished || keeper.duty.problem || watch.duty.problem).slice(0, 2_000),
+      problem: (failover.problem || unfinished || keeper.duty.problem || watch.duty.problem).slice(0, 2_000),
       groups: keeper.groups,
     };
   }
 
   #tick(parts: Parts): number {
-    const { keeper, watch, participant } = parts;
+    const { keeper, watch, failover } = parts;
     if (this.#isActive) {
       keeper.duty.start();
       watch.duty.start();
     }
-    const { isOpen, number } = participant.timeline;
+    const { isOpen, number } = failover.timeline;
     if (isOpen && number > this.#finishedTimeline) this.#duty.spawn("finish", () => this.#finish(parts));
     for (const [addresses, { arbiter, usedMs }] of this.#arbiters) {
       if (this.#options.clock.nowMs() - usedMs < UNUSED_MS_MAX) continue;
@@ -192,7 +192,7 @@ export class NodeStandby implements NodePart {
   }
 
   /** Starts the groups of which no replica has survived, and records the failover in the catalog. */
-  async #finish({ context: { host, main, node }, participant: { timeline, detached } }: Parts): Promise<void> {
+  async #finish({ context: { host, main, node }, failover: { timeline, detached } }: Parts): Promise<void> {
     const { takeover, number, id } = timeline;
     if (takeover === null || detached === null) {
       this.#finishedTimeline = number;

@@ -10,7 +10,7 @@ function bug(id: string, what: string, expects: readonly string[], ...changes: r
 const ARBITER = "cluster/src/standby/arbiter.ts";
 const JUDGE = "cluster/src/standby/judge.ts";
 const KEEPER = "cluster/src/standby/mark-keeper.ts";
-const PARTICIPANT = "cluster/src/standby/participant.ts";
+const PARTICIPANT = "cluster/src/standby/node-failover.ts";
 const WATCH = "cluster/src/standby/failover-watch.ts";
 const FENCE = "log/src/host/timeline-fence.ts";
 const LOST_ENTRIES = "paxos/src/standby/lost-entries.ts";

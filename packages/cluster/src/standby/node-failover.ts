@@ -1,7 +1,7 @@
 import { nameNodes, QuorateError } from "@quorate/base";
-import { pause } from "@quorate/client";
 import { isSameTimeline, type Timeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
+import { type Duty, IDLE } from "../runtime/duty.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
 import { type GroupVerdict, judge } from "./judge.ts";
 import {
@@ -16,22 +16,26 @@ import {
   timelineOf,
 } from "./messages.ts";
 
-const DUTY = "failover participant";
-/** Pauses between two attempts to continue a failover. They double from the first value to the second. */
-const PAUSE_MS = { first: 20, most: 500 };
+const DUTY = "failover";
+const BACKOFF = { firstMs: 20, mostMs: 500 };
 
 /** This node's part in a failover: it detaches, reports what it has, and opens (standby rules 7 to 9). */
-export class Participant {
-  /** Why the failover does not continue; empty if there is none. */
-  problem = "";
+export class NodeFailover {
+  /** Continues the failover, if there is one, until its timeline is open. */
+  readonly duty: Duty;
   readonly #context: StandbyContext;
   /** Changes of the timeline run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve();
-  #isRunning = false;
   #decoded: { readonly notes: string; readonly detached: Detached | null } = { notes: "", detached: null };
 
   constructor(context: StandbyContext) {
     this.#context = context;
+    this.duty = context.duty(DUTY, { round: () => this.#round(), backoff: BACKOFF });
+  }
+
+  /** Why the failover does not continue; empty if there is none. */
+  get problem(): string {
+    return this.duty.problem === "" ? "" : `the failover waits, because ${this.duty.problem}`;
   }
 
   get timeline(): Timeline {
@@ -70,24 +74,9 @@ export class Participant {
         { decision, holdings: null },
       );
     });
-    const detached = this.detached!;
-    this.#context.bugs.guard(DUTY, () => this.run());
-    return detached;
-  }
-
-  /** Continues the failover, if there is one, until its timeline is open. Never rejects. */
-  async run(): Promise<void> {
-    if (this.#isRunning) return;
-    this.#isRunning = true;
-    const { clock, signal } = this.#context;
-    for (let pauseMs = PAUSE_MS.first; !this.timeline.isOpen && !signal.aborted;) {
-      const problem = await this.#takeStep().catch((error: unknown) => this.#explain(error));
-      this.problem = problem === "" ? "" : `the failover waits, because ${problem}`;
-      if (problem !== "") await pause(clock, pauseMs);
-      pauseMs = Math.min(2 * pauseMs, PAUSE_MS.most);
-    }
-    this.problem = "";
-    this.#isRunning = false;
+    // Participants call this in each of their rounds, so a wake would end all pauses.
+    this.duty.start();
+    return this.detached!;
   }
 
   /** Passes `decision` on to all participants. Returns the verdicts, or the reason why one has not reported. */
@@ -115,6 +104,13 @@ export class Participant {
 
   #explain(error: unknown): string {
     return this.#context.bugs.triage(DUTY, error).message;
+  }
+
+  async #round(): Promise<number> {
+    if (this.timeline.isOpen) return IDLE;
+    const obstacle = await this.#takeStep();
+    if (obstacle !== "") throw refusal(obstacle);
+    return 0;
   }
 
   /** Returns why the next step is not possible yet; empty if it has taken one. */

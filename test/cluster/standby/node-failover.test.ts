@@ -6,29 +6,21 @@ import {
   STANDBY_TOPICS,
   timelineOf,
 } from "../../../packages/cluster/src/standby/messages.ts";
-import { Participant } from "../../../packages/cluster/src/standby/participant.ts";
-import { bugs, diskOf, failure, fakeCluster, TestClock } from "../fakes.ts";
+import { NodeFailover } from "../../../packages/cluster/src/standby/node-failover.ts";
+import { diskOf, failure, fakeCluster, fakeNode, TestClock } from "../fakes.ts";
 import { DECISION, fakeHost, FIRST, holdingsOf, sitesCatalog, USUAL } from "./fake-sites.ts";
 
 const LOSSY = { ...DECISION, marks: [] };
 
 /** The participants 4 and 5. */
 function start(groupCount = 0) {
-  const [clock, cluster, stop] = [new TestClock(), fakeCluster(), new AbortController()];
+  const [clock, cluster] = [new TestClock(), fakeCluster()];
   const warnings: string[] = [];
   const [four, five] = [4, 5].map((node) => {
     const host = fakeHost(node);
-    const context = {
-      bugs,
-      node,
-      clock,
-      host,
-      signal: stop.signal,
-      ask: cluster.ask,
-      warn: (_kind: string, what) => warnings.push(what),
-    };
+    const context = { ...fakeNode(clock, cluster, { node, warn: (_kind: string, what) => warnings.push(what) }), host };
     const restart = () =>
-      new Participant({ ...context, readCatalog: async () => sitesCatalog({}, groupCount) } as never);
+      new NodeFailover({ ...context, readCatalog: async () => sitesCatalog({}, groupCount) } as never);
     return Object.assign(restart(), { host, restart });
   });
   const connect = () => {
@@ -37,7 +29,7 @@ function start(groupCount = 0) {
   };
   const cut = () => void (cluster.on[STANDBY_TOPICS.detach] = failure("NO_REPLICA"));
   connect();
-  return { clock, cluster, stop, warnings, four: four!, five: five!, connect, cut };
+  return { clock, cluster, warnings, four: four!, five: five!, connect, cut };
 }
 
 test("participants pass the decision on, store their reports, and open the same timeline (standby rule 7)", async () => {
@@ -96,23 +88,19 @@ test("a participant reports only replicas that are whole and at rest, and all sa
   assert.equal(four.problem, "the failover waits, because the replicas of node 5 have not come to rest");
   assert.equal(five.problem, "the failover waits, because node 5 cannot take part: its log is damaged");
   five.host.replicas = [{ ...replica, isSettled: false }];
-  await clock.pass(500);
+  await clock.pass(1_000);
   assert.equal(five.problem, "the failover waits, because its replicas have not come to rest");
   five.host.replicas = [replica];
   await clock.pass(1_000);
   assert.deepEqual([four.timeline.isOpen, five.timeline.isOpen], [true, true]);
 });
 
-test("a silent participant is asked with backoff by one loop, which ends with the node", async () => {
-  const { clock, cluster, stop, four, cut } = start();
+test("a silent participant is asked with backoff, however often the decision arrives", async () => {
+  const { clock, cluster, four, cut } = start();
   cut();
-  await four.detach(DECISION);
-  await four.detach(DECISION);
-  await clock.pass(40 + 80 + 160 + 320 + 500);
-  assert.deepEqual([cluster.take().length, four.problem], [6, "the failover waits, because failed with NO_REPLICA"]);
-  stop.abort();
-  await clock.pass(500);
-  assert.deepEqual([cluster.trace(), four.problem, clock.timers], ["", "", 0]);
+  for (let count = 0; count < 100; count++, await clock.pass(10)) await four.detach(DECISION);
+  assert.equal(four.problem, "the failover waits, because failed with NO_REPLICA");
+  assert.ok(cluster.take().length < 10);
 });
 
 test("after a restart, a participant continues with the report that it has stored", async () => {
@@ -136,7 +124,7 @@ test("a loss waits until one participant hears that it is accepted", async () =>
   connect();
   await four.collect(LOSSY);
   assert.equal(four.detached!.decision.acceptsLoss, true);
-  await clock.pass(500);
+  await clock.pass(1_000);
   assert.deepEqual([four.timeline.takeover!.start.isLossy, five.timeline.isOpen], [true, true]);
 });
 
