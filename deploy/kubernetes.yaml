@@ -58,8 +58,9 @@ spec:
   # the others for ever, also after a power failure.
   podManagementPolicy: Parallel
   # With Parallel, a RollingUpdate stops a pod although another one is down, and so loses the quorum
-  # (kubernetes#96218). roll.sh replaces the pods instead.
-  updateStrategy: { type: OnDelete }
+  # (kubernetes#96218). roll.sh replaces the pods instead. The null deletes the default that Kubernetes has
+  # stored for a StatefulSet without a strategy, and that it refuses together with OnDelete.
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   selector:
     matchLabels: { app: quorate }
   template:

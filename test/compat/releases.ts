@@ -41,7 +41,7 @@ export const PRESENT: Release = {
 };
 
 /** The value for the option `skip` of a test that needs a release. A shallow clone lacks the commit. */
-export function withoutHistory(commit: Commit): string | false {
+export function withoutHistory(commit: string): string | false {
   const { status } = spawnSync("git", ["cat-file", "-e", `${commit}^{commit}`], { cwd: ROOT });
   return status !== 0 && `the git history lacks ${commit}; run: git fetch --unshallow`;
 }

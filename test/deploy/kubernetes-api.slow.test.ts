@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,6 +9,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { parseAllDocuments } from "yaml";
+import { ROOT, withoutHistory } from "../compat/releases.ts";
 import { exampleFile, lacks, readExample } from "./files.ts";
 
 const skip = lacks("kube-apiserver", "--version") || lacks("etcd", "--version") || lacks("kubectl", "help");
@@ -115,6 +116,27 @@ test("the Kubernetes API accepts the resources, and the pods meet its strictest 
     rmSync(folder, { recursive: true });
   }
 });
+
+for (const commit of ["6162fca6", "db6003e8"] as const) {
+  test(`the file upgrades that of ${commit}`, { skip: skip || withoutHistory(commit) }, async (context) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-kubernetes-"));
+    const api = await startApi(folder);
+    context.after(() => api.stop().then(() => rmSync(folder, { recursive: true })));
+    const old = execFileSync("git", ["show", `${commit}:deploy/kubernetes.yaml`], { cwd: ROOT, encoding: "utf8" });
+    const present = readExample("kubernetes.yaml");
+    const documentedPatch = /kubectl patch statefulset quorate --patch '(.*)'/u.exec(readExample("README.md"))![1]!;
+    for (const flags of [[], ["--server-side"]]) {
+      const apply = (file: string): string => api.kubectl(["apply", ...flags, "--filename", "-"], file);
+      apply(old);
+      if (flags.length > 0) api.kubectl(["patch", "statefulset", "quorate", "--patch", documentedPatch]);
+      apply(present);
+      apply(present);
+      const strategy = api.kubectl(["get", "statefulset", "quorate", "-o", "jsonpath={.spec.updateStrategy}"]);
+      assert.deepEqual(JSON.parse(strategy), { type: "OnDelete" });
+      api.kubectl(["delete", "--filename", "-"], present);
+    }
+  });
+}
 
 test("roll.sh replaces a pod only while all others are ready", { skip }, async (context) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-kubernetes-"));
