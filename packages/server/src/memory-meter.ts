@@ -8,6 +8,11 @@ const MEBI = 1024 * 1024;
 /** After a requested garbage collection, the next one waits this many times as long as it took. */
 const COLLECTION_PAUSE_FACTOR = 20;
 const COLLECTION_PAUSE_MS_MIN = 1_000;
+/** By default, a semi-space is this many times smaller than the old generation, up to a limit. Node 24 has V8 13. */
+const SEMI_SPACE =
+  Number.parseInt(process.versions.v8) >= 13
+    ? { perOldGeneration: 32, bytesMax: 64 * MEBI }
+    : { perOldGeneration: 128, bytesMax: 16 * MEBI };
 
 /** Memory of the process, in bytes. */
 export interface MemorySample {
@@ -61,9 +66,10 @@ export function createMemoryMeter(): MemoryMeter {
     const tookMs = Math.min(endMs - startMs, (user + system) / 1_000);
     nextCollectionMs = endMs + Math.max(COLLECTION_PAUSE_MS_MIN, tookMs * COLLECTION_PAUSE_FACTOR);
   };
+  const machineBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
   return {
-    heapBytesMax: findHeapBytesMax(),
-    machineBytes: Math.min(totalmem(), process.constrainedMemory() || Infinity),
+    heapBytesMax: findHeapBytesMax(machineBytes),
+    machineBytes,
     read() {
       const present = takeSample();
       // V8 frees memory for a while after the collection has ended.
@@ -109,13 +115,24 @@ function takeSample(): MemorySample {
   return { heapBytes: usedBytes - youngBytes, externalBytes };
 }
 
-/**
- * V8 reports only the sum of both generations. The young one is small by comparison, unless an
- * option has lowered the old one.
- */
-function findHeapBytesMax(): number {
-  const options = [process.env["NODE_OPTIONS"] ?? "", ...process.execArgv].join(" ");
-  const mebibytes = [...options.matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g)].at(-1)?.[1];
-  const chosenBytes = Number(mebibytes ?? resourceLimits.maxOldGenerationSizeMb ?? 0) * MEBI;
-  return Math.min(getHeapStatistics().heap_size_limit, chosenBytes || Infinity);
+/** V8 reports only the sum of both generations, so the limit of the old one follows from the options. */
+function findHeapBytesMax(machineBytes: number): number {
+  const bothBytes = getHeapStatistics().heap_size_limit;
+  const oldBytes =
+    (machineBytes * readOption("max-old-space-size-percentage")) / 100 ||
+    (readOption("max-old-space-size") || (resourceLimits.maxOldGenerationSizeMb ?? 0)) * MEBI;
+  if (oldBytes > 0) return Math.min(bothBytes, Math.floor(oldBytes / MEBI) * MEBI);
+  // The young generation has the size of three semi-spaces. V8 rounds a chosen size up to a power of two.
+  const chosenMebibytes = readOption("max-semi-space-size");
+  const semiBytes =
+    chosenMebibytes > 0
+      ? 2 ** Math.ceil(Math.log2(chosenMebibytes)) * MEBI
+      : Math.min(SEMI_SPACE.bytesMax, bothBytes / (SEMI_SPACE.perOldGeneration + 3));
+  return Math.floor(bothBytes - 3 * semiBytes);
+}
+
+/** Returns the value of a numeric option of this process, or 0. */
+function readOption(name: string): number {
+  const options = [process.env["NODE_OPTIONS"] ?? "", ...process.execArgv].join(" ").replaceAll("_", "-");
+  return Number([...options.matchAll(new RegExp(`-${name}[= ]"?([\\d.]+)`, "g"))].at(-1)?.[1] ?? 0);
 }
