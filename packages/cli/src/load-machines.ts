@@ -1,4 +1,5 @@
-import { createRequire } from "node:module";
+import { existsSync } from "node:fs";
+import Module, { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 
@@ -50,32 +51,61 @@ async function importMachines(file: string): Promise<readonly MachineDefinition<
   }
   // A CommonJS module has each export twice: by its name, and in `default`.
   const values = new Set([exported, exported["default"]].flatMap((each) => Object.values(each ?? {})));
-  const machines = [...values, exported["default"]].filter(isMachine);
+  const machines = [...values].filter(isMachine);
   if (machines.length > 0) return machines;
   const message = `${file} exports no state machine. Export what fromReducer() returns: export const counter = fromReducer(…)`;
   throw new QuorateError("BAD_OPTION", "not-applied", message, { file });
 }
 
-/** The errors with which Node.js refuses TypeScript, or a part of it such as `enum`. */
+/** The errors with which Node.js refuses TypeScript, a part of it such as `enum`, or its forms of imports. */
 const NEEDS_COMPILER: ReadonlySet<unknown> = new Set([
+  "ERR_IMPORT_ATTRIBUTE_MISSING",
+  "ERR_INVALID_TYPESCRIPT_SYNTAX",
+  "ERR_MODULE_NOT_FOUND",
   "ERR_UNKNOWN_FILE_EXTENSION",
+  "ERR_UNSUPPORTED_DIR_IMPORT",
   "ERR_UNSUPPORTED_NODE_MODULES_TYPE_STRIPPING",
   "ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX",
+  "MODULE_NOT_FOUND",
 ]);
 
+/** tsx takes precedence over Node's own type stripping, so that every version of Node runs the same code. */
 async function importFile(path: string): Promise<unknown> {
   const { href } = pathToFileURL(path);
+  if (!/\.[cm]?tsx?$/.test(path) || !existsSync(path)) return import(href);
+  const tsx = findTsx(path);
+  if (tsx !== undefined) await import(pathToFileURL(tsx).href);
   try {
     return await import(href);
   } catch (error) {
-    if (!/\.[cm]?tsx?$/.test(path) || !NEEDS_COMPILER.has((error as NodeJS.ErrnoException | null)?.code)) throw error;
+    if (!(error instanceof Error)) throw error;
+    if (tsx !== undefined) return importAsModule(href, error);
+    if (!(error instanceof SyntaxError) && !NEEDS_COMPILER.has((error as NodeJS.ErrnoException).code)) throw error;
+    const advice = `Node ${process.version} may need a compiler for this TypeScript. Run "npm install tsx", or compile it to JavaScript`;
+    throw new Error(`${error.message}. ${advice}`, { cause: error });
   }
-  await import(pathToFileURL(findTsx(path)).href);
-  // Node.js remembers that the import of `href` has failed.
-  return import(`${href}?tsx`);
 }
 
-function findTsx(path: string): string {
+type Resolve = (specifier: string, context: { readonly parentURL?: string }, next?: Resolve) => unknown;
+
+/**
+ * Without `"type": "module"`, tsx takes a `.ts` file for CommonJS, which has no top-level `await`. Node
+ * 22.18 and later run such a file as an ES module, and installing tsx must not break it.
+ */
+function importAsModule(href: string, error: Error): Promise<unknown> {
+  const { registerHooks } = Module as { registerHooks?: (hooks: { resolve: Resolve }) => void };
+  if (registerHooks === undefined || !error.message.includes("Top-level await")) throw error;
+  registerHooks({
+    resolve: (specifier, context, next) =>
+      /^(file:|\.).*\.ts($|\?)/.test(specifier)
+        ? { url: new URL(specifier, context.parentURL).href, format: "module", shortCircuit: true }
+        : next!(specifier, context),
+  });
+  // Node.js remembers that the import of `href` has failed.
+  return import(`${href}?module`);
+}
+
+function findTsx(path: string): string | undefined {
   for (const from of [path, resolve("package.json"), import.meta.url]) {
     try {
       return createRequire(from).resolve("tsx");
@@ -83,9 +113,7 @@ function findTsx(path: string): string {
       if ((error as NodeJS.ErrnoException).code !== "MODULE_NOT_FOUND") throw error;
     }
   }
-  throw new Error(
-    `Node ${process.version} cannot run this TypeScript. Run "npm install tsx", or compile it to JavaScript`,
-  );
+  return undefined;
 }
 
 function isMachine(value: unknown): value is MachineDefinition<Shape> {

@@ -68,8 +68,12 @@ export class LogOutput {
 function openWithoutBlocking(): number {
   // The first use of `process.stderr` sets that flag on a pipe or socket.
   const { isTTY, fd } = process.stderr;
+  // Without `bigint`, Node keeps the result in a buffer that `realpathSync` also reads. While that describes a
+  // pipe or socket, imports do not follow symbolic links, such as those of pnpm.
   const paths = [
-    ...(process.platform === "linux" && (isTTY || fstatSync(fd).isFIFO()) ? [`/proc/self/fd/${fd}`] : []),
+    ...(process.platform === "linux" && (isTTY || fstatSync(fd, { bigint: true }).isFIFO())
+      ? [`/proc/self/fd/${fd}`]
+      : []),
     ...(isTTY ? ["/dev/tty"] : []),
   ];
   for (const path of paths) {
