@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ROOT } from "../runner/find.ts";
+
+const FILES = [
+  ...["README.md", "CONTRIBUTING.md", "package.json"],
+  ...["docs", "deploy"].flatMap((folder) =>
+    readdirSync(join(ROOT, folder), { withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ name }) => join(folder, name)),
+  ),
+];
+
+test("this version of Node knows each flag that the docs and scripts pass to it", () => {
+  const known = spawnSync(process.execPath, ["--v8-options"], { encoding: "utf8" }).stdout;
+  const flags = FILES.flatMap((file) =>
+    [
+      ...readFileSync(join(ROOT, file), "utf8").matchAll(
+        /(?:[`"]node |^node |&& node |NODE_OPTIONS=)((?:--[\w=-]+ ?)+)/gmu,
+      ),
+    ]
+      .flatMap(([, words]) => words!.match(/--[\w-]+/gu)!)
+      .map((flag) => ({ file, flag })),
+  );
+  assert.ok(flags.some(({ flag }) => flag === "--single-threaded-gc"));
+  const isKnown = (flag: string) => process.allowedNodeEnvironmentFlags.has(flag) || known.includes(`  ${flag} (`);
+  assert.deepEqual(
+    flags.filter(({ flag }) => !isKnown(flag)),
+    [],
+  );
+});
