@@ -58,14 +58,31 @@ for (const [list, skip] of [
 test("the user's command begins at its first word, with or without --", async () => {
   const program = await createProgram("all");
   for (const [line, expected] of Object.entries({
-    "lock run a job --try": "lock run a -- job --try",
-    "lock run --ttl 2s a --timeout=1s --try git log -- file":
-      "lock run --ttl 2s a --timeout=1s --try -- git log -- file",
+    "lock run a job -v --try": "lock run a -- job -v --try",
+    "lock run a job -5 --exact": "lock run a -- job -5 --exact",
+    "lock run --ttl 2s a --timeout=1s --try git log -p -- file":
+      "lock run --ttl 2s a --timeout=1s --try -- git log -p -- file",
     "lock run a --try -- job --": "lock run a --try -- job --",
-    "elect run run -h": "elect run -- run -h",
-    "kv watch a/ --exact job --json": "kv watch a/ --exact -- job --json",
+    "elect run run --once-per 1h": "elect run -- run --once-per 1h",
+    "kv watch a/ --exact job --cursor 1": "kv watch a/ --exact -- job --cursor 1",
     "kv watch a/ --json": "kv watch a/ --json",
     "kv export -- file": undefined,
   }))
     assert.equal(separateUserCommand(program, line.split(" "))?.join(" "), expected);
+});
+
+test("a line without -- is refused if release 0.1.0 took a word after the command for itself", async () => {
+  const program = await createProgram("all");
+  for (const { line, word } of [
+    { line: "lock run a job --once-per 24h --quiet", word: "--once-per" },
+    { line: "lock run a --try job file --ttl=5s", word: "--ttl=5s" },
+    { line: "lock run a job --try -- -v", word: "--try" },
+    { line: "lock run a job -- -v", word: "--" },
+    { line: "elect a job --endpoints other:7401", word: "--endpoints" },
+    { line: "elect a job -h", word: "-h" },
+    { line: "kv watch a job --exact", word: "--exact" },
+  ]) {
+    const message = new RegExp(`^error: "${word}" may be meant for quorate or for "job"`, "u");
+    assert.throws(() => separateUserCommand(program, line.split(" ")), { message }, line);
+  }
 });

@@ -28,7 +28,8 @@ function parsePeriodMs(text: string): number {
 }
 
 const RUN_HELP = `
-Options of quorate come before the command. All words after its first one are its own.
+Write the options of quorate first, then --, then the command. Without --, a line is refused if the words after
+the command could be meant for quorate, as in: lock run nightly ./job --once-per 24h
 
 If the lock is lost, or quorate dies or hangs, the command is killed with its descendants and their process
 groups. On Linux, this includes daemons that it has started. Work that it hands to another service, as
