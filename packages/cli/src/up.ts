@@ -8,7 +8,7 @@ import { shellWord } from "@quorate/io";
 import { type LoadedIdentity, loadIdentity } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
-import { CONTROL_URL_VARIABLE, promiseOf } from "@quorate/server";
+import { CONTROL_URL_VARIABLE, originOf, promiseOf } from "@quorate/server";
 import { actorsOption, groupsOption, machineOption } from "./load-machines.ts";
 import { parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
@@ -32,6 +32,7 @@ interface UpOptions extends LayoutOptions, UpSiteOptions {
   readonly machine: readonly string[];
   readonly actors: boolean;
   readonly groups?: number;
+  readonly origins?: readonly string[];
   readonly json: boolean;
 }
 
@@ -51,6 +52,11 @@ export function addUp(program: Command): void {
     .addOption(machineOption())
     .addOption(actorsOption())
     .addOption(groupsOption())
+    .addOption(
+      new Option("--origins <list>", "web origins that may connect, such as http://localhost:5173")
+        .argParser((text) => splitList(text).map(originOf))
+        .env("QUORATE_ORIGINS"),
+    )
     .addOption(
       new Option("--zones <list>", "zones of the three nodes, such as a,b,c (see quorate serve --help)")
         .argParser(parseZones)
@@ -133,8 +139,7 @@ async function up(options: UpOptions): Promise<void> {
       ...(options.actors ? ["--actors"] : []),
       ...(options.groups === undefined ? [] : ["--groups", `${options.groups}`]),
       ...(sites === undefined ? [] : SITE_ARGUMENTS),
-      // A failover removes nodes from the cluster, but the page that one of them has served must go on.
-      ...(options.standby === undefined ? [] : ["--origins", pageOrigins(layout)]),
+      ...originArguments(options, layout),
     ],
     env: { [CONTROL_URL_VARIABLE]: controlUrl },
     onEnded(member, code, signal) {
@@ -153,8 +158,11 @@ async function up(options: UpOptions): Promise<void> {
   }
 }
 
-function pageOrigins({ nodes }: UpLayout): string {
-  return nodes.flatMap(({ address }) => [`http://${address}`, `http://localhost:${address.split(":")[1]}`]).join(",");
+function originArguments({ origins = [], standby }: UpOptions, { nodes }: UpLayout): string[] {
+  // A failover removes nodes from the cluster, but the page that one of them has served must go on.
+  const livePages = nodes.flatMap(({ address }) => [`http://${address}`, `http://localhost:${address.split(":")[1]}`]);
+  const all = standby === undefined ? origins : [...origins, ...livePages];
+  return all.length === 0 ? [] : ["--origins", all.join(",")];
 }
 
 /** Waits until the cluster has a leader and its settings, and prints its nodes. */

@@ -3,6 +3,7 @@ export { createNode, type QuorateNode } from "./create-node.ts";
 export { CONTROL_URL_VARIABLE } from "./live/live-view.ts";
 export { NODE_LIMITS, type NodeLimits } from "./node-limits.ts";
 export type { NodeOptions } from "./node-options.ts";
+export { originOf } from "./node-settings.ts";
 export { LOG_LEVELS, type LogLevel } from "./observe/event-lines.ts";
 export { createEventLog } from "./observe/event-log.ts";
 export type { NodeEvent } from "./observe/node-event.ts";

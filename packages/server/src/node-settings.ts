@@ -65,7 +65,7 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
 }
 
 /** Browsers send an origin in lower case, without a slash and without a default port. */
-function originOf(written: string): string {
+export function originOf(written: string): string {
   const origin = written.trim().replace(/\/$/, "");
   if (origin === "null") return origin;
   if (!/^[a-z][a-z\d+.-]*:\/\/[^/?#*@]*$/i.test(origin) || !URL.canParse(origin)) {
