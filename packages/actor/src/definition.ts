@@ -1,4 +1,12 @@
-import { argument, encodeCbor, QuorateError, reasonOf, type RequiresEncodable, SizeExceeded } from "@quorate/base";
+import {
+  argument,
+  encodeCbor,
+  type LiteralHint,
+  QuorateError,
+  reasonOf,
+  type RequiresEncodable,
+  SizeExceeded,
+} from "@quorate/base";
 import { ACTOR_KEY_LENGTH_MAX, NAME_LENGTH_MAX, VALUE_BYTES_MAX } from "./limits.ts";
 
 /** What the functions of an actor get besides their data. */
@@ -18,8 +26,12 @@ export interface HandleContext<Resource> extends ActorContext {
   readonly resource: Resource;
 }
 
-/** The argument of {@link actor}. States, messages and results are values as in `fromReducer`, of up to 1 MiB. */
-export interface ActorFunctions<State, Message, Result, Resource = undefined> {
+/**
+ * The argument of {@link actor}. States, messages and results are values as in `fromReducer`, of up to 1 MiB.
+ *
+ * @typeParam Next - what `handle` may return as the next state.
+ */
+export interface ActorFunctions<State, Message, Result, Resource = undefined, Next = State> {
   /** 1 to 64 characters, without a slash. */
   readonly name: string;
   /** The state of each key that has no stored state. */
@@ -33,7 +45,11 @@ export interface ActorFunctions<State, Message, Result, Resource = undefined> {
     state: State,
     message: Message,
     context: HandleContext<Resource>,
-  ): readonly [State | undefined, Result] | Promise<readonly [State | undefined, Result]>;
+  ):
+    | readonly [State | undefined, Result]
+    | readonly [Next, Result]
+    | Promise<readonly [State | undefined, Result]>
+    | Promise<readonly [Next, Result]>;
   /** Runs before the first message that a worker handles for a key, for instance to open a connection. */
   load?(state: State, context: ActorContext): Resource | Promise<Resource>;
   /** Runs when the worker gives a key up, if `load` has succeeded. It does not run if the worker dies. */
@@ -81,12 +97,13 @@ export const ACTOR_RULE: argument.ArgumentRule = (value) =>
  * @throws QuorateError `BAD_OPTION`, or `TOO_LARGE` for a large `initial`.
  */
 export function actor<State, Message, Result, Resource = undefined>(
-  functions: ActorFunctions<State, Message, Result, Resource> & RequiresEncodable<[State, Message, Result]>,
+  functions: ActorFunctions<State, Message, Result, Resource, State | LiteralHint<State>> &
+    RequiresEncodable<[State, Message, Result]>,
 ): ActorDefinition<State, Message, Result, Resource> {
   argument.checkArguments("actor", { definition: knownFields(functionRules) }, [functions]);
   const { name, timeoutMs = TIMEOUT_MS } = functions;
   const initial = encodeValue(functions.initial, `The initial state of the actor "${name}"`, "BAD_OPTION");
-  return { name, functions, timeoutMs, initial };
+  return { name, functions: functions as ActorFunctions<State, Message, Result, Resource>, timeoutMs, initial };
 }
 
 /** Encodes a user's value. Throws `TOO_LARGE`, or `code` if it has a part that cannot be encoded. */

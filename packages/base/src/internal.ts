@@ -70,6 +70,7 @@ export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-ma
 export { ignoreRejection, refuseAsync, requireSynchronous } from "./synchronous.ts";
 export { TextCache } from "./text-cache.ts";
 export { decodeTuple, encodeTuple, tupleCodec } from "./tuple-codec.ts";
+export { type LiteralHint, type Literals } from "./literal-hint.ts";
 export { type Uninferred } from "./uninferred.ts";
 export { cbor, decodeCbor, encodeCbor, encodePreparedAsView } from "./value/cbor.ts";
 export { type Encodable, type RequiresEncodable } from "./value/encodable.ts";

@@ -44,6 +44,7 @@ export { keyed } from "./rooms/keyed/keyed.ts";
 export { LeaseClock, type LeaseTime } from "@quorate/base";
 export { recordImage, recordRestore } from "./contract/record-image.ts";
 export type {
+  NextState,
   ReducerDateTimer,
   ReducerDefinition,
   ReducerFunctions,
@@ -56,7 +57,7 @@ export type {
   RoomTarget,
   RoomView,
 } from "./rooms/reducer/definition.ts";
-export type { Uninferred } from "@quorate/base";
+export type { LiteralHint, Literals, Uninferred } from "@quorate/base";
 export type { DeclaredReplies, IfReplying, Replying, ReplyTo, WithReply } from "./rooms/reducer/replies.ts";
 export { fromReducer } from "./rooms/reducer/from-reducer.ts";
 export {

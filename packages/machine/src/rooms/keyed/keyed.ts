@@ -89,11 +89,13 @@ function checkKey(value: unknown): string {
  *
  * @param machine - a machine made by `fromReducer`. A log can have either that machine or the keyed
  * one, not both: they have the same name.
+ * @param given - the options. A number or text is ignored, because `map` and its like pass an index or a name.
  */
 export function keyed<State, Command, Result, Query, Answer>(
   machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
-  options: KeyedOptions = {},
+  given: KeyedOptions | number | string = {},
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
+  const options = typeof given === "number" || typeof given === "string" ? {} : given;
   argument.checkArguments("keyed", OPTIONS, [options]);
   const { name, version, versionMin, reducer: definition, codecs } = machine;
   const checkCommand = createCommandCheck(definition);

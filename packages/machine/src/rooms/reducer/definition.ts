@@ -1,4 +1,4 @@
-import type { Check, Uninferred } from "@quorate/base";
+import type { Check, LiteralHint, Uninferred } from "@quorate/base";
 import type { At, MachineDefinition } from "../../contract/state-machine.ts";
 
 /**
@@ -76,6 +76,7 @@ export interface RoomJobOptions {
  * each call copies the typed arrays of the state, and outside of strict mode the whole state.
  *
  * @typeParam Timer - `ReducerDateTimer<State>` for a timer without `dueMs`.
+ * @typeParam Next - what the functions may return as the next state.
  */
 export type ReducerDefinition<
   State,
@@ -84,7 +85,11 @@ export type ReducerDefinition<
   Query = null,
   Answer = State,
   Timer = ReducerTimer<State>,
-> = ReducerFunctions<State, Command, Result, Query, Answer, Timer> & ReducerVersions<Command>;
+  Next = State,
+> = ReducerFunctions<State, Command, Result, Query, Answer, Timer, Next> & ReducerVersions<Command>;
+
+/** What the functions of `fromReducer` may return as the next state. `undefined` deletes a room. */
+export type NextState<State> = State | undefined | LiteralHint<State>;
 
 /** A definition with either kind of timer. */
 export type AnyReducerDefinition<State, Command, Result, Query, Answer> = ReducerDefinition<
@@ -126,7 +131,15 @@ export type ReducerVersions<Command> =
  * The name, initial state and functions of a reducer. The functions get exactly one `room`. It is declared
  * as a rest parameter so that a test can call them without it.
  */
-export interface ReducerFunctions<State, Command, Result, Query = null, Answer = State, Timer = ReducerTimer<State>> {
+export interface ReducerFunctions<
+  State,
+  Command,
+  Result,
+  Query = null,
+  Answer = State,
+  Timer = ReducerTimer<State>,
+  Next = State,
+> {
   /** The name of the machine: 1 to 48 characters, without "@". */
   readonly name: string;
   /** The state of a new log, in the format of `version`. */
@@ -135,7 +148,7 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
    * Returns the next state and the result. It must not change `state`. If it throws, the command
    * fails with `MACHINE_FAULT` and changes nothing. The error of the caller ends with the message.
    */
-  apply(state: State, command: Command, at: At, ...room: Room[]): readonly [State, Result];
+  apply(state: State, command: Command, at: At, ...room: Room[]): readonly [State, Result] | readonly [Next, Result];
   /** Whether the functions may read `room.dateMs`. By default, only if the timer has `dueDateMs`. */
   readonly dates?: boolean;
   /** Whether the functions may call `room.send` and `room.addJob`. The default is false. */
@@ -151,7 +164,7 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
    * Returns the state after `session` was closed or has expired. By default, the state stays the
    * same.
    */
-  sessionEnded?(state: State, session: number, at: At, ...room: Room[]): State;
+  sessionEnded?(state: State, session: number, at: At, ...room: Room[]): State | Next;
   /**
    * The first version that has `sessionEnded`; 1 if the machine has always had it. While an older
    * version is in force, `sessionEnded` is not called. Required together with `sessionEnded` if
@@ -172,13 +185,13 @@ export interface ReducerFunctions<State, Command, Result, Query = null, Answer =
    * must not throw: the replicas would stop, since they could not apply any later step. It gets a
    * copy of the state, and may change it. By default, the state stays as it is.
    */
-  upgrade?(state: State, version: number): State;
+  upgrade?(state: State, version: number): State | NonNullable<Next>;
 }
 
 /**
  * The timer of a reducer. It runs on log time (`at.logTimeMs`) or on the date (`room.dateMs`).
  */
-export interface ReducerTimer<State> {
+export interface ReducerTimer<State, Next = State> {
   /**
    * Returns the log time in milliseconds at which `fire` is called next; Infinity for never. Called
    * again after each change of the state, but not if the new state is undefined: then the timer is
@@ -198,12 +211,12 @@ export interface ReducerTimer<State> {
    * it may handle one deadline at a time, and a late tick catches up. If `fire` throws, or never moves
    * the due time, the timer is off until the next command or the end of a session.
    */
-  fire(state: State, at: At, ...room: Room[]): State;
+  fire(state: State, at: At, ...room: Room[]): State | Next;
 }
 
 /** A timer that runs only on the date. See {@link ReducerTimer}. */
-export interface ReducerDateTimer<State> {
+export interface ReducerDateTimer<State, Next = State> {
   readonly dueMs?: undefined;
   dueDateMs(state: State, at: Pick<At, "version">): number;
-  fire(state: State, at: At, ...room: Room[]): State;
+  fire(state: State, at: At, ...room: Room[]): State | Next;
 }

@@ -3,6 +3,7 @@ import { recordImage, recordRestore, corruptImage } from "../../contract/record-
 import type { At, Image, MachineContext, StateMachine, Watcher } from "../../contract/state-machine.ts";
 import { checkDefinition } from "./check-definition.ts";
 import type {
+  NextState,
   ReducerDateTimer,
   ReducerDefinition,
   ReducerMachineDefinition,
@@ -33,7 +34,15 @@ import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed
  * invalid.
  */
 export function fromReducer<State, Command, Result, Query = null, Answer = State>(
-  given: ReducerDefinition<State, Command, Result, Query, Answer, ReducerTimer<State> | ReducerDateTimer<State>> &
+  given: ReducerDefinition<
+    State,
+    Command,
+    Result,
+    Query,
+    Answer,
+    ReducerTimer<State, NextState<State>> | ReducerDateTimer<State, NextState<State>>,
+    NextState<State>
+  > &
     RequiresEncodable<[State, Command, Result, Query, Answer]>,
 ): ReducerMachineDefinition<State, Command, Result, Query, Answer> {
   const definition = given as ReducerDefinition<State, Command, Result, Query, Answer>;
