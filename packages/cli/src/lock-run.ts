@@ -95,12 +95,11 @@ async function acquireAndRun(
   command: readonly string[],
   options: LockRunOptions,
 ): Promise<number> {
-  const { kv, owner } = quorate;
   const held = await acquire(quorate, name, command, options);
   if (typeof held === "number") return held;
   const { oncePer } = options;
   if (oncePer === undefined) return runHolding(held, command);
-  const period = await checkPeriod(kv, held, oncePer, owner, timeoutOf(options));
+  const period = await checkPeriod(quorate, held, oncePer, timeoutOf(options));
   if (!period.isDue) {
     await held.release();
     const { startedAtMs, by } = period.last;

@@ -212,9 +212,11 @@ export class AssembledNode {
     const { cluster, id, peers, clock, ownSessionTtlMs = OWN_SESSION_TTL_MS, hooks } = this.#options;
     const dial = dialInProcess({ clock, cluster, port: this.clients });
     const createDial = (): typeof dial => hooks.wrapOwnDial?.(dial) ?? dial;
-    const seed = random48Bits(this.#options.seed, `own client ${++this.#ownClientCount}`);
+    const purpose = `own client ${++this.#ownClientCount}`;
+    const seed = random48Bits(this.#options.seed, purpose);
+    const idSeed = random48Bits(this.#options.idSeed ?? this.#options.seed, purpose);
     return connectFrom(
-      { clock, createDial, seed, owner: `node ${id}`, staysAtOneNode: true },
+      { clock, createDial, seed, idSeed, owner: `node ${id}`, staysAtOneNode: true },
       { endpoints: [peers.endpoints.get(id)!], sessionTtlMs: ownSessionTtlMs },
     );
   }

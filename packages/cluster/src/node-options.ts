@@ -17,6 +17,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly clock: Clock;
   /** A random integer below 2^53, new at each start. All random numbers of the node derive from it. */
   readonly seed: number;
+  /** Another such number, for ids that other clients see: they must not learn `seed`. Simulations leave it out. */
+  readonly idSeed?: number;
   readonly cluster: string;
   readonly id: number;
   /** The id of the process, for the status. */

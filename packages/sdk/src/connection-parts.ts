@@ -1,5 +1,5 @@
 import { type argument, type Clock, LeaseClock } from "@quorate/base";
-import type { Client } from "@quorate/client";
+import { type Client, keyedFraction } from "@quorate/client";
 import type { Kv } from "@quorate/kv";
 
 /** What libraries on top of a connection need from its platform. */
@@ -9,6 +9,8 @@ export interface ConnectionParts {
   readonly seed: number;
   /** Returns `ID_LENGTH` hexadecimal digits that no connection has returned before. */
   newId(): string;
+  /** Returns a number from 0 to below 1. */
+  random(): number;
 }
 
 export interface KvConnection {
@@ -24,6 +26,7 @@ const partsByClient = new WeakMap<Client, ConnectionParts>();
 export function attachParts(client: Client, clock: Clock, seed: number): void {
   const hex = (value: number): string => value.toString(16).padStart(ID_LENGTH / 2, "0");
   let count = 0;
+  let draws = 0;
   let leaseClock: LeaseClock | undefined;
   partsByClient.set(client, {
     clock,
@@ -32,6 +35,7 @@ export function attachParts(client: Client, clock: Clock, seed: number): void {
       return (leaseClock ??= new LeaseClock(clock));
     },
     newId: () => hex(Math.floor(Math.abs(seed)) % 2 ** 48) + hex(++count),
+    random: () => keyedFraction(seed, -2, ++draws),
   });
 }
 
@@ -40,8 +44,8 @@ export function partsOf({ client }: { readonly client: Client }): ConnectionPart
 }
 
 /** Returns undefined for a connection that a user has made by hand. */
-export function findClock({ client }: { readonly client: Client }): Clock | undefined {
-  return partsByClient.get(client)?.clock;
+export function findParts({ client }: { readonly client: Client }): ConnectionParts | undefined {
+  return partsByClient.get(client);
 }
 
 export const CONNECTION_RULE: argument.ArgumentRule = (value) =>

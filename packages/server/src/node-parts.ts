@@ -186,6 +186,7 @@ export class NodeParts {
       peers: this.#transport,
       clock: this.#clock,
       seed: this.#seed,
+      idSeed: randomSeed(),
       cluster,
       id,
       pid: process.pid,

@@ -27,6 +27,8 @@ export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];
 /** Options of `simulate` for a whole application: keyed and other machines, and clients that use all of Quorate. */
 export interface ApplicationOptions {
   readonly machines: readonly MachineDefinition<Shape>[];
+  /** All machines of the next release. In each run, the nodes restart with them, one at a time, under load. */
+  readonly next?: readonly MachineDefinition<Shape>[];
   /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
   readonly begin?: (quorate: Quorate, tools: ClientTools) => void | Promise<void>;
   /** Each runs in a process of its own, and must catch the `QuorateError` of each call. */
@@ -62,7 +64,7 @@ export interface ApplicationFailure {
   /** U1 for an invariant of the application. */
   readonly invariant: string;
   readonly witness: string;
-  /** The calls and faults that remain after shrinking, one line each. */
+  /** The calls and faults that remain after shrinking, one line each. Upgrades count as faults. */
   readonly calls: readonly string[];
   readonly faults: readonly string[];
   /** All of this, for a terminal. */

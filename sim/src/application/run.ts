@@ -15,14 +15,18 @@ import type { VirtualCluster } from "../virtual/virtual-cluster.ts";
 import type { VirtualClient } from "../virtual/virtual-world.ts";
 import { CallLog, type LoggedCall } from "./call-log.ts";
 import { APPLICATION_FAULTS, type ApplicationOptions, type ApplicationRun } from "./options.ts";
+import { RollingUpgrade } from "./rolling-upgrade.ts";
 
 /** A client must return within this time after the load. */
 const RETURN_MS_MAX = 60_000;
 /** The invariants wait this long for pending effects. */
 const DELIVERY_MS_MAX = 60_000;
+/** The part of the load in which the nodes are upgraded. The rest meets the new versions. */
+const UPGRADE_FRACTION = 0.5;
 
 export interface RunOutcome extends ScenarioResult {
   readonly calls: readonly LoggedCall[];
+  readonly upgrades: readonly string[];
   /** The index of the application's invariant that ran last; −1 if the run ended before them. */
   readonly lastInvariant: number;
 }
@@ -35,11 +39,13 @@ export async function runApplication(
   const run = (scenarioRun: ScenarioRun): Promise<void> =>
     (application = new Application(scenarioRun, options, calls)).run();
   const result = await runScenario({ name: "application", invariants: {}, events: [], run }, seed, faults);
-  return { ...result, calls: application!.log.calls, lastInvariant: application!.lastInvariant };
+  const { log, upgrade, lastInvariant } = application!;
+  return { ...result, calls: log.calls, upgrades: upgrade?.lines ?? [], lastInvariant };
 }
 
 class Application {
   readonly log: CallLog;
+  readonly upgrade: RollingUpgrade | null;
   lastInvariant = -1;
   readonly #run: ScenarioRun;
   readonly #options: ApplicationOptions;
@@ -51,14 +57,16 @@ class Application {
   #loadEndMs = 0;
 
   constructor(run: ScenarioRun, options: ApplicationOptions, keptCalls: readonly string[] | null) {
-    const { machines, nodes = 3 } = options;
+    const { machines, next, nodes = 3 } = options;
     this.#run = run;
     this.#options = options;
     this.log = new CallLog(keptCalls, () => run.world.nowMs);
+    this.upgrade = next === undefined ? null : new RollingUpgrade(run, next);
     this.#keyedNames = machines.filter(({ positions }) => positions !== undefined).map(({ name }) => name);
     this.#cluster = run.createCluster({
       nodes,
       machines,
+      perNode: ({ id }) => this.upgrade?.optionsOf(id) ?? {},
       limits: { checkpointEntries: run.random("sizes").pick([20, 1000]) },
       hooks: { onError: (error) => this.#judge(error) },
     });
@@ -81,14 +89,17 @@ class Application {
     this.#loadEndMs = world.nowMs + 1000 * seconds;
     for (const index of clients.keys()) this.#startClient(index, index + 1);
     const strikes = this.#createStrikes();
+    const rolled = this.upgrade?.roll(this.#cluster, 1000 * seconds * UPGRADE_FRACTION);
     await this.#run.disturb({
       ms: 1000 * seconds,
       faults: Object.fromEntries(faults.map((kind) => [kind, strikes[kind]!])),
     });
+    await rolled;
     for (; this.#running.size > 0; await world.sleep(100)) {
       if (world.nowMs > this.#loadEndMs + RETURN_MS_MAX)
         this.#run.fail("K1", "a client has not returned a minute after isLoaded() became false");
     }
+    await this.upgrade?.awaitActivation(this.#cluster);
     await world.sleep(1000 * settleSeconds);
     await this.#awaitEffects();
     this.#judgeReplicas();
@@ -123,7 +134,7 @@ class Application {
 
   /** The nodes themselves notice a machine that throws, and their audits one that is not deterministic. */
   #judge({ code, message }: QuorateError): void {
-    if (code === "MACHINE_FAULT") this.#run.fail("X3", message);
+    if (code === "MACHINE_FAULT" || code === "UPGRADE_FAILED") this.#run.fail("X3", message);
     if (code === "DIVERGED") this.#run.fail("D5", message);
   }
 

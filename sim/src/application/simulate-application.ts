@@ -10,14 +10,15 @@ import { type FailedRun, shrinkApplication } from "./shrink.ts";
 
 const isMachine = (value: unknown): boolean =>
   typeof (value as { readonly create?: unknown } | null)?.create === "function";
+const machines = argument.listOf((value) => (isMachine(value) ? "" : "a state machine"));
 const seconds: argument.ArgumentRule = (value) =>
   typeof value === "number" && value >= 0 && value <= 200 ? "" : "a number from 0 to 200";
 
 const ARGUMENTS = {
   options: argument.options({
-    machines: argument.listOf((value) => (isMachine(value) ? "" : "a state machine")),
+    machines,
     machine: () => "absent, because machines is given",
-    next: () => "absent, because machines is given",
+    next: machines,
     begin: argument.callback,
     clients: argument.listOf(argument.callback),
     invariants: argument.listOf(argument.callback),
@@ -37,6 +38,12 @@ export async function simulateApplication(options: ApplicationOptions): Promise<
   argument.checkArguments("simulate", ARGUMENTS, [options]);
   if (options.clients === undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate: clients is missing.");
+  const { next = options.machines } = options;
+  const dropped = options.machines.find(({ name }) => !next.some((machine) => machine.name === name));
+  if (dropped !== undefined) {
+    const message = `simulate: next lacks the machine "${dropped.name}". List all machines, also those that do not change.`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   const { seed = 1, seeds = 20 } = options;
   const runsMax = options.replay === undefined ? seeds : 1;
   let simulatedSeconds = 0;
@@ -63,13 +70,13 @@ function compareRuns(first: RunOutcome, second: RunOutcome): RunOutcome {
   const difference =
     index < 0 ? "" : ` First: ${first.calls[index]!.line}. Then: ${second.calls[index]?.line ?? "nothing"}.`;
   const witness = `the same seed gave two different runs. Reset all variables in begin.${difference}`;
-  return { ...first, calls: [], faults: [], violation: { invariant: "L1", witness, atMs: 0 } };
+  return { ...first, calls: [], faults: [], upgrades: [], violation: { invariant: "L1", witness, atMs: 0 } };
 }
 
 function describeFailure({ replay, outcome }: FailedRun): ApplicationFailure {
   const { invariant, witness } = outcome.violation!;
   const calls = outcome.calls.map(({ line }) => line);
-  const faults = outcome.faults.map(({ description }) => description);
+  const faults = [...outcome.faults.map(({ description }) => description), ...outcome.upgrades];
   // Each line begins with its time.
   const events = [...calls, ...faults].sort((one, other) => Number.parseFloat(one) - Number.parseFloat(other));
   const text = [`${invariant} in seed ${replay.seed}: ${witness}`, ...events.map((line) => `  ${line}`)].join("\n");

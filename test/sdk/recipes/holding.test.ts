@@ -15,9 +15,7 @@ async function holding(
     locks.push(new FakeLock());
     return Promise.resolve(locks.at(-1) as unknown as HeldLock);
   };
-  await whileHolding({ acquire } as unknown as LockClient, "demo", signal, (stop) =>
-    work(stop, locks.at(-1)!, locks.length),
-  );
+  await whileHolding({ lock: { acquire } } as never, "demo", signal, (stop) => work(stop, locks.at(-1)!, locks.length));
   return locks;
 }
 
@@ -67,7 +65,7 @@ async function acquireAfter(codes: readonly (Code | null)[]): Promise<number> {
     const error = answers.shift() ?? null;
     return error === null ? Promise.resolve(new FakeLock() as unknown as HeldLock) : Promise.reject(error);
   };
-  await whileHolding({ acquire } as unknown as LockClient, "demo", new AbortController().signal, (_, held) => {
+  await whileHolding({ lock: { acquire } } as never, "demo", new AbortController().signal, (_, held) => {
     acquired += 1;
     // Each lock is lost, until the cluster has given all its answers.
     if (answers.length > 0) (held as unknown as FakeLock).become("lost");
@@ -86,6 +84,6 @@ test("an error that no retry can mend ends the wait for the lock, and an abort e
   const refusal = new QuorateError("DENIED", "not-applied", "no right to this lock");
   const locks = { acquire: () => Promise.reject(refusal) } as unknown as LockClient;
   const work = (): Promise<void> => Promise.reject(new Error("not reached"));
-  await assert.rejects(whileHolding(locks, "demo", new AbortController().signal, work), refusal);
+  await assert.rejects(whileHolding({ lock: locks } as never, "demo", new AbortController().signal, work), refusal);
   assert.deepEqual(await holding(work, AbortSignal.abort()), []);
 });

@@ -1,10 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
+import { operation } from "@quorate/kv";
 import { fromReducer, keyed, refuse, type Room } from "@quorate/machine";
 import { machineSuite } from "@quorate/machine/suite";
 import type { Quorate } from "@quorate/sdk";
 import { type ApplicationOptions, simulate } from "@quorate/sim";
+import {
+  announce,
+  discover,
+  type Job,
+  jobQueue,
+  oncePer,
+  rateLimiter,
+  whileLeader,
+} from "../../../packages/sdk/src/recipes/index.ts";
 
 const accounts = keyed(
   fromReducer({
@@ -205,4 +215,108 @@ test("machineSuite takes the commands and queries of one room", () => {
   );
   const checks = machineSuite(impure, { command: (): [string, number] => ["x", 1], keys: ["a"] });
   assert.throws(checks.find(({ name }) => name.includes("the same steps"))!.run, /does not hold/u);
+});
+
+test("the recipes run under faults, and a seed repeats their random choices", async () => {
+  let runs: string[] = [];
+  const client: ApplicationOptions["clients"][number] = async (q, { sleep, isLoaded, number }) => {
+    const stop = new AbortController();
+    const { signal } = stop;
+    const mails = jobQueue<number>(q, "mails");
+    const send = ({ data, attempt }: Job<number>) =>
+      attempt === 1 ? assert.fail("the first attempt fails") : [operation.increment(`sent/${data}`)];
+    const background = [
+      mails.work(send, { signal, retryMs: 50, attemptsMax: 99, onFailed: () => undefined }),
+      whileLeader(q, "boss", () => void runs.push("boss"), { signal }),
+    ];
+    try {
+      await announce(q, "web", `host-${number}`);
+      const web = await discover(q, "web");
+      while (isLoaded()) {
+        await q.kv.increment(`calls/${web.pick()}`);
+        if (await rateLimiter(q, "mails", { limit: 2, periodMs: 60_000 }).tryAcquire()) runs.push("grant");
+        await oncePer(q, "report", 3_600_000, () => void runs.push("report"));
+        await oncePer(
+          q,
+          "nightly",
+          { cron: "0 3 1 7 *", timeZone: "Europe/Berlin" },
+          () => void runs.push("nightly"),
+        ).catch(
+          // The date is unknown while most nodes are down.
+          (error: unknown) => assert.ok(error instanceof QuorateError && error.code !== "BAD_OPTION", error as Error),
+        );
+        await sleep(200);
+      }
+      await sleep(3_000);
+    } finally {
+      stop.abort();
+      await Promise.all(background);
+    }
+  };
+  const { failure } = await simulate({
+    machines: [tally],
+    async begin(q) {
+      runs = [];
+      for (const data of [1, 2]) await jobQueue(q, "mails").add(data);
+    },
+    clients: [client, client],
+    invariants: [
+      async (q) => {
+        assert.equal(await Promise.resolve("SIGUSR2").then(jobQueue(q, "mails").retryFailed), 0);
+        const sent = await Promise.all([1, 2].map(async (data) => (await q.kv.get(`sent/${data}`))?.text));
+        assert.deepEqual(sent, ["1", "1"]);
+        assert.deepEqual(runs.sort(), ["boss", "boss", "grant", "grant", "report"]);
+        return null;
+      },
+    ],
+    faults: ["kill"],
+    seeds: 1,
+    seconds: 2,
+    settleSeconds: 0,
+  });
+  assert.equal(failure?.text, undefined);
+});
+
+/** Version 2 counts in cents. */
+function inCents(upgrade: (sum: number) => number, factorAt = (version: number): number => (version >= 2 ? 100 : 1)) {
+  return keyed(
+    fromReducer({
+      name: "accounts",
+      version: 2,
+      versionMin: 1,
+      versionFor: () => 1,
+      initial: 0,
+      upgrade,
+      apply(sum, add: number, { version }) {
+        const next = sum + add * factorAt(version);
+        return next < 0 ? refuse("too little") : [next, next];
+      },
+    }),
+  );
+}
+
+test("rooms are upgraded under faults, and a wrong upgrade is found", async () => {
+  const total = async (q: Quorate) => {
+    let sum = 0;
+    for await (const [, balance] of q.keyed(accounts).entries()) sum += balance;
+    return sum === 30_000 ? null : `the sum is ${sum}`;
+  };
+  const transfers = bank((q, from, to) =>
+    q.atomic().call(q.keyed(accounts).at(from), -10).call(q.keyed(accounts).at(to), 10).commit(),
+  );
+  const options = { ...transfers, invariants: [total], settleSeconds: 0 };
+  const added = keyed(fromReducer({ ...tally.reducer, name: "added" }));
+  const next = [inCents((sum) => sum * 100), tally, added];
+  assert.equal((await simulate({ ...options, next, seeds: 2 })).failure?.text, undefined);
+
+  const find = async (rooms: ApplicationOptions["machines"][number]) =>
+    (await simulate({ ...options, next: [rooms, tally], replay: { seed: 1, faults: [], calls: null } })).failure!.text;
+  assert.match(await find(inCents((sum) => sum)), /^U1 in seed 1: the sum is 300\n[^]* s: upgrade of /u);
+  assert.match(await find(inCents(() => assert.fail("broken"))), /^X3 .*broken/u);
+  const ignoresVersion = inCents(
+    (sum) => sum,
+    () => 100,
+  );
+  assert.match(await find(ignoresVersion), /^D5 /u);
+  await assert.rejects(simulate({ ...options, next: [tally] }), { code: "BAD_OPTION", message: /lacks.*"accounts"/u });
 });

@@ -26,7 +26,8 @@ export function parseCalendar({ cron, timeZone }: Calendar): NextTime {
     if (cron.includes(":")) throw new TypeError("it is not a cron expression");
     // By default, a job at "30 2,14 * * *" would run twice, or not at all, when the clocks change.
     const times = new Cron(cron, { timezone: timeZone, mode: "5-part", fixedTimeRule: "no-wildcard" });
-    const nextTime: NextTime = (afterMs) => times.nextRun(new Date(afterMs))?.getTime() ?? Infinity;
+    // `nextRun` only adds a reading of the system's clock, which `simulate` forbids. The version is pinned for this.
+    const nextTime: NextTime = (afterMs) => times["_nextTarget"](new Date(afterMs))?.getTime() ?? Infinity;
     if (nextTime(Date.UTC(2024, 0)) === Infinity) throw new TypeError("no date matches it");
     return nextTime;
   } catch (cause) {
@@ -51,10 +52,10 @@ export async function checkCalendar(
   const dateMs = await readClusterDate(quorate, options);
   const own: FollowedCalendar = { cron, timeZone, sinceMs: dateMs };
   const run: LastRun = { startedAtMs: dateMs, startedLogMs: logTimeMs, by: quorate.owner, dateMs, calendars: [own] };
-  const due: PeriodCheck = { isDue: true, record: () => recordRun(quorate.kv, held, run) };
+  const due: PeriodCheck = { isDue: true, record: () => recordRun(quorate, held, run) };
   // If the lock was lost, the calendar begins with the next call.
   const begin = (record: LastRun): Promise<PeriodCheck> =>
-    recordRun(quorate.kv, held, record).then(() => ({ isDue: false, last: record }));
+    recordRun(quorate, held, record).then(() => ({ isDue: false, last: record }));
   if (last?.dateMs === undefined) return begin(run);
   const hasCome = (calendar: FollowedCalendar): boolean => parseCalendar(calendar)(calendar.sinceMs) <= dateMs;
   const sinceLastRun = { ...own, sinceMs: last.dateMs };

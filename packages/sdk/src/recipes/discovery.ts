@@ -2,10 +2,10 @@ import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError } fro
 import { compare, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { findClock } from "../connection-parts.ts";
 import { pauseAfter } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { addressesIn, announcementKey, followService } from "./service-keys.ts";
+import { toolsOf } from "./tools.ts";
 
 /**
  * An address that this process has announced. `await using` withdraws it at the end of the block.
@@ -114,7 +114,7 @@ class KeptAnnouncement implements Announcement {
       try {
         current = await this.#put({ timeoutMs: 0, signal });
       } catch (error) {
-        await pauseAfter(error, signal, true, findClock(this.#quorate));
+        await pauseAfter(error, signal, true, toolsOf(this.#quorate));
       }
     }
   }
@@ -151,7 +151,7 @@ export async function discover(
     },
     pick: () => {
       const addresses = addressesIn(followed, service);
-      return addresses[Math.floor(Math.random() * addresses.length)];
+      return addresses[Math.floor(toolsOf(quorate).random() * addresses.length)];
     },
     ended: followed.ended,
     close: () => followed.close(),

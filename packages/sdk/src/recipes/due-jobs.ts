@@ -1,10 +1,10 @@
-import { createAfter, warn } from "@quorate/base";
+import { warn } from "@quorate/base";
 import { compare, type FollowedMap, type KvEntry, operation } from "@quorate/kv";
-import { findClock } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";
 import { isTransient } from "./holding.ts";
 import type { JobKeys } from "./job-keys.ts";
+import { toolsOf } from "./tools.ts";
 
 const MARK = "due at ";
 /** A busy queue is searched for marks at most this often. */
@@ -13,11 +13,6 @@ const SEARCH_MS = 250;
 const READ_MS_MAX = 10_000;
 const RETRY_MS = 1_000;
 const RELEASES_MAX = 100;
-
-const afterByTimers = createAfter((ms, run) => {
-  const timer = setTimeout(run, ms);
-  return () => clearTimeout(timer);
-});
 
 /** Returns the value of `takenKey` for a job that must not start before a date. */
 export function dueMark(dateMs: number): string {
@@ -98,7 +93,6 @@ export class DueJobs {
   }
 
   #after(ms: number, run: () => void): () => void {
-    const clock = findClock(this.#quorate);
-    return clock === undefined ? afterByTimers(ms, run) : clock.after(ms, run);
+    return toolsOf(this.#quorate).clock.after(ms, run);
   }
 }

@@ -1,6 +1,7 @@
-import { type Clock, type Code, onAbort, QuorateError } from "@quorate/base";
-import { pause } from "@quorate/client";
-import type { HeldLock, LockClient } from "@quorate/lock";
+import { type Code, onAbort, QuorateError } from "@quorate/base";
+import type { HeldLock } from "@quorate/lock";
+import type { Quorate } from "../connection.ts";
+import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
 
 /**
  * Transient errors, after which a retry may succeed: the session or a lock was lost, a watch missed
@@ -40,22 +41,27 @@ function isClientDenied(error: unknown): boolean {
  *   client now, this is then transient, too: probably, the nodes have a wrong tokens file, which an
  *   operator will correct.
  */
-export async function pauseAfter(error: unknown, signal: AbortSignal, wasServed = false, clock?: Clock): Promise<void> {
+export async function pauseAfter(
+  error: unknown,
+  signal: AbortSignal,
+  wasServed = false,
+  tools: RecipeTools = PLATFORM_TOOLS,
+): Promise<void> {
   if (signal.aborted) return;
   if (!isTransient(error) && !(wasServed && isClientDenied(error))) throw error;
-  await (clock === undefined ? sleep(RETRY_MS, signal) : pause(clock, RETRY_MS, signal));
+  await sleep(tools, RETRY_MS, signal);
 }
 
 /** Resolves after `ms`, or as soon as `signal` has aborted. */
-export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
+export async function sleep({ clock }: RecipeTools, ms: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return;
   await new Promise<void>((resolve) => {
-    const timer = setTimeout(() => {
+    const cancel = clock.after(ms, () => {
       stopListening();
       resolve();
-    }, ms);
+    });
     const stopListening = onAbort(signal, () => {
-      clearTimeout(timer);
+      cancel();
       resolve();
     });
   });
@@ -65,7 +71,11 @@ export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
  * Sends a request that records finished work. If the disks or the memory are full, sends it again
  * every `RETRY_MS` while `mayRetry` returns true. Otherwise the work would be done a second time.
  */
-export async function retryWhileDiskFull<T>(send: () => Promise<T>, mayRetry: () => boolean): Promise<T> {
+export async function retryWhileDiskFull<T>(
+  { clock }: RecipeTools,
+  send: () => Promise<T>,
+  mayRetry: () => boolean,
+): Promise<T> {
   for (;;) {
     try {
       return await send();
@@ -73,7 +83,7 @@ export async function retryWhileDiskFull<T>(send: () => Promise<T>, mayRetry: ()
       const isFull = error instanceof QuorateError && (error.code === "DISK_FULL" || error.code === "MEMORY_FULL");
       if (!isFull || error.outcome !== "not-applied" || !mayRetry()) throw error;
     }
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    await new Promise<void>((resolve) => clock.after(RETRY_MS, resolve));
   }
 }
 
@@ -85,7 +95,7 @@ export async function retryWhileDiskFull<T>(send: () => Promise<T>, mayRetry: ()
  * @param work - gets a signal that aborts as soon as `work` must stop.
  */
 export async function whileHolding(
-  lock: LockClient,
+  quorate: Pick<Quorate, "client" | "lock">,
   name: string,
   signal: AbortSignal,
   work: (stop: AbortSignal, held: HeldLock) => Promise<void>,
@@ -94,11 +104,11 @@ export async function whileHolding(
   while (!signal.aborted) {
     let held: HeldLock;
     try {
-      held = await lock.acquire(name, { timeoutMs: 0, signal });
+      held = await quorate.lock.acquire(name, { timeoutMs: 0, signal });
     } catch (error) {
       // Only a client that the cluster has served can lose a session.
       wasServed ||= error instanceof QuorateError && error.code === "SESSION_ENDED";
-      await pauseAfter(error, signal, wasServed);
+      await pauseAfter(error, signal, wasServed, toolsOf(quorate));
       continue;
     }
     wasServed = true;

@@ -2,7 +2,7 @@ import { argument, QuorateError, warn } from "@quorate/base";
 import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
 import { compare, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
-import { findClock } from "../connection-parts.ts";
+import { findParts } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
 import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
@@ -11,6 +11,7 @@ import { JobKeys, jobName } from "./job-keys.ts";
 import { JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { dataOfFailure } from "./stored-job.ts";
+import { toolsOf } from "./tools.ts";
 
 /** Options of `JobQueue.add`. */
 export interface AddJobOptions extends CallOptions {
@@ -34,8 +35,12 @@ export interface JobQueue<T> {
    * outages and lost sessions.
    */
   work(handle: AnyJobHandler<T>, options?: WorkOptions): Promise<void>;
-  /** Puts the jobs that failed too often back into the queue. Returns their number. The time limit applies to each job. */
-  retryFailed(options?: CallOptions): Promise<number>;
+  /**
+   * Puts the jobs that failed too often back into the queue. Returns their number. The time limit applies to each job.
+   *
+   * @param options - a number or text is ignored, so that this method can be a listener, for instance of a signal.
+   */
+  retryFailed(options?: CallOptions | number | string): Promise<number>;
 }
 
 /**
@@ -73,8 +78,14 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
         onFailed: argument.callback,
       }),
     },
-    retryFailed: { options: argument.options(CALL_OPTIONS) },
+    retryFailed: { options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") },
   });
+}
+
+const RETRY_OPTIONS = argument.options(CALL_OPTIONS);
+
+function isOptions(value: unknown): value is CallOptions {
+  return typeof value === "object" && value !== null;
 }
 
 class KvJobQueue<T> implements JobQueue<T> {
@@ -91,7 +102,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     if (delayMs > 0 && dueDateMs !== undefined)
       throw new QuorateError("BAD_OPTION", "not-applied", "jobQueue.add: pass delayMs or dueDateMs, not both.");
     const { kv } = this.#quorate;
-    const [clock, callOptions] = [findClock(this.#quorate), callOptionsOf(options)];
+    const [clock, callOptions] = [findParts(this.#quorate)?.clock, callOptionsOf(options)];
     const remaining =
       clock === undefined ? () => callOptions : shareTimeLimit(clock, callOptions, CLIENT_LIMITS.timeoutMs);
     const id = await this.#takeNumber(remaining());
@@ -134,14 +145,14 @@ class KvJobQueue<T> implements JobQueue<T> {
     // When the session of this process ends, other workers can take the jobs of this worker. So the
     // worker must stop before that. For this purpose, it holds a lock that belongs to the same
     // session and that nobody else uses. `whileHolding` aborts `lost` before this lock can be lost.
-    const name = `${this.#keys.workerLocksPrefix}${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
-    await whileHolding(this.#quorate.lock, name, signal, (lost, held) =>
+    const name = `${this.#keys.workerLocksPrefix}${toolsOf(this.#quorate).newId()}`;
+    await whileHolding(this.#quorate, name, signal, (lost, held) =>
       new JobWorker(this.#quorate, this.#keys, handle, allOptions, lost, held).run(),
     );
   }
 
-  async retryFailed(given: CallOptions = {}): Promise<number> {
-    const options = callOptionsOf(given);
+  async retryFailed(given?: unknown): Promise<number> {
+    const options = callOptionsOf(isOptions(given) ? given : {});
     const { kv } = this.#quorate;
     let count = 0;
     for await (const record of kv.scan({ prefix: this.#keys.failedJobsPrefix }, options)) {

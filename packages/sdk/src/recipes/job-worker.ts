@@ -15,6 +15,7 @@ import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
 import type { AnyJobHandler, Job, WorkOptions } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
+import { type RecipeTools, toolsOf } from "./tools.ts";
 
 /** A job that this worker has taken. */
 interface Claim {
@@ -45,6 +46,7 @@ const CANDIDATES_MAX = 64;
  */
 export class JobWorker<T> {
   readonly #quorate: Quorate;
+  readonly #tools: RecipeTools;
   readonly #keys: JobKeys;
   readonly #handle: AnyJobHandler<T>;
   readonly #options: Required<WorkOptions>;
@@ -67,6 +69,7 @@ export class JobWorker<T> {
     held: HeldLock,
   ) {
     this.#quorate = quorate;
+    this.#tools = toolsOf(quorate);
     this.#keys = keys;
     this.#handle = handle;
     this.#options = options;
@@ -87,7 +90,7 @@ export class JobWorker<T> {
         try {
           await this.#startJobs(stop);
         } catch (error) {
-          await pauseAfter(error, stop, true);
+          await pauseAfter(error, stop, true, this.#tools);
         }
       }
     } finally {
@@ -132,7 +135,7 @@ export class JobWorker<T> {
       if (!key.startsWith(this.#keys.jobsPrefix) || this.#tried.has(key)) continue;
       if (!queue.has(this.#keys.takenKey(this.#keys.nameOf(key)))) free.push(key);
     }
-    return free[Math.floor(Math.random() * free.length)] ?? null;
+    return free[Math.floor(this.#tools.random() * free.length)] ?? null;
   }
 
   /** Takes a job and starts it, unless another worker has taken it. */
@@ -182,7 +185,7 @@ export class JobWorker<T> {
     const { entry, name, attempt, localLease } = claim;
     const parsed = parseJob(entry);
     const job: Job<T> = { id: Number(name), data: (parsed instanceof Error ? undefined : parsed.data) as T, attempt };
-    const limit = limitJob(localLease, this.#lockLost, job.id);
+    const limit = limitJob(this.#tools, localLease, this.#lockLost, job.id);
     // Do not start the job if the signal has already aborted, for example because the reply to the
     // claim came late. Another worker may have the job by now.
     if (limit.signal.aborted) return limit.stop();
@@ -240,7 +243,7 @@ export class JobWorker<T> {
         .do(...operations)
         .commit({ timeoutMs: Math.max(1, localLease.remainingMs()) });
     const mayRetry = (): boolean => localLease.remainingMs() > 0 && !this.#lockLost.aborted;
-    const { succeeded } = await retryWhileDiskFull(commit, mayRetry);
+    const { succeeded } = await retryWhileDiskFull(this.#tools, commit, mayRetry);
     return succeeded;
   }
 }
@@ -250,16 +253,17 @@ export class JobWorker<T> {
  * meanwhile, or when `lost` aborts. `expired` resolves only in the first case.
  */
 function limitJob(
+  { clock }: RecipeTools,
   localLease: LocalLease,
   lost: AbortSignal,
   id: number,
 ): { readonly signal: AbortSignal; readonly expired: Promise<typeof EXPIRED>; stop(): void } {
   const controller = new AbortController();
-  let timer: NodeJS.Timeout;
+  let cancel = (): void => undefined;
   const expired = new Promise<typeof EXPIRED>((resolve) => {
     const check = (): void => {
       const leftMs = localLease.remainingMs();
-      if (leftMs > 0) timer = setTimeout(check, leftMs);
+      if (leftMs > 0) cancel = clock.after(leftMs, check);
       else {
         controller.abort(tooLateError(id));
         resolve(EXPIRED);
@@ -269,7 +273,7 @@ function limitJob(
   });
   const stopForwarding = forwardAbort([lost], controller);
   const stop = (): void => {
-    clearTimeout(timer);
+    cancel();
     stopForwarding();
   };
   return { signal: controller.signal, expired, stop };

@@ -53,7 +53,7 @@ export async function oncePer(
   try {
     const period = await (isCalendar
       ? checkCalendar(quorate, held, periodMs, callOptions)
-      : checkPeriod(quorate.kv, held, periodMs, quorate.owner, callOptions));
+      : checkPeriod(quorate, held, periodMs, callOptions));
     // The lock may have been lost while `checkPeriod` waited for the cluster.
     if (!period.isDue || !guard.mayContinue()) return false;
     await job(guard.signal, held);

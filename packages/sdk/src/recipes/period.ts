@@ -1,7 +1,9 @@
-import { compare, type Kv, operation, type TransactionResult } from "@quorate/kv";
+import { compare, operation, type TransactionResult } from "@quorate/kv";
 import type { HeldLock } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
+import type { Quorate } from "../connection.ts";
 import { retryWhileDiskFull } from "./holding.ts";
+import { toolsOf } from "./tools.ts";
 
 /** The last successful run of a job under a lock. */
 export interface LastRun {
@@ -68,22 +70,19 @@ export type PeriodCheck =
 /**
  * Checks whether the job that runs under a lock is due. Call it while holding the lock. If the job
  * is due, the result has a function that records a successful run.
- *
- * @param by - the process that runs the job, as `host:pid`.
  */
 export async function checkPeriod(
-  kv: Kv,
+  quorate: Quorate,
   held: HeldLock,
   periodMs: number,
-  by: string,
   options: CallOptions = {},
 ): Promise<PeriodCheck> {
-  const { entry, logTimeMs } = await kv.read(runKey(held), options);
+  const { entry, logTimeMs } = await quorate.kv.read(runKey(held), options);
   const last = entry === null ? null : (JSON.parse(entry.text) as LastRun);
-  const startedAtMs = Date.now();
+  const startedAtMs = toolsOf(quorate).clock.wallMs();
   if (last !== null && !isDue(last, startedAtMs, logTimeMs, periodMs)) return { isDue: false, last };
-  const run: LastRun = { startedAtMs, startedLogMs: logTimeMs, by };
-  return { isDue: true, record: () => recordRun(kv, held, run) };
+  const run: LastRun = { startedAtMs, startedLogMs: logTimeMs, by: quorate.owner };
+  return { isDue: true, record: () => recordRun(quorate, held, run) };
 }
 
 export function runKey({ names }: HeldLock): string {
@@ -91,13 +90,13 @@ export function runKey({ names }: HeldLock): string {
 }
 
 /** Returns false if the lock was lost. */
-export async function recordRun(kv: Kv, held: HeldLock, run: LastRun): Promise<boolean> {
+export async function recordRun(quorate: Quorate, held: HeldLock, run: LastRun): Promise<boolean> {
   const commit = (): Promise<TransactionResult> =>
-    kv
+    quorate.kv
       .transaction()
       .when(compare.lockHeld(held.names[0]!, held.token))
       .do(operation.put(runKey(held), JSON.stringify(run)))
       .commit({ timeoutMs: Math.max(1, held.remainingMs()) });
-  const { succeeded } = await retryWhileDiskFull(commit, () => held.remainingMs() > 0);
+  const { succeeded } = await retryWhileDiskFull(toolsOf(quorate), commit, () => held.remainingMs() > 0);
   return succeeded;
 }

@@ -1,5 +1,7 @@
 import { compare, type Condition, type Kv, type KvEntry, type Operation, operation } from "@quorate/kv";
+import type { Quorate } from "../connection.ts";
 import { sleep } from "./holding.ts";
+import { type RecipeTools, toolsOf } from "./tools.ts";
 
 /** The first value of `turn`. All values have 16 digits, so they compare as bytes as they do as numbers. */
 const FIRST_COUNT = 2e15;
@@ -19,6 +21,7 @@ const SPREAD_MS_MAX = 1_000;
  */
 export class RateGrants {
   readonly #kv: Kv;
+  readonly #tools: RecipeTools;
   readonly #turnKey: string;
   readonly #grantPrefix: string;
   readonly #limit: number;
@@ -26,8 +29,9 @@ export class RateGrants {
   /** Grows while other processes take the free capacity first. */
   #spreadMs = 0;
 
-  constructor(kv: Kv, name: string, limit: number, periodMs: number) {
-    this.#kv = kv;
+  constructor(quorate: Quorate, name: string, limit: number, periodMs: number) {
+    this.#kv = quorate.kv;
+    this.#tools = toolsOf(quorate);
     this.#turnKey = `quorate/rates/${name}/turn`;
     this.#grantPrefix = `quorate/rates/${name}/grants/`;
     this.#limit = limit;
@@ -62,15 +66,14 @@ export class RateGrants {
       if (!signal.aborted) throw error;
     }
     // All waiting processes wake at once. Without a pause, each would write for every free action.
-    if (this.#spreadMs >= 1) await sleep(Math.random() * this.#spreadMs, signal);
+    if (this.#spreadMs >= 1) await sleep(this.#tools, this.#tools.random() * this.#spreadMs, signal);
   }
 
   /** Stores a grant, unless others were granted more than `spare` actions after `revision`. */
   async #store(turn: KvEntry | undefined, revision: number, granted: number, spare: number): Promise<boolean> {
     const key = this.#turnKey;
     const lifetime = { ttlMs: this.#periodMs };
-    const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
-    const grant = operation.put(`${this.#grantPrefix}${id}`, String(granted), lifetime);
+    const grant = operation.put(`${this.#grantPrefix}${this.#tools.newId()}`, String(granted), lifetime);
     // `turn` expires together with the last grant, so a name that nobody uses any more leaves no key.
     const counted = [operation.increment(key, granted), operation.touch(key, lifetime), grant];
     const isWithin = (count: number): Condition[] => [

@@ -4,6 +4,7 @@ import type { Quorate } from "../connection.ts";
 import { pauseAfter } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { RateGrants } from "./rate-grants.ts";
+import { toolsOf } from "./tools.ts";
 
 /** Options of {@link rateLimiter}. Use the same ones in every process. */
 export interface RateLimit {
@@ -56,16 +57,16 @@ const servedKvs = new WeakSet<Kv>();
 export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): RateLimiter {
   const fields = { limit: argument.wholeNumber(1, 1_000), periodMs: argument.wholeNumber(1) };
   argument.checkArguments("rateLimiter", { name: NAME_RULE, limit: argument.knownFields(fields) }, [name, limit]);
-  return new KvRateLimiter(quorate.kv, name, limit);
+  return new KvRateLimiter(quorate, name, limit);
 }
 
 class KvRateLimiter implements RateLimiter {
-  readonly #kv: Kv;
+  readonly #quorate: Quorate;
   readonly #name: string;
   readonly #limit: RateLimit;
 
-  constructor(kv: Kv, name: string, { limit, periodMs }: RateLimit) {
-    this.#kv = kv;
+  constructor(quorate: Quorate, name: string, { limit, periodMs }: RateLimit) {
+    this.#quorate = quorate;
     this.#name = name;
     this.#limit = { limit, periodMs };
   }
@@ -105,10 +106,10 @@ class KvRateLimiter implements RateLimiter {
   }
 
   #queue(): CallerQueue {
-    const queues = queuesByKv.get(this.#kv) ?? new Map<string, CallerQueue>();
-    queuesByKv.set(this.#kv, queues);
+    const queues = queuesByKv.get(this.#quorate.kv) ?? new Map<string, CallerQueue>();
+    queuesByKv.set(this.#quorate.kv, queues);
     const id = `${this.#limit.limit} ${this.#limit.periodMs} ${this.#name}`;
-    const queue = queues.get(id) ?? new CallerQueue(this.#kv, this.#name, this.#limit, () => queues.delete(id));
+    const queue = queues.get(id) ?? new CallerQueue(this.#quorate, this.#name, this.#limit, () => queues.delete(id));
     queues.set(id, queue);
     return queue;
   }
@@ -116,7 +117,7 @@ class KvRateLimiter implements RateLimiter {
 
 /** The callers of one connection for one limit. They share reads, writes and one watch. */
 class CallerQueue {
-  readonly #kv: Kv;
+  readonly #quorate: Quorate;
   readonly #grants: RateGrants;
   readonly #onEmpty: () => void;
   /** In the order of their arrival. */
@@ -124,9 +125,9 @@ class CallerQueue {
   /** Aborts when a caller needs an answer at once, or when no caller is left; null before the first. */
   #round: AbortController | null = null;
 
-  constructor(kv: Kv, name: string, { limit, periodMs }: RateLimit, onEmpty: () => void) {
-    this.#kv = kv;
-    this.#grants = new RateGrants(kv, name, limit, periodMs);
+  constructor(quorate: Quorate, name: string, { limit, periodMs }: RateLimit, onEmpty: () => void) {
+    this.#quorate = quorate;
+    this.#grants = new RateGrants(quorate, name, limit, periodMs);
     this.#onEmpty = onEmpty;
   }
 
@@ -154,7 +155,7 @@ class CallerQueue {
       } catch (error) {
         for (const caller of unanswered()) if (!caller.waits) this.#fail(caller, error);
         if (unanswered().length === 0) continue;
-        await pauseAfter(error, signal, servedKvs.has(this.#kv)).catch(() => {
+        await pauseAfter(error, signal, servedKvs.has(this.#quorate.kv), toolsOf(this.#quorate)).catch(() => {
           for (const caller of unanswered()) this.#fail(caller, error);
         });
       }
@@ -165,7 +166,7 @@ class CallerQueue {
   /** Answers all callers but those that must wait. Returns the revision at which they were refused. */
   async #answer(unanswered: () => readonly Caller[]): Promise<number> {
     const { granted, revision } = await this.#grants.take(() => unanswered().length);
-    servedKvs.add(this.#kv);
+    servedKvs.add(this.#quorate.kv);
     for (const [index, caller] of unanswered().entries()) {
       if (index >= granted && caller.waits) continue;
       this.#callers.delete(caller);

@@ -42,7 +42,7 @@ export async function whileLeader(
   const rules = { work: argument.callback, options: argument.options({ signal: argument.abortSignal }) };
   argument.checkArguments("whileLeader", rules, [work, options]);
   const { signal = new AbortController().signal } = options;
-  await whileHolding(quorate.lock, name, signal, async (stopSignal, held) => {
+  await whileHolding(quorate, name, signal, async (stopSignal, held) => {
     const controller = new AbortController();
     const stopForwarding = forwardAbort([stopSignal, signal], controller);
     try {
