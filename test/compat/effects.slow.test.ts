@@ -7,7 +7,7 @@ import { pathToFileURL } from "node:url";
 import { connect, freePorts } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { Processes, until } from "./processes.ts";
-import { LAST_RELEASE, loadMachines, PRESENT, useRelease, withoutHistory } from "./releases.ts";
+import { loadMachines, PRESENT, SECOND_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 /** Version 2 of the rooms: `{ tell }` sends the date to another room, as its note. */
 const MACHINES = `import { fromReducer, keyed } from "quorate";
@@ -22,14 +22,14 @@ export const rooms = keyed(fromReducer({
 }));`;
 
 test(
-  "while a node runs the last release, rooms work and refuse dates and effects; afterwards they have both",
-  { skip: withoutHistory(LAST_RELEASE) },
+  "while a node runs the second release, rooms work and refuse dates and effects; afterwards they have both",
+  { skip: withoutHistory(SECOND_RELEASE) },
   async (t) => {
     await using folder = exampleFolder();
     // Within this repository, the old nodes' machines would import the present package.
     const project = mkdtempSync(join(tmpdir(), "quorate-dated-"));
     t.after(() => rmSync(project, { recursive: true }));
-    const old = useRelease(LAST_RELEASE, project);
+    const old = useRelease(SECOND_RELEASE, project);
     const present = { ...PRESENT, machines: join(folder.path, "machines.mjs") };
     writeFileSync(present.machines, MACHINES);
     const nodes = new Processes(folder.path, await freePorts(3), ["--cluster", "dated", "--groups", "2"]);

@@ -6,10 +6,13 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect, createNode, freePorts, type Quorate, type QuorateNode, restoreSnapshot, saveFolders } from "quorate";
 import { LIMITS, readFacts } from "./fixtures/facts.ts";
+import { defineHolds, readSpreadFacts } from "./fixtures/spread.ts";
 import { until } from "./processes.ts";
-import { FIRST_RELEASE, LAST_RELEASE, loadMachines, PRESENT, ROOT } from "./releases.ts";
+import { FIRST_RELEASE, loadMachines, PRESENT, RELEASES, ROOT, THIRD_RELEASE } from "./releases.ts";
 
 const { account, rooms } = await loadMachines(PRESENT);
+const holds = defineHolds(await PRESENT.library());
+const machines = [account, rooms, holds];
 
 function unpack(t: TestContext, commit: string): { folder: string; early: string[]; late: string[] } {
   const folder = mkdtempSync(join(tmpdir(), "quorate-fixture-"));
@@ -26,7 +29,7 @@ async function withNodes(
 ): Promise<void> {
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const failures: unknown[] = [];
-  const common = { cluster, peers, machines: [account, rooms], groups: 2, limits: LIMITS, onError: () => undefined };
+  const common = { cluster, peers, machines, groups: 2, limits: LIMITS, onError: () => undefined };
   const nodes = await Promise.all(
     [...peers.keys()].map((id) =>
       createNode({ ...common, id, data: join(folder, String(id)), onFailed: (error) => failures.push(error) }),
@@ -42,14 +45,18 @@ async function withNodes(
   assert.deepEqual(failures, []);
 }
 
-for (const commit of [FIRST_RELEASE, LAST_RELEASE]) {
+for (const commit of RELEASES) {
   const stored = commit === FIRST_RELEASE ? { account } : { account, rooms };
+  const read = async (client: Quorate): Promise<string[]> => [
+    ...(await readFacts(client, stored)),
+    ...(commit === THIRD_RELEASE ? await readSpreadFacts(client, holds) : []),
+  ];
 
   async function assertRestores(folder: string, file: string, facts: readonly string[]): Promise<void> {
     const data = join(folder, "restored");
     await restoreSnapshot({ file: join(folder, file), data, nodes: [1], cluster: "restored" });
     await withNodes("restored", data, await freePorts(1), async (client) => {
-      assert.deepEqual(await readFacts(client, stored), facts);
+      assert.deepEqual(await read(client), facts);
       assert.equal(await client.keyed(rooms).at("new").call({}), 1);
     });
   }
@@ -58,7 +65,7 @@ for (const commit of [FIRST_RELEASE, LAST_RELEASE]) {
     const { folder, late } = unpack(t, commit);
     const ports = await freePorts(3);
     await withNodes("fixture", folder, ports, async (client, nodes) => {
-      assert.deepEqual(await readFacts(client, stored), late);
+      assert.deepEqual(await read(client), late);
       assert.equal(await client.lock.tryAcquire("late/held"), null);
       assert.equal((await client.kv.increment("count")).value, 17);
       assert.equal(await client.machine(account).call({ add: 1 }), 2 ** 34 + 1);
@@ -86,7 +93,7 @@ for (const commit of [FIRST_RELEASE, LAST_RELEASE]) {
   test(`the stopped nodes of release ${commit} are rescued into a new cluster`, async (t) => {
     const { folder, late } = unpack(t, commit);
     const data = ["1", "2"].map((id) => join(folder, id));
-    await saveFolders({ data, file: join(folder, "rescued.snap"), machines: [account, rooms] });
+    await saveFolders({ data, file: join(folder, "rescued.snap"), machines });
     await assertRestores(folder, "rescued.snap", late);
   });
 }

@@ -9,12 +9,14 @@ const ROOMS = 8;
 const ROUND_MS_MIN = 40;
 const OPTIONS = { timeoutMs: 60_000 };
 
-type Service = "keys" | "locks" | "account" | "rooms" | "jobs";
+type Service = "keys" | "locks" | "account" | "rooms" | "jobs" | "transactions";
 
 /** What the clients of all releases have in common. */
 export class Shared {
   lastToken = 0;
   holders = 0;
+  /** Whether all nodes have keyspaces and transactions from the start. */
+  hasTransactions = false;
   readonly balances: number[] = [];
 }
 
@@ -30,7 +32,7 @@ export class Load {
   readonly #library: typeof Library;
   readonly #machines: Machines;
   readonly #shared: Shared;
-  readonly #rounds = { keys: 0, locks: 0, account: 0, rooms: 0, jobs: 0 };
+  readonly #rounds = { keys: 0, locks: 0, account: 0, rooms: 0, jobs: 0, transactions: 0 };
   readonly #stop = new AbortController();
   readonly #watched: string[] = [];
   readonly #jobsDone = new Set<number>();
@@ -58,6 +60,7 @@ export class Load {
       this.#repeat("account", () => this.#pay()),
       this.#repeat("rooms", (round) => this.#callRoom(round)),
       this.#repeat("jobs", (round) => this.#addJob(round)),
+      this.#repeat("transactions", (round) => this.#transact(round)),
       this.#queue.work(({ data }) => void this.#jobsDone.add(data), { signal: this.#stop.signal }),
     ]);
   }
@@ -88,6 +91,7 @@ export class Load {
     let messages = 0;
     for (let room = 0; room < ROOMS; room++) messages += (await this.#room(room).read(null, OPTIONS)).count;
     assert.equal(messages, this.#rounds.rooms);
+    await this.#transact(this.#rounds.transactions);
   }
 
   async #repeat(service: Service, run: (round: number) => Promise<void>): Promise<void> {
@@ -123,6 +127,14 @@ export class Load {
     const note = { map: new Map([[round, new Date(round)]]), big: BigInt(round), bytes: Uint8Array.of(round) };
     const count = await this.#room(round % ROOMS).call({ note, fireInMs: 20 }, OPTIONS);
     assert.equal(count, Math.floor(round / ROOMS) + 1);
+  }
+
+  async #transact(round: number): Promise<void> {
+    if (!this.#shared.hasTransactions) return;
+    const [keyspace, room] = [this.client.keyspace(this.#name), this.#room(ROOMS)];
+    const { increment } = this.#library.operation;
+    const { results } = await this.client.atomic().do(keyspace, increment("count")).call(room, {}).commit(OPTIONS);
+    assert.deepEqual(results, [{ kind: "increment", value: round + 1 }, round + 1]);
   }
 
   /** The worker ends with the load, so the last job need not be done. */

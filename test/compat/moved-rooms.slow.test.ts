@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePorts } from "quorate";
 import { Processes, until } from "./processes.ts";
-import { LAST_RELEASE, loadMachines, PRESENT, useRelease, withoutHistory } from "./releases.ts";
+import { loadMachines, PRESENT, SECOND_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 test(
-  "rooms of an upgraded cluster move only by consent, and a client of the last release follows them",
-  { skip: withoutHistory(LAST_RELEASE) },
+  "rooms of an upgraded cluster move only by consent, and a client of the second release follows them",
+  { skip: withoutHistory(SECOND_RELEASE) },
   async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-moved-"));
-    const old = useRelease(LAST_RELEASE, join(folder, "project"));
+    const old = useRelease(SECOND_RELEASE, join(folder, "project"));
     const nodes = new Processes(folder, await freePorts(1), ["--cluster", "moved", "--groups", "2"]);
     const client = (await old.library()).connect({ endpoints: nodes.endpoints });
     t.after(async () => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compilePrograms } from "./programs.ts";
-import { FIRST_RELEASE, LAST_RELEASE, ROOT } from "./releases.ts";
+import { RELEASES, ROOT } from "./releases.ts";
 
 test("TypeScript programs that were written against earlier releases compile", () => {
-  assert.deepEqual(compilePrograms([FIRST_RELEASE, LAST_RELEASE], ROOT), [0, ""]);
+  assert.deepEqual(compilePrograms(RELEASES, ROOT), [0, ""]);
 });

@@ -9,14 +9,17 @@ import type * as Library from "quorate";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Both call themselves 0.1.0, so their commits name them. */
+/** The first two both call themselves 0.1.0, so commits name the releases. */
 export const FIRST_RELEASE = "2783112";
-export const LAST_RELEASE = "6162fca6";
+export const SECOND_RELEASE = "6162fca6";
+export const THIRD_RELEASE = "db6003e8";
+export const RELEASES: readonly Commit[] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE];
 
 /** How each release is built after `npm ci`, and where its package is then. */
 const BUILDS = {
   [FIRST_RELEASE]: { script: "build", package: "packages/quorate" },
-  [LAST_RELEASE]: { script: "dist", package: "." },
+  [SECOND_RELEASE]: { script: "dist", package: "." },
+  [THIRD_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;

@@ -7,7 +7,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { LAST_RELEASE, PRESENT, type Release, useRelease, withoutHistory } from "./releases.ts";
+import { PRESENT, type Release, SECOND_RELEASE, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
@@ -70,49 +70,51 @@ class Upgrade {
   }
 }
 
-test(
-  "a cluster of the last release is upgraded node by node while old and new clients use it, and no call fails",
-  { skip: withoutHistory(LAST_RELEASE) },
-  async (t) => {
-    const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
-    const old = useRelease(LAST_RELEASE, join(folder, "project"));
-    const nodes = new Processes(folder, await freePorts(3), FLAGS);
-    const upgrade = new Upgrade(nodes);
-    const { loads } = upgrade;
-    t.after(async () => {
-      await Promise.allSettled(loads.map(({ client }) => client.close()));
-      await nodes.killAll();
-      rmSync(folder, { recursive: true });
-    });
-    await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
-    const shared = new Shared();
-    loads.push(await Load.start("old", old, nodes.endpoints, shared));
-    loads.push(await Load.start("new", PRESENT, nodes.endpoints, shared));
-    await Promise.race([upgrade.roll(old), nodes.crashed, ...loads.map(({ ended }) => ended)]);
-    await Promise.all(loads.map((load) => load.stop()));
+for (const commit of [SECOND_RELEASE, THIRD_RELEASE] as const)
+  test(
+    `a cluster of ${commit} is upgraded node by node while old and new clients use it, and no call fails`,
+    { skip: withoutHistory(commit) },
+    async (t) => {
+      const folder = mkdtempSync(join(tmpdir(), "quorate-rolling-"));
+      const old = useRelease(commit, join(folder, "project"));
+      const nodes = new Processes(folder, await freePorts(3), FLAGS);
+      const upgrade = new Upgrade(nodes);
+      const { loads } = upgrade;
+      t.after(async () => {
+        await Promise.allSettled(loads.map(({ client }) => client.close()));
+        await nodes.killAll();
+        rmSync(folder, { recursive: true });
+      });
+      await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
+      const shared = new Shared();
+      shared.hasTransactions = commit === THIRD_RELEASE;
+      loads.push(await Load.start("old", old, nodes.endpoints, shared));
+      loads.push(await Load.start("new", PRESENT, nodes.endpoints, shared));
+      await Promise.race([upgrade.roll(old), nodes.crashed, ...loads.map(({ ended }) => ended)]);
+      await Promise.all(loads.map((load) => load.stop()));
 
-    const balances = shared.balances.sort((one, other) => one - other);
-    assert.deepEqual(
-      balances,
-      balances.map((_, index) => index + 1),
-    );
-    for (const id of [1, 3])
-      assert.ok(nodes.log.includes(`"node":${id},"event":"snapshot-received"`), `node ${id} got no snapshot`);
-    assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
+      const balances = shared.balances.sort((one, other) => one - other);
+      assert.deepEqual(
+        balances,
+        balances.map((_, index) => index + 1),
+      );
+      for (const id of [1, 3])
+        assert.ok(nodes.log.includes(`"node":${id},"event":"snapshot-received"`), `node ${id} got no snapshot`);
+      assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
 
-    await t.test("the commands of the last release work with the new nodes", async () => {
-      await nodes.run(old, "kv", "put", "greeting", "Grüße");
-      assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
-      assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
-      assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
-      for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
-      await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
-    });
+      await t.test("the commands of the old release work with the new nodes", async () => {
+        await nodes.run(old, "kv", "put", "greeting", "Grüße");
+        assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
+        assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
+        assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
+        for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
+        await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
+      });
 
-    await t.test("all acknowledged writes are there after all nodes have crashed", async () => {
-      await nodes.killAll();
-      await Promise.all([1, 2, 3].map((id) => nodes.start(id, PRESENT)));
-      await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
-    });
-  },
-);
+      await t.test("all acknowledged writes are there after all nodes have crashed", async () => {
+        await nodes.killAll();
+        await Promise.all([1, 2, 3].map((id) => nodes.start(id, PRESENT)));
+        await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
+      });
+    },
+  );

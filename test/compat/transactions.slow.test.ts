@@ -8,14 +8,14 @@ import { routerOf } from "@quorate/client";
 import { decodeReport, RANGES_ADDRESS, RANGES_MACHINE, rangesCommands, rangesQueries } from "@quorate/machine";
 import { connect, freePorts } from "quorate";
 import { Processes, until } from "./processes.ts";
-import { LAST_RELEASE, loadMachines, PRESENT, useRelease, withoutHistory } from "./releases.ts";
+import { loadMachines, PRESENT, SECOND_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 test(
-  "transactions are not active before the upgrade; after it, a client of the last release waits for a reserved room",
-  { skip: withoutHistory(LAST_RELEASE) },
+  "transactions are not active before the upgrade; after it, a client of the second release waits for a reserved room",
+  { skip: withoutHistory(SECOND_RELEASE) },
   async (t) => {
     const folder = mkdtempSync(join(tmpdir(), "quorate-reserved-"));
-    const old = useRelease(LAST_RELEASE, join(folder, "project"));
+    const old = useRelease(SECOND_RELEASE, join(folder, "project"));
     const nodes = new Processes(folder, await freePorts(1), [
       "--cluster",
       "reserved",

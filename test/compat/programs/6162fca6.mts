@@ -115,3 +115,6 @@ export const simulated = simulate({
   ],
   invariants: [async (caller) => ((await machineClient(caller, counter).read()).count >= 0 ? null : "negative")],
 }).then(({ failure, runs }) => failure?.witness ?? runs);
+
+// `map` passes an index, too.
+export const allRooms: KeyedMachineDefinition<State, Command, Result>[] = [counter, explicit].map(keyed);
