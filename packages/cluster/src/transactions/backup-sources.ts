@@ -1,4 +1,5 @@
 import { type Clock, QuorateError } from "@quorate/base";
+import { pause } from "@quorate/client";
 import { type NodeReport, nodeReportCodec, TOPICS } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 
@@ -17,21 +18,34 @@ export async function findSources(
 ): Promise<BackupSources> {
   const sources = new Map<string, NodeReport | null>();
   const leaderless = new Set(groups);
+  const endpoints = client.endpoints().map(({ endpoint }) => endpoint);
+  const awaited = new Set(endpoints);
   const enough = new AbortController();
+  const options = { timeoutMs, signal: enough.signal };
   let cancelGrace = null as (() => void) | null;
-  const ask = async (endpoint: string): Promise<void> => {
+  /** Returns whether the node has reported. */
+  const ask = async (endpoint: string): Promise<boolean> => {
     try {
-      const options = { timeoutMs, signal: enough.signal };
       const report = nodeReportCodec.decode(await client.askNode(endpoint, TOPICS.report, new Uint8Array(0), options));
       sources.set(endpoint, report);
       for (const { group, role } of report.groups) if (role === "leader") leaderless.delete(group);
       if (leaderless.size === 0) cancelGrace ??= clock.after(GRACE_MS, () => enough.abort());
+      return true;
     } catch (error) {
       // A node of another release may not know the request, or give an answer that cannot be decoded.
       if (!(error instanceof QuorateError) || error.code === "BAD_COMMAND") sources.set(endpoint, null);
+      return false;
+    } finally {
+      awaited.delete(endpoint);
+      if (awaited.size === 0) enough.abort();
     }
   };
-  await Promise.all(client.endpoints().map(({ endpoint }) => ask(endpoint)));
+  // A group may just be electing its leader, which would otherwise be taken for the silent node.
+  const follow = async (endpoint: string): Promise<void> => {
+    while (!enough.signal.aborted && (await ask(endpoint)) && leaderless.size > 0)
+      await pause(clock, GRACE_MS, enough.signal);
+  };
+  await Promise.all(endpoints.map(follow));
   cancelGrace?.();
   return sources;
 }
