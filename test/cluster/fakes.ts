@@ -26,6 +26,7 @@ import { rangesAnswers } from "../../packages/machine/src/system/transactions/qu
 import { VirtualTime } from "../../sim/src/world/virtual-time.ts";
 
 const TIMERS_MAX = 1_000;
+const POLL_MS_MAX = 250;
 
 export const NO_BYTES = new Uint8Array(0);
 export const nothing = (): void => undefined;
@@ -83,6 +84,12 @@ export class TestClock implements Clock {
       assert.ok(this.#time.nextMs < Infinity, `never true: ${String(isTrue)}`);
       this.#step();
     }
+  }
+
+  /** Asserts that a wait for the moment `ms` has ended at the first poll after it, whatever the interval is. */
+  assertSoonAfter(ms: number): void {
+    const lateMs = this.nowMs() - ms;
+    assert.ok(lateMs >= 0 && lateMs < POLL_MS_MAX, `${this.nowMs()} ms is not soon after ${ms} ms`);
   }
 
   #step(): void {

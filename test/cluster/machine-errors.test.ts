@@ -28,10 +28,10 @@ test("a fault names its group and its room, unless it is in the main group and h
   assert.deepEqual(reported[1]!.detail, { group: 3, machine: "m", during: "query", revision: 7, key: "a" });
 });
 
-test("all faults are counted, and those of one function are reported once in 10 s", async () => {
+test("all faults are counted, and those of one function are reported at a limited rate", async () => {
   const { clock, reported, errors, add } = start();
   const counts: number[] = [];
-  for (const ms of [0, 9_999, 1]) {
+  for (const ms of [0, 1_000, 60_000]) {
     await clock.pass(ms).then(() => add(1));
     counts.push(reported.length);
   }

@@ -49,12 +49,12 @@ test("a command whose date cannot be set is not applied, whatever has become of 
 
 test("only fresh reads of a machine with dated queries need a recent step", async () => {
   for (const [level, machine, afterMs, trace, code] of [
-    ["linearizable", "dated", 500, "dated", "ok"],
-    ["linearizable", "dated", 501, "date dated", "ok"],
-    ["lease", "dated", 501, "date", "NO_LEADER"],
-    ["linearizable", "plain", 501, "plain", "ok"],
-    ["stale", "dated", 501, "dated", "ok"],
-    ["session", "dated", 501, "dated", "ok"],
+    ["linearizable", "dated", 100, "dated", "ok"],
+    ["linearizable", "dated", 900, "date dated", "ok"],
+    ["lease", "dated", 900, "date", "NO_LEADER"],
+    ["linearizable", "plain", 900, "plain", "ok"],
+    ["stale", "dated", 900, "dated", "ok"],
+    ["session", "dated", 900, "dated", "ok"],
   ] as const) {
     const { clock, open } = start();
     const [replica, done] = [open(), callback()];

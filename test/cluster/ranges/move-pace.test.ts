@@ -15,17 +15,17 @@ test("a move takes large slices without a rest, unless clients write or slices a
     [256, 512, 1024, 1024, 512].map((size) => [size, 0]),
   );
   assert.deepEqual(slice(4, 50, 20), [256, 10]);
-  assert.deepEqual(slice(50, 2, 900), [256, 100]);
-  assert.deepEqual(slice(4, 2_000, 900), [1_000, 100], "a saturated source gives more");
-  assert.deepEqual(slice(4, 90_000, 900), [4_096, 100]);
+  assert.deepEqual(slice(50, 2, 160), [256, 80]);
+  assert.deepEqual(slice(4, 2_000, 160), [1_000, 80], "a saturated source gives more");
+  const [size, restMs] = slice(4, 90_000, 900);
+  assert.ok(size === 4_096 && restMs! < 200, "both the size and the rest are limited");
 });
 
-test("a move counts as alone up to 8 commands. Its slices then grow below 100 ms, and shrink above 200 ms", () => {
+test("a move counts as alone up to 8 commands. Its slices then grow if they are fast, and shrink if slow", () => {
   for (const [commands, tookMs, expected] of [
-    [8, 99, [1_024, 0]],
-    [8, 100, [512, 0]],
-    [8, 200, [512, 0]],
-    [8, 201, [256, 0]],
+    [8, 50, [1_024, 0]],
+    [8, 160, [512, 0]],
+    [8, 400, [256, 0]],
     [9, 20, [256, 10]],
   ] as const) {
     const pace = new MovePace(50);

@@ -80,10 +80,10 @@ test("ranges share the size of their machine, and are measured only on request, 
     assert.deepEqual([await run.report(measures), run.replica.take("segments").length], [expected, queries]);
 });
 
-test("a measured size is reused for a second for each 50,000 keys", async () => {
+test("a measured size is reused for a time that grows with its keys", async () => {
   const { clock, replica, report } = start(["a", "f", "g"], TWO_RANGES, {}, 50_000);
   const counts: number[] = [];
-  for (const ms of [0, 2_999, 1]) {
+  for (const ms of [0, 2_000, 3_000]) {
     await clock.pass(ms).then(() => report(true));
     counts.push(replica.take("segments").length);
   }

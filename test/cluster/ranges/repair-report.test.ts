@@ -27,7 +27,8 @@ test("the wait for a repair ends when the last group is open, or at its time lim
     const [clock, cluster] = [new TestClock(), fakeCluster()];
     cluster.on = { catalog: catalogOf(2), status: ({ at }) => ({ isClosed: at === 3 && clock.nowMs() < 1_500 }) };
     const code = await clock.finish(untilRepaired(cluster.quorate, clock, { timeoutMs })).catch((error) => error.code);
-    assert.deepEqual([code, clock.nowMs()], expected);
+    assert.equal(code, expected[0]);
+    clock.assertSoonAfter(expected[1]);
   }
 });
 

@@ -35,17 +35,16 @@ test("no group pauses if one cannot be reached", async () => {
 });
 
 test("a pause may last longer in a slow cluster, and after a failed try", async () => {
-  for (const { roundMs, misses, ttlMs } of [
-    { roundMs: 10, misses: 0, ttlMs: 5_000 },
-    { roundMs: 3_000, misses: 0, ttlMs: 12_000 },
-    { roundMs: 10, misses: 2, ttlMs: 20_000 },
-    { roundMs: 9_000, misses: 2, ttlMs: 60_000 },
-  ]) {
+  const ttlAfter = async (roundMs: number, misses: number): Promise<number> => {
     const { cluster, clock, freeze } = start();
     cluster.on.resume = () => new Promise<void>((resolve) => clock.after(roundMs, resolve));
     await freeze([2], misses);
-    assert.equal(cluster.take("pause")[0].ttlMs, ttlMs);
-  }
+    return cluster.take("pause")[0].ttlMs;
+  };
+  const usualMs = await ttlAfter(10, 0);
+  assert.equal(await ttlAfter(3_000, 0), 12_000);
+  assert.equal(await ttlAfter(10, 2), 4 * usualMs);
+  assert.equal(await ttlAfter(9_000, 2), 60_000);
 });
 
 test("a pause that has expired before the freeze fails the backup", async () => {

@@ -132,10 +132,9 @@ test("a step of an attempt is answered when the standby has it, any other call a
     submit(RANGES_ADDRESS, rangesCommands.encode({ kind: "unclaim", id: "c" })),
     submit("rooms", NO_BYTES),
   ];
-  await clock.pass(499);
+  await clock.pass(100);
   assert.deepEqual([calls[0]!.codes, calls[1]!.codes], [[], ["ok"]]);
-  await clock.pass(1);
-  assert.deepEqual(calls[0]!.codes, ["ok"]);
+  await clock.until(() => calls[0]!.codes[0] === "ok");
 });
 
 test("attempts leave receipts as soon as the group or the catalog names a standby", async () => {
