@@ -56,6 +56,7 @@ export class Traffic {
       send: (group, sender, nodes, message) => transport.send(group, sender, nodes, message),
       endTurn: () => transport.endTurn(),
       queuedBytes: (node) => transport.queuedBytes(node),
+      describeOtherClusters: () => transport.describeOtherClusters?.() ?? [],
       open: (receive, refused) =>
         transport.open((sender, group, original) => {
           if (this.#rules.size === 0) return receive(sender, group, original);

@@ -24,6 +24,8 @@ function startDialling() {
     self: { cluster: "c", node: 1, credential: "" },
     incarnation: () => 10,
     firstItems: () => [],
+    encodeProbe: () => new Uint8Array(0),
+    checkCluster: () => null,
     node: 2,
     urls: () => ["ws://two"],
     clock,

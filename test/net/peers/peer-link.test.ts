@@ -21,6 +21,8 @@ function setUp(self: number) {
     self: { cluster: "c", node: self, credential: "" },
     incarnation: () => 10,
     firstItems: () => [],
+    encodeProbe: () => new Uint8Array(0),
+    checkCluster: () => null,
     node: 2,
     urls: () => peer.urls,
     clock,

@@ -12,7 +12,7 @@ const SOCKET: Socket = {
   terminate: () => undefined,
 };
 
-test("a node that was removed and stopped is neither dialled nor listed, until it calls", async () => {
+test("a node that was removed and stopped is only probed now and then, and not listed until it calls", async () => {
   const clock = new FakeClock();
   const at = (node: number): string => `ws://127.0.0.1:${node}`;
   const dialled: string[] = [];
@@ -42,16 +42,17 @@ test("a node that was removed and stopped is neither dialled nor listed, until i
   await clock.pass(60_000);
   const calls = (node: number): number => dialled.filter((place) => place === at(node)).length;
   assert.ok(calls(2) > 30, `${calls(2)} attempts to reach a member`);
-  assert.equal(calls(3), 1);
+  assert.ok(calls(3) > 1 && calls(3) <= 13, `${calls(3)} attempts to reach a former member`);
   assert.deepEqual([...transport.endpoints.keys()], [1, 2]);
 
+  const probes = calls(3);
   answering.add(at(3));
   transport.accept((events: SocketEvents) => {
     clock.after(0, () => events.message(hello));
     return SOCKET;
   });
   await clock.pass(10);
-  assert.equal(calls(3), 2);
+  assert.equal(calls(3), probes + 1);
   assert.equal(transport.status().find(({ node }) => node === 3)?.state, "open");
   assert.equal(transport.endpoints.get(3), at(3));
   transport.close();

@@ -132,7 +132,11 @@ class RunningHost implements Host {
       noSpaceAgeMs: parts?.snapshotReceiver.noSpaceAgeMs() ?? Infinity,
       groups: [...(parts?.groups.replicas.keys() ?? [])],
       failedGroups: parts?.groups.failures ?? [],
-      differences: [...(parts?.fence.describeRivals() ?? []), ...this.#directory.describeDifferences()],
+      differences: [
+        ...(this.#options.transport.describeOtherClusters?.() ?? []),
+        ...(parts?.fence.describeRivals() ?? []),
+        ...this.#directory.describeDifferences(),
+      ],
       silences: parts?.nodeWatch.silences() ?? [],
       turns: this.#schedule.turns,
       groupVisits: this.#schedule.visits,
@@ -271,7 +275,9 @@ class RunningHost implements Host {
       const nowMs = this.#sleepGuard.nowMs();
       formation.turn(nowMs);
       this.#parts!.fence.turn();
-      if (this.#mustAnnounce || this.#isDiskFull() !== this.#directory.ownAnnouncement.diskFull) this.#announce();
+      const { diskFull, clusterId } = this.#directory.ownAnnouncement;
+      if (formation.isSettled && clusterId === undefined) this.#mustAnnounce = true;
+      if (this.#mustAnnounce || this.#isDiskFull() !== diskFull) this.#announce();
       if (formation.isSettled && idleTimes.isLoaded && !this.#isEnded())
         for (const { options, done } of this.#pendingGroups.takeAll()) groups.open(formation.identity, options, done);
       missingSnapshots.turn(nowMs);
@@ -330,6 +336,7 @@ class RunningHost implements Host {
       ...(this.#parts!.space.isLow ? { diskLow: true } : {}),
       ...(this.#parts!.folder.log.wal.isExhausted ? { logExhausted: true } : {}),
       ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
+      ...(this.#parts!.formation.isSettled ? { clusterId: this.#parts!.fence.clusterId } : {}),
     });
     if (!hasChanged) return;
     transport.announce(this.#sender(), this.#directory.ownAnnouncement);

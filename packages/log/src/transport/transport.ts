@@ -145,6 +145,8 @@ export interface Announcement {
   readonly memoryFull?: true;
   /** Absent before the first failover. */
   readonly timeline?: TimelineName;
+  /** See `Timelines.clusterId`. Absent while the node belongs to no cluster, and in older releases. */
+  readonly clusterId?: number;
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */
@@ -274,6 +276,8 @@ export interface Transport {
   endTurn(): void;
   /** Bytes that wait to be sent to `node`. */
   queuedBytes(node: number): number;
+  /** Returns a sentence for each node that was refused recently, because it has announced another `clusterId`. */
+  describeOtherClusters?(): readonly string[];
   /**
    * Starts the transport.
    *

@@ -19,6 +19,7 @@ export function encodeAnnouncement({
   logExhausted,
   memoryFull,
   timeline,
+  clusterId,
 }: Announcement): readonly Tuple[] {
   return [
     ["machines", machines.map(({ name, versionMin, versionMax }) => [name, versionMin, versionMax])],
@@ -30,6 +31,7 @@ export function encodeAnnouncement({
     ...(logExhausted === true ? [["logExhausted", true]] : []),
     ...(memoryFull === true ? [["memoryFull", true]] : []),
     ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
+    ...(clusterId === undefined ? [] : [["clusterId", clusterId]]),
   ];
 }
 
@@ -67,6 +69,7 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.get("logExhausted") === true ? { logExhausted: true } : {}),
     ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
     ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
+    ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
   };
 }
 

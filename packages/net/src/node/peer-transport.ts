@@ -65,7 +65,7 @@ export function createPeerTransport({ tls, ...options }: NodePeerTransportOption
   const accept = transport.accept.bind(transport);
   const status = transport.status.bind(transport);
   return Object.assign(transport, {
-    status: () => status().map((peer) => names.explain(peer)),
+    status: () => status().map((peer) => (transport.endpoints.has(peer.node) ? names.explain(peer) : peer)),
     accept: (make: (events: SocketEvents) => Socket) => accept((events) => openTracked(events, make)),
     cutOff(isCutOffNow: boolean) {
       isCutOff = isCutOffNow;

@@ -11,6 +11,7 @@ import type { Counters } from "../counters.ts";
 import { CloseCode, type HandshakeRefusal, toRefusal, checkPeerHello, type OwnIdentity } from "../handshake.ts";
 import type { NetLimits } from "../limits.ts";
 import type { OpenSocket, Socket, SocketEnd, SocketEvents } from "../socket.ts";
+import { PROBE_MS } from "./other-clusters.ts";
 import type { PeerStatus } from "./peer-status.ts";
 
 const WAITS_FOR_PEER_TO_DIAL = "waits to be dialled: the node with the lower id does";
@@ -27,6 +28,10 @@ export interface PeerLinkOptions {
   readonly incarnation: () => number;
   /** Returns encoded items to send right after the hello, in the same frame. */
   readonly firstItems: () => readonly Uint8Array[];
+  /** Returns a first frame from which the peer learns no address. */
+  readonly encodeProbe: () => Uint8Array;
+  /** See `OtherClusters.check`. */
+  readonly checkCluster: (messages: readonly ReceivedMessage[]) => HandshakeRefusal | null;
   readonly node: number;
   /** Returns the URLs at which the peer may listen, the most likely one first. Never empty. */
   readonly urls: () => readonly string[];
@@ -37,7 +42,7 @@ export interface PeerLinkOptions {
   readonly openSocket: OpenSocket;
   /**
    * Returns whether the peer is a member of the cluster. If it is not, and does not answer, this
-   * node stops dialling it and waits until the peer opens a connection.
+   * node only probes its address, and waits until the peer opens a connection.
    */
   readonly isMember: () => boolean;
   /**
@@ -83,6 +88,9 @@ export class PeerLink {
   #cancelPause: (() => void) | null = null;
   /** The short connection on which this node asks the peer to dial it. */
   #dialRequest: Socket | null = null;
+  /** The short connection on which this node asks a former member for its cluster. */
+  #probe: Socket | null = null;
+  #nextProbeMs = 0;
   #cancelSilenceCheck: (() => void) | null = null;
   /** An announcement that is newer than the hello on the present connection, which is not open yet. */
   #lateAnnouncement: Uint8Array | null = null;
@@ -188,6 +196,23 @@ export class PeerLink {
     this.#isOpen = false;
   }
 
+  /** Closes the link, if it is open. */
+  refuse(refusal: HandshakeRefusal): void {
+    if (this.#isOpen) this.#refuse(this.#socket!, refusal);
+  }
+
+  #refuse(socket: Socket, { counter, code, reason }: HandshakeRefusal): void {
+    this.#options.counters.add(counter);
+    socket.close(code, reason);
+    this.#handleLoss(`closed: ${reason}`, false);
+  }
+
+  /** Checks the first frame on a connection that this node has opened. Throws `BadFrame`. */
+  #checkAnswer(frame: Uint8Array): HandshakeRefusal | null {
+    const { self, node, checkCluster } = this.#options;
+    return checkPeerHello(self, decodePeerHello(frame), node, () => true) ?? checkCluster(decodePeerFrame(frame, node));
+  }
+
   /**
    * Adopts a connection that the peer opened: it becomes the link, and an earlier connection is
    * closed.
@@ -252,13 +277,9 @@ export class PeerLink {
   }
 
   #createSocketEvents(socket: Socket): SocketEvents {
-    const { self, node, receive, counters } = this.#options;
+    const { node, receive } = this.#options;
     const isCurrent = (): boolean => this.#socket === socket;
-    const refuse = (refusal: HandshakeRefusal): void => {
-      counters.add(refusal.counter);
-      socket.close(refusal.code, refusal.reason);
-      this.#handleLoss(`closed: ${refusal.reason}`, false);
-    };
+    const refuse = (refusal: HandshakeRefusal): void => this.#refuse(socket, refusal);
     return {
       opened: () => {
         if (!isCurrent()) return socket.terminate();
@@ -269,10 +290,9 @@ export class PeerLink {
         let messages: readonly ReceivedMessage[];
         try {
           if (!this.#isOpen) {
-            const hello = decodePeerHello(bytes);
-            const refusal = checkPeerHello(self, hello, node, () => true);
+            const refusal = this.#checkAnswer(bytes);
             if (refusal !== null) return refuse(refusal);
-            this.#handleHello(hello);
+            this.#handleHello(decodePeerHello(bytes));
           }
           messages = decodePeerFrame(bytes, node);
         } catch (error) {
@@ -329,6 +349,7 @@ export class PeerLink {
       ? 0
       : choosePauseMs(limits.redialMsMin, limits.redialMsMax, this.#attempt, seed, self.node, this.node);
     if (!isImmediate) this.#attempt += 1;
+    this.#nextProbeMs = clock.nowMs() + PROBE_MS;
     this.#cancelPause = clock.after(pauseMs, () => (isImmediate ? this.#connect() : this.#retry()));
   }
 
@@ -343,6 +364,34 @@ export class PeerLink {
     if (isExpected) return this.#connect();
     this.#notOpenReason = NOT_A_MEMBER;
     this.#cancelPause = clock.after(limits.redialMsMax, () => this.#retry());
+    if (clock.nowMs() >= this.#nextProbeMs) this.#startProbe();
+  }
+
+  /**
+   * The machine of a former member may have formed a second cluster, which knows no address of this one. The probe
+   * never becomes the link, so a node that is still forming, or too old to name its cluster, stays apart.
+   */
+  #startProbe(): void {
+    const { clock, openSocket, encodeProbe, counters } = this.#options;
+    this.#nextProbeMs = clock.nowMs() + PROBE_MS;
+    this.#probe?.terminate();
+    const socket = openSocket(this.#options.urls()[0]!, {
+      opened: () => socket.send(encodeProbe()),
+      message: (bytes) => {
+        if (this.#probe !== socket) return;
+        this.#probe = null;
+        socket.terminate();
+        try {
+          this.#checkAnswer(bytes);
+        } catch (error) {
+          counters.add(toRefusal(error).counter);
+        }
+      },
+      alive: () => undefined,
+      drained: () => undefined,
+      closed: () => void (this.#probe === socket && (this.#probe = null)),
+    });
+    this.#probe = socket;
   }
 
   /**
@@ -350,7 +399,7 @@ export class PeerLink {
    * closes the connection, and dials.
    */
   #askPeerToDial(): void {
-    const { self, node, openSocket, clock, limits, receive } = this.#options;
+    const { node, openSocket, clock, limits, receive } = this.#options;
     let cancelTimeout = (): void => undefined;
     const socket = openSocket(this.#nextUrl(), {
       opened: () => socket.send(this.encodeHello()),
@@ -358,7 +407,7 @@ export class PeerLink {
         // An open link may have brought a newer announcement than this one.
         if (this.#dialRequest !== socket || this.#isOpen) return;
         try {
-          const refusal = checkPeerHello(self, decodePeerHello(bytes), node, () => true);
+          const refusal = this.#checkAnswer(bytes);
           if (refusal === null) receive(decodePeerFrame(bytes, node));
           else socket.close(refusal.code, refusal.reason);
         } catch (error) {
@@ -411,6 +460,8 @@ export class PeerLink {
   #cancelTimers(): void {
     this.#cancelPause?.();
     this.#cancelSilenceCheck?.();
+    this.#probe?.terminate();
+    this.#probe = null;
     this.#cancelPause = null;
     this.#cancelSilenceCheck = null;
   }

@@ -4,6 +4,7 @@ import type { Sender } from "@quorate/paxos";
 import {
   decodePeerFrame,
   decodePeerHello,
+  encodePeerHello,
   encodePeerMessage,
   encodeSender,
   joinItems,
@@ -22,6 +23,7 @@ import {
 import { NET_LIMITS, type NetLimits } from "../limits.ts";
 import type { OpenSocket, Socket, SocketEvents } from "../socket.ts";
 import { AddressBook } from "./address-book.ts";
+import { OtherClusters } from "./other-clusters.ts";
 import { PeerLink } from "./peer-link.ts";
 import type { PeerStatus } from "./peer-status.ts";
 
@@ -54,7 +56,7 @@ export interface PeerTransportOptions {
   readonly saveAddresses?: (addresses: readonly NodeAddress[]) => void;
   /**
    * Returns whether a node is a member of the cluster. If a removed node stops answering, this node
-   * no longer dials it, and waits until the removed node connects. Until then, `endpoints` does not
+   * only probes its address for a second cluster, and waits until the removed node connects. Until then, `endpoints` does not
    * include the removed node. By default, every node is a member.
    */
   readonly isMember?: (node: number) => boolean;
@@ -128,6 +130,8 @@ class WebSocketTransport implements PeerTransport {
   #lastSender: Sender | null = null;
   #lastGroup = -1;
   #lastSenderItem: Uint8Array = new Uint8Array(0);
+  readonly #otherClusters: OtherClusters;
+  readonly #incarnation: () => number;
   readonly #addresses: AddressBook;
   readonly #saveAddresses: (addresses: readonly NodeAddress[]) => void;
   #announced: { readonly sender: Sender; readonly announcement: Announcement } | null = null;
@@ -150,11 +154,15 @@ class WebSocketTransport implements PeerTransport {
     this.#addresses = new AddressBook({ node, configured: peers, saved: options.savedAddresses ?? [] });
     this.#saveAddresses = options.saveAddresses ?? ((): void => undefined);
     this.#memberIncarnation = options.memberIncarnation ?? ((): number => 0);
+    this.#otherClusters = new OtherClusters(clock);
+    this.#incarnation = incarnation;
     this.#createLink = (peer) =>
       new PeerLink({
         self: this.#self,
         incarnation,
         firstItems: () => this.#greeting,
+        encodeProbe: () => this.#encodeProbe(),
+        checkCluster: (messages) => this.#otherClusters.check(messages),
         node: peer,
         urls: () => this.#addresses.listCandidates(peer).map((endpoint) => endpoint + PEER_PATH),
         clock,
@@ -199,10 +207,21 @@ class WebSocketTransport implements PeerTransport {
 
   announce(sender: Sender, announcement: Announcement): void {
     this.#announced = { sender: { ...sender }, announcement };
+    this.#otherClusters.ownId = announcement.clusterId;
     const addresses = this.#addresses.listConfirmed();
     this.#greeting = [encodeSender(0, sender), encodePeerMessage({ ...announcement, addresses })];
     const frame = joinItems(this.#greeting);
     for (const { link } of this.#peers.values()) link.announce(frame);
+  }
+
+  describeOtherClusters(): readonly string[] {
+    return this.#otherClusters.describe(this.#self.node);
+  }
+
+  #encodeProbe(): Uint8Array {
+    const { sender, announcement } = this.#announced ?? {};
+    const items = announcement && [encodeSender(0, sender!), encodePeerMessage({ ...announcement, addresses: [] })];
+    return encodePeerHello({ ...this.#self, incarnation: this.#incarnation() }, items);
   }
 
   send(group: number, sender: Sender, to: readonly number[], message: PeerMessage): void {
@@ -285,9 +304,15 @@ class WebSocketTransport implements PeerTransport {
         }
         let refusal = checkPeerHello(this.#self, hello, 0, () => true);
         if (refusal !== null) return refuse(refusal);
-        // The peer may be new. If its first frame announces its address, `#learnFrom` adds the peer
-        // to `#peers`.
-        if (!this.#peers.has(hello.node)) this.#learnFrom(bytes, hello.node);
+        const greeting = readGreeting(bytes, hello.node);
+        refusal = this.#otherClusters.check(greeting);
+        if (refusal !== null) {
+          // Both sides must warn.
+          socket.send(encodePeerHello({ ...this.#self, incarnation: this.#incarnation() }, this.#greeting));
+          return refuse(refusal);
+        }
+        // The peer may be new. If its first frame announces its address, this adds it to `#peers`.
+        if (!this.#peers.has(hello.node)) this.#learnAddressesIn(greeting);
         refusal = checkPeerHello(this.#self, hello, 0, (node) => this.#peers.has(node));
         if (refusal !== null) return refuse(refusal);
         const { link } = this.#peers.get(hello.node)!;
@@ -350,23 +375,18 @@ class WebSocketTransport implements PeerTransport {
 
   #dispatch(messages: readonly ReceivedMessage[]): void {
     for (const { from, group, message } of messages) {
-      if (message.kind === "announcement") this.#learnAddresses(message.addresses);
+      if (message.kind === "announcement") {
+        // The link may have opened before one of its nodes belonged to a cluster.
+        const refusal = this.#otherClusters.check([{ from, group, message }]);
+        if (refusal !== null) return this.#peers.get(from.node)!.link.refuse(refusal);
+        this.#learnAddresses(message.addresses);
+      }
       this.#receive?.(from, group, message);
     }
   }
 
   #learnAddressesIn(messages: readonly ReceivedMessage[]): void {
     for (const { message } of messages) if (message.kind === "announcement") this.#learnAddresses(message.addresses);
-  }
-
-  #learnFrom(frame: Uint8Array, node: number): void {
-    try {
-      this.#learnAddressesIn(decodePeerFrame(frame, node));
-    } catch (error) {
-      // Ignore an invalid frame here. The peer then stays unknown, so `accept` refuses it.
-      // `toRefusal` throws the error again if it has another cause.
-      toRefusal(error);
-    }
   }
 
   #learnAddresses(received: readonly NodeAddress[]): void {
@@ -396,6 +416,17 @@ class WebSocketTransport implements PeerTransport {
       this.#lastSenderItem = encodeSender(group, sender);
     }
     return this.#lastSenderItem;
+  }
+}
+
+/** Returns the messages in the first frame of a peer; none if it is invalid, which later steps of `accept` refuse. */
+function readGreeting(frame: Uint8Array, node: number): readonly ReceivedMessage[] {
+  try {
+    return decodePeerFrame(frame, node);
+  } catch (error) {
+    // `toRefusal` throws the error again if it has another cause.
+    toRefusal(error);
+    return [];
   }
 }
 

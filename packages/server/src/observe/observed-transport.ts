@@ -52,6 +52,10 @@ export class ObservedTransport implements Transport {
     return this.#transport.queuedBytes(node);
   }
 
+  describeOtherClusters(): readonly string[] {
+    return this.#transport.describeOtherClusters?.() ?? [];
+  }
+
   open(receive: (from: Sender, group: number, message: PeerMessage) => void, refused: (node: number) => void): void {
     this.#transport.open(
       (from, group, message) => {
