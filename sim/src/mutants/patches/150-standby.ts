@@ -156,10 +156,16 @@ export const standbyBugs: readonly Mutant[] = [
     ["machine/src/compose/compose.ts", "if (!isLossy) return;", "if (!isLossy || revision > 0) return;"],
   ),
   bug(
-    "154",
+    "154a",
     "The old primary continues after it has met the new one.",
     ["Y14"],
     [FENCE, "else this.#context.retire(", "else if (peer < 0) this.#context.retire("],
+  ),
+  bug(
+    "154b",
+    "The old primary ignores a failover that the arbiter has recorded.",
+    ["Y15"],
+    [WATCH, "decision === null || decision.acceptsLoss", "decision === null"],
   ),
   bug(
     "155a",

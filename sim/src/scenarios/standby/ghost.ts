@@ -5,6 +5,7 @@ import type { ReplicaObserver } from "@quorate/log";
 import type { Entry, LogTail } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { NodeOptions, VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { TwoSites } from "./two-sites.ts";
 
@@ -63,9 +64,7 @@ export class StandbyGhost {
     for (let last: ArbiterRecord | null = null; ; await sites.world.sleep(TRIAL_MS)) {
       // In this order: the marks vouch for what was chosen before they are read.
       const chosenTo = new Map([...this.#appliedTo].map(([group, slots]) => [group, Math.max(...slots.values())]));
-      const page = await reader?.kv.range({ prefix: "standby/" }, { timeoutMs: 500 }).catch(unlessBug);
-      const [entry] = page?.entries ?? [];
-      const record = entry === undefined ? null : arbiterRecordCodec.decode(entry.value);
+      const record = await readRecord(reader);
       if (sites.cluster.nodes.some((node) => node.isUp && (timelineOf(node) ?? FIRST) !== FIRST)) return;
       if (record !== null && record.id === last?.id) this.#compareMarks(last, record);
       last = record;
@@ -117,6 +116,13 @@ export class StandbyGhost {
           this.#run.fail("Y12", `nodes ${nodes.map(({ node }) => node).join()} lack slot ${slot} of group ${group}`);
     }
   }
+}
+
+/** Returns null if there is no arbiter, or if it has no record or does not answer. */
+export async function readRecord(reader: VirtualClient | undefined): Promise<ArbiterRecord | null> {
+  const page = await reader?.kv.range({ prefix: "standby/" }, { timeoutMs: 500 }).catch(unlessBug);
+  const [entry] = page?.entries ?? [];
+  return entry === undefined ? null : arbiterRecordCodec.decode(entry.value);
 }
 
 /** Turns the failure of a call into `undefined`. */

@@ -5,7 +5,7 @@ import type { VirtualNode } from "../../virtual/virtual-node.ts";
 import type { VirtualClient } from "../../virtual/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
-import { StandbyGhost, unlessBug } from "./ghost.ts";
+import { readRecord, StandbyGhost, unlessBug } from "./ghost.ts";
 import { counter, Ledger } from "./ledger.ts";
 import { drawPlan, type Plan, STEPS } from "./plan.ts";
 import { PRELUDES } from "./preludes.ts";
@@ -15,6 +15,8 @@ import { TwoSites } from "./two-sites.ts";
 const FAILOVER_AFTER_MS = 3_000;
 /** Longer than a lock at the arbiter lasts, and than a site waits before it takes over. */
 const CUT_MS = 8_000;
+/** Several times the interval at which nodes read the arbiter. */
+const YIELD_MS_MAX = 25_000;
 const LIMIT = { timeoutMs: 40_000 };
 
 /** A primary with a standby is disturbed. Then it loses one link, or a site dies or is cut off, and returns. */
@@ -31,6 +33,7 @@ export const standby: Scenario = {
     Y12: "Nodes that would call a group complete have all its chosen entries, and no late mark replaces a newer one.",
     Y13: "With an arbiter, a site takes over from a lost one by itself, if that loses nothing.",
     Y14: "A node that a failover has left behind stops when it meets the new primary.",
+    Y15: "An old primary stops when the arbiter has recorded a failover that accepts a loss.",
   },
   events: [
     "link between the sites cut",
@@ -40,6 +43,7 @@ export const standby: Scenario = {
     "automatic failover",
     "failover by hand",
     "failover with a loss",
+    "old primary stopped by the arbiter",
     "failover during a switchover",
     "failover tried in both sites",
     ...STEPS.map((step) => `crash at "${step}"`),
@@ -228,13 +232,20 @@ class StandbyRun {
   async #temptOldPrimary(): Promise<void> {
     const [arbiter] = this.#sites.arbiter;
     await this.#run.world.sleep(1_000);
-    if (arbiter === undefined || this.#plan.layout.mode !== "availability") return;
+    if (arbiter === undefined || this.#plan.layout.mode === "protection") return;
     if (this.#random.fraction() < 0.5) {
       arbiter.wipe();
       await arbiter.start();
     }
     this.#mendArbiter();
     await this.#run.world.sleep(5_000);
+    if ((await readRecord(this.#sites.arbiterCluster!.connect()))?.decision?.acceptsLoss !== true) return;
+    // A node that has paused for a failover of its own serves nothing.
+    const serves = (node: VirtualNode): boolean => this.#sites.timelineOf(node) === 0;
+    await this.#run.world
+      .until(() => !this.#losers.some(serves), YIELD_MS_MAX)
+      .catch(() => this.#run.fail("Y15", `node ${this.#losers.find(serves)?.id} still runs`));
+    this.#run.hit("old primary stopped by the arbiter");
   }
 
   /** Requires that the old nodes stop. In half of the runs, they join again. */
