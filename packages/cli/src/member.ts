@@ -13,6 +13,7 @@ import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./
 import { explainUndoneTransfer, explainUndoneVote } from "./member-undo.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
+import { isLeftBehind, requireOneCluster } from "./rivals.ts";
 
 /** Milliseconds between two checks of whether a membership change is complete. */
 const POLL_MS = 200;
@@ -307,20 +308,22 @@ async function reportsOf(
   limit: { readonly timeoutMs: number },
 ): Promise<ReadonlyMap<number, Report>> {
   const timeoutMs = Math.min(limit.timeoutMs, 1_500);
-  const reports = new Map<number, Report>();
+  const reports: Report[] = [];
   const asked = new Set<string>();
   // The first answer gives the client the addresses of all other nodes. So repeat this until every
   // known address was asked.
   for (;;) {
     const notAsked = client.endpoints().filter(({ endpoint }) => !asked.has(endpoint));
-    if (notAsked.length === 0) return reports;
+    if (notAsked.length === 0) break;
     const ask = async ({ endpoint }: { readonly endpoint: string }): Promise<void> => {
       asked.add(endpoint);
       const report = await client.status(endpoint, { timeoutMs }).catch(() => null);
-      if (report !== null) reports.set(report.node, { ...report, endpoint });
+      if (report !== null) reports.push({ ...report, endpoint });
     };
     await Promise.all(notAsked.map(ask));
   }
+  const current = requireOneCluster(reports).filter((report) => !isLeftBehind(client.endpoints(), report));
+  return new Map(current.map((report) => [report.node, report]));
 }
 
 /** Returns the ids of all members of the main group; none if no node has answered. */

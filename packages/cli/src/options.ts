@@ -188,6 +188,7 @@ export async function withCluster<T>(
   const workEnded = new AbortController();
   const quorate = connect({
     endpoints,
+    onWarning: printMessage,
     ...identityOf(options),
     ...(sessionTtlMs === undefined ? {} : { sessionTtlMs }),
   });

@@ -1,4 +1,23 @@
-import type { NodeAnswer } from "./quorum.ts";
+import { QuorateError } from "@quorate/base";
+import { LEFT_BEHIND } from "@quorate/client";
+
+/** What a node has said about its cluster. */
+type NodeAnswer = { readonly endpoint: string; readonly clusterId?: string | number | undefined };
+
+/** Whether the client has left a node of an older timeline. The node may have answered before that. */
+export function isLeftBehind(
+  endpoints: readonly { readonly endpoint: string; readonly why?: string }[],
+  { endpoint }: NodeAnswer,
+): boolean {
+  return endpoints.some((each) => each.endpoint === endpoint && each.why === LEFT_BEHIND);
+}
+
+/** @throws QuorateError `WRONG_CLUSTER` if the nodes belong to several clusters. */
+export function requireOneCluster<T extends NodeAnswer>(answers: readonly T[]): readonly T[] {
+  const rivals = explainRivalClusters(answers);
+  if (rivals !== "") throw new QuorateError("WRONG_CLUSTER", "not-applied", rivals);
+  return answers;
+}
 
 /** Explains that the nodes belong to several clusters. Returns "" if they do not, or are too old to say. */
 export function explainRivalClusters(answers: readonly NodeAnswer[]): string {

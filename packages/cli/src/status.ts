@@ -1,12 +1,12 @@
 import { QuorateError } from "@quorate/base";
-import type { Client } from "@quorate/client";
+import { type Client, LEFT_BEHIND } from "@quorate/client";
 import type { Command } from "commander";
 
 import { endpointOf } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
 import { printJson, printMessage, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
-import { explainRivalClusters } from "./rivals.ts";
+import { isLeftBehind, requireOneCluster } from "./rivals.ts";
 
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
 
@@ -37,8 +37,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       ])
         printMessage(line);
     }
-    const rivals = explainRivalClusters(answers);
-    if (rivals !== "") throw new QuorateError("WRONG_CLUSTER", "not-applied", rivals);
+    requireOneCluster(answers);
     const why = explainMissingLeader(answers);
     if (why !== "") throw new QuorateError("NO_LEADER", "not-applied", why);
   });
@@ -68,7 +67,12 @@ export async function askAll(client: Client, options: CommonOptions): Promise<re
     .endpoints()
     .filter((known) => known.node > 0 && !endpoints.includes(known.endpoint))
     .filter((known) => !answers.some(({ node }) => node === known.node));
-  const all = [...answers, ...(await Promise.all(others.map(({ endpoint }) => ask(endpoint))))];
+  const all = [...answers, ...(await Promise.all(others.map(({ endpoint }) => ask(endpoint))))].map(
+    (answer): NodeAnswer =>
+      isLeftBehind(client.endpoints(), answer)
+        ? { endpoint: answer.endpoint, node: answer.node!, state: "superseded", why: LEFT_BEHIND }
+        : answer,
+  );
   if (all.some(({ why }) => why === undefined)) return all;
   const tried = all.map(({ endpoint, why }) => `${endpoint}: ${why}`).join("; ");
   throw new QuorateError("NO_REPLICA", "not-applied", `no node answered. ${tried}. Start a cluster with: quorate up`);

@@ -11,6 +11,7 @@ import { type Conversion, convertKeys, countKeys, findKeyedMachines, type KeyVer
 import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
+import { requireOneCluster } from "./rivals.ts";
 import { askAll } from "./status.ts";
 
 interface ActivateOptions extends CommonOptions {
@@ -46,7 +47,7 @@ export function addUpgrade(program: Command, withCommon: (command: Command) => C
 }
 
 async function showStatus(quorate: Quorate, options: CommonOptions): Promise<void> {
-  const answers = await askAll(quorate.client, options);
+  const answers = requireOneCluster(await askAll(quorate.client, options));
   const versions = answers.filter(({ why }) => why === undefined).map(versionsOf);
   const { keyed, keyedProblem } = await countAllKeys(quorate, answers, options);
   if (options.json) return printJson(versions.map((each) => ({ ...each, keyed, keyedProblem })));
@@ -124,7 +125,7 @@ export function describePendingUpgrades(answers: readonly NodeAnswer[]): readonl
 
 /** Activates the new versions of the state machines in the main group. Only its leader can do this. */
 async function activate({ client }: Quorate, options: ActivateOptions): Promise<void> {
-  const answers = await askAll(client, options);
+  const answers = requireOneCluster(await askAll(client, options));
   const leader = answers.find(({ role }) => role === "leader");
   if (leader === undefined) throw new QuorateError("NO_LEADER", "not-applied", explainMissingLeader(answers));
   await client.activateVersions(leader.endpoint, options.force, timeoutOf(options));

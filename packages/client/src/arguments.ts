@@ -18,6 +18,7 @@ const clientRules: Signature = {
   drift: anything,
   staysAtOneNode: anything,
   staysAtEndpoints: anything,
+  onWarning: optional(callback),
   limits: options(Object.fromEntries(Object.keys(CLIENT_LIMITS).map((name) => [name, anything]))),
 };
 export const CREATE_CLIENT_ARGUMENTS: Signature = { options: knownFields(clientRules) };

@@ -62,6 +62,8 @@ export interface ClientOptions {
    */
   readonly staysAtEndpoints?: boolean;
   readonly limits?: Partial<ClientLimits>;
+  /** Called when the client meets a second cluster, or a node that a failover has left behind. */
+  readonly onWarning?: (message: string) => void;
 }
 
 /**
@@ -104,6 +106,7 @@ class EndpointClient implements Client {
       staysAtOneNode,
       staysAtEndpoints,
       connectionsChanged: () => wakeAt(0),
+      onWarning: options.onWarning,
       wakeAt,
     });
     this.#endpoints = endpoints;

@@ -2,6 +2,7 @@
 export * from "./index.ts";
 export { GROUP_MAP_TOPIC, groupMapAnswer } from "./groups/group-map-answer.ts";
 export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
+export { LEFT_BEHIND } from "./connections/endpoints.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
 export { limitWait, pause } from "./requests/limit-wait.ts";
 export { routerOf } from "./groups/group-clients.ts";

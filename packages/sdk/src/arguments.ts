@@ -1,7 +1,7 @@
 import { argument, type Signature } from "@quorate/base";
 import type { ConnectOptions } from "./connect-options.ts";
 
-const { anyOf, flag, knownFields, listOf, optional, text, wholeNumber } = argument;
+const { anyOf, callback, flag, knownFields, listOf, optional, text, wholeNumber } = argument;
 
 /** A rule for each option in `T`. */
 export type Rules<T> = { readonly [K in keyof Required<T>]: argument.ArgumentRule };
@@ -17,6 +17,7 @@ const connectRules: Rules<ConnectOptions> = {
   staysAtEndpoints: optional(flag),
   token: optional(text(1)),
   tls: optional(text(1)),
+  onWarning: optional(callback),
 };
 export const CONNECT_ARGUMENTS: Signature = {
   endpoints: anyOf(text(1), listOf(endpointRule, 1), knownFields(connectRules)),

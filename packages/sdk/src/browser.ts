@@ -48,5 +48,6 @@ export function connect(options: ConnectOptions | readonly string[] | string): Q
     throw new QuorateError("BAD_OPTION", "not-applied", message);
   };
   const owner = `browser:${name!.toString(16)}`;
-  return connectFrom({ clock, createDial, seed, idSeed, owner, staysAtOneNode: true }, options);
+  const onWarning = (message: string): void => console.warn(`quorate: ${message}`);
+  return connectFrom({ clock, createDial, seed, idSeed, owner, staysAtOneNode: true, onWarning }, options);
 }

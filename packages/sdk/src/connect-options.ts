@@ -47,6 +47,11 @@ export interface ConnectOptions {
    * same authorities as Node or the browser.
    */
   readonly tls?: string;
+  /**
+   * Called when the client meets a second cluster, or a node that a failover has left behind. The default is
+   * `process.emitWarning`, or `console.warn` in a browser.
+   */
+  readonly onWarning?: (message: string) => void;
 }
 
 /** The endpoints of the cluster that `quorate up` starts. */

@@ -89,13 +89,15 @@ export interface Platform {
   readonly owner: string;
   /** Default of `ConnectOptions.staysAtOneNode`. */
   readonly staysAtOneNode: boolean;
+  /** Default of `ConnectOptions.onWarning`. */
+  readonly onWarning?: (message: string) => void;
 }
 
 /** Creates the client that `connect` returns, both in Node and in browsers. */
 export function connectFrom(platform: Platform, options: ConnectOptions | readonly string[] | string): Quorate {
   argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
   const connectOptions = optionsOf(options);
-  const { staysAtEndpoints = false } = connectOptions;
+  const { staysAtEndpoints = false, onWarning = platform.onWarning } = connectOptions;
   const { clock, createDial, seed, owner } = platform;
   const client = createClient({
     endpoints: connectOptions.endpoints.map((address) => clientEndpointOf(address, connectOptions)),
@@ -105,6 +107,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     seed,
     staysAtOneNode: connectOptions.staysAtOneNode ?? (staysAtEndpoints || platform.staysAtOneNode),
     staysAtEndpoints,
+    ...(onWarning === undefined ? {} : { onWarning }),
     ...(connectOptions.sessionTtlMs === undefined ? {} : { sessionTtlMs: connectOptions.sessionTtlMs }),
   });
   attachParts(client, clock, platform.idSeed ?? seed);

@@ -23,8 +23,9 @@ export function connect(options: ConnectOptions | readonly string[] | string = L
     return dialWebSocket({ clock, cluster, credential: token, tls: () => readClientTls(tls) });
   };
   const owner = `${hostname()}:${process.pid}`;
+  const onWarning = (message: string): void => process.emitWarning(message, "QuorateWarning");
   return connectFrom(
-    { clock, createDial, seed: randomSeed(), idSeed: randomSeed(), owner, staysAtOneNode: false },
+    { clock, createDial, seed: randomSeed(), idSeed: randomSeed(), owner, staysAtOneNode: false, onWarning },
     options,
   );
 }

@@ -195,7 +195,12 @@ export class NodeParts {
       zone,
       site,
       connectArbiter: (options) =>
-        connect({ ...options, ...(tls === undefined ? {} : { tls }), ...(token === undefined ? {} : { token }) }),
+        connect({
+          ...options,
+          ...(tls === undefined ? {} : { tls }),
+          ...(token === undefined ? {} : { token }),
+          onWarning: (what) => this.#observation.emit({ kind: "nodes-differ", what: `at the arbiter, ${what}` }),
+        }),
       machines,
       skippedRequests,
       skippedSteps,

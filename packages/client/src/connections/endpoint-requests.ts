@@ -53,6 +53,8 @@ interface RequestDefinition<T> {
    * false.
    */
   readonly needsNewRelease?: boolean;
+  /** Whether a node of any cluster may answer. Default: false. */
+  readonly suitsAnyCluster?: boolean;
   readonly createFrame: (id: number) => ClientFrame;
   /** Returns the decoded answer, or null if the frame does not answer this request. */
   readonly decodeAnswer: (frame: ServerFrame) => T | null;
@@ -68,6 +70,8 @@ interface EndpointRequest extends ResponseHandler {
   /** The connection to use; null if any replica may answer, and none was chosen yet. */
   link: Link | null;
   readonly needsNewRelease: boolean;
+  readonly suitsAnyCluster: boolean;
+  readonly suitsAnyNode: boolean;
   readonly createFrame: (id: number) => ClientFrame;
   state: "waiting" | "dialled" | "sent";
   fail(code: Code, why: string): void;
@@ -100,6 +104,7 @@ export class EndpointRequests {
   status(endpoint: string, options: CallOptions): Promise<ReplicaReport> {
     const request: RequestDefinition<ReplicaReport> = {
       what: "its status",
+      suitsAnyCluster: true,
       createFrame: (id) => ({ kind: "status", id }),
       decodeAnswer: (frame) => (frame.kind === "status" ? (frame.status as ReplicaReport) : null),
     };
@@ -192,6 +197,9 @@ export class EndpointRequests {
       const request: EndpointRequest = {
         link: endpoint === null ? null : endpoints.linkToEndpoint(endpoint),
         needsNewRelease,
+        suitsAnyCluster: definition.suitsAnyCluster ?? false,
+        suitsAnyNode: endpoint === null,
+        isForNode: true,
         createFrame,
         state: "waiting",
         movesOn: () => endpoint === null && !mayChange,
@@ -229,6 +237,8 @@ export class EndpointRequests {
   sendOrDial(): void {
     for (const request of [...this.#openRequests]) {
       if (request.state === "sent") continue;
+      if (request.suitsAnyNode && request.link?.isHeld === true)
+        Object.assign(request, { link: null, state: "waiting" });
       const link = (request.link ??= this.#replicas.choose());
       if (link === null || link.isLeft) continue;
       if (link.isOpen) this.#send(request, link);
@@ -245,6 +255,11 @@ export class EndpointRequests {
   }
 
   #send(request: EndpointRequest, link: Link): void {
+    if (!request.suitsAnyCluster) {
+      if (link.isForeign)
+        return request.fail("WRONG_CLUSTER", `${link.why}, and the endpoints lead to several clusters`);
+      if (this.#options.endpoints.awaitsCluster(link)) return;
+    }
     if (request.needsNewRelease && link.leaders === null) {
       // A node reports the leaders right after its first message. If it has not done so by now, its
       // release is too old.
@@ -262,9 +277,9 @@ export class EndpointRequests {
    * endpoint refuses this client.
    */
   failWaiting(): void {
-    const { code } = this.#options.endpoints.report(this.#refusals);
-    for (const request of [...this.#openRequests])
-      if (request.link === null) request.fail(code ?? "NO_REPLICA", "every node refuses this client");
+    const { code, words, detail } = this.#options.endpoints.report(this.#refusals);
+    const why = "refused" in detail || code !== "WRONG_CLUSTER" ? "every node refuses this client" : words.slice(0, -1);
+    for (const request of [...this.#openRequests]) if (request.link === null) request.fail(code ?? "NO_REPLICA", why);
   }
 
   close(): void {

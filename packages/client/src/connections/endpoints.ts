@@ -1,4 +1,5 @@
 import type { Clock } from "@quorate/base";
+import { ClusterChoice } from "./cluster-choice.ts";
 import type { Dial, NodeEndpoint } from "./dial.ts";
 import { choosePauseMs, keyedFraction } from "../keyed-random.ts";
 import { type ClientLimits, TRY_OTHERS_AFTER_MS } from "../limits.ts";
@@ -9,6 +10,9 @@ import type { Refusals } from "../requests/refusals.ts";
 
 /** Minimum time between two attempts to get another node from a proxy, in milliseconds. */
 const PROXY_RETRY_MS = 10_000;
+
+/** `EndpointStatus.why` of a node in an older timeline. */
+export const LEFT_BEHIND = "a failover has left it behind";
 
 /** Options of `Endpoints`. */
 export interface EndpointsOptions {
@@ -29,6 +33,7 @@ export interface EndpointsOptions {
   connectionsChanged(): void;
   /** Schedules a run of `checkConnections` at this time. */
   wakeAt(atMs: number): void;
+  readonly onWarning?: ((message: string) => void) | undefined;
 }
 
 /** The replicas that a client knows, and its connections to them. All groups share them. */
@@ -40,6 +45,9 @@ export class Endpoints {
   /** Addresses of the nodes, as last reported by a replica. */
   #addresses: ReadonlyMap<number, string> = new Map();
   readonly #overdue: OverdueLinks;
+  readonly #cluster: ClusterChoice;
+  /** Links whose addresses count only once their cluster is known to be the chosen one. */
+  readonly #withNewAddresses = new Set<Link>();
   #nextLinkIndex = 0;
   readonly #closedListeners: ((link: Link) => void)[] = [];
   /**
@@ -53,6 +61,8 @@ export class Endpoints {
   readonly #newestTimelines = new Map<number, number>();
   /** Whether a link to an older timeline is still open (see `Link.leave`). */
   #hasOlderTimelines = false;
+  /** The newest timeline that a warning has named. */
+  #warnedTimeline = 0;
   /** Cancels the timer of `keepConnected`; null if it is not set. */
   #cancelReconnect: (() => void) | null = null;
 
@@ -61,6 +71,16 @@ export class Endpoints {
     this.#configured = new Set(options.endpoints);
     const { overdueMs } = options.limits;
     this.#overdue = new OverdueLinks({ links: this.#links, overdueMs, dialNext: () => this.dialNext() });
+    this.#cluster = new ClusterChoice({
+      ...options,
+      links: this.#links,
+      configured: this.#configured,
+      decided: () => {
+        this.#adoptAddresses();
+        options.connectionsChanged();
+      },
+      warn: (message) => this.#warn(message),
+    });
     for (const endpoint of this.#configured) this.#add(endpoint, 0);
     // Choose the first replica at random: clients that start together must not all begin with the
     // same one.
@@ -70,6 +90,16 @@ export class Endpoints {
 
   get links(): readonly Link[] {
     return this.#links;
+  }
+
+  /** Whether the cluster has a standby site, or has had a failover. */
+  get hasStandby(): boolean {
+    return this.#newestTimelines.has(this.#cluster.id);
+  }
+
+  /** Whether a request must wait, because the node at `link` may belong to another cluster than the chosen one. */
+  awaitsCluster(link: Link): boolean {
+    return link.isHeld || (this.#cluster.id !== 0 && link.clusterId === null && !link.requireIntroduction());
   }
 
   /** Calls `closed` after each connection that has ended. */
@@ -82,7 +112,7 @@ export class Endpoints {
     const nowMs = this.#options.clock.nowMs();
     const link = this.findLinkOfNode(node);
     if (link !== null) {
-      if (link.isOpen) return link.isLeft ? null : link;
+      if (link.isOpen) return link.isLeft || link.isHeld ? null : link;
       if (nowMs >= link.dialFromMs) link.dial();
       return null;
     }
@@ -130,6 +160,7 @@ export class Endpoints {
         link.fail("knows no leader");
     }
     if (this.#hasOlderTimelines) this.#leaveOlderTimelines();
+    this.#cluster.check(nowMs, lateMs);
     this.#overdue.check(nowMs);
     const open = this.#links.filter((link) => link.isOpen);
     if (!open.some((link) => link.isSilent)) return;
@@ -180,7 +211,7 @@ export class Endpoints {
    */
   nextWakeMs(nowMs: number, isRequestWaiting: boolean): number {
     const { pingMs, silenceMs, hedgeMs } = this.#options.limits;
-    const times = [this.#overdue.nextCheckMs(nowMs)];
+    const times = [this.#overdue.nextCheckMs(nowMs), this.#cluster.nextCheckMs];
     for (const link of this.#links) {
       if (link.isOpen)
         times.push(nowMs + (link.isBusy ? pingMs : silenceMs), link.silentFromMs, link.suspectedAtMs + hedgeMs);
@@ -189,9 +220,9 @@ export class Endpoints {
     return Math.min(...times.filter((atMs) => atMs > nowMs));
   }
 
-  /** Whether every endpoint has just refused this client, with `WRONG_CLUSTER` or `DENIED`. */
+  /** Whether every endpoint has just refused this client, with `WRONG_CLUSTER` or `DENIED`, or the client all of them. */
   get allRefuseClient(): boolean {
-    return this.#links.every((link) => link.refusesClient);
+    return this.#links.every((link) => link.refusesClient) || this.#cluster.isUndecidable;
   }
 
   /** Describes why requests to a group get no answer, as far as this client knows. */
@@ -218,7 +249,7 @@ export class Endpoints {
    */
   findLeader(group: number): number {
     const reports = this.#links
-      .filter((link) => !link.isLeft)
+      .filter((link) => !link.isLeft && !link.isHeld)
       .map((link) => ({ node: link.node, leader: link.leaders?.get(group) ?? 0 }));
     // A new leader reports itself first. The reports of the other nodes may still name the old one.
     const ownReport = reports.find(({ node, leader }) => leader === node && leader !== 0);
@@ -229,7 +260,7 @@ export class Endpoints {
    * Returns the link of a node, preferably an open one; null if no address of the node is known.
    */
   findLinkOfNode(node: number): Link | null {
-    const links = this.#links.filter((link) => link.node === node);
+    const links = this.#links.filter((link) => link.node === node && !link.isForeign);
     const address = this.#addresses.get(node);
     return links.find((link) => link.isOpen) ?? links.find((link) => link.endpoint === address) ?? links[0] ?? null;
   }
@@ -281,16 +312,36 @@ export class Endpoints {
       link.fail("refuses the calls to a group");
   }
 
-  /** An old primary that is only cut off from the new one may still answer, but its writes are lost. */
-  #leaveOlderTimelines(): void {
+  /**
+   * An old primary that is only cut off from the new one may still answer, but its writes are lost.
+   *
+   * @param isNewConnection - if not, the client witnesses a failover, whose nodes open one after the other.
+   */
+  #leaveOlderTimelines(isNewConnection: boolean = false): void {
     const newest = this.#newestTimelines;
     const reporting = this.#links.flatMap((link) =>
       link.isOpen && link.timeline !== null ? [{ link, ...link.timeline }] : [],
     );
     for (const { clusterId, number } of reporting) newest.set(clusterId, Math.max(number, newest.get(clusterId) ?? 0));
     const older = reporting.filter(({ clusterId, number }) => number < newest.get(clusterId)!);
-    for (const { link } of older) if (link.isOpen) link.leave("a failover has left it behind");
+    for (const { link, clusterId, number } of older) {
+      const leads = [...(link.leaders?.values() ?? [])].includes(link.node);
+      if ((isNewConnection || leads) && this.#warnedTimeline !== newest.get(clusterId)) {
+        this.#warnedTimeline = newest.get(clusterId)!;
+        this.#warn(
+          `node ${link.node} at ${link.endpoint} is in timeline ${number}, but a failover has begun timeline ` +
+            `${this.#warnedTimeline}, which this client uses. Stop the nodes that the failover has left behind`,
+        );
+      }
+      if (link.isOpen) link.leave(LEFT_BEHIND);
+    }
     this.#hasOlderTimelines = older.some(({ link }) => link.isOpen);
+  }
+
+  /** The user's function runs later, so that an exception cannot interrupt the client. */
+  #warn(message: string): void {
+    const { clock, onWarning } = this.#options;
+    if (onWarning !== undefined) clock.endOfTurn(() => onWarning(message));
   }
 
   #add(endpoint: string, node: number): Link {
@@ -303,33 +354,53 @@ export class Endpoints {
       clock,
       seed,
       limits,
-      opened: (opened, hello) => {
+      opened: (opened) => {
         this.#wasConnected = true;
-        this.#updateAddresses(hello.endpoints);
+        this.#noteAddresses(opened);
+        this.#cluster.handleOpened(opened);
         // If the replica for calls is neither connected nor being dialled, send calls to the
         // replica that has just connected. If it does not lead, it usually names the leader.
         if (!this.current.isOpen && this.current.state !== "dialling") this.current = opened;
         connectionsChanged();
       },
-      endpointsReported: (endpoints) => this.#updateAddresses(endpoints),
+      endpointsReported: (_, reporting) => this.#noteAddresses(reporting),
       leadersReported: (reporting) => {
+        this.#handleAnswer(reporting);
         this.#suspectFailed(reporting);
-        this.#overdue.handleAnswer(reporting);
-        connectionsChanged();
       },
-      timelineReported: () => this.#leaveOlderTimelines(),
-      ponged: (answering) => {
-        this.#overdue.handleAnswer(answering);
-        connectionsChanged();
-      },
+      timelineReported: (isFirst) => this.#leaveOlderTimelines(isFirst),
+      ponged: (answering) => this.#handleAnswer(answering),
       requestSent: () => wakeAt(clock.nowMs() + limits.overdueMs),
       closed: (closed) => {
+        this.#cluster.handleEnd(closed);
         for (const listener of this.#closedListeners) listener(closed);
         connectionsChanged();
       },
     });
     this.#links.push(link);
     return link;
+  }
+
+  #handleAnswer(link: Link): void {
+    this.#cluster.handleAnswer(link);
+    this.#adoptAddresses();
+    if (!link.isHeld) this.#overdue.handleAnswer(link);
+    this.#options.connectionsChanged();
+  }
+
+  /** The addresses of another cluster must not displace those at which the chosen one may answer. */
+  #noteAddresses(link: Link): void {
+    const { id } = this.#cluster;
+    if (id === 0 || id === link.clusterId) this.#updateAddresses(link.addresses);
+    if (id !== link.clusterId) this.#withNewAddresses.add(link);
+  }
+
+  #adoptAddresses(): void {
+    for (const link of this.#withNewAddresses) {
+      if (link.isOpen && (link.leaders === null || (link.clusterId ?? this.#cluster.id) !== this.#cluster.id)) continue;
+      this.#withNewAddresses.delete(link);
+      if (link.isOpen) this.#updateAddresses(link.addresses);
+    }
   }
 
   /**
@@ -342,6 +413,7 @@ export class Endpoints {
    * a new leader and until that leader is reported.
    */
   #suspectFailed(reporting: Link): void {
+    if (reporting.isHeld) return;
     for (const link of this.#links) {
       for (const [group, leader] of link.leaders ?? []) {
         const reportedLeader = reporting.leaders?.get(group) ?? 0;

@@ -29,6 +29,8 @@ export interface ResponseHandler {
   movesOn?(): boolean;
   /** Returns whether its caller waits for an answer that only this node can give, and only once. By default, no. */
   isIrreplaceable?(): boolean;
+  /** Whether the request is for the node itself, so that no other cluster can answer it. */
+  readonly isForNode?: boolean;
   received(frame: ServerFrame, link: Link): void;
   /** Called when the connection ended. The request may or may not have arrived. */
   lost(why: string): void;
@@ -57,11 +59,11 @@ export interface LinkOptions {
   readonly limits: ClientLimits;
   opened(link: Link, hello: ServerHello): void;
   /** Called when the replica reports the current addresses of all nodes. */
-  endpointsReported(endpoints: readonly NodeEndpoint[]): void;
+  endpointsReported(endpoints: readonly NodeEndpoint[], link: Link): void;
   /** Called when the replica has reported which node leads each group. */
   leadersReported(link: Link): void;
-  /** Called when the replica has reported `Link.timeline`. */
-  timelineReported?(): void;
+  /** Called when the replica has reported `Link.timeline`. `isFirst` concerns the present connection. */
+  timelineReported?(isFirst: boolean): void;
   /** Called when the replica has answered a ping. */
   ponged?(link: Link): void;
   /**
@@ -78,10 +80,12 @@ export class Link {
   timeline: ServedTimeline | null = null;
   /** See the frame `cluster`. Null if the node has sent none on the present connection. */
   clusterId: number | null = null;
+  /** The addresses of all nodes, as this one has last reported them. */
+  addresses: readonly NodeEndpoint[] = [];
   readonly endpoint: string;
   readonly index: number;
   node: number;
-  /** Why the last connection failed; empty while one is open. */
+  /** Why the last connection failed; empty while one is open, unless it `isForeign`. */
   why = "";
   /**
    * `WRONG_CLUSTER` or `DENIED` if the replica refused this client when it was last dialled; empty if
@@ -158,6 +162,8 @@ export class Link {
   isBypassed = false;
   /** Whether the connection stays open only for an irreplaceable answer (see `leave`). No new request may use it. */
   isLeft = false;
+  /** Whether the node belongs to a cluster that the client has not chosen (see `hold`). */
+  isHeld = false;
 
   constructor(options: LinkOptions) {
     this.endpoint = options.endpoint;
@@ -168,6 +174,11 @@ export class Link {
 
   get isOpen(): boolean {
     return this.state === "open";
+  }
+
+  /** Whether the client has decided against the cluster of the connected node. */
+  get isForeign(): boolean {
+    return this.isHeld && this.why !== "";
   }
 
   /** Whether requests that do not need this particular replica may use the link. */
@@ -238,6 +249,7 @@ export class Link {
         this.why = "";
         this.timeline = null;
         this.clusterId = null;
+        this.addresses = hello.endpoints;
         this.#introduction = "missing";
         this.clientRefusal = "";
         this.openedMs = clock.nowMs();
@@ -263,7 +275,7 @@ export class Link {
         if (frame.kind === "pong" || frame.kind === "leaders") this.#introduction = "received";
         if (frame.kind === "pong") ponged?.(this);
         if (frame.kind === "cluster") return void (this.clusterId = frame.clusterId);
-        if (frame.kind === "endpoints") return endpointsReported(frame.endpoints);
+        if (frame.kind === "endpoints") return endpointsReported((this.addresses = frame.endpoints), this);
         if (frame.kind === "timeline") return this.#handleTimeline(frame);
         if (frame.kind === "leaders") {
           this.leaders = new Map(frame.leaders.map(({ group, node }) => [group, node]));
@@ -323,10 +335,11 @@ export class Link {
 
   /** The node may have caught up. If not, `timelineReported` leaves it again. */
   #handleTimeline(timeline: ServedTimeline): void {
+    const isFirst = this.timeline === null;
     this.timeline = timeline;
     this.isLeft = false;
-    this.isBypassed = false;
-    this.#options.timelineReported?.();
+    this.isBypassed = this.isHeld;
+    this.#options.timelineReported?.(isFirst);
   }
 
   /** Returns the handler of a frame, if there is one. Removes it if the frame is the last for it. */
@@ -381,6 +394,25 @@ export class Link {
     this.#sendAway((handler) => handler.movesOn?.() === true, "it is silent, and other nodes answer");
   }
 
+  /**
+   * Keeps requests to groups away until `release`, and takes back those that were sent before the node had named
+   * its cluster.
+   *
+   * @param why - empty while the client may still choose this cluster.
+   */
+  hold(why: string): void {
+    this.isHeld = true;
+    this.why = why || this.why;
+    this.#sendAway((handler) => handler.isForNode !== true, "its cluster is not confirmed");
+  }
+
+  release(): void {
+    if (!this.isHeld) return;
+    this.isHeld = false;
+    this.why = "";
+    this.isBypassed = this.isLeft;
+  }
+
   #sendAway(mustGo: (handler: ResponseHandler) => boolean, why: string): void {
     this.isBypassed = true;
     for (const [id, handler] of this.#handlers.entries()) {
@@ -393,7 +425,7 @@ export class Link {
   #endProbe(): void {
     this.#probedMs = Infinity;
     this.isOverdue = false;
-    this.isBypassed = this.isLeft;
+    this.isBypassed = this.isLeft || this.isHeld;
   }
 
   /**
@@ -469,6 +501,7 @@ export class Link {
     this.leaders = null;
     this.state = "idle";
     this.isLeft = false;
+    this.isHeld = false;
     this.#endProbe();
   }
 

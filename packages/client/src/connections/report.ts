@@ -3,6 +3,10 @@ import type { Link } from "./link.ts";
 import type { Refusals } from "../requests/refusals.ts";
 import { withFullStop } from "./with-full-stop.ts";
 
+export const TWO_CLUSTERS_ADVICE =
+  "Check the endpoints. If emptied nodes were started without --join, stop them all, and start them with empty folders and --join.";
+const TWO_CLUSTERS = ["The endpoints lead to several clusters with separate data.", TWO_CLUSTERS_ADVICE] as const;
+
 /** Explains why requests get no answer. Used in the errors of requests that failed. */
 export interface NoAnswerReport {
   /** The most likely cause. Null if a replica is connected and has not refused the last call. */
@@ -24,14 +28,16 @@ export interface NoAnswerReport {
  */
 export function createReport(links: readonly Link[], refusals: Refusals): NoAnswerReport {
   const clientRefusal = findClientRefusal(links);
-  const code = clientRefusal ?? (links.some((link) => link.isOpen) ? refusals.lastCode : "NO_REPLICA");
+  const open = links.filter((link) => link.isOpen);
+  const isForeign = open.some((link) => link.isForeign) && !open.some((link) => link.isUsable);
+  const code = isForeign ? "WRONG_CLUSTER" : (clientRefusal ?? (open.length > 0 ? refusals.lastCode : "NO_REPLICA"));
   const linkStates = links.map((link) => `${formatName(link)}: ${describeState(link, refusals)}`).join("; ");
   const listNames = (answering: boolean): string =>
     links
       .filter((link) => link.isOpen === answering)
       .map((link) => (link.node === 0 ? link.endpoint : String(link.node)))
       .join(",");
-  const [summary, action] = explainCode(code);
+  const [summary, action] = isForeign ? TWO_CLUSTERS : explainCode(code);
   return {
     code,
     words: [summary, withFullStop(linkStates), action].filter((sentence) => sentence !== "").join(" "),
