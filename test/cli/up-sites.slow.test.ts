@@ -72,7 +72,7 @@ test(
   async (t) => {
     const flags = ["--sites", "east,west", "--standby", "west", "--arbiter", "--rtt", `${RTT_MS}ms`];
     const { client, page, shows, errors } = await openDemo(t, flags);
-    await shows("#advice", "If east is lost, west takes over after 10 s, and loses nothing");
+    await shows("#advice", "If east is lost, west takes over after 4 s, and loses nothing");
     await shows("#sites-settings", "mode availability");
     await shows("[data-site=west]", "Lag:");
     await client.kv.put("key", "acknowledged");

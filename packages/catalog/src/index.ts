@@ -31,6 +31,7 @@ export {
   addressesOfArbiter,
   explainLargeSite,
   FAILOVER_AFTER_MS,
+  QUICK_FAILOVER_AFTER_MS,
   nameArbiter,
   PARTICIPANTS_MAX,
   type StandbyCommand,

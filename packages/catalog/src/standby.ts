@@ -12,8 +12,10 @@ import type { CatalogNode, CatalogState, CatalogTimeline, NodeDisk, StandbySetti
 import type { CatalogExtension } from "./extension.ts";
 import { checkSiteName, explainConflict, explainMissingSites, nodesBySite } from "./sites.ts";
 
-/** Default of `StandbySettings.failoverAfterMs`. */
+/** `StandbySettings.failoverAfterMs` if no command has named one. Old entries replay by it, so it cannot change. */
 export const FAILOVER_AFTER_MS = 10_000;
+/** What operators' commands name by default. Locks and calls with the default limits outlast no longer wait. */
+export const QUICK_FAILOVER_AFTER_MS = 4_000;
 /** A shorter silence is an ordinary election, or a fall-back that has not been stored yet. */
 const FAILOVER_AFTER_MS_MIN = 3_000;
 /** All participants of a failover become voters of the main group, and a group has at most this many. */

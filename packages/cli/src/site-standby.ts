@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 
 import { nameNodes, QuorateError } from "@quorate/base";
-import { FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
+import { QUICK_FAILOVER_AFTER_MS, type StandbySettings } from "@quorate/catalog";
 import {
   type FailoverResult,
   type LossReport,
@@ -58,7 +58,7 @@ export function withStandbyOptions(command: Command): Command {
     .option("--no-arbiter", "use no arbiter any more")
     .option(
       "--failover-after <duration>",
-      `the standby takes over after this silence of the primary, or 'never' (default: ${FAILOVER_AFTER_MS / 1_000}s)`,
+      `the standby takes over after this silence of the primary, or 'never' (default: ${QUICK_FAILOVER_AFTER_MS / 1_000}s)`,
       (text) => (text === "never" ? 0 : Math.max(1, Math.round(parseDurationMs(text)))),
     );
 }

@@ -73,6 +73,7 @@ export class GroupClient implements Caller {
           timeoutMs,
           onEnd,
         ),
+      hasStandby: () => links.endpoints.hasStandby,
       report: () => links.endpoints.report(links.refusals),
       wakeAt,
     });

@@ -1,6 +1,10 @@
 import type { LeaseClock, LeaseTime } from "@quorate/base";
 import { LocalLease, type SessionLease } from "@quorate/machine";
 
+/** With a standby site, the holder of a lock renews while this much of the lifetime is left, to outlast a failover. */
+const FAILOVER_RESERVE_MS = 9_000;
+const RENEWAL_MS_MIN = 1_000;
+
 /**
  * One session of a client. Assigns request numbers, tracks which outcomes are known, and measures
  * how long the client may assume that the session is alive without another renewal (rule 25).
@@ -87,6 +91,7 @@ export class Session implements SessionLease {
 
   onRenewed(renewed: () => void): () => void {
     this.#renewalListeners.add(renewed);
+    if (this.#renewalListeners.size === 1) this.#renewalMayBeDue();
     return () => this.#renewalListeners.delete(renewed);
   }
 
@@ -124,10 +129,14 @@ export class Session implements SessionLease {
    * Returns the milliseconds until the next renewal is due. The last renewal was sent at `sent`. A
    * renewal is due after a third of the lifetime, or earlier if the session may expire soon.
    */
-  renewalDueInMs(sent: LeaseTime): number {
+  renewalDueInMs(sent: LeaseTime, hasStandby: boolean = false): number {
+    // Only locks listen. Everything else expires in log time, which stops during a failover.
+    const needsReserve = hasStandby && this.#renewalListeners.size > 0;
+    const reserveIntervalMs = needsReserve ? Math.max(RENEWAL_MS_MIN, this.#ttlMs - FAILOVER_RESERVE_MS) : Infinity;
+    const intervalMs = Math.min(this.#ttlMs / 3, reserveIntervalMs);
     const sinceRenewalMs = this.clock.read().elapsedMsMax - sent.elapsedMsMax;
     const expiresSoonInMs = this.#localLease.remainingMs() - this.#ttlMs / 3;
-    return Math.min(this.#ttlMs / 3 - sinceRenewalMs, Math.max(expiresSoonInMs, this.#ttlMs / 10 - sinceRenewalMs));
+    return Math.min(intervalMs - sinceRenewalMs, Math.max(expiresSoonInMs, this.#ttlMs / 10 - sinceRenewalMs));
   }
 
   /**

@@ -31,6 +31,8 @@ export interface SessionsOptions {
    * limit.
    */
   send(session: Session | null, number: number, command: Uint8Array, timeoutMs: number, onEnd: OnEnd): Request;
+  /** See `Endpoints.hasStandby`. */
+  hasStandby?(): boolean;
   /** Describes why requests get no answer now. */
   report(): NoAnswerReport;
   wakeAt(atMs: number): void;
@@ -170,7 +172,7 @@ export class Sessions {
     if (this.#waiting.size > 0 && this.#current === null) this.#open();
     if (this.#current === null) return this.#nextOpenMs > nowMs ? this.#nextOpenMs : Infinity;
     if (!this.#options.endsWithClient) return Infinity;
-    const dueInMs = this.#current.renewalDueInMs(this.#renewalSent);
+    const dueInMs = this.#current.renewalDueInMs(this.#renewalSent, this.#options.hasStandby?.());
     if (dueInMs > 0) return nowMs + dueInMs;
     this.#renew(this.#current);
     return Infinity;

@@ -1,5 +1,12 @@
 import { type Clock, nameNodes, QuorateError } from "@quorate/base";
-import { catalogMachine, type CatalogState, type StandbyCommand, type StandbySettings } from "@quorate/catalog";
+import {
+  catalogMachine,
+  type CatalogState,
+  FAILOVER_AFTER_MS,
+  QUICK_FAILOVER_AFTER_MS,
+  type StandbyCommand,
+  type StandbySettings,
+} from "@quorate/catalog";
 import { pause } from "@quorate/client";
 import { describeStandby, readStandbyReports, readStandbyStatus, type StandbyStatus } from "@quorate/placement";
 import { isTransient, type Quorate } from "@quorate/sdk";
@@ -28,6 +35,14 @@ const TRY_ARBITER_MS_MAX = 15_000;
 const SWITCHOVER_LAG_MS_MAX = 5_000;
 /** A group is out of sync for a moment after each change of its leader, so a switchover waits this long. */
 const READY_MS_MAX = 5_000;
+
+/** Returns the default wait if `change` allows automatic failovers, and nobody has chosen a wait. */
+function defaultsFor(before: StandbySettings | undefined, change: Partial<StandbySettings>): Partial<StandbySettings> {
+  const isAutomatic = ({ arbiter = "", mode }: Partial<StandbySettings> = {}): boolean =>
+    arbiter !== "" && mode !== "performance";
+  const isChosen = isAutomatic(before) || (before?.failoverAfterMs ?? FAILOVER_AFTER_MS) !== FAILOVER_AFTER_MS;
+  return !isChosen && isAutomatic({ ...before, ...change }) ? { failoverAfterMs: QUICK_FAILOVER_AFTER_MS } : {};
+}
 
 /** The commands of an operator for a cluster with a standby site (docs/standby.md). */
 export class StandbyOperator {
@@ -64,7 +79,7 @@ export class StandbyOperator {
       ),
     );
     const withId = answer === undefined ? change : { ...change, arbiterId: arbiterIdCodec.decode(answer).id };
-    return (await this.#call({ ...command, change: withId }))!;
+    return (await this.#call({ ...command, change: { ...defaultsFor(view.standby, change), ...withId } }))!;
   }
 
   /** Makes the cluster an ordinary one again. */

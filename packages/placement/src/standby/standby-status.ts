@@ -1,4 +1,4 @@
-import { explainLargeSite, type StandbySettings, termsOf } from "@quorate/catalog";
+import { explainLargeSite, QUICK_FAILOVER_AFTER_MS, type StandbySettings, termsOf } from "@quorate/catalog";
 import { type GroupState, groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { StandbyGroupReport, StandbyReport } from "../messages/standby-report.ts";
 import { nameGroups } from "../notes.ts";
@@ -109,6 +109,10 @@ const MEANINGS: Readonly<Partial<Record<StandbyGroupState, string>>> = {
   "catching-up": "not in sync yet",
 };
 
+const SLOW_FAILOVER =
+  "Locks and calls with the default limits may not outlast that wait. " +
+  `To shorten it, run: quorate site set --failover-after ${QUICK_FAILOVER_AFTER_MS / 1_000}s`;
+
 /** Returns sentences that say what the loss of the primary site would do now. */
 export function describeStandby(status: StandbyStatus): readonly string[] {
   const { primary, standby, mode, arbiter, timeline, lagMs, lagEntries, groups, problems, nextStep } = status;
@@ -122,6 +126,7 @@ export function describeStandby(status: StandbyStatus): readonly string[] {
     ...states.flatMap(([state, numbers]) => (state in MEANINGS ? [`${nameGroups(numbers)}: ${MEANINGS[state]}`] : [])),
     ...problems,
     ...(groups["no-leader"] === undefined ? [`If ${primary} is lost, ${describeFailover(status)}.`] : []),
+    ...(status.failsOverByItself && status.failoverAfterMs > QUICK_FAILOVER_AFTER_MS ? [SLOW_FAILOVER] : []),
     ...(nextStep === "" ? [] : [nextStep]),
   ];
 }

@@ -12,8 +12,8 @@ export interface TwoSitesOptions extends Omit<ClusterOptions, "perNode"> {
   /** The numbers of nodes in the sites east and west; 3 and 3 by default. */
   readonly sizes?: readonly [number, number];
   readonly rttMs?: number;
-  /** By default, there is no automatic failover. */
-  readonly failoverAfterMs?: number;
+  /** If absent, there is no automatic failover. With `default`, the operator names no wait. */
+  readonly failoverAfterMs?: number | "default";
   readonly perNode?: (process: StartingProcess) => NodeOptions;
 }
 
@@ -69,7 +69,8 @@ export class TwoSites {
         () =>
           leader.assembled.keyedGroups.catalog?.nodes.filter(({ site }) => site).length === this.cluster.nodes.length,
       );
-      await operator.set({ primary: "east", standby: "west", mode, arbiter, failoverAfterMs });
+      const wait = failoverAfterMs === "default" ? {} : { failoverAfterMs };
+      await operator.set({ primary: "east", standby: "west", mode, arbiter, ...wait });
     });
     await this.untilReady();
     return this;
