@@ -26,7 +26,7 @@ export function parseCalendar({ cron, timeZone }: Calendar): NextTime {
     if (cron.includes(":")) throw new TypeError("it is not a cron expression");
     // By default, a job at "30 2,14 * * *" would run twice, or not at all, when the clocks change.
     const times = new Cron(cron, { timezone: timeZone, mode: "5-part", fixedTimeRule: "no-wildcard" });
-    // `nextRun` only adds a reading of the system's clock, which `simulate` forbids. The version is pinned for this.
+    // The public method only adds a reading of the system's clock, which `simulate` forbids. So Croner is pinned.
     const nextTime: NextTime = (afterMs) => times["_nextTarget"](new Date(afterMs))?.getTime() ?? Infinity;
     if (nextTime(Date.UTC(2024, 0)) === Infinity) throw new TypeError("no date matches it");
     return nextTime;
