@@ -13,13 +13,13 @@ import { BIN, type Ended, quorate } from "../quorate/command.ts";
 // The tests share one cluster, and run in order. Nodes 1 to 3 are in east, node 4 is in west, and all four vote.
 const MACHINES = fileURLToPath(new URL("./drill-machines.mjs", import.meta.url));
 const folder = mkdtempSync(join(tmpdir(), "quorate-operator-"));
-const addresses = (await freePorts(5)).map((port) => `127.0.0.1:${port}`);
+const addresses = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
 const nodes = new Map<number, ChildProcess>();
 
-async function start(id: number, site: string, ...flags: string[]): Promise<void> {
-  const peers = addresses.slice(0, Math.max(id, 4)).map((address, index) => `${index + 1}=${address}`);
+async function start(id: number, site: string): Promise<void> {
+  const peers = addresses.map((address, index) => `${index + 1}=${address}`);
   const own = ["--id", String(id), "--data", join(folder, String(id)), "--peers", peers.join(","), "--site", site];
-  const args = [BIN, "serve", "--cluster", "test", "--groups", "1", ...own, ...flags];
+  const args = [BIN, "serve", "--cluster", "test", "--groups", "1", "--machine", MACHINES, ...own];
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "ignore"] });
   nodes.set(id, child);
   await once(child.stdout, "data");
@@ -43,7 +43,7 @@ async function expect(line: string, code: number, output: RegExp): Promise<void>
 }
 
 before(async () => {
-  await Promise.all([1, 2, 3, 4].map((id) => start(id, id < 4 ? "east" : "west", "--machine", MACHINES)));
+  await Promise.all([1, 2, 3, 4].map((id) => start(id, id < 4 ? "east" : "west")));
   await expect("room call rooms a null", 0, /1/);
 });
 
@@ -73,14 +73,6 @@ test("site set says that it does not wait, and a transfer against its settings w
     /may soon choose another leader.*site of leaders \(east\)/,
   );
   await expect("site set --leaders *", 0, /any site/);
-});
-
-test("a node that lacks a machine of the rooms is not reported as added or serving", async () => {
-  await start(5, "east", "--join", "--machine", fileURLToPath(new URL("./drill-total.mjs", import.meta.url)));
-  for (const line of ["node add 5", "member wait 5"]) await expect(line, 1, /lacks version 2 of machine "rooms"/);
-  assert.match(await (await fetch(`http://${addresses[4]}/readyz`)).text(), /^not ready: it lacks a state machine/);
-  await expect("node remove 5", 0, /stop it now/);
-  await kill(5);
 });
 
 test("commands that would leave a standby with fewer voters or copies are refused", async () => {

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
-import { explainMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
+import { findMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { CatchUp, type ClusterView, groupsOn, readClusterView } from "@quorate/cluster";
 import { parseNodeIds, type Quorate } from "@quorate/sdk";
@@ -97,8 +97,8 @@ export async function waitForNode(node: number, options: CommonOptions): Promise
     const catchUp = new CatchUp(node);
     for (;;) {
       const cluster = await readClusterView(quorate, timeoutOf(options));
-      const lack = explainMissingMachine(cluster.view, node);
-      if (lack !== null) throw new QuorateError("UNKNOWN_MACHINE", "not-applied", lack);
+      const lack = findMissingMachine(cluster.view, node);
+      if (lack !== null) throw lack;
       const obstacle = findObstacle(node, catchUp, cluster);
       if (obstacle === null) return;
       if (performance.now() > endMs)

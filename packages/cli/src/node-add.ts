@@ -4,7 +4,7 @@ import { QuorateError } from "@quorate/base";
 import type { Member, Members } from "@quorate/paxos";
 import {
   type AskNode,
-  explainMissingMachine,
+  findMissingMachine,
   type GroupState,
   type NodeReport,
   nodeReportCodec,
@@ -26,7 +26,7 @@ const POLL_MS = 200;
  * main group, waits until the new disk votes there. Returns the text that the command prints.
  *
  * @throws QuorateError `DEADLINE` if this takes longer than `--timeout`. The message says what is
- * still missing. `UNKNOWN_MACHINE` if the node was added, but lacks a machine of the keyed groups.
+ * still missing. The error of `findMissingMachine` if the node was added, but can get no data.
  */
 export function addNodeToCluster(node: number, options: CommonOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
@@ -84,8 +84,8 @@ class NodeAddition {
     if (main.voters.some(({ member, hasCaughtUp }) => member.node === node && !hasCaughtUp))
       return "it cannot vote in the main group before it has all data. To continue to wait, run the command again";
     if (entry.state !== "up") await changeNodeState(this.#quorate, node, "up", this.#options);
-    const lack = explainMissingMachine(view, node);
-    if (lack !== null) throw new QuorateError("UNKNOWN_MACHINE", "applied", `node ${node} is a member. ${lack}`);
+    const lack = findMissingMachine(view, node);
+    if (lack !== null) throw new QuorateError(lack.code, "applied", `node ${node} is a member. ${lack.message}`);
     return "";
   }
 }

@@ -358,7 +358,10 @@ export class AssembledNode {
         if (error !== null) return reject(error);
         this.#replica = replica;
         this.#served = this.#serve(replica);
-        this.keyedGroups.start(replica).then(() => resolve(replica), reject);
+        this.keyedGroups
+          .start(replica)
+          .then(() => this.placement.requireMachines(host))
+          .then(() => resolve(replica), reject);
       });
     });
   }

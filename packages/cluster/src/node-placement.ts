@@ -4,7 +4,7 @@ import type { Host } from "@quorate/log";
 import type { SupportedMachine } from "@quorate/machine";
 import {
   explainedGroupCodec,
-  explainMissingMachine,
+  findMissingMachine,
   forwardedRequestCodec,
   nodeReportCodec,
   NodeReporter,
@@ -16,6 +16,7 @@ import {
   type Step,
   stepCodec,
   TOPICS,
+  type View,
 } from "@quorate/placement";
 import type { LiveReplica } from "@quorate/sdk";
 import { toLiveReplicas } from "./groups/live-replicas.ts";
@@ -83,17 +84,21 @@ export class NodePlacement implements NodePart {
     this.#duty = context.duty(DUTY, { round: () => this.#controller.round(), wakeMs: roundMs, backoff });
   }
 
+  /**
+   * Throws if the leaders report a machine or a version that this program lacks. The node's own disk does not show
+   * that if it is new, or was down during an upgrade. Leaders that are unknown or silent do not prevent the start.
+   */
+  async requireMachines(host: Host): Promise<void> {
+    const { node } = this.#context;
+    const leaders = await this.#readReports([...host.leaders().values()].filter((leader) => leader !== node));
+    const own = { ...UNREGISTERED, node, report: this.#createReporter(host).report() };
+    const lack = findMissingMachine({ ...leaders, nodes: [own, ...leaders.nodes] }, node);
+    if (lack !== null) throw lack;
+  }
+
   start(host: Host): void {
-    const { clock, replicas } = this.#context;
-    const { machines, repairAfterMs } = this.#options;
     this.#host = host;
-    this.#reporter = new NodeReporter({
-      clock,
-      host,
-      replicas,
-      machines,
-      ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
-    });
+    this.#reporter = this.#createReporter(host);
     this.#duty.start();
   }
 
@@ -109,10 +114,8 @@ export class NodePlacement implements NodePart {
    */
   async hasCaughtUp(): Promise<boolean> {
     if (this.#hasCaughtUp || this.#host === null) return this.#hasCaughtUp;
-    const nodes = new Set([this.#context.node, ...this.#host.leaders().values()]);
-    const entries = [...nodes].map((node) => ({ ...UNREGISTERED, node }));
-    const view = await readView({ nodes: entries }, this.#context.ask);
-    this.lacksMachine = explainMissingMachine(view, this.#context.node) !== null;
+    const view = await this.#readReports([this.#context.node, ...this.#host.leaders().values()]);
+    this.lacksMachine = findMissingMachine(view, this.#context.node) !== null;
     this.#hasCaughtUp =
       !this.lacksMachine &&
       view.nodes.every(({ report }) => report !== null) &&
@@ -145,6 +148,22 @@ export class NodePlacement implements NodePart {
       return this.#context.ask(node, topic, content);
     },
   };
+
+  #createReporter(host: Host): NodeReporter {
+    const { clock, replicas } = this.#context;
+    const { machines, repairAfterMs } = this.#options;
+    return new NodeReporter({
+      clock,
+      host,
+      replicas,
+      machines,
+      ...(repairAfterMs === undefined ? {} : { repairAfterMs }),
+    });
+  }
+
+  #readReports(nodes: readonly number[]): Promise<View> {
+    return readView({ nodes: [...new Set(nodes)].map((node) => ({ ...UNREGISTERED, node })) }, this.#context.ask);
+  }
 
   #startStep(step: Step): Promise<Uint8Array> {
     const { node, replicas } = this.#context;

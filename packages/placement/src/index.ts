@@ -20,7 +20,7 @@ export { NodeReporter, type NodeReporterOptions } from "./node/node-reporter.ts"
 export { showNote } from "./notes.ts";
 export { plan } from "./plan.ts";
 export { findFewerCopies } from "./fewer-copies.ts";
-export { explainMissingMachine } from "./missing-machine.ts";
+export { findMissingMachine } from "./missing-machine.ts";
 export { findRemovalObstacle } from "./removal.ts";
 export { describeLoss, describeSurvival } from "./sites/describe-sites.ts";
 export { Links } from "./sites/links.ts";

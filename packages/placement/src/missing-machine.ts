@@ -1,20 +1,31 @@
-import { groupsOf } from "./groups.ts";
+import { QuorateError } from "@quorate/base";
+import { type GroupState, groupsOf, MAIN_GROUP } from "./groups.ts";
 import { nameGroups } from "./notes.ts";
 import { supports } from "./targets.ts";
 import type { View } from "./view.ts";
 
-/** Says which machine or version a node lacks, so that some groups can have no replica there; null if none, or unknown. */
-export function explainMissingMachine(view: View, node: number): string | null {
+/**
+ * Returns an error if a node lacks a machine or a version that one of its groups needs, or that all keyed groups
+ * need. Other groups do not count: during a rolling upgrade, they do not wait for this node.
+ */
+export function findMissingMachine(view: View, node: number): QuorateError | null {
   const report = view.nodes.find((each) => each.node === node && each.report !== null)?.report;
   if (!report) return null;
-  const missing = groupsOf(view).flatMap(({ group, versions }) =>
-    versions.filter((needed) => !supports(report, needed)).map(([name, version]) => ({ group, name, version })),
-  );
-  if (missing.length === 0) return null;
-  const { name, version } = missing[0]!;
-  const groups = missing.filter((each) => each.name === name && each.version === version).map(({ group }) => group);
-  return (
-    `${nameGroups(groups)} can have no replica on node ${node}, which lacks version ${version} of machine "${name}". ` +
-    `Restart it with the release, --machine and --actors of the other nodes`
-  );
+  const groups = groupsOf(view);
+  // A log of the first release also runs versions below `versionMin`.
+  const running = new Set(report.groups.flatMap(({ versions }) => versions.map(String)));
+  const lackOf = ({ versions }: GroupState): readonly [string, number] | undefined =>
+    versions.find((needed) => !supports(report, needed) && !running.has(String(needed)));
+  const canRunNone = groups.every((each) => each.group === MAIN_GROUP || lackOf(each) !== undefined);
+  const isOwn = ({ group, voters, nonVoters }: GroupState): boolean =>
+    group === MAIN_GROUP || [...voters, ...nonVoters].some(({ member }) => member.node === node);
+  const lacking = groups.filter((each) => lackOf(each) !== undefined && (canRunNone || isOwn(each)));
+  if (lacking.length === 0) return null;
+  const [machine, version] = lackOf(lacking[0]!)!;
+  const own = report.machines.find(({ name }) => name === machine);
+  const code = own === undefined ? "UNKNOWN_MACHINE" : version > own.versionMax ? "LOG_NEWER" : "LOG_OLDER";
+  const message =
+    `${nameGroups(lacking.map(({ group }) => group))} can have no replica on node ${node}, which lacks version ` +
+    `${version} of machine "${machine}". Start it with the release, --machine and --actors of the other nodes`;
+  return new QuorateError(code, "not-applied", message, { node, machine, version });
 }

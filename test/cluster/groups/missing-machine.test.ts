@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readClusterView } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
-import { explainMissingMachine } from "@quorate/placement";
+import { findMissingMachine } from "@quorate/placement";
 import { startCluster } from "../virtual-cluster.ts";
 
 function counter(version: number, versionMin: number = version) {
@@ -70,15 +70,45 @@ test("a node that a forced upgrade leaves behind is not ready, and gives the rea
   });
 });
 
-test("a node that joins without the machine of the rooms does not count as caught up", async (t) => {
+test("a node with an empty disk does not start without the machine of the rooms", async (t) => {
   const rooms = keyed(counter(1));
   const cluster = await startCluster(t, { machines: [rooms] });
+  await cluster.connect().keyed(rooms).at("a").call(null);
+  cluster.node(3).wipe();
+  await cluster.world.sleep(5_000);
+  for (const node of [cluster.node(3), cluster.addMachine()])
+    await assert.rejects(node.start({ join: true, machines: [] }), {
+      code: "UNKNOWN_MACHINE",
+      message: /^Groups 2, 3 .* lacks version 1 of machine "counter"/,
+    });
+});
+
+test("a node is not blamed for the versions of other groups while it can run its own", async (t) => {
+  const rooms = keyed(counter(1));
+  const cluster = await startCluster(t, { nodes: 4, machines: [rooms] });
   const quorate = cluster.connect();
   await quorate.keyed(rooms).at("a").call(null);
-  const { placement } = (await cluster.join(cluster.addMachine({ machines: [] }))).assembled;
   await cluster.world.sleep(2_000);
-  assert.deepEqual([await placement.hasCaughtUp(), placement.lacksMachine], [false, true]);
-  const { view } = await readClusterView(quorate, { timeoutMs: 10_000 });
-  assert.match(explainMissingMachine(view, 4)!, /^Groups 2, 3 .* node 4, which lacks version 1 of machine "counter"/);
-  assert.equal(explainMissingMachine(view, 1), null);
+  const { view, groups } = await readClusterView(quorate, { timeoutMs: 10_000 });
+  const outsider = [1, 2, 3, 4].find((node) => groups[1]!.voters.every(({ member }) => member.node !== node))!;
+  for (const report of view.nodes.flatMap((node) => node.report!.groups))
+    if (report.group === 2 && report.role === "leader") Object.assign(report, { versions: [["counter", 2]] });
+  for (const node of [1, 2, 3, 4].filter((each) => each !== groups[1]!.leader))
+    assert.equal(findMissingMachine(view, node)?.code, node === outsider ? undefined : "LOG_NEWER");
+});
+
+test("a node that was down during a forced upgrade does not start with the old release", async (t) => {
+  const rooms = keyed(counter(1));
+  const cluster = await startCluster(t, { groups: 1, machines: [rooms] });
+  const room = cluster.connect().keyed(rooms).at("a");
+  await room.call(null);
+  const [old, ...upgraded] = cluster.nodes;
+  await old!.stop();
+  for (const node of upgraded) await node.restart({ machines: [keyed(counter(2, 1))] });
+  await room.call(null);
+  const leader = (await cluster.leader(2)).replica(2)!;
+  leader.activate(true, (error) => assert.equal(error, null));
+  await cluster.world.until(() => leader.state().versions.get("counter") === 2);
+  await assert.rejects(old!.start(), { code: "LOG_NEWER" });
+  old!.failures.length = 0;
 });

@@ -1,1 +1,0 @@
-export { total } from "./drill-machines.mjs";
