@@ -154,6 +154,8 @@ class ComposedMachine implements Composite {
     const remaining = this.#oldLog?.handOver(this, this.#activeMachines, activations) ?? activations;
     this.#oldLog = null;
     this.#calls.beginBatch(place);
+    const { replay } = this.#activeMachines;
+    replay.isInherited = place.isInherited === true;
     try {
       for (const activation of remaining) this.#activate(activation);
       if (this.#activeMachines.hasLostAll) this.#notifyOfLoss(0, true);
@@ -165,8 +167,10 @@ class ComposedMachine implements Composite {
     } catch (thrown) {
       throw this.#calls.takePostponed() ?? thrown;
     } finally {
+      replay.isInherited = false;
       this.#calls.end();
     }
+    if (replay.refusal !== null) throw replay.refusal;
   }
 
   query(machine: string, query: Uint8Array, waitsUpTo: number = 0): Uint8Array {

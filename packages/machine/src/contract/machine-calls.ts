@@ -36,6 +36,8 @@ export interface CallTracer {
 export interface BatchPlace {
   readonly slot: number;
   readonly skipped: readonly number[];
+  /** Whether the batch was on this node's disk before this release first ran there. */
+  readonly isInherited?: boolean;
 }
 
 /** Names a call in messages: `apply of machine "rooms" for key "a" (request 5 of session 7)`. */

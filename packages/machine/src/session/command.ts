@@ -20,7 +20,8 @@ export const SESSION_MACHINE = "session";
  * - 2: The log calls `StateMachine.advanceFor` before a command.
  * - 3: States of reducers keep shared references and cannot change in place. Late timers fire again.
  *   Clock steps complete a compaction of the key-value store.
- * - 4: Keyspaces take `compact`, and rooms are imported in pieces.
+ * - 4: Keyspaces take `compact`, and rooms are imported in pieces. A parameter of a reducer with a literal
+ *   default gets no `room`.
  */
 export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 4 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */

@@ -1,4 +1,4 @@
-import { refuseAsync } from "@quorate/base";
+import { type QuorateError, refuseAsync } from "@quorate/base";
 import type { SupportedMachine } from "../contract/composite.ts";
 import { DATE_MACHINE } from "./date/date-machine.ts";
 import type { LogDate } from "./date/due-dates.ts";
@@ -37,6 +37,14 @@ const MACHINE_METHODS = [
   "image",
 ] as const;
 
+/** What the machines know and say about the batch that is being applied. */
+export interface Replay {
+  /** See `BatchPlace.isInherited`. */
+  isInherited: boolean;
+  /** Set by a machine that cannot tell which result an inherited batch had. It stops the replica. */
+  refusal: QuorateError | null;
+}
+
 /** A state machine that is part of a log. */
 export interface ActiveMachine {
   readonly definition: MachineDefinition<Shape>;
@@ -67,6 +75,7 @@ export class ActiveMachines implements MachineContext {
   /** See `LogServices`. */
   date: LogDate | null = null;
   outbox: EffectsMachine | null = null;
+  readonly replay: Replay = { isInherited: false, refusal: null };
   /** Set by the log that these machines belong to. */
   position: { readonly revision: number; readonly logTimeMs: number } = { revision: 0, logTimeMs: 0 };
   restoredRevision = 0;

@@ -2,6 +2,7 @@ import { type Codec, concatenate, decodeCbor, encodeCbor } from "@quorate/base";
 import type { ReducerDefinition } from "../../rooms/reducer/definition.ts";
 import { fromReducer } from "../../rooms/reducer/from-reducer.ts";
 import { CallRoom } from "../../rooms/reducer/room.ts";
+import { checkRoomParameters, passingRoom } from "../../rooms/reducer/room-passing.ts";
 import type {
   At,
   Image,
@@ -42,6 +43,7 @@ function recode(bytes: Uint8Array): Uint8Array {
 }
 
 function oldReducer(definition: MachineDefinition<Shape>, reducer: Reducer, context: MachineContext): OldMachine {
+  checkRoomParameters(reducer, context);
   const make = (state: unknown): StateMachine<Shape> => new OldReducerMachine(reducer, context, state);
   return {
     commands: { decode: (bytes) => (reducer.checkCommand ?? ((command) => command))(decodeOldValue(bytes)) },
@@ -81,16 +83,20 @@ function withState({ name, version }: Reducer, state: unknown): Reducer {
 class OldReducerMachine implements StateMachine<Shape> {
   readonly #reducer: Reducer;
   readonly #context: MachineContext;
+  readonly #apply: Reducer["apply"];
+  readonly #sessionEnded: Required<Reducer>["sessionEnded"];
   #state: unknown;
 
   constructor(reducer: Reducer, context: MachineContext, state: unknown) {
     this.#reducer = reducer;
     this.#context = context;
+    this.#apply = passingRoom(reducer, "apply", context);
+    this.#sessionEnded = passingRoom(reducer, "sessionEnded", context);
     this.#state = state;
   }
 
   apply(command: unknown, at: At): unknown {
-    const [state, result] = this.#reducer.apply(this.#state, command, at, new CallRoom(this.#reducer, {}));
+    const [state, result] = this.#apply(this.#state, command, at, new CallRoom(this.#reducer, {}));
     this.#state = state;
     return result;
   }
@@ -98,7 +104,7 @@ class OldReducerMachine implements StateMachine<Shape> {
   sessionEnded(session: number, at: At): void {
     const reducer = this.#reducer;
     if (reducer.sessionEnded !== undefined && at.version >= (reducer.sessionEndedSince ?? 1))
-      this.#state = reducer.sessionEnded(this.#state, session, at, new CallRoom(reducer, {}));
+      this.#state = this.#sessionEnded(this.#state, session, at, new CallRoom(reducer, {}));
   }
 
   image(): Image {

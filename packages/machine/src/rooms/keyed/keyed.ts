@@ -13,6 +13,7 @@ import { positionOf, POSITIONS, routingKeyOfRoom, type Span, spanOfKey } from "@
 import type { Access, Shardable } from "../../contract/shardable.ts";
 import type { ReducerMachineDefinition } from "../reducer/definition.ts";
 import { createCommandCheck, createQueryCheck } from "../reducer/message-checks.ts";
+import { checkRoomParameters } from "../reducer/room-passing.ts";
 import { TimedReducer } from "../reducer/timed-reducer.ts";
 import type { MachineContext } from "../../contract/state-machine.ts";
 import {
@@ -154,6 +155,7 @@ export function keyed<State, Command, Result, Query, Answer>(
       return new KeyedMachine(parts, { initial, proofs: [], uploads: [] }, version);
     },
     restore(context, versionInForce) {
+      checkRoomParameters(definition, context);
       const parts = createParts(context);
       return restoreKeyStates(parts.states, (head) => new KeyedMachine(parts, head, versionInForce));
     },

@@ -11,6 +11,7 @@ import type {
   ReducerTimer,
 } from "./definition.ts";
 import { createCommandCheck, createQueryCheck } from "./message-checks.ts";
+import { checkRoomParameters } from "./room-passing.ts";
 import { hasSloppyCaller } from "./sloppy-mode.ts";
 import { StateWatches } from "./state-watches.ts";
 import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed-reducer.ts";
@@ -69,6 +70,7 @@ export function fromReducer<State, Command, Result, Query = null, Answer = State
       return new ReducerMachine(reducer, reducer.initial());
     },
     restore: (context) => {
+      checkRoomParameters(definition, context);
       const reducer = reducerOf(context);
       const records: Uint8Array[] = [];
       return recordRestore(

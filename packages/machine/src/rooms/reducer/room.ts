@@ -1,4 +1,5 @@
 import { checkNullable, checkNumber, checkText, checkTuple, type Codec, encodeCbor, tupleCodec } from "@quorate/base";
+import type { Replay } from "../../system/active-machines.ts";
 import type { LogDate } from "../../system/date/due-dates.ts";
 import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
 import { notReady } from "../../contract/refuse.ts";
@@ -10,6 +11,7 @@ import type { Room, RoomJobOptions, RoomTarget } from "./definition.ts";
 export interface LogServices {
   readonly date?: LogDate | null;
   readonly outbox?: EffectOutbox | null;
+  readonly replay?: Replay;
 }
 
 /** The fields of a reducer that say what it needs. */

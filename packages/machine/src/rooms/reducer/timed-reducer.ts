@@ -22,8 +22,9 @@ import {
   weighState,
 } from "../state/state-rules.ts";
 import { isSloppy } from "./check-definition.ts";
-import type { AnyReducerDefinition } from "./definition.ts";
+import type { AnyReducerDefinition, ReducerTimer } from "./definition.ts";
 import { CallRoom, type LogServices } from "./room.ts";
+import { passingRoom } from "./room-passing.ts";
 
 /** A state, and the log time at which its timer fires. */
 export interface TimedState<State> {
@@ -76,6 +77,10 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   readonly #definition: AnyReducerDefinition<State, Command, Result, Query, Answer>;
   readonly #log: Pick<MachineContext, "logVersion"> & LogServices;
   readonly #room: CallRoom;
+  readonly #functions: Required<
+    Pick<AnyReducerDefinition<State, Command, Result, Query, Answer>, "apply" | "sessionEnded" | "query">
+  > &
+    Pick<ReducerTimer<State>, "fire">;
   /** The guard for the functions that return a state. Others cannot lose a change. */
   readonly #stepGuard: Guard;
 
@@ -86,6 +91,12 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     this.#definition = definition;
     this.#log = log;
     this.#room = new CallRoom(definition, log);
+    this.#functions = {
+      apply: passingRoom(definition, "apply", log),
+      sessionEnded: passingRoom(definition, "sessionEnded", log),
+      fire: passingRoom(definition, "fire", log),
+      query: passingRoom(definition, "query", log),
+    };
     this.#stepGuard = isSloppy(definition) ? "all" : "small";
   }
 
@@ -139,7 +150,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     const rules = this.#rules;
     if (rules === SEALED_STATES) requireSynchronous("checkCommand", command);
     const loan = rules.lend(state, this.#stepGuard);
-    const returned = this.#definition.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
+    const returned = this.#functions.apply(loan.state, command, copyAt(at), this.#room.begin(key, true));
     try {
       loan.check("apply", returned);
       if (rules === SEALED_STATES && !Array.isArray(returned))
@@ -209,7 +220,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   sessionEnded(state: State, session: number, at: At, key: string = ""): TimedState<State> {
     if (!this.handlesSessionEnd(at.version)) return this.#withDueTime(state, at.version);
     const end = (lent: State): State =>
-      this.#definition.sessionEnded!(lent, session, copyAt(at), this.#room.begin(key, true));
+      this.#functions.sessionEnded(lent, session, copyAt(at), this.#room.begin(key, true));
     return this.#withEffects(this.#step("sessionEnded", state, at, end));
   }
 
@@ -229,7 +240,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   query(state: State, query: Query, key: string = ""): Answer {
     if (this.#definition.query === undefined) return state as unknown as Answer;
     const loan = this.#rules.lend(state, "small");
-    const answer = this.#definition.query(loan.state, query, this.#room.begin(key, false));
+    const answer = this.#functions.query(loan.state, query, this.#room.begin(key, false));
     try {
       return loan.check("query", answer);
     } catch (error) {
@@ -255,7 +266,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   #fireOnce(state: State, at: At, key: string, earlier?: readonly Effect[]): TimedState<State> {
     const { timer } = this.#definition;
     if (timer === undefined) return { state, dueMs: Infinity };
-    const fire = (lent: State): State => timer.fire(lent, copyAt(at), this.#room.begin(key, true));
+    const fire = (lent: State): State => this.#functions.fire(lent, copyAt(at), this.#room.begin(key, true));
     return this.#withEffects(this.#step("fire", state, at, fire), earlier);
   }
 

@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { compose, fromReducer, keyed } from "@quorate/machine";
+import { readRoomParameter } from "../../../../packages/machine/src/rooms/reducer/room-parameter.ts";
+import { KINDS, OneReducer } from "../../one-reducer.ts";
+
+/** The bundler of the tests must not rewrite these functions. */
+const compile = (source: string): never => new Function(`return ${source}`)() as never;
+const reducerOf = (apply: string, fields: object = {}) =>
+  fromReducer({ name: "m", version: 1, initial: "", apply: compile(apply), ...fields });
+
+test("the source of a function shows what it does with the argument in the place of the room", () => {
+  const sources = {
+    unused: [
+      "s => f(s, 1, 2)",
+      "(s, { a, b = [1, 2] }) => s",
+      "(s, at, _spare) => s",
+      "function (s /* , a, b) */, at = ',)',) { throw new Error('wrong arguments.') }",
+    ],
+    own: [
+      "(s, at, isByOwner = false) => isByOwner",
+      "(e,t,n=!1)=>n",
+      "({ fire(s, at, fee          = -1.5) { return fee } }).fire",
+      "(s, at, room = 'a, b') => room",
+      "(s, at, list = []) => list",
+    ],
+    room: [
+      "(s, at, room) => f(room)",
+      "(s, at, room = undefined) => f(room)",
+      "(s, at, ...room) => f(...room)",
+      "(s, at, { key }) => key",
+      "(e,t,$)=>`${$.key}`",
+      "(s, at, here = null) => here?.dateMs",
+    ],
+    unclear: [
+      "(s, at, isByOwner) => isByOwner",
+      "(s, at, fee = FEE) => fee",
+      "(s, at, options = { key: 1 }) => options.key",
+      "(s, at, { fee } = {}) => fee",
+      "(s, at, here = false) => here && here.key",
+      "(...all) => f(...all)",
+      "function () { return f.apply(this, arguments) }",
+      "((s) => s).bind(null)",
+    ],
+  };
+  for (const [expected, ofKind] of Object.entries(sources))
+    for (const source of ofKind) assert.equal(readRoomParameter(compile(source), 2), expected, source);
+});
+
+for (const [kind, setup] of KINDS) {
+  for (const { logVersion, own, room } of [
+    { logVersion: 2, own: "sold", room: "sold" },
+    { logVersion: 3, own: "withdrawn", room: "withdrawn" },
+    { logVersion: 4, own: "sold", room: "withdrawn" },
+  ]) {
+    test(`under log version ${logVersion}, a ${kind} reducer gets the arguments that its entries had`, () => {
+      for (const [parameter, name, expected] of [
+        ["isByOwner = false", "isByOwner", own],
+        ["room = undefined", "room", room],
+      ]) {
+        const outcome = `(${name} ? "withdrawn" : "sold")`;
+        const timer = {
+          dueMs: (state: string) => (state === "open" ? 1 : Infinity),
+          fire: compile(`(s, at, ${parameter}) => ${outcome}`),
+        };
+        const log = new OneReducer(reducerOf(`(s, c, at, ${parameter}) => ["open", ${outcome}]`, { timer }), {
+          ...setup,
+          logVersion,
+        });
+        assert.equal(log.call(null), expected);
+        log.pass(10);
+        assert.equal(log.read(), expected);
+      }
+    });
+  }
+
+  test(`a ${kind} reducer that needs its room fails as on a node of 0.1.0, until the log passes it`, () => {
+    const log = new OneReducer(reducerOf("(s, c, at, room) => [s, typeof room.key]"), { ...setup, logVersion: 2 });
+    assert.match(log.call(null) as string, /^MACHINE_FAULT: .*Cannot read properties of undefined/);
+    log.activate("session", 4);
+    assert.equal(log.call(null), "string");
+  });
+
+  test(`a ${kind} reducer with an unclear parameter cannot join a log of 0.1.0, and says what to change`, () => {
+    const reducer = reducerOf("(s, c, at, isByOwner) => [s, Boolean(isByOwner)]");
+    assert.throws(() => new OneReducer(reducer, { ...setup, logVersion: 2 }), {
+      code: "LOG_OLDER",
+      message: /"apply" of machine "m" .* wrap it: apply: \(state, command, at\) => yourFunction/,
+    });
+    assert.equal(new OneReducer(reducer, { ...setup, logVersion: 3 }).call(null), true);
+  });
+
+  test(`an inherited entry for which a ${kind} reducer needs its room is refused, until the version is raised`, () => {
+    const written = new OneReducer(reducerOf("(s, c) => [c, null]"), { ...setup, logVersion: 2 });
+    const before = written.image();
+    const count = written.log.batches.length;
+    written.call("sold");
+    const replay = (fields: object): number => {
+      const reducer = reducerOf("(s, c, at, { key }) => [c, null]", fields);
+      const restore = compose([setup.isKeyed === true ? keyed(reducer) : reducer] as never).restore();
+      restore.push(before);
+      const composite = restore.end();
+      for (const batch of written.log.batches.slice(count))
+        composite.step(batch, () => undefined, { slot: 1, skipped: [], isInherited: true });
+      return composite.digest;
+    };
+    assert.throws(() => replay({}), { code: "LOG_OLDER", message: /needs its room .* Set "version: 2"/ });
+    assert.equal(replay({ version: 2, versionMin: 1, versionFor: () => 1 }), written.log.composite.digest);
+  });
+}
