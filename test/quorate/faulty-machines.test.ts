@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -36,7 +36,8 @@ test("a room that overflows the stack gets MACHINE_FAULT, and its data folder ca
     onError: (error: QuorateError) => void errors.push(error),
   };
   const data = join(folder, "deep");
-  const node = await createNode({ ...options, cluster: "deep", data });
+  // Without a final checkpoint, the commands stay in the log.
+  const node = await createNode({ ...options, cluster: "deep", data, limits: { closeMsMax: 0 } });
   await node.keyed(rooms).at("small").call(1);
   await assert.rejects(node.keyed(rooms).at("large").call(-1), { code: "MACHINE_FAULT" });
   assert.match(
@@ -57,6 +58,21 @@ test("a room that overflows the stack gets MACHINE_FAULT, and its data folder ca
   const restored = await createNode({ ...options, cluster: "new", data: nodes[0]!.folder });
   assert.equal(await restored.keyed(rooms).at("small").read(), 3);
   await restored.close();
+});
+
+test("a node reports and records its Node.js, and replays no command of a room after a clean stop", async () => {
+  let callCount = 0;
+  const rooms = roomsWith((amount) => (callCount++, amount));
+  const peers = { 1: `127.0.0.1:${(await freePorts(1))[0]}` };
+  const options = { cluster: "clean", id: 1, data: join(folder, "clean"), peers, machines: [rooms], groups: 1 };
+  const first = await createNode(options);
+  await first.keyed(rooms).at("ann").call(5);
+  await first.close();
+  assert.ok((await readFile(join(options.data, "applied"))).includes(process.versions.node));
+  await using second = await createNode(options);
+  assert.equal(await second.keyed(rooms).at("ann").read(), 5);
+  assert.equal(callCount, 1);
+  assert.equal(second.status().nodeJs, process.versions.node);
 });
 
 test("a node whose room differs names its key, and takes the state of the majority", async () => {

@@ -179,7 +179,7 @@ export class AssembledNode {
   /** The second half: closes the connections and the log, and releases the data folder. */
   async close(): Promise<void> {
     const host = this.#host;
-    const replica = this.#replica;
+    const replicas = this.#replicas;
     this.#replica = null;
     this.#closing.abort();
     void this.#context.client.close();
@@ -187,7 +187,7 @@ export class AssembledNode {
     this.clients.close();
     await new Promise<void>((resolve) => (host === null ? resolve() : host.close(() => resolve())));
     await Promise.all(closing);
-    const checkpointError = replica?.state().checkpointError ?? null;
+    const checkpointError = replicas.map((replica) => replica.state().checkpointError).find(Boolean) ?? null;
     if (checkpointError !== null) this.#options.hooks.onError(checkpointError);
   }
 
@@ -367,7 +367,7 @@ export class AssembledNode {
   }
 
   #createHost(): Host {
-    const { cluster, id, initialNodes, join, disk, transport, clock, seed, hostLimits, hooks } = this.#options;
+    const { cluster, id, initialNodes, join, disk, transport, clock, seed, nodeJs, hostLimits, hooks } = this.#options;
     return createHost({
       cluster,
       id,
@@ -378,6 +378,8 @@ export class AssembledNode {
       clock,
       seed,
       ...hostLimits,
+      ...(nodeJs === undefined ? {} : { nodeJs }),
+      onReplayUnchecked: (what) => hooks.onWarning?.("replay-unchecked", what),
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
       onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),
       onHistoryTooLong: (group, history, bytesMax) => void this.#historyTrimmer.trim(group, history, bytesMax),

@@ -23,6 +23,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly id: number;
   /** The id of the process, for the status. */
   readonly pid: number;
+  /** See `HostOptions.nodeJs`. */
+  readonly nodeJs?: string;
   /** See `HostOptions.initialNodes`. */
   readonly initialNodes: readonly number[];
   readonly join: boolean;

@@ -16,7 +16,7 @@ import { roundOf, showBallot } from "@quorate/paxos";
  * @param replica - the replica of the main group; null if it does not serve.
  */
 export function statusFields(
-  { id: node, pid, cluster, site }: Pick<AssembleNodeOptions, "id" | "pid" | "cluster" | "site">,
+  { id: node, pid, cluster, site, nodeJs }: Pick<AssembleNodeOptions, "id" | "pid" | "cluster" | "site" | "nodeJs">,
   host: Host | null,
   replica: Replica | null,
   otherFields: StatusFields,
@@ -31,6 +31,7 @@ export function statusFields(
     cluster,
     ...(site === undefined ? {} : { site }),
     version: RELEASE,
+    ...(nodeJs === undefined ? {} : { nodeJs }),
     state: hostStatus?.state ?? "starting",
     logBytes: hostStatus?.walBytesWritten ?? 0,
     logDiskBytes: hostStatus?.walBytes ?? 0,

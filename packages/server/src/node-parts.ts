@@ -190,6 +190,7 @@ export class NodeParts {
       cluster,
       id,
       pid: process.pid,
+      nodeJs: process.versions.node,
       initialNodes,
       join,
       zone,

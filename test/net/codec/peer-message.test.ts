@@ -82,6 +82,13 @@ for (const [rule, valid, invalid] of [
 
 test("an announcement tells of full memory, and whether its timeline is open", () => {
   const timelines = [true, false].map((isOpen) => ({ timeline: { number: 2, id: 8, isOpen } }));
-  for (const fields of [{}, { memoryFull: true }, { diskLow: true }, { logExhausted: true }, ...timelines])
+  for (const fields of [
+    {},
+    { memoryFull: true },
+    { diskLow: true },
+    { logExhausted: true },
+    { nodeJs: "24.1.0" },
+    ...timelines,
+  ])
     assert.deepEqual(transmit(announcement(fields)), announcement(fields));
 });

@@ -8,6 +8,8 @@ export interface ReplicaReport {
   readonly site?: string;
   /** The release that the node runs, such as `0.2.0`. Earlier releases do not report it. */
   readonly version?: string;
+  /** The version of Node.js that runs the node, such as `24.1.0`. Earlier releases do not report it. */
+  readonly nodeJs?: string;
   /**
    * `forming`: the node waits for the other nodes of a new cluster. `formed`: its cluster is
    * complete.

@@ -4,6 +4,7 @@ export type WarningKind =
   | "effect-failed"
   | "history-shortened"
   | "history-not-shortened"
+  | "replay-unchecked"
   | "clock-wrong"
   | "date-stopped"
   | "marks-not-stored"

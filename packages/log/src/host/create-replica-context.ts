@@ -47,6 +47,7 @@ export function createReplicaContext(
     retention,
     snapshots: createReplicaSnapshots(context, group, retention),
     rulings: folder.rulings,
+    applied: folder.applied,
     skippedSteps,
     isTrusted,
     timelineNumber: () => context.timeline().number,

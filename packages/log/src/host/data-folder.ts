@@ -3,6 +3,7 @@ import { slotsAheadMax } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { wiped } from "../errors.ts";
+import { AppliedFile } from "../replica/faults/applied-file.ts";
 import { readRulings, RulingFile } from "../replica/faults/ruling-file.ts";
 import { openSnapshots, type Snapshots } from "../snapshot/snapshots.ts";
 import { parseSegmentName, WAL_FOLDER } from "../wal/format.ts";
@@ -19,6 +20,7 @@ export interface OpenedFolder {
   readonly snapshots: Snapshots;
   readonly log: OpenedWal;
   readonly rulings: RulingFile;
+  readonly applied: AppliedFile | undefined;
   /**
    * The number of the last write unit that recovery found in the log. A write unit is the data that
    * a node writes and syncs together.
@@ -36,6 +38,7 @@ export interface OpenedFolder {
 export class DataFolder {
   readonly #options: HostOptions;
   readonly #onFailed: (error: QuorateError) => void;
+  readonly #applied: AppliedFile | undefined;
   #release: () => void = () => undefined;
   #identityFaults: readonly WalFault[] = [];
   #snapshots: Snapshots | null = null;
@@ -54,6 +57,8 @@ export class DataFolder {
   constructor(options: HostOptions, onFailed: (error: QuorateError) => void) {
     this.#options = options;
     this.#onFailed = onFailed;
+    const { disk, clock, nodeJs, onReplayUnchecked: warn = (): void => undefined } = options;
+    this.#applied = nodeJs === undefined ? undefined : new AppliedFile({ disk, clock, nodeJs, warn });
   }
 
   /** The log; `null` until it is open. */
@@ -75,6 +80,7 @@ export class DataFolder {
     };
     const onClaimLost = (error: QuorateError): void => {
       this.#isClaimLost = true;
+      this.#applied?.close();
       this.#onFailed(error);
     };
     this.#options.disk.claim((error, release) => {
@@ -94,13 +100,15 @@ export class DataFolder {
       done(error, undefined);
     };
     const closeLog = (): void => (this.#log === null ? onLogClosed(null) : this.#log.wal.close(onLogClosed));
-    if (this.#rulings === null) closeLog();
-    else this.#rulings.close(closeLog);
+    const closeRulings = (): void => (this.#rulings === null ? closeLog() : this.#rulings.close(closeLog));
+    if (this.#applied === undefined) closeRulings();
+    else this.#applied.flush(closeRulings);
   }
 
   /** Releases the folder without closing the log. For a log that has failed or was never opened. */
   release(): void {
     this.#rulings?.close(() => undefined);
+    this.#applied?.close();
     this.#release();
     this.#release = () => undefined;
   }
@@ -156,12 +164,15 @@ export class DataFolder {
     });
   }
 
-  #openRulings(folder: Omit<OpenedFolder, "rulings" | "unitAtStart">, onOpened: Done<OpenedFolder>): void {
+  #openRulings(folder: Omit<OpenedFolder, "rulings" | "applied" | "unitAtStart">, onOpened: Done<OpenedFolder>): void {
     const { disk, clock } = this.#options;
     readRulings(disk, (error, stored) => {
       this.#continueOpening(error, onOpened, () => {
-        this.#rulings = new RulingFile(disk, clock, stored);
-        onOpened(null, { ...folder, rulings: this.#rulings, unitAtStart: folder.log.wal.unit });
+        const rulings = (this.#rulings = new RulingFile(disk, clock, stored));
+        const applied = this.#applied;
+        const finish = (): void => onOpened(null, { ...folder, rulings, applied, unitAtStart: folder.log.wal.unit });
+        if (applied === undefined) finish();
+        else applied.load(() => this.#continueOpening(null, onOpened, finish));
       });
     });
   }

@@ -62,6 +62,13 @@ export interface HostOptions {
    * itself: submit the command that shortens it to `bytesMax`. By default, nothing happens.
    */
   readonly onHistoryTooLong?: (group: number, history: MachineHistory, bytesMax: number) => void;
+  /**
+   * The version of Node.js, such as `24.1.0`. With it, the node records its results and this version,
+   * compares a replay with them, and tells the version to its peers. By default, it does none of this.
+   */
+  readonly nodeJs?: string;
+  /** Called if a replay could change a result without being noticed. By default, nothing is called. */
+  readonly onReplayUnchecked?: (what: string) => void;
   /** Called once if the node stops permanently. The error says why, and what to do. */
   readonly onFailed: (error: QuorateError) => void;
 }

@@ -329,12 +329,13 @@ class RunningHost implements Host {
   /** Announces the supported state machines and limits to the peers if they have changed. */
   #announce(): void {
     this.#mustAnnounce = false;
-    const { limits, walLimits, transport } = this.#options;
+    const { limits, walLimits, transport, nodeJs } = this.#options;
     const { number, id, isOpen } = this.#parts!.fence.current;
     const hasChanged = this.#directory.setOwnAnnouncement({
       ...createAnnouncement(this.#pendingGroups.machines, limits, walLimits, this.#isDiskFull(), this.#isMemoryFull),
       ...(this.#parts!.space.isLow ? { diskLow: true } : {}),
       ...(this.#parts!.folder.log.wal.isExhausted ? { logExhausted: true } : {}),
+      ...(nodeJs === undefined ? {} : { nodeJs }),
       ...(number === 0 ? {} : { timeline: { number, id, isOpen } }),
       ...(this.#parts!.formation.isSettled ? { clusterId: this.#parts!.fence.clusterId } : {}),
     });

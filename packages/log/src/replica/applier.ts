@@ -31,6 +31,10 @@ export class Applier {
   lastBatch: { readonly slot: number; readonly origin: Ballot } = { slot: 0, origin: 0 };
   /** The digest after `appliedTo`. That of `composite` may include a part of an entry that has failed. */
   digest: number;
+  /** The last slot at which this process ran one of the machines that are audited often; 0 if none. */
+  auditedSlot = 0;
+  /** See `BatchPlace.isInherited`. */
+  inheritedTo = 0;
   /** Number of entries applied since the last checkpoint started. */
   entriesSinceCheckpoint = 0;
   /** Size of the entries applied since the last checkpoint started, in bytes. */
@@ -111,9 +115,13 @@ export class Applier {
     }
     const tookEffect = takesEffect(this.#orderState, entry);
     if (entry.kind === "batch") {
+      const { slot } = entry;
+      const { auditedChanges } = this.#composite;
       if (resume !== null) resume(skipped);
-      else if (tookEffect) this.#composite.step(entry.bytes, this.#reply, { slot: entry.slot, skipped });
+      else if (tookEffect)
+        this.#composite.step(entry.bytes, this.#reply, { slot, skipped, isInherited: slot <= this.inheritedTo });
       else this.voidBatches += 1;
+      if (resume !== null || this.#composite.auditedChanges !== auditedChanges) this.auditedSlot = slot;
       if (tookEffect) this.lastBatch = { slot: entry.slot, origin: entry.origin };
     }
     this.#orderState = orderStateAfter(this.#orderState, entry);

@@ -16,8 +16,8 @@ import type { Watches } from "./watches.ts";
 
 /**
  * A replica takes no checkpoint when it closes, if its next start must apply at most this many
- * entries and bytes again. Otherwise, a node with many idle groups would write a file for each of
- * them whenever it stops.
+ * entries and bytes again, and none of them runs a machine of the application. Otherwise, a node with
+ * many idle groups would write a file for each of them whenever it stops.
  */
 const REPLAY_ENTRIES_MAX = 100;
 const REPLAY_BYTES_MAX = 64 << 10;
@@ -227,8 +227,10 @@ export class Checkpoints {
 
   /** @param entries - the number of entries that the next start would have to apply again. */
   #isWorthSaving(entries: number): boolean {
-    const { bytesSinceCheckpoint, composite } = this.#parts.applier;
+    const { bytesSinceCheckpoint, composite, appliedTo, auditedSlot } = this.#parts.applier;
     if (entries > REPLAY_ENTRIES_MAX || bytesSinceCheckpoint > REPLAY_BYTES_MAX) return true;
+    // Under another version of Node.js, the application's machines could get other results.
+    if (auditedSlot > appliedTo - entries) return true;
     // The next release may not support the versions that these entries were applied with, or converted from.
     const hasUpgraded = composite.describeFormats() !== this.#savedFormats;
     return entries > 0 && hasUpgraded;

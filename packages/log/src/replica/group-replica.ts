@@ -423,6 +423,7 @@ export class GroupReplica implements Replica {
     logClock.stopLeading(this.#context.clock.nowMs());
     this.#refuseAll(reason);
     this.#context.auditBudget.remove(this.group);
+    if (error === null) this.#parts.repair.close();
     upgrades.stopLeading();
     entrySupplier.close();
     checkpoints.stopWaiting();

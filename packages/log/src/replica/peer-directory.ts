@@ -95,6 +95,15 @@ export class PeerDirectory {
     return lowest;
   }
 
+  /** Returns a peer that runs another version of Node.js than this node; null if none is known. */
+  findOtherNodeJs(): { readonly node: number; readonly nodeJs: string } | null {
+    for (const [node, { announcement }] of this.#peers) {
+      const { nodeJs } = announcement;
+      if (nodeJs !== undefined && nodeJs !== this.#ownAnnouncement.nodeJs) return { node, nodeJs };
+    }
+    return null;
+  }
+
   /**
    * Describes, in one sentence each, the differences between this node and its peers that an
    * operator must resolve.

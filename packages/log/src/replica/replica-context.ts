@@ -8,6 +8,7 @@ import type { PeerMessage, SnapshotChunk } from "../transport/transport.ts";
 import type { GroupLog, SnapshotHead } from "../wal/group-log.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import type { CheckpointQueue } from "./checkpoint-queue.ts";
+import type { AppliedFile } from "./faults/applied-file.ts";
 import type { AuditBudget } from "./faults/audit-budget.ts";
 import type { RulingFile } from "./faults/ruling-file.ts";
 import type { HeardNodes } from "./heard-nodes.ts";
@@ -55,6 +56,8 @@ export interface ReplicaContext {
   readonly checkpointQueue: CheckpointQueue;
   readonly auditBudget: AuditBudget;
   readonly rulings: RulingFile;
+  /** Absent without `HostOptions.nodeJs`. */
+  readonly applied?: AppliedFile | undefined;
   /** See `ReplicaOptions`. */
   readonly skippedSteps: readonly Step[];
   readonly isTrusted: boolean;

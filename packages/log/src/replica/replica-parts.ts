@@ -14,6 +14,7 @@ import { EntryIntake } from "./entry-intake.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./faults/apply-queue.ts";
 import { Audits } from "./faults/audits.ts";
 import { Repair, type RepairParts } from "./faults/repair.ts";
+import { ReplayCheck } from "./faults/replay-check.ts";
 import { SkipAgreement } from "./faults/skip-agreement.ts";
 import { FullDiskPolicy } from "./full-disk.ts";
 import { NodeReports } from "./heard-nodes.ts";
@@ -80,6 +81,7 @@ export function createReplicaParts(
     if (entry.kind === "batch" && entry.origin === batcher.openBallot) batcher.batchApplied(tookEffect);
     digests.recordDigest(entry.slot, applier.digest);
     if (entry.kind === "batch" && tookEffect) audits.batchApplied(entry);
+    repair.entryApplied(entry.slot);
     observer?.applied(entry, tookEffect, applier.composite);
   };
   const applier = new Applier(
@@ -121,7 +123,7 @@ export function createReplicaParts(
 
 /** Creates the parts that apply entries to the state, save it and repair it. */
 function createStateKeepers(
-  parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints"> &
+  parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints" | "replayCheck"> &
     Pick<ApplyQueueParts, "dispatcher"> &
     Pick<CheckpointParts, "snapshotRequests" | "fail">,
   durable: DurableState,
@@ -150,7 +152,8 @@ function createStateKeepers(
     }),
     durable,
   );
-  const repair: Repair = new Repair(withSharedShape({ ...parts, queue, agreement, checkpoints }));
+  const replayCheck = context.applied && new ReplayCheck(context, context.applied, applier, agreement.startSlot);
+  const repair: Repair = new Repair(withSharedShape({ ...parts, queue, agreement, checkpoints, replayCheck }));
   return { checkpoints, queue, repair };
 }
 

@@ -147,6 +147,8 @@ export interface Announcement {
   readonly timeline?: TimelineName;
   /** See `Timelines.clusterId`. Absent while the node belongs to no cluster, and in older releases. */
   readonly clusterId?: number;
+  /** See `HostOptions.nodeJs`. */
+  readonly nodeJs?: string;
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */

@@ -20,6 +20,7 @@ export function encodeAnnouncement({
   memoryFull,
   timeline,
   clusterId,
+  nodeJs,
 }: Announcement): readonly Tuple[] {
   return [
     ["machines", machines.map(({ name, versionMin, versionMax }) => [name, versionMin, versionMax])],
@@ -32,6 +33,7 @@ export function encodeAnnouncement({
     ...(memoryFull === true ? [["memoryFull", true]] : []),
     ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
     ...(clusterId === undefined ? [] : [["clusterId", clusterId]]),
+    ...(nodeJs === undefined ? [] : [["nodeJs", nodeJs]]),
   ];
 }
 
@@ -70,6 +72,7 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.get("memoryFull") === true ? { memoryFull: true } : {}),
     ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
     ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
+    ...(fields.has("nodeJs") ? { nodeJs: readText(fields.get("nodeJs")) } : {}),
   };
 }
 

@@ -94,6 +94,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "effect-failed": WARNING,
   "history-shortened": WARNING,
   "history-not-shortened": WARNING,
+  "replay-unchecked": WARNING,
   "clock-wrong": WARNING,
   "date-stopped": WARNING,
   "marks-not-stored": WARNING,

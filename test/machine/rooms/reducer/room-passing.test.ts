@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { runInThisContext } from "node:vm";
 import { compose, fromReducer, keyed } from "@quorate/machine";
 import { readRoomParameter } from "../../../../packages/machine/src/rooms/reducer/room-parameter.ts";
 import { KINDS, OneReducer } from "../../one-reducer.ts";
 
 /** The bundler of the tests must not rewrite these functions. */
-const compile = (source: string): never => new Function(`return ${source}`)() as never;
+const compile = (source: string): never => runInThisContext(`(${source})`) as never;
 const reducerOf = (apply: string, fields: object = {}) =>
   fromReducer({ name: "m", version: 1, initial: "", apply: compile(apply), ...fields });
 

@@ -56,8 +56,9 @@ export interface Difference {
    * - `no-majority`: a voter has another state, and no majority has the same.
    * - `results`: half of the voters or more have other results.
    * - `sealed`: the log says that the majority had another state.
+   * - `replayed`: an earlier process of this node had other results.
    */
-  readonly kind: "minority" | "no-majority" | "results" | "sealed";
+  readonly kind: "minority" | "no-majority" | "results" | "sealed" | "replayed";
   /** The difference arose in these slots. */
   readonly slotFrom: number;
   readonly slotTo: number;
@@ -74,17 +75,23 @@ const OTHERS: Readonly<Record<Difference["kind"], string>> = {
   "no-majority": "from another voter, and no majority agrees",
   results: "from half of the voters or more",
   sealed: "from what the majority had when these entries were acknowledged",
+  replayed: "from those that this node had before its restart",
 };
 
-/** Creates the error for a replica whose state or results differ from those of its peers. */
-export function diverged({ group, node }: Where, difference: Difference): QuorateError {
+/**
+ * Creates the error for a replica whose state or results differ from those of its peers.
+ *
+ * @param otherNodeJs - see `ReplayCheck.describeOtherNodeJs`.
+ */
+export function diverged({ group, node }: Where, difference: Difference, otherNodeJs: string = ""): QuorateError {
   const { kind, slotFrom, slotTo, suspects } = difference;
   const nameTarget = ({ machine, key }: Difference["suspects"][number]): string =>
     `machine "${machine}"${key === "" ? "" : `, key ${JSON.stringify(key)}`}`;
   const what = difference.machine === "" ? "its results differ" : `the state of ${nameTarget(difference)} differs`;
   const commands = suspects.length === 0 ? "" : `, with commands for ${suspects.map(nameTarget).join("; ")}`;
+  const likelyCause = otherNodeJs === "" ? "" : `${otherNodeJs}. `;
   const words =
-    `group ${group} is halted on node ${node}: ${what} ${OTHERS[kind]} (slots ${slotFrom} to ${slotTo}${commands}). ` +
+    `group ${group} is halted on node ${node}: ${what} ${OTHERS[kind]} (slots ${slotFrom} to ${slotTo}${commands}). ${likelyCause}` +
     `It takes a snapshot from a replica that agrees with a majority, if there is one. Either a machine was changed without a new "version": ` +
     `start the old release, and raise the version. Or it is not deterministic: correct it. ` +
     `If the group stays halted, restart the node whose state shall count with --trust-state ${group}`;

@@ -13,6 +13,7 @@ import type { ApplyQueue, Obstacle } from "./apply-queue.ts";
 import { DifferenceSearch, readDetails, type SearchParts } from "./difference-search.ts";
 import { callFailed, type Difference, diverged, stuckAtCall, takesSnapshot } from "./halt-errors.ts";
 import { rebuildState } from "./rebuild-state.ts";
+import type { ReplayCheck } from "./replay-check.ts";
 import type { SkipAgreement } from "./skip-agreement.ts";
 
 /** A member whose disk is slow asks its peers after this time. The pause then doubles. */
@@ -34,6 +35,7 @@ export interface RepairParts extends SearchParts {
   readonly queue: ApplyQueue;
   readonly agreement: SkipAgreement;
   readonly checkpoints: Checkpoints;
+  readonly replayCheck: ReplayCheck | undefined;
   readonly membershipHistory: MembershipHistory;
   readonly digestExchange: DigestExchange;
   readonly watches: Watches;
@@ -109,6 +111,18 @@ export class Repair {
     return this.#wait === null || !isMember || nowMs - this.#wait.sinceMs >= LEAVE_WAIT_MS;
   }
 
+  /** Must be called after each entry. */
+  entryApplied(slot: number): void {
+    const { replayCheck, audits, queue } = this.#parts;
+    if (queue.isDiverged || replayCheck?.entryApplied() !== false) return;
+    this.diverge({ kind: "replayed", machine: "", slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot }, 0);
+  }
+
+  /** Must be called when the replica is closed. */
+  close(): void {
+    if (!this.#parts.queue.isDiverged) this.#parts.replayCheck?.record();
+  }
+
   callFailed(failure: CallFailure): void {
     const { context, watches, counters } = this.#parts;
     if (failure.resume === null || failure.ranTo > failure.call.index) watches.closeAll();
@@ -132,6 +146,7 @@ export class Repair {
     if (queue.isDiverged) return;
     queue.isDiverged = true;
     counters.add("diverged");
+    this.#parts.replayCheck?.diverged();
     this.#wait = null;
     this.#search = new DifferenceSearch(
       this.#parts,
@@ -265,12 +280,13 @@ export class Repair {
   }
 
   #handleDivergence(wait: Wait, nowMs: number): void {
-    const { context, agreement, applier, queue } = this.#parts;
+    const { context, agreement, applier, queue, replayCheck } = this.#parts;
     const search = this.#search!;
     // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
     search.turn(nowMs);
-    if (!wait.isReported) this.halt = diverged(context, search.difference);
+    if (!wait.isReported)
+      this.halt = diverged(context, search.difference, replayCheck?.describeOtherNodeJs(search.difference.slotFrom));
     if (!search.isComplete) return;
     this.#report(wait);
     this.#wantSnapshot(wait, nowMs, ({ agreedTo }) => agreedTo >= search.difference.slotTo);
