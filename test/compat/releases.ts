@@ -1,7 +1,16 @@
 /** Builds earlier releases from the git history. Each is built once per machine. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
@@ -86,12 +95,14 @@ export function useRelease(commit: Commit, project: string): Release {
   mkdirSync(join(project, "node_modules"), { recursive: true });
   symlinkSync(folder, join(project, "node_modules/quorate"));
   const machines = join(project, "machines.mjs");
-  copyFileSync(MACHINES, machines);
+  const entry = pathToFileURL(join(folder, "dist/index.js")).href;
+  // While it logs to a pipe, a node of the third release cannot import its package through a symbolic link.
+  writeFileSync(machines, readFileSync(MACHINES, "utf8").replace('"quorate"', JSON.stringify(entry)));
   return {
     name: commit,
     bin: join(folder, "bin/quorate.js"),
     machines,
-    library: () => import(pathToFileURL(join(folder, "dist/index.js")).href),
+    library: () => import(entry),
   };
 }
 
