@@ -19,7 +19,10 @@ const accounts = keyed(
 type Hold = { readonly dueDateMs: number } | undefined;
 const timer: ReducerDateTimer<Hold> = {
   dueDateMs: (hold) => hold?.dueDateMs ?? Infinity,
-  fire: (_hold, _at, room) => void room.send(accounts, room.key, { add: 1 }),
+  fire(_hold, _at, room) {
+    room.send(accounts, room.key, { add: 1 });
+    return undefined;
+  },
 };
 export const holds: KeyedMachineDefinition<Hold, number, null> = keyed(
   fromReducer({

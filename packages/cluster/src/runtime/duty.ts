@@ -125,7 +125,8 @@ export class Duty {
       this.#cancelRound();
       if (!this.isStopped) this.#lastRound = this.#run();
     };
-    const cancelTimer = pauseMs === 0 ? void clock.endOfTurn(run) : clock.after(pauseMs, run);
+    if (pauseMs === 0) clock.endOfTurn(run);
+    const cancelTimer = pauseMs === 0 ? undefined : clock.after(pauseMs, run);
     const stopListening = cancelTimer && onAbort(signal, cancelTimer);
     this.#cancelRound = () => {
       this.#dueMs = IDLE;
