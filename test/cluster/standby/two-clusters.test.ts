@@ -38,6 +38,8 @@ test("new clients refuse two clusters of one name at once, and continue when onl
     await assert.rejects(kv.put("b", ""), refusal);
     await assert.rejects(keyspace("k").get("a"), refusal);
   }
+  for (let count = 0; count < 6; count++)
+    await assert.rejects(cluster.connect().client.activateVersions(east.endpoint, false), { code: "WRONG_CLUSTER" });
   assert.ok(world.nowMs - startMs < 1_000);
   east.kill();
   await world.sleep(3_000);
@@ -58,6 +60,19 @@ test("a client stays with its cluster when it meets a second one, also while its
   await assert.rejects(client.kv.get("a"), { code: "WRONG_CLUSTER" });
   await west.start();
   assert.equal((await client.kv.get("a"))?.text, "1");
+});
+
+test("a short outage of the new primary does not send its clients to the emptied site", async (t) => {
+  const { world, cluster, east, west, formAgain } = await afterFailover(t);
+  const client = cluster.connect({ endpoints: [west.endpoint, east.endpoint] });
+  await client.kv.get("a");
+  await formAgain();
+  await client.kv.get("a");
+  west.kill();
+  await assert.rejects(client.kv.put("a", "2"), { code: "WRONG_CLUSTER" });
+  await west.start();
+  await world.sleep(1_000);
+  assert.notEqual(await client.kv.get("a"), null);
 });
 
 test("the nodes of both clusters warn until the emptied node has joined", async (t) => {

@@ -10,6 +10,8 @@ export interface ClusterChoiceOptions {
   readonly clock: Clock;
   readonly limits: ClientLimits;
   readonly staysAtOneNode: boolean;
+  /** Whether the chosen cluster has a standby site, or has had a failover. */
+  hasStandby(): boolean;
   /** Called when links may have become usable. */
   decided(): void;
   warn(message: string): void;
@@ -151,9 +153,12 @@ export class ClusterChoice {
     decided();
   }
 
-  /** A rival succeeds the chosen cluster only once it has taken over all its endpoints. */
+  /**
+   * A rival succeeds the chosen cluster only once it has taken over all its endpoints. With a standby, any other cluster
+   * may be the emptied site of the old primary, which a short outage of the new one must not make the client use.
+   */
   #isReplacedBy(id: number): boolean {
     const mayReturn = this.#options.links.some((link) => this.#lastIds.get(link) === this.id);
-    return !this.#hasOwnLink && !(mayReturn && this.#rivals.has(id));
+    return !this.#hasOwnLink && !(mayReturn && (this.#rivals.has(id) || this.#options.hasStandby()));
   }
 }

@@ -72,6 +72,7 @@ interface EndpointRequest extends ResponseHandler {
   readonly needsNewRelease: boolean;
   readonly suitsAnyCluster: boolean;
   readonly suitsAnyNode: boolean;
+  readonly mayChange: boolean;
   readonly createFrame: (id: number) => ClientFrame;
   state: "waiting" | "dialled" | "sent";
   fail(code: Code, why: string): void;
@@ -199,6 +200,7 @@ export class EndpointRequests {
         needsNewRelease,
         suitsAnyCluster: definition.suitsAnyCluster ?? false,
         suitsAnyNode: endpoint === null,
+        mayChange,
         isForNode: true,
         createFrame,
         state: "waiting",
@@ -258,7 +260,7 @@ export class EndpointRequests {
     if (!request.suitsAnyCluster) {
       if (link.isForeign)
         return request.fail("WRONG_CLUSTER", `${link.why}, and the endpoints lead to several clusters`);
-      if (this.#options.endpoints.awaitsCluster(link)) return;
+      if (this.#options.endpoints.awaitsCluster(link, request.mayChange)) return;
     }
     if (request.needsNewRelease && link.leaders === null) {
       // A node reports the leaders right after its first message. If it has not done so by now, its

@@ -75,6 +75,7 @@ export class Endpoints {
       ...options,
       links: this.#links,
       configured: this.#configured,
+      hasStandby: () => this.hasStandby,
       decided: () => {
         this.#adoptAddresses();
         options.connectionsChanged();
@@ -98,8 +99,10 @@ export class Endpoints {
   }
 
   /** Whether a request must wait, because the node at `link` may belong to another cluster than the chosen one. */
-  awaitsCluster(link: Link): boolean {
-    return link.isHeld || (this.#cluster.id !== 0 && link.clusterId === null && !link.requireIntroduction());
+  awaitsCluster(link: Link, mayChange: boolean): boolean {
+    return (
+      link.isHeld || ((mayChange || this.#cluster.id !== 0) && link.clusterId === null && !link.requireIntroduction())
+    );
   }
 
   /** Calls `closed` after each connection that has ended. */
