@@ -33,9 +33,10 @@ test("the source of a function shows what it does with the argument in the place
       "(e,t,$)=>`${$.key}`",
       "(s, at, here = null) => here?.dateMs",
     ],
+    constant: ["(s, at, fee = FEE) => fee", "(s, at, room = LOBBY) => `in ${room}`"],
     unclear: [
       "(s, at, isByOwner) => isByOwner",
-      "(s, at, fee = FEE) => fee",
+      "(s, at, options) => options?.key",
       "(s, at, options = { key: 1 }) => options.key",
       "(s, at, { fee } = {}) => fee",
       "(s, at, here = false) => here && here.key",
@@ -89,6 +90,14 @@ for (const [kind, setup] of KINDS) {
       message: /"apply" of machine "m" .* wrap it: apply: \(state, command, at\) => yourFunction/,
     });
     assert.equal(new OneReducer(reducer, { ...setup, logVersion: 3 }).call(null), true);
+  });
+
+  test(`a ${kind} reducer whose default a minifier may inline joins no log, as two builds would differ`, () => {
+    const reducer = reducerOf("(s, c, at, isByOwner = BY_DEFAULT) => [s, Boolean(isByOwner)]");
+    assert.throws(() => new OneReducer(reducer, { ...setup, logVersion: 4 }), {
+      code: "LOG_OLDER",
+      message: /wrap it/,
+    });
   });
 
   test(`an inherited entry for which a ${kind} reducer needs its room is refused, until the version is raised`, () => {

@@ -36,6 +36,11 @@ export class ReplayCheck {
     this.#store(this.#expected?.slot ?? 0, this.#expected?.digest ?? 0);
   }
 
+  /** Whether the replay has yet to reach the recorded results. A checkpoint could then keep wrong ones for good. */
+  get isPending(): boolean {
+    return this.#expected !== null;
+  }
+
   /** Must be called after each entry. Returns false if the results differ from the recorded ones. */
   entryApplied(): boolean {
     const { appliedTo, auditedSlot, digest } = this.#applier;

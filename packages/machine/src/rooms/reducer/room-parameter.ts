@@ -5,8 +5,9 @@
  * - `room`: it takes the room.
  * - `own`: it has an optional parameter of its own there, such as `isByOwner = false`.
  * - `unclear`: either of the last two.
+ * - `constant`: its default is a name or a call, which one build keeps, and another turns into a literal.
  */
-export type RoomParameter = "unused" | "room" | "own" | "unclear";
+export type RoomParameter = "unused" | "room" | "own" | "unclear" | "constant";
 
 /** A comment, a string, or one character. */
 const TOKEN = /\/\/.*|\/\*[^]*?\*\/|(["'`])(?:\\[^]|(?!\1)[^\\])*\1|[^]/g;
@@ -39,8 +40,12 @@ export function readRoomParameter(fn: (...all: never[]) => unknown, index: numbe
   if (source.match(new RegExp(word, "g"))!.length === 1) return "unused";
   const usesMember = new RegExp(`${word}\\s*\\??\\.\\s*(?:key|dateMs|send|addJob)\\b`).test(source);
   if (byDefault !== undefined && LITERAL.test(byDefault)) return usesMember ? "unclear" : "own";
+  const isNullish = NULLISH.test(byDefault ?? "null");
+  if (!isNullish && !usesMember) return "constant";
   if (ROOM_NAME.test(name)) return "room";
-  return usesMember && rest === undefined && NULLISH.test(byDefault ?? "null") ? "room" : "unclear";
+  // `options?.key` works without a room, and would give another result with one.
+  const needsRoom = new RegExp(`${word}\\s*(?:\\.\\s*key|\\??\\.\\s*(?:dateMs|send|addJob))\\b`).test(source);
+  return needsRoom && rest === undefined && isNullish ? "room" : "unclear";
 }
 
 /** Returns the parameters without comments; null if their brackets do not match. */

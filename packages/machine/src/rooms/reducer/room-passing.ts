@@ -57,17 +57,19 @@ export function passingRoom<Fn>(reducer: Reducer, name: Name, log: Log): Fn {
 /**
  * Call this before a reducer joins a log.
  *
- * @throws QuorateError `LOG_OLDER` if a function could change its results once the log passes `room`.
+ * @throws QuorateError `LOG_OLDER` if a function could change its results once the log passes `room`, or in
+ * another build.
  */
 export function checkRoomParameters(reducer: Reducer, { logVersion = Infinity }: Log): void {
   for (const name of Object.keys(ROOM_INDEX) as Name[]) {
-    if (findFunction(reducer, name)?.parameter !== "unclear") continue;
+    const parameter = findFunction(reducer, name)?.parameter;
+    if (parameter !== "unclear" && parameter !== "constant") continue;
     const parameters = { apply: "state, command, at", sessionEnded: "state, session, at", fire: "state, at" };
     const list = name === "query" ? "state, query" : parameters[name];
     const words =
       `"${name}" of machine "${reducer.name}" can see argument ${ROOM_INDEX[name] + 1}, in which this release passes the room, and 0.1.0 passed nothing. ` +
       `If it wants the room, declare it as (${list}, room). Otherwise wrap it: ${name}: (${list}) => yourFunction(${list})`;
-    if (logVersion < ROOM_SINCE) throw refusal(reducer, words);
+    if (logVersion < ROOM_SINCE || parameter === "constant") throw refusal(reducer, words);
     if (isFirstWarning(words))
       warn(Object.assign(new Error(words), { name: "QuorateWarning", code: "QUORATE_UNCLEAR_PARAMETER" }));
   }
