@@ -143,7 +143,7 @@ function createStateKeepers(
   const checkpoints = new Checkpoints(
     withSharedShape<CheckpointParts>({
       ...parts,
-      isSuspect: () => queue.isTorn || queue.isDiverged || audits.isSuspect,
+      isSuspect: () => queue.isTorn || queue.isDiverged || audits.isSuspect || replayCheck?.isPending === true,
       onSaved: (slot) => {
         agreement.checkpointed(slot);
         if (view.leader === context.node) audits.plan.auditAll();

@@ -38,7 +38,7 @@ export class ReplayCheck {
 
   /** Whether the replay has yet to reach the recorded results. A checkpoint could then keep wrong ones for good. */
   get isPending(): boolean {
-    return this.#expected !== null;
+    return this.#expected !== null && this.#expected.slot > this.#applier.appliedTo;
   }
 
   /** Must be called after each entry. Returns false if the results differ from the recorded ones. */
