@@ -55,3 +55,13 @@ test("an announcement that is closed does not withdraw the same address of anoth
   assert.deepEqual(db.addresses, ["a:1"]);
   await db.close();
 });
+
+test("an address returns if another process has taken it over, and withdrawn it", async () => {
+  await using own = await announce(quorate, "cache", "a:1");
+  await using predecessor = connect(cluster.endpoints);
+  await (await announce(predecessor, "cache", "a:1")).close();
+  const cache = await followed("cache");
+  await cache.has("a:1");
+  assert.equal(own.ended.aborted, false);
+  await cache.close();
+});

@@ -1,8 +1,8 @@
 import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError } from "@quorate/base";
-import { compare, operation } from "@quorate/kv";
+import { compare, type FollowedMap, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { pauseAfter } from "./holding.ts";
+import { isTransient, pauseAfter } from "./holding.ts";
 import { NAME_RULE } from "./name-rule.ts";
 import { addressesIn, announcementKey, followService } from "./service-keys.ts";
 import { toolsOf } from "./tools.ts";
@@ -101,15 +101,12 @@ class KeptAnnouncement implements Announcement {
     return sessionEnded!;
   }
 
-  /** Puts the key again whenever its session has ended, until the announcement is closed. */
+  /** Puts the key again whenever it is lost, until the announcement is closed. */
   async #keep(sessionEnded: AbortSignal): Promise<void> {
     const { signal } = this.#closing;
     let current = sessionEnded;
     for (;;) {
-      const waiting = new AbortController();
-      const stopForwarding = forwardAbort([current, signal], waiting);
-      await new Promise<void>((resolve) => void onAbort(waiting.signal, resolve));
-      stopForwarding();
+      await this.#untilLost(current);
       if (signal.aborted) return;
       try {
         current = await this.#put({ timeoutMs: 0, signal });
@@ -117,6 +114,26 @@ class KeptAnnouncement implements Announcement {
         await pauseAfter(error, signal, true, toolsOf(this.#quorate));
       }
     }
+  }
+
+  /** A predecessor at the same address may take the key over when it wakes from a pause, and then withdraw it. */
+  async #untilLost(sessionEnded: AbortSignal): Promise<void> {
+    const lost = new AbortController();
+    const { signal } = lost;
+    const stopForwarding = forwardAbort([sessionEnded, this.#closing.signal], lost);
+    const check = (map: FollowedMap): void => void (map.has(this.#key) || lost.abort());
+    while (!signal.aborted) {
+      try {
+        check(await this.#quorate.kv.follow(this.#key, { signal, onChange: (_, map) => check(map) }));
+        break;
+      } catch (error) {
+        // A client that may not watch its key still announces it again after each session.
+        if (!isTransient(error)) break;
+        await pauseAfter(error, signal, true, toolsOf(this.#quorate));
+      }
+    }
+    await new Promise<void>((resolve) => void onAbort(signal, resolve));
+    stopForwarding();
   }
 }
 
