@@ -279,7 +279,8 @@ describe("a host whose peers the test plays", () => {
         .take("announcement")
         .map(({ machines }) => machines.map(({ name }) => name).filter((name) => name.startsWith("w")));
     node.open(1);
-    assert.deepEqual(announced(), [["words"]]);
+    // A new node announces itself again once it has a cluster id.
+    assert.deepEqual(announced().at(-1), ["words"]);
     node.open(2, { machine: compose([words]) });
     assert.deepEqual(announced(), []);
     node.open(3, { machine: machineOf("wax") });
