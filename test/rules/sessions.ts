@@ -39,8 +39,8 @@ export const SESSIONS: readonly Removal[] = [
     patches: [
       {
         file: "packages/log/src/replica/applier.ts",
-        anchor: "else if (tookEffect) this.#composite.step(",
-        replacement: "else if (entry.slot > 0) this.#composite.step(",
+        anchor: "else if (tookEffect)\n",
+        replacement: "else if (entry.slot > 0)\n",
       },
     ],
     test: "test/log/replica/applier.test.ts",

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { arbiterRecordCodec } from "@quorate/cluster";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites } from "./start.ts";
 
 for (const step of ["decided", "detached", "reported", "open", "elected", "first batch"] as const) {
@@ -7,10 +8,7 @@ for (const step of ["decided", "detached", "reported", "open", "elected", "first
     const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, sizes: [1, 3], groups: 1 });
     const { world, west } = sites;
     const ledger = await startLoad(sites);
-    const record = async () =>
-      (await sites.world.connect({ endpoints: [sites.arbiter[0]!.endpoint] }).kv.count({ prefix: "standby/" }))
-        .revision;
-    const revision = await record();
+    const records = await world.connect({ endpoints: [sites.arbiter[0]!.endpoint] }).kv.follow("standby/");
     losePrimary(sites);
     await world.sleep(500);
     const timelines = () => west.map((node) => node.assembled.host!.timelines!.current);
@@ -18,8 +16,7 @@ for (const step of ["decided", "detached", "reported", "open", "elected", "first
     void failOver(sites).catch(() => undefined);
     await world.until(
       {
-        // The session of the node that decides takes the first revision.
-        decided: () => sites.arbiter[0]!.replica()!.state().revision >= revision + 2,
+        decided: () => [...records.values()].some(({ value }) => arbiterRecordCodec.decode(value).decision !== null),
         detached: () => timelines().some(({ number }) => number === 1),
         reported: () => timelines().some(({ notes }) => notes !== "" && !notes.endsWith("f6")),
         open: () => timelines().some(({ number, isOpen }) => number === 1 && isOpen),
