@@ -40,6 +40,7 @@ test("a change of members begins only if a majority of the new voters answers, t
     ["add 4 --force", { 4: DOWN }, /^NO_REPLICA: node 4 does not answer/],
     ["add 4", { 4: { incarnation: 0 } }, /^NO_REPLICA: node 4 does not answer/],
     ["add 5", {}, /^NO_REPLICA: node 5 does not answer/],
+    ["add 1", {}, /^unchanged$/],
     ["add 2", {}, /^unchanged$/],
     ["add 2", { 2: NEW_DISK, 3: DOWN }, /^1.7 2.8 3.7$/],
     ["add 2", { 2: { hasRival: true } }, /^NO_REPLICA: node 2 runs on two machines/],

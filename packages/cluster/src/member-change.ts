@@ -36,6 +36,8 @@ export function changeMembers(
     if (!force && noQuorumReason !== "") return done(refusal("BAD_OPTION", noQuorumReason), undefined);
     return replica.changeMembers({ ...members, voters: otherVoters, nonVoters }, done, { force, plannedAtSlot });
   }
+  // The leader votes already, and is not among its own peers.
+  if (node === self) return done(null, undefined);
   const peer = peers.find((each) => each.node === node);
   const currentVoter = members.voters.find((voter) => voter.node === node);
   if (peer === undefined || peer.state !== "open" || peer.incarnation === 0) {
