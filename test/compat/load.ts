@@ -110,13 +110,14 @@ export class Load {
 
   async #takeLock(): Promise<void> {
     const shared = this.#shared;
-    await this.client.lock.withLock("contended", async ({ token }) => {
+    const work = async ({ token }: { readonly token: number }): Promise<void> => {
       assert.equal(++shared.holders, 1);
       assert.ok(token > shared.lastToken);
       shared.lastToken = token;
       await this.client.kv.put("holder", this.#name, OPTIONS);
       shared.holders--;
-    });
+    };
+    await this.client.lock.withLock("contended", work, OPTIONS);
   }
 
   async #pay(): Promise<void> {

@@ -7,7 +7,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { PRESENT, type Release, SECOND_RELEASE, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
+import { PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
@@ -70,7 +70,8 @@ class Upgrade {
   }
 }
 
-for (const commit of [SECOND_RELEASE, THIRD_RELEASE] as const)
+/** Each release has a file of its own, because one upgrade takes minutes. */
+export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): void {
   test(
     `a cluster of ${commit} is upgraded node by node while old and new clients use it, and no call fails`,
     { skip: withoutHistory(commit) },
@@ -118,3 +119,4 @@ for (const commit of [SECOND_RELEASE, THIRD_RELEASE] as const)
       });
     },
   );
+}
