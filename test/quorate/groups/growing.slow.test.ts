@@ -21,7 +21,10 @@ test("after growing from one node to three, everything says that copies are miss
     const options = { machines, groups: GROUPS, repairAfterMs: 30_000 };
     return createNode({ cluster: "test", id, data: join(folder, String(id)), peers, join: id > 1, ...options });
   };
-  const nodes = [await start(1, [rooms])];
+  // Once the rooms exist, a node without their machine does not start.
+  const nodes = [await start(1, []), ...(await Promise.all([2, 3].map((id) => start(id, []))))];
+  await nodes[0]!.close();
+  nodes[0] = await start(1, [rooms]);
   const endpoints = [nodes[0]!.endpoint];
   const client = connect(endpoints);
   const underreplicated = async (): Promise<string | undefined> => {
@@ -35,7 +38,6 @@ test("after growing from one node to three, everything says that copies are miss
     assert.deepEqual([await underreplicated(), await states()], ["0", new Set(["ok"])]);
 
     // Without the machine, the new nodes can take no copy.
-    nodes.push(...(await Promise.all([2, 3].map((id) => start(id, [])))));
     for (const node of ["2", "3"]) {
       const added = await quorate(["member", "add", node, "--endpoints", endpoints[0]!, "--timeout", "60s"]);
       assert.equal(added.code, 0, added.stderr);
