@@ -260,7 +260,7 @@ export class EndpointRequests {
     if (!request.suitsAnyCluster) {
       if (link.isForeign)
         return request.fail("WRONG_CLUSTER", `${link.why}, and the endpoints lead to several clusters`);
-      if (this.#options.endpoints.awaitsCluster(link, request.mayChange)) return;
+      if (this.#options.endpoints.awaitsCluster(link, request.mayChange && !request.needsNewRelease)) return;
     }
     if (request.needsNewRelease && link.leaders === null) {
       // A node reports the leaders right after its first message. If it has not done so by now, its
