@@ -73,7 +73,7 @@ test("a watch asks for the events after the last one that was delivered", async 
     return null;
   };
   for await (const count of client.watch(request)) {
-    if (count === 2) break;
+    if (count >= 2) break;
     if (asked.length === 1) {
       await cluster.kill(1);
       await cluster.start(1);
