@@ -30,32 +30,36 @@ interface Load {
   clear(q: Quorate, count: number): Promise<unknown>;
 }
 
+/** A node with a small heap collects garbage for seconds, above all on a busy machine. */
+const PATIENT = { timeoutMs: 60_000 };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_none, index) => index);
 const LOADS: Record<string, Load> = {
   "many rooms": {
-    write: (q, index) => q.keyed(rooms).at(`room-${index}`).call("x".repeat(200_000)),
-    clear: (q, count) => Promise.all(upTo(count).map((index) => q.keyed(rooms).at(`room-${index}`).call(null))),
+    write: (q, index) => q.keyed(rooms).at(`room-${index}`).call("x".repeat(200_000), PATIENT),
+    clear: (q, count) =>
+      Promise.all(upTo(count).map((index) => q.keyed(rooms).at(`room-${index}`).call(null, PATIENT))),
   },
   "busy rooms": {
     write: (q, index) =>
       q
         .keyed(busy)
         .at(`room-${index >> 3}`)
-        .call(index),
-    clear: (q, count) => Promise.all(upTo(count >> 3).map((index) => q.keyed(busy).at(`room-${index}`).call(null))),
+        .call(index, PATIENT),
+    clear: (q, count) =>
+      Promise.all(upTo(count >> 3).map((index) => q.keyed(busy).at(`room-${index}`).call(null, PATIENT))),
   },
   "a machine without keys": {
-    write: (q, index) => q.machine(plain).call(index),
-    clear: (q) => q.machine(plain).call(null),
+    write: (q, index) => q.machine(plain).call(index, PATIENT),
+    clear: (q) => q.machine(plain).call(null, PATIENT),
   },
   "the key-value store": {
     write: (q, index) =>
       q.kv
         .transaction()
         .do(...upTo(400).map((each) => operation.put(`k/${index}/${each}/`.padEnd(900, "k"), "")))
-        .commit(),
+        .commit(PATIENT),
     async clear(q, count) {
-      for (const index of upTo(count)) await q.kv.deleteRange({ prefix: `k/${index}/` });
+      for (const index of upTo(count)) await q.kv.deleteRange({ prefix: `k/${index}/` }, PATIENT);
       await q.kv.compact((await q.kv.status()).lastRevision);
     },
   },
@@ -64,7 +68,7 @@ const LOADS: Record<string, Load> = {
 for (const [name, { write, clear }] of Object.entries(LOADS)) {
   test(
     `a heap that is filled by ${name}: the node refuses, restarts, and accepts writes once data is deleted`,
-    { timeout: 120_000 },
+    { timeout: 300_000 },
     async (t) => {
       const [port] = await freePorts(1);
       const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
@@ -93,7 +97,7 @@ for (const [name, { write, clear }] of Object.entries(LOADS)) {
       await start();
       await clear(q, count);
       // A refused probe costs less than a refused write of the load.
-      while (!(await isAccepted(q.kv.put("probe", ""))));
+      while (!(await isAccepted(q.kv.put("probe", "", PATIENT))));
       while (!(await isAccepted(write(q, 0))));
       assert.doesNotMatch(log, /Warning/);
     },
