@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setImmediate } from "node:timers/promises";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import type { ReplicaObserver } from "@quorate/log";
 import type { Entry } from "@quorate/paxos";
+import { collectGarbage } from "../../collect-garbage.ts";
 import { GROUP, SecondGroup } from "./second-group.ts";
 
 const ignore = (): void => undefined;
@@ -34,10 +32,7 @@ test("a group that has started and applied its log no longer keeps the recovered
   second.awaitLeader();
   second.write(1);
   assert.ok(entries.length >= 20, `${entries.length} entries`);
-  // JavaScript keeps the target of a new WeakRef until the current task has ended.
-  await setImmediate();
-  setFlagsFromString("--expose-gc");
-  (runInNewContext("gc") as () => void)();
+  await collectGarbage();
   assert.equal(entries.filter((entry) => entry.deref() !== undefined).length, 0);
   assert.ok(
     second.cluster

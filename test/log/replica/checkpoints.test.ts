@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Checkpoints } from "../../../packages/log/src/replica/checkpoints.ts";
 import { CheckpointQueue } from "../../../packages/log/src/replica/checkpoint-queue.ts";
+import { collectGarbage } from "../../collect-garbage.ts";
 import { assertCases, Calls, errorOf, nothing } from "./fakes.ts";
 
 test("snapshots are read one at a time, and only if they are ahead of the state", () => {
@@ -314,4 +315,22 @@ test("a snapshot that is gone or damaged is counted, one that the machines refus
   inbox.isClosed = true;
   install(20);
   assert.deepEqual([calls.take(), world.reads], [["fail LOG_CORRUPT"], []]);
+});
+
+test("a saved state is not kept in memory, so that deleting data frees it", async () => {
+  const { checkpoints, applier, turn, endWrite } = start({ entries: 5 });
+  const images: WeakRef<object>[] = [];
+  applier.composite.image = () => {
+    const image = { next: () => null, release: nothing };
+    images.push(new WeakRef(image));
+    return image;
+  };
+  turn();
+  endWrite();
+  await collectGarbage();
+  assert.equal(checkpoints.savedTo, 10);
+  assert.deepEqual(
+    images.map((image) => image.deref()),
+    [undefined],
+  );
 });

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { readWholeImage, recordImage, recordRestore } from "@quorate/machine";
 import fc from "fast-check";
+import { collectGarbage } from "../../collect-garbage.ts";
 import { imageBytes } from "../log-of-machines.ts";
 
 const records = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 20 });
@@ -102,4 +103,13 @@ test("each record that is cut by a chunk is kept, although its producer reuses t
     return chunk;
   });
   assert.deepEqual(chunks.flat(), [4, 0, 0, 0, 7, 7, 7, 7, 4, 0, 0, 0, 7, 7, 7, 7]);
+});
+
+test("a released image does not keep its state in memory", async () => {
+  const state = new WeakRef([Uint8Array.of(1), Uint8Array.of(2)]);
+  const image = recordImage(state.deref()!.values());
+  image.release();
+  await collectGarbage();
+  assert.equal(state.deref(), undefined);
+  assert.equal(image.next(10), null);
 });

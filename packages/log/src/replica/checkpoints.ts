@@ -51,7 +51,7 @@ export class Checkpoints {
   readonly #parts: CheckpointParts;
   #isSaving = false;
   /** Called when the checkpoint in progress has ended, because `saveFinal` may wait for it. */
-  #onWritten: () => void = () => undefined;
+  #onWritten: (() => void) | null = null;
   /**
    * The time at which a checkpoint in progress is aborted; Infinity until the replica is closed.
    */
@@ -252,9 +252,10 @@ export class Checkpoints {
       if (error === null) this.#savedFormats = formats;
       this.held.settle(head.slot);
       const onWritten = this.#onWritten;
-      this.#onWritten = () => undefined;
+      // Any function made here would keep `image` alive, and with it the state that was saved.
+      this.#onWritten = null;
       done(error);
-      onWritten();
+      onWritten?.();
     });
   }
 

@@ -22,8 +22,8 @@ export function recordImage(records: Iterator<Uint8Array>, release: () => void =
 }
 
 class RecordImage implements Image {
-  readonly #records: Iterator<Uint8Array>;
-  readonly #onRelease: () => void;
+  /** Null after the release, so that an image that is kept does not keep its state alive. */
+  #source: { readonly records: Iterator<Uint8Array>; readonly onRelease: () => void } | null;
   /** The record that is being read; null at the end of the image. */
   #record: Uint8Array | null = NO_BYTES;
   /** Position of the next unread byte of the record. The bytes of its length are at −4 to −1. */
@@ -31,11 +31,9 @@ class RecordImage implements Image {
   #isRecordCopied = false;
   /** The length of the last chunk. The next one is probably as long. */
   #chunkBytes = 0;
-  #isReleased = false;
 
   constructor(records: Iterator<Uint8Array>, onRelease: () => void) {
-    this.#records = records;
-    this.#onRelease = onRelease;
+    this.#source = { records, onRelease };
   }
 
   next(bytesMax: number): Uint8Array | null {
@@ -62,10 +60,10 @@ class RecordImage implements Image {
   }
 
   release(): void {
-    if (this.#isReleased) return;
-    this.#isReleased = true;
+    const source = this.#source;
+    this.#source = null;
     this.#record = null;
-    this.#onRelease();
+    source?.onRelease();
   }
 
   /**
@@ -81,7 +79,7 @@ class RecordImage implements Image {
   /** Loads the next record if the last one was read completely. Returns null at the end. */
   #findUnreadRecord(): Uint8Array | null {
     if (this.#record === null || this.#position < this.#record.length) return this.#record;
-    const next = this.#records.next();
+    const next = this.#source!.records.next();
     if (next.done === true) {
       this.release();
       return null;
