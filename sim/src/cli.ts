@@ -9,10 +9,16 @@
  * - 2: wrong usage, or a file that cannot be replayed.
  */
 import { parseArgs } from "node:util";
-import { type CampaignOptions, type CampaignResult, runDefaultCampaign, type Share } from "./campaign/campaign.ts";
-import { missedByScenario, runScenarioCampaign } from "./campaign/scenario-campaign.ts";
+import {
+  type CampaignOptions,
+  type CampaignResult,
+  type DefaultCampaignOptions,
+  runDefaultCampaign,
+  type Share,
+} from "./campaign/campaign.ts";
+import { describeMeetings } from "./campaign/meetings.ts";
 import { createSharedSteering, endWithParent, runShares, sendToParent } from "./campaign/shares.ts";
-import { MOMENT_PREFIX } from "./facts/coverage.ts";
+import { MEETING_PREFIX, MOMENT_PREFIX } from "./facts/coverage.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 import { AIMS, MOMENTS } from "./faults/aims.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
@@ -20,8 +26,7 @@ import { replayRepro } from "./report/replay-repro.ts";
 import type { Repro } from "./report/repro.ts";
 import { writeFailure } from "./report/write-failure.ts";
 import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
-import { SCENARIOS, sentenceOf } from "./scenarios/index.ts";
-import type { ScenarioFailure } from "./scenarios/shrink.ts";
+import { SCENARIO_NAMES } from "./scenarios/draw.ts";
 
 const USAGE = `npm run sim -- [options]
   --seeds N         number of runs (default 20)
@@ -31,7 +36,7 @@ const USAGE = `npm run sim -- [options]
   --for 60s         wall time limit (s, m or h), instead of a number of runs
   --jobs N          number of processes that share the runs (default 1)
   --share I/N       only every N-th run, beginning with the I-th
-  --scenario NAME   runs a scenario instead of the default run: ${SCENARIOS.map(({ name }) => name).join(", ")}
+  --scenario NAME   runs only this scenario or workload: ${SCENARIO_NAMES.join(", ")}
   --faults 3,7      with --scenario: only these faults strike; "none" for none
   --nodes N         number of voters, 1 to 9 (default: drawn from the seed)
   --without FAULT   excludes a kind of fault; can be repeated. Kinds: ${FAULT_KINDS.join(", ")}
@@ -66,7 +71,7 @@ const FLAGS = {
 } as const;
 
 /** The flags that a scenario does not have. */
-const DEFAULT_RUN_FLAGS = /^--(?:seconds|calm|nodes|without|aim|plain|plant|out)\b/u;
+const MODEL_RUN_FLAGS = /^--(?:seconds|calm|nodes|without|aim|plain|plant)\b/u;
 
 /** Wrong usage of the command line. The message is shown with the usage text. */
 class UsageError extends Error {}
@@ -127,34 +132,27 @@ function showRepro({ invariant, sentence, witness, seed, faultList, config }: Re
   const faults =
     faultList.length === 0 ? "  (the failure needs no fault)" : faultList.map((line) => `  ${line}`).join("\n");
   const rare = [
+    ...(config.plan === undefined
+      ? []
+      : [`\nScenario: ${[config.plan.scenario, ...config.plan.workloads].join(", ")}`]),
     ...(config.moment === undefined ? [] : [`\nMoment: ${config.moment}`]),
     ...Object.entries(config.lowLimits ?? {}).map(([name, value]) => `\nLimit: ${name} = ${value}`),
   ];
   return `seed ${seed}: ${invariant}: ${sentence}\n  ${witness}\nFaults:\n${faults}${rare.join("")}`;
 }
 
-function showScenarioFailure({ scenario, seed, invariant, witness, faults, minimal }: ScenarioFailure): string {
-  const numbers = faults.map(({ number }) => number).join(",") || "none";
-  return [
-    `seed ${seed}: ${invariant}: ${sentenceOf(invariant, scenario.name)}`,
-    `  ${witness}`,
-    `Faults${minimal ? ", each of them necessary" : ""}:`,
-    ...faults.map(({ description }) => `  ${description}`),
-    `Replay: npm run sim -- --scenario ${scenario.name} --seed ${seed} --seeds 1 --faults ${numbers} --shrink 0\n`,
-  ].join("\n");
-}
-
-/** Returns the function that runs the campaign which the command line names. */
-function campaignOf(words: readonly string[], name?: string, faults?: string): typeof runDefaultCampaign {
-  if (name === undefined && faults !== undefined) throw new UsageError("--faults needs --scenario");
-  if (name === undefined) return runDefaultCampaign;
-  const scenario = SCENARIOS.find((each) => each.name === name);
-  if (scenario === undefined) throw new UsageError(`--scenario ${name}: there is no such scenario`);
-  const unused = words.find((word) => DEFAULT_RUN_FLAGS.test(word));
+function parseScenario(
+  words: readonly string[],
+  scenario?: string,
+  faults?: string,
+): Pick<DefaultCampaignOptions, "scenario" | "onlyFaults"> {
+  if (scenario === undefined && faults !== undefined) throw new UsageError("--faults needs --scenario");
+  if (scenario === undefined) return {};
+  if (!SCENARIO_NAMES.includes(scenario)) throw new UsageError(`--scenario ${scenario}: there is no such scenario`);
+  const unused = words.find((word) => MODEL_RUN_FLAGS.test(word));
   if (unused !== undefined) throw new UsageError(`${unused} does not apply to a scenario`);
   const onlyFaults = faults === "none" ? [] : faults?.split(",").map((text) => parseNumber("faults", text, 1, 1e6));
-  const failed = (failure: ScenarioFailure): void => console.log(showScenarioFailure(failure));
-  return ({ violationFound: _unused, ...options }) => runScenarioCampaign(scenario, { ...options, onlyFaults, failed });
+  return { scenario, onlyFaults };
 }
 
 async function replay(file: string): Promise<number> {
@@ -168,12 +166,15 @@ async function replay(file: string): Promise<number> {
 function describe(result: CampaignResult, moments: readonly string[]): string {
   const unreached = moments.filter((moment) => !(MOMENT_PREFIX + moment in result.coverage));
   const rate = (result.simulatedSeconds / result.wallSeconds).toFixed(1);
-  const hits = Object.entries(result.coverage).map(([name, count]) => `  ${name}: ${count}`);
+  const counts = Object.entries(result.coverage).filter(([name]) => !name.startsWith(MEETING_PREFIX));
+  const hits = counts.map(([name, count]) => `  ${name}: ${count}`);
+  const hasMeetings = counts.length < Object.keys(result.coverage).length;
   return [
     `${result.runs} runs, ${result.simulatedSeconds} simulated seconds in ${result.wallSeconds} s (${rate} per second), ${result.events} events`,
     `${result.violations} violations; ${result.repeatedRuns} runs repeated, ${result.divergedRuns} of them differed`,
     "Coverage:",
     ...hits,
+    ...(hasMeetings ? ["Steps under faults:", ...describeMeetings(result.coverage)] : []),
     ...(unreached.length === 0 ? [] : [`Moments not reached (see --aim): ${unreached.join(", ")}`]),
     ...result.missed.map((name) => `MISSED: ${name}`),
   ].join("\n");
@@ -213,7 +214,8 @@ async function main(words: readonly string[]): Promise<number> {
       console.log(`Shrunk ${how}. Saved as\n${files.join("\n")}\n`);
     },
   };
-  const run = campaignOf(words, values.scenario, values.faults);
+  const chosen = parseScenario(words, values.scenario, values.faults);
+  const run = (own: DefaultCampaignOptions): Promise<CampaignResult> => runDefaultCampaign({ ...own, ...chosen });
   if (values.share !== undefined && process.send !== undefined) {
     endWithParent();
     const progress: CampaignOptions["progress"] = (...progress) => sendToParent({ progress });
@@ -222,11 +224,10 @@ async function main(words: readonly string[]): Promise<number> {
     return 0;
   }
   const jobs = parseNumber("jobs", values.jobs, 1, 64);
-  let result =
+  const result =
     jobs > 1
       ? await runShares(words, jobs, options)
       : await run(values.share === undefined ? options : { ...options, share: parseShare(values.share) });
-  if (values.scenario !== undefined) result = { ...result, missed: missedByScenario(result) };
   if (process.stderr.isTTY) process.stderr.write("\n");
   console.log(
     values.json ? JSON.stringify(result) : describe(result, values.scenario === undefined ? Object.keys(MOMENTS) : []),

@@ -41,7 +41,7 @@ export type { InvolvedNodes } from "./faults/strike.ts";
 export type { Minimality } from "./shrink/one-minimal.ts";
 export type { CallKind, ObservedRun, Observer } from "./facts/observer.ts";
 export type { LockOperation, StoreOperation } from "./facts/operations.ts";
-export type { LogMachines, MachinesUnderTest } from "./world/machines-under-test.ts";
+export type { LogMachines, MachinesUnderTest } from "./model/machines-under-test.ts";
 export type { SystemUnderTest, CreateSystemUnderTest, LoadSize } from "./clients/program.ts";
 
 // Internals that earlier releases exported.

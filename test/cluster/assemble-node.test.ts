@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { assembleNode } from "@quorate/cluster";
 import { memoryNetwork } from "@quorate/log";
 import { fromReducer } from "@quorate/machine";
-import { hostLimitsOf } from "../../sim/src/virtual/virtual-node.ts";
+import { hostLimitsOf } from "../../sim/src/world/node-options.ts";
 import { servedOf } from "../../sim/src/world/node-replicas.ts";
 import { failure, type Message, TestClock } from "./fakes.ts";
 import { fakeDisk } from "./groups/fake-disk.ts";

@@ -1,10 +1,11 @@
 /** Whole clusters in virtual time, which advances while a test awaits. `virtual-cluster.test.ts` has examples. */
-import { type ClusterOptions, VirtualCluster } from "../../sim/src/virtual/virtual-cluster.ts";
-import { VirtualWorld } from "../../sim/src/virtual/virtual-world.ts";
+import { type ClusterOptions, VirtualCluster } from "../../sim/src/world/virtual-cluster.ts";
+import { VirtualWorld } from "../../sim/src/world/virtual-world.ts";
 
-export type { End, Interception, Packet } from "../../sim/src/virtual/traffic.ts";
-export type { NodeOptions, VirtualNode } from "../../sim/src/virtual/virtual-node.ts";
-export type { VirtualClient } from "../../sim/src/virtual/virtual-world.ts";
+export type { End, Interception, Packet } from "../../sim/src/world/traffic.ts";
+export type { NodeOptions } from "../../sim/src/world/node-options.ts";
+export type { VirtualNode } from "../../sim/src/world/virtual-node.ts";
+export type { VirtualClient } from "../../sim/src/world/virtual-world.ts";
 export { type ClusterOptions, VirtualCluster, VirtualWorld };
 
 /** The context of a test, or `{ after }` of `node:test`. */

@@ -1,13 +1,12 @@
 /**
  * `npm run sim:reach -- --seed 1 --seeds 1000` runs a campaign, and lists the functions that it never ran. It takes the
- * options of `npm run sim`; `campaignsOf` says which runs these stand for.
+ * options of `npm run sim`.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { build } from "esbuild";
 import { ROOT } from "../runner/find.ts";
-import { campaignsOf } from "./campaigns.ts";
 import { instrument, type SourceFunction } from "./instrument.ts";
 
 const PACKAGES = ["paxos", "log", "client", "net", "base", "machine", "lock", "kv", "cluster"];
@@ -60,18 +59,12 @@ await build({
   ],
 });
 
-for (const words of campaignsOf(process.argv.slice(2))) {
-  console.log(`npm run sim -- ${words.join(" ")}`);
-  const { status } = spawnSync(
-    process.execPath,
-    ["--single-threaded-gc", "--min-semi-space-size=32", program, "--json", ...words],
-    {
-      stdio: "inherit",
-    },
-  );
-  if (status === 2) process.exit(2);
-  if (status !== 0) process.exitCode = 1;
-}
+const flags = ["--single-threaded-gc", "--min-semi-space-size=32"];
+const { status } = spawnSync(process.execPath, [...flags, program, "--json", ...process.argv.slice(2)], {
+  stdio: "inherit",
+});
+if (status === 2) process.exit(2);
+if (status !== 0) process.exitCode = 1;
 
 const records = readdirSync(folder).flatMap((name) =>
   name.startsWith("ran-") ? [readFileSync(join(folder, name))] : [],

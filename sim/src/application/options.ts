@@ -20,6 +20,20 @@ export const APPLICATION_FAULTS = [
   "client-slow",
   "client-kill",
   "move",
+  "loss",
+  "flap",
+  "leader-crash",
+  "leader-storm",
+  "step-down",
+  "disk-full",
+  "disk-error",
+  "bit-rot",
+  "wipe",
+  "client-reset",
+  "late-step",
+  "late-reply",
+  "repeated-step",
+  "unknown-step",
 ] as const;
 
 export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];

@@ -1,6 +1,6 @@
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import type { ScenarioRun } from "../scenarios/scenario.ts";
-import type { VirtualCluster } from "../virtual/virtual-cluster.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
 
 /** The versions must be in force this long after the faults have ended. */
 const ACTIVATION_MS_MAX = 60_000;
@@ -36,7 +36,10 @@ export class RollingUpgrade {
       this.#upgraded.add(node.id);
       this.lines.push(`${(world.nowMs / 1000).toFixed(3)} s: upgrade of ${node.endpoint}`);
       // A fault that keeps the node down starts it when it ends.
-      if (node.isUp) this.#run.spawn(node.restart());
+      if (node.isUp) {
+        node.kill();
+        node.supervisor.start();
+      }
       await world.sleep(shareMs - afterMs);
     }
   }

@@ -3,18 +3,17 @@ import { catalogMachine } from "@quorate/catalog";
 import { listEffects, nameEnds, RangeOperator } from "@quorate/cluster";
 import { ALL_KEYS, MAIN_GROUP } from "@quorate/ranges";
 import { type ClientTools, createClientTools } from "../clients/client-tools.ts";
-import { clientFaults, nodeFaults } from "../scenarios/faults.ts";
-import {
-  runScenario,
-  type ScenarioResult,
-  type ScenarioRun,
-  type Strike,
-  type Strikes,
-} from "../scenarios/scenario.ts";
-import type { VirtualCluster } from "../virtual/virtual-cluster.ts";
-import type { VirtualClient } from "../virtual/virtual-world.ts";
+import type { FaultKind } from "../facts/fault.ts";
+import { keepFaults, scheduleOf } from "../faults/schedule.ts";
+import { configOf } from "../faults/swarm.ts";
+import { Random } from "../scenarios/random.ts";
+import { awaitRecovery } from "../scenarios/recovery.ts";
+import { runScenario, type ScenarioRun, type Strike } from "../scenarios/scenario.ts";
+import type { RunResult } from "../world/run-result.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
+import type { VirtualClient } from "../world/virtual-world.ts";
 import { CallLog, type LoggedCall } from "./call-log.ts";
-import { APPLICATION_FAULTS, type ApplicationOptions, type ApplicationRun } from "./options.ts";
+import { APPLICATION_FAULTS, type ApplicationFault, type ApplicationOptions, type ApplicationRun } from "./options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
 
 /** A client must return within this time after the load. */
@@ -24,7 +23,12 @@ const DELIVERY_MS_MAX = 60_000;
 /** The part of the load in which the nodes are upgraded. The rest meets the new versions. */
 const UPGRADE_FRACTION = 0.5;
 
-export interface RunOutcome extends ScenarioResult {
+/** The faults whose names differ from their kinds. */
+const KINDS: Partial<Record<ApplicationFault, FaultKind>> = { "client-kill": "client-death", move: "workload" };
+
+export interface RunOutcome extends Omit<RunResult, "calls"> {
+  /** The faults that have struck. Their numbers identify them among those that the seed draws, from 1. */
+  readonly faults: readonly { readonly number: number; readonly description: string }[];
   readonly calls: readonly LoggedCall[];
   readonly upgrades: readonly string[];
   /** The index of the application's invariant that ran last; −1 if the run ended before them. */
@@ -38,9 +42,23 @@ export async function runApplication(
   let application: Application | undefined;
   const run = (scenarioRun: ScenarioRun): Promise<void> =>
     (application = new Application(scenarioRun, options, calls)).run();
-  const result = await runScenario({ name: "application", invariants: {}, events: [], run }, seed, faults);
+  const { faults: names = APPLICATION_FAULTS, seconds = 4 } = options;
+  const random = new Random(seed, "faults");
+  const kinds = random.some(names).map((name) => KINDS[name] ?? (name as FaultKind));
+  const drawn = scheduleOf(seed, kinds, seconds, random.pick([250, 500, 1000]));
+  const numbers = drawn.map((_, index) => index + 1).filter((number) => faults?.includes(number) ?? true);
+  const plan = { scenario: "application", workloads: [], turn: seed };
+  const config = {
+    ...configOf(seed, { seconds: 1, nodes: 3, without: [], plant: "none" }),
+    kinds,
+    valueBytes: 0,
+    wire: true,
+    plan,
+  };
+  const { faultLines, ...result } = await runScenario({ run }, config, seed, keepFaults(drawn, numbers));
+  const struck = [...faultLines!].map(([index, description]) => ({ number: numbers[index]!, description }));
   const { log, upgrade, lastInvariant } = application!;
-  return { ...result, calls: log.calls, upgrades: upgrade?.lines ?? [], lastInvariant };
+  return { ...result, faults: struck, calls: log.calls, upgrades: upgrade?.lines ?? [], lastInvariant };
 }
 
 class Application {
@@ -51,8 +69,6 @@ class Application {
   readonly #options: ApplicationOptions;
   readonly #cluster: VirtualCluster;
   readonly #keyedNames: readonly string[];
-  /** The present process of each client program. */
-  readonly #clients: VirtualClient[] = [];
   readonly #running = new Set<VirtualClient>();
   #loadEndMs = 0;
 
@@ -69,18 +85,15 @@ class Application {
       perNode: ({ id }) => this.upgrade?.optionsOf(id) ?? {},
       limits: { checkpointEntries: run.random("sizes").pick([20, 1000]) },
       hooks: { onError: (error) => this.#judge(error) },
+      repairAfterMs: 3_000,
+      // The nodes' own audits explain a difference between the replicas of the application's machines better.
+      setup: { isChecked: false },
     });
+    this.#cluster.dataLossGuard.lossesMax = 1;
   }
 
   async run(): Promise<void> {
-    const {
-      begin,
-      clients,
-      invariants = [],
-      faults = APPLICATION_FAULTS,
-      seconds = 4,
-      settleSeconds = 5,
-    } = this.#options;
+    const { begin, clients, invariants = [], seconds = 4, settleSeconds = 5 } = this.#options;
     const { world } = this.#run;
     const first = (await this.#cluster.start()).connect();
     for (const name of this.#keyedNames) await first.client.groups.locate(name, "a");
@@ -88,13 +101,10 @@ class Application {
     await first.close();
     this.#loadEndMs = world.nowMs + 1000 * seconds;
     for (const index of clients.keys()) this.#startClient(index, index + 1);
-    const strikes = this.#createStrikes();
     const rolled = this.upgrade?.roll(this.#cluster, 1000 * seconds * UPGRADE_FRACTION);
-    await this.#run.disturb({
-      ms: 1000 * seconds,
-      faults: Object.fromEntries(faults.map((kind) => [kind, strikes[kind]!])),
-    });
+    await this.#run.disturb({ ms: 1000 * seconds, clusters: [this.#cluster], workload: { move: this.#move } });
     await rolled;
+    await awaitRecovery(this.#cluster);
     for (; this.#running.size > 0; await world.sleep(100)) {
       if (world.nowMs > this.#loadEndMs + RETURN_MS_MAX)
         this.#run.fail("K1", "a client has not returned a minute after isLoaded() became false");
@@ -153,7 +163,12 @@ class Application {
 
   #startClient(index: number, number: number): void {
     const client = this.#cluster.connect();
-    this.#clients[index] = client;
+    this.#cluster.clients[index] = client;
+    client.replace = () => {
+      if (!this.#running.delete(client)) return;
+      client.process.end();
+      this.#startClient(index, number + this.#options.clients.length);
+    };
     this.#running.add(client);
     const program = async (): Promise<void> => {
       await this.#options.clients[index]!(
@@ -176,24 +191,12 @@ class Application {
     });
   }
 
-  #createStrikes(): Strikes {
-    const numbers = this.#clients.map((_, index) => index + 1);
-    const killClient: Strike = (random) => {
-      const index = random.below(numbers.length);
-      const client = this.#clients[index];
-      if (client === undefined || !this.#running.delete(client)) return null;
-      client.process.end();
-      const end = (): void => this.#startClient(index, (numbers[index]! += numbers.length));
-      return { target: `client ${numbers[index]}`, end };
-    };
-    const move: Strike = (random) => {
-      if (this.#keyedNames.length === 0) return null;
-      const within = { machine: random.pick(this.#keyedNames), ...ALL_KEYS };
-      this.#run.spawn(this.#moveRooms(within, random.fraction() < 0.5));
-      return { target: `rooms of "${within.machine}"` };
-    };
-    return { ...nodeFaults(this.#cluster.nodes), ...clientFaults(this.#clients), "client-kill": killClient, move };
-  }
+  readonly #move: Strike = (random) => {
+    if (this.#keyedNames.length === 0) return null;
+    const within = { machine: random.pick(this.#keyedNames), ...ALL_KEYS };
+    this.#run.spawn(this.#moveRooms(within, random.fraction() < 0.5));
+    return { target: `rooms of "${within.machine}"` };
+  };
 
   async #moveRooms(within: Parameters<RangeOperator["split"]>[0], movesBack: boolean): Promise<void> {
     const admin = this.#cluster.connect();

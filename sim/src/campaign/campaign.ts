@@ -1,13 +1,15 @@
 import type { Verdict } from "@quorate/check";
-import { Coverage, uncoveredEvents } from "../facts/coverage.ts";
-import { scheduleOf } from "../faults/schedule.ts";
+import { Coverage } from "../facts/coverage.ts";
+import { keepFaults, scheduleOf } from "../faults/schedule.ts";
 import type { Violation } from "../facts/catalogue.ts";
 import type { ShrinkBudget } from "../shrink/attempts.ts";
 import { type RecordedFailure, recordFailure } from "../report/record-failure.ts";
 import type { FailingCase } from "../shrink/shrink.ts";
-import type { ConfigOptions } from "../facts/config.ts";
-import { type RunResult, runOnce } from "../run/run.ts";
-import { Steering } from "./steering.ts";
+import type { ConfigOptions, Plan } from "../facts/config.ts";
+import { runOnce } from "../run/run.ts";
+import { caseOf, namedPlanOf, planOf } from "../scenarios/draw.ts";
+import { findMissed, RUNS_PREFIX } from "./missed.ts";
+import { type Course, Steering } from "./steering.ts";
 
 /** Every 25th run is repeated to check that it is deterministic. */
 const REPEAT_EVERY = 25;
@@ -84,103 +86,101 @@ export interface DefaultCampaignOptions extends Omit<CampaignOptions, "failed"> 
   readonly repeatsRuns?: boolean;
   /** By default, only the runs of this call steer. */
   readonly steering?: Steering;
+  /** One of `SCENARIO_NAMES`, which every run then gets. */
+  readonly scenario?: string | undefined;
+  /** The numbers of the faults that may strike, from 1. By default, all may. */
+  readonly onlyFaults?: readonly number[] | undefined;
+  /** Returns whether to leave out a run, given its plan. That of a run with models is null. */
+  readonly skips?: (plan: Plan | null) => boolean;
 }
 
-/** Simulates seed after seed until a limit of the options is reached, and shrinks each failure. */
+/**
+ * Simulates seed after seed until a limit of the options is reached, and shrinks each failure. The seeds draw from all
+ * scenarios too, unless an option sets the length, the nodes, the faults or the aim of the runs.
+ */
 export function runCampaign(options: CampaignOptions): Promise<CampaignResult> {
   return runDefaultCampaign(options);
 }
 
-export async function runDefaultCampaign(options: DefaultCampaignOptions): Promise<CampaignResult> {
-  const { steering = new Steering(), failed } = options;
-  let last: FailingCase | null = null;
-  const result = await runSeeds(
-    options,
-    async (seed) => {
-      if (last?.seed === seed) return runOnce(last.config, seed, last.schedule);
-      const course = await steering.courseOf(seed - options.seed, seed, options);
-      const { config } = course;
-      const schedule = scheduleOf(seed, config.kinds, config.seconds, config.gapMs, config.faultsFromMs);
-      last = { config, seed, schedule };
-      const run = await runOnce(config, seed, schedule);
-      steering.report(seed - options.seed, course, run.coverage);
-      return run;
-    },
-    async (seed, { violation }) => {
-      options.violationFound?.(violation!, seed - options.seed);
-      if (failed !== undefined) failed(await recordFailure(last!, violation!, budgetOf(options.shrink)));
-    },
-  );
-  const coverage = { ...new Coverage().all(), ...result.coverage };
-  const missed = uncoveredEvents(new Map(Object.entries(coverage)), result.simulatedSeconds, options);
-  return { ...result, coverage, missed };
+/** Returns null for a run with models. */
+function choosePlan(seed: number, options: DefaultCampaignOptions): Plan | null {
+  const { scenario, seconds, calmSeconds, nodes, without, plant, aim, isPlain = false } = options;
+  if (scenario !== undefined) return namedPlanOf(scenario, seed);
+  const isFree = seconds + nodes + without.length === 0 && plant === "none" && !isPlain;
+  return isFree && aim === undefined && calmSeconds === undefined ? planOf(seed) : null;
 }
 
-/** What a campaign needs to know about a run. */
-type CountedRun = Omit<RunResult, "violation" | "calls"> & { readonly violation: object | null };
+async function drawCase(
+  seed: number,
+  plan: Plan | null,
+  steering: Steering,
+  options: DefaultCampaignOptions,
+): Promise<FailingCase & Course> {
+  const index = seed - options.seed;
+  if (plan !== null) {
+    const meetings = await steering.meetingsOf(index, seed, plan);
+    const { config, schedule } = caseOf(seed, plan, meetings);
+    const { onlyFaults } = options;
+    return { seed, config, schedule: onlyFaults === undefined ? schedule : keepFaults(schedule, onlyFaults), meetings };
+  }
+  const course = await steering.courseOf(index, seed, options);
+  const { kinds, seconds, gapMs, faultsFromMs } = course.config;
+  return { ...course, seed, schedule: scheduleOf(seed, kinds, seconds, gapMs, faultsFromMs) };
+}
 
-/** Runs seed after seed until a limit of the options is reached, and sums up the results. Leaves `missed` empty. */
-export async function runSeeds<Result extends CountedRun>(
-  options: Omit<DefaultCampaignOptions, "failed" | "violationFound">,
-  run: (seed: number) => Promise<Result>,
-  handleFailure: (seed: number, result: Result) => Promise<void>,
-): Promise<CampaignResult> {
-  const coverage = new Map<string, number>();
+export async function runDefaultCampaign(options: DefaultCampaignOptions): Promise<CampaignResult> {
+  const { steering = new Steering() } = options;
+  const coverage = new Map(Object.entries(new Coverage().all()));
+  const add = (name: string, count: number): void => void coverage.set(name, (coverage.get(name) ?? 0) + count);
   const beganMs = performance.now();
   const searched: Record<Verdict, number> = { linearizable: 0, "not-linearizable": 0, unknown: 0 };
-  let runs = 0;
+  const totals = { runs: 0, events: 0, operations: 0, violations: 0, repeatedRuns: 0, divergedRuns: 0 };
   let simulatedMs = 0;
-  let events = 0;
-  let operations = 0;
-  let violations = 0;
-  let repeatedRuns = 0;
-  let divergedRuns = 0;
   const { cpuMsMax = Infinity, failuresMax = Infinity, share = { index: 0, shareCount: 1 } } = options;
-  let index = share.index;
-  while (
-    index < options.seeds &&
-    violations < failuresMax &&
-    performance.now() - beganMs < options.forMs &&
-    cpuMs() < cpuMsMax
-  ) {
-    const seed = options.seed + index;
-    const result = await run(seed);
+  const isOver = (): boolean =>
+    totals.violations >= failuresMax || performance.now() - beganMs >= options.forMs || cpuMs() >= cpuMsMax;
+  for (let index = share.index; index < options.seeds && !isOver(); index += share.shareCount) {
+    const plan = choosePlan(options.seed + index, options);
+    if (options.skips?.(plan) === true) continue;
+    const { seed, schedule, ...course } = await drawCase(options.seed + index, plan, steering, options);
+    const { config } = course;
+    const result = await runOnce(config, seed, schedule);
+    steering.report(index, course, result.coverage);
     if (index % REPEAT_EVERY === 0 && options.repeatsRuns !== false) {
-      repeatedRuns += 1;
-      if ((await run(seed)).hash !== result.hash) divergedRuns += 1;
+      totals.repeatedRuns += 1;
+      if ((await runOnce(config, seed, schedule)).hash !== result.hash) totals.divergedRuns += 1;
     }
     if (result.searchVerdict !== null) searched[result.searchVerdict] += 1;
-    runs += 1;
+    totals.runs += 1;
     // A sum of whole numbers has no rounding errors. So the total does not depend on the number of
     // processes that share the runs.
     simulatedMs += Math.round(result.simulatedMs);
-    events += result.events;
-    operations += result.operations;
-    for (const [name, count] of Object.entries(result.coverage)) coverage.set(name, (coverage.get(name) ?? 0) + count);
+    totals.events += result.events;
+    totals.operations += result.operations;
+    for (const [name, count] of Object.entries(result.coverage)) add(name, count);
+    if (plan !== null) add(RUNS_PREFIX + plan.scenario, 1);
     if (result.violation !== null) {
-      violations += 1;
-      await handleFailure(seed, result);
+      totals.violations += 1;
+      options.violationFound?.(result.violation, index);
+      options.failed?.(await recordFailure({ config, seed, schedule }, result.violation, budgetOf(options.shrink)));
     }
-    index += share.shareCount;
-    options.progress(runs, simulatedMs / 1000, violations);
+    options.progress(totals.runs, simulatedMs / 1000, totals.violations);
   }
-  const simulatedSeconds = simulatedMs / 1000;
+  const { runs, ...counts } = totals;
+  const length = { runs, simulatedSeconds: simulatedMs / 1000 };
+  const wallSeconds = Math.round(performance.now() - beganMs) / 1000;
+  const reached = Object.fromEntries(coverage);
   return {
-    runs,
-    simulatedSeconds,
-    wallSeconds: Math.round(performance.now() - beganMs) / 1000,
-    events,
-    operations,
-    violations,
-    repeatedRuns,
-    divergedRuns,
+    ...length,
+    wallSeconds,
+    ...counts,
     searched,
-    coverage: Object.fromEntries(coverage),
-    missed: [],
+    coverage: reached,
+    missed: findMissed(reached, length, options),
   };
 }
 
-export function budgetOf(shrink: CampaignShrink): ShrinkBudget {
+function budgetOf(shrink: CampaignShrink): ShrinkBudget {
   const { runsMax, cpuMsMax = Infinity, simplify = true, progress = () => undefined } = shrink;
   const beganMs = cpuMs();
   return { runsMax, simplify, progress, isOver: () => cpuMs() - beganMs >= cpuMsMax };

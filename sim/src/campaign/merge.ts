@@ -1,6 +1,6 @@
-import { uncoveredEvents } from "../facts/coverage.ts";
 import type { ConfigOptions } from "../facts/config.ts";
 import type { CampaignResult } from "./campaign.ts";
+import { findMissed } from "./missed.ts";
 
 /**
  * Merges the results of several shares of one campaign, which ran at the same time with different
@@ -15,8 +15,9 @@ export function mergeResults(results: readonly CampaignResult[], options: Config
       .map((name) => [name, sum((part) => part.coverage[name] ?? 0)]),
   );
   const simulatedSeconds = Math.round(sum((part) => part.simulatedSeconds) * 1000) / 1000;
+  const runs = sum((part) => part.runs);
   return {
-    runs: sum(({ runs }) => runs),
+    runs,
     simulatedSeconds,
     wallSeconds: Math.max(...results.map(({ wallSeconds }) => wallSeconds)),
     events: sum(({ events }) => events),
@@ -30,6 +31,6 @@ export function mergeResults(results: readonly CampaignResult[], options: Config
       unknown: sum(({ searched }) => searched.unknown),
     },
     coverage: Object.fromEntries(coverage),
-    missed: uncoveredEvents(coverage, simulatedSeconds, options),
+    missed: findMissed(Object.fromEntries(coverage), { runs, simulatedSeconds }, options),
   };
 }

@@ -4,10 +4,10 @@ import { MemoryDisk } from "@quorate/log";
 import type { Composite } from "@quorate/machine";
 import { restoreFolders } from "@quorate/server/portable";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../world/restored-node.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../model/restored-node.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import { openBackup, saveBackup } from "./backup-file.ts";
 import { queriesOfGroup } from "./keyed-program.ts";
 import type { Program } from "./program.ts";
@@ -47,7 +47,11 @@ export const backupProgram: Program = async (world, client, number) => {
  *
  * @param mayFail - whether the function resolves if the cluster refuses to send its snapshots.
  */
-export async function saveAndRestore(world: World, client: SimulatedClient, mayFail: boolean = false): Promise<void> {
+export async function saveAndRestore(
+  world: ModelCluster,
+  client: SimulatedClient,
+  mayFail: boolean = false,
+): Promise<void> {
   const acknowledged = world.groups.map(({ checks }) => checks?.sessions.highestAnswered ?? 0);
   let bytes: Uint8Array;
   try {
@@ -87,7 +91,7 @@ async function download(client: SimulatedClient, timeoutMs: number): Promise<Uin
 }
 
 /** Compares the restored state of a group with the model, at the revision at which it was saved. */
-function checkState(world: World, group: number, composite: Composite, revision: number): void {
+function checkState(world: ModelCluster, group: number, composite: Composite, revision: number): void {
   const { checks } = world.groups[group - MAIN_GROUP]!;
   const [machine, queries] =
     group === MAIN_GROUP ? [KV_NAME, [ALL_KEYS]] : [TALLY_MACHINE, queriesOfGroup(world, group)];

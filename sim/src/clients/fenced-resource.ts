@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { Fence } from "@quorate/lock";
-import type { World } from "../world/world.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /** How long the external resource takes to store a fencing token, in milliseconds. */
 const TOKEN_STORING_MS = 5;
@@ -12,7 +12,7 @@ const TOKEN_STORING_MS = 5;
  */
 export class FencedResource {
   readonly #name: string;
-  readonly #world: World;
+  readonly #world: ModelCluster;
   #fence: Fence;
   #startCount = 1;
   /** The highest token that the resource has on disk. */
@@ -20,7 +20,7 @@ export class FencedResource {
   /** The highest token under which a write was made. */
   #highestWrittenToken = 0;
 
-  constructor(name: string, world: World) {
+  constructor(name: string, world: ModelCluster) {
     this.#name = name;
     this.#world = world;
     this.#fence = this.#createFence();

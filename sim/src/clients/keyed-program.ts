@@ -2,9 +2,9 @@ import { QuorateError } from "@quorate/base";
 import type { Caller } from "@quorate/machine";
 import { initialPositions, positionOf } from "@quorate/ranges";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import { repeatUntilAnswered } from "./last-calls.ts";
 import type { Program } from "./program.ts";
 import { settleIfUnknown } from "./settle-request.ts";
@@ -24,7 +24,7 @@ const PAUSE_MS_MAX = 6000;
 const WATCH_MS_MAX = 2000;
 
 /** Returns the group that owns a key of the keyed machines. */
-function groupOfKey({ config: { groups } }: World, key: string): number {
+function groupOfKey({ config: { groups } }: ModelCluster, key: string): number {
   const position = positionOf(key);
   for (let group = MAIN_GROUP + 1; group < groups; group++)
     if (position < initialPositions(group, groups - MAIN_GROUP).end) return group;
@@ -35,7 +35,7 @@ function groupOfKey({ config: { groups } }: World, key: string): number {
  * Returns the caller that the client's routing chooses for a key. The checks expect its requests in the
  * group that owns the key. A group keeps two sessions of a client apart, so the keys use both kinds.
  */
-function callerOfKey(world: World, client: SimulatedClient, key: string): Caller {
+function callerOfKey(world: ModelCluster, client: SimulatedClient, key: string): Caller {
   const options = { endsWithClient: KEYS.indexOf(key) % 4 !== 0 };
   return client.observe(client.groups.callerOf(TALLY_MACHINE, key, options), groupOfKey(world, key));
 }
@@ -84,7 +84,7 @@ function commandOf(choice: number, bits: number): TallyCommand {
 }
 
 async function call(
-  world: World,
+  world: ModelCluster,
   client: SimulatedClient,
   group: number,
   key: string,
@@ -102,7 +102,7 @@ async function call(
   }
 }
 
-async function ask(world: World, client: SimulatedClient, group: number, key: string): Promise<void> {
+async function ask(world: ModelCluster, client: SimulatedClient, group: number, key: string): Promise<void> {
   try {
     await callerOfKey(world, client, key).read(TALLY_MACHINE, queryCodec.encode({ kind: "ask", key, query: null }));
   } catch (error) {
@@ -115,7 +115,7 @@ async function ask(world: World, client: SimulatedClient, group: number, key: st
  * Watches a key, and changes it once the watch has begun. Each event must show the state at its revision (J6),
  * and in a calm cluster the change must arrive (J4). A node without a replica of the group relays the watch.
  */
-async function watch(world: World, client: SimulatedClient, group: number, key: string): Promise<void> {
+async function watch(world: ModelCluster, client: SimulatedClient, group: number, key: string): Promise<void> {
   const { checks } = world.groups[group - MAIN_GROUP]!;
   const caller = callerOfKey(world, client, key);
   const who = `the watch of ${key} by client ${client.id}`;
@@ -141,7 +141,7 @@ async function watch(world: World, client: SimulatedClient, group: number, key: 
 }
 
 /** Returns the queries that read all keys of a group. */
-export function queriesOfGroup(world: World, group: number): readonly Uint8Array[] {
+export function queriesOfGroup(world: ModelCluster, group: number): readonly Uint8Array[] {
   const keys = KEYS.filter((key) => groupOfKey(world, key) === group);
   return [
     queryCodec.encode({ kind: "list", after: "", limit: KEYS.length }),
@@ -150,7 +150,7 @@ export function queriesOfGroup(world: World, group: number): readonly Uint8Array
 }
 
 /** Reads every key of every group. Rejects if a read fails. */
-export async function readAllKeys(world: World, client: SimulatedClient): Promise<void> {
+export async function readAllKeys(world: ModelCluster, client: SimulatedClient): Promise<void> {
   for (let group = MAIN_GROUP + 1; group <= world.config.groups; group++) {
     const caller = await callerOfGroup(client, group);
     for (const query of queriesOfGroup(world, group)) await caller.read(TALLY_MACHINE, query);

@@ -2,8 +2,8 @@ import { QuorateError } from "@quorate/base";
 import { kv, type KvEntry, KvError, textOfValue } from "@quorate/kv";
 import type { RevisionedOperation } from "@quorate/check";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import type { Program } from "./program.ts";
 
 type OutcomeFields = Pick<
@@ -54,7 +54,7 @@ export const readProgram: Program = (world, client, number) =>
  * 99, which selects the kind of call.
  */
 async function useKeys(
-  world: World,
+  world: ModelCluster,
   client: SimulatedClient,
   number: number,
   choose: (bits: number) => number,
@@ -136,7 +136,7 @@ function createOperation(
  * unknown. A call that certainly had no effect, such as a failed read, is removed.
  */
 async function recordCall(
-  world: World,
+  world: ModelCluster,
   client: SimulatedClient,
   number: number,
   key: string,
@@ -158,7 +158,7 @@ async function recordCall(
 }
 
 /** Reads at level `session`, which may show an old state, and adds the result to the history. */
-async function readInSession(world: World, client: SimulatedClient, number: number, key: string): Promise<void> {
+async function readInSession(world: ModelCluster, client: SimulatedClient, number: number, key: string): Promise<void> {
   try {
     const { entry, revision } = await kv(client.caller).read(key, { level: "session" });
     const base = { process: number, kind: "read", key, value: null, invokedAt: 0 } as const;
@@ -173,7 +173,7 @@ async function readInSession(world: World, client: SimulatedClient, number: numb
  * Reads every key, and then the whole store. The history then shows whether an acknowledged write
  * is missing. Rejects if a read fails.
  */
-export async function readEverything(world: World, client: SimulatedClient, number: number): Promise<void> {
+export async function readEverything(world: ModelCluster, client: SimulatedClient, number: number): Promise<void> {
   for (let index = 0; index < world.config.keys; index++) {
     const key = `key-${index}`;
     const invokedAt = world.time.nowMs;

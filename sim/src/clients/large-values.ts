@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /** Number of puts that run at the same time. */
 const PARALLEL_PUTS = 8;
@@ -9,7 +9,11 @@ const PARALLEL_PUTS = 8;
 const VALUE_BYTES = 1500;
 
 /** Puts large values until `isEnough` returns true, and then closes the client. */
-export async function writeLargeValues(world: World, client: SimulatedClient, isEnough: () => boolean): Promise<void> {
+export async function writeLargeValues(
+  world: ModelCluster,
+  client: SimulatedClient,
+  isEnough: () => boolean,
+): Promise<void> {
   const store = kv(client.caller);
   for (let count = 0; !isEnough(); count++) {
     const value = `${count} `.padEnd(VALUE_BYTES, "#");

@@ -1,8 +1,8 @@
 import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
-import { OmittedCall } from "../world/call-ledger.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import { OmittedCall } from "../model/call-ledger.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import type { Program } from "./program.ts";
 
 const RETRY_MS = 200;
@@ -23,7 +23,7 @@ export function withLastCalls(program: Program): Program {
 
 /** If no call is ever answered, the program does not end, which violates K1. */
 export async function repeatUntilAnswered(
-  world: World,
+  world: ModelCluster,
   client: SimulatedClient,
   call: () => Promise<unknown>,
   group?: number,

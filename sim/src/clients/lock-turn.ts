@@ -1,12 +1,12 @@
 import type { LockClient } from "@quorate/lock";
 import type { LockOperation } from "../facts/operations.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import type { FencedResource } from "./fenced-resource.ts";
 
 /** One operation of a lock client. */
 export interface LockTurn {
-  readonly world: World;
+  readonly world: ModelCluster;
   readonly client: SimulatedClient;
   readonly locks: LockClient;
   readonly kind: LockOperation;

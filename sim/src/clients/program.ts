@@ -1,15 +1,15 @@
 import type { RunConfig } from "../facts/config.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import { MAIN_GROUP, type MachinesUnderTest } from "../world/machines-under-test.ts";
-import type { Token } from "../world/tokens-file.ts";
-import type { World } from "../world/world.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import { MAIN_GROUP, type MachinesUnderTest } from "../model/machines-under-test.ts";
+import type { Token } from "../model/tokens-file.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**
  * A simulated user: an async program that uses the production client. It must return soon after
  * `world.isLoaded` becomes false.
  */
 export interface Program {
-  (world: World, client: SimulatedClient, number: number): Promise<void>;
+  (world: ModelCluster, client: SimulatedClient, number: number): Promise<void>;
   /** The token of the client in runs with tokens. The default is `admin`. */
   readonly token?: Token;
 }

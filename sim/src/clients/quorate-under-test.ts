@@ -3,7 +3,7 @@ import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type MachineDefinition, rangesMachine, type Shape } from "@quorate/machine";
 import { initialPositions, type PositionRange } from "@quorate/ranges";
 import type { RunConfig } from "../facts/config.ts";
-import { type LogMachines, MAIN_GROUP } from "../world/machines-under-test.ts";
+import { type LogMachines, MAIN_GROUP } from "../model/machines-under-test.ts";
 import { backupProgram, saveAndRestore } from "./backup-program.ts";
 import { keyedProgram, readAllKeys } from "./keyed-program.ts";
 import { readEverything, kvProgram, readProgram } from "./kv-program.ts";

@@ -1,14 +1,14 @@
 import { QuorateError } from "@quorate/base";
 import type { Caller } from "@quorate/machine";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import type { World } from "../world/world.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**
  * If a call has failed with an unknown outcome, asks the log for it. If the request was not applied yet, this ensures
  * that it never will be.
  */
 export async function settleIfUnknown(
-  world: World,
+  world: ModelCluster,
   caller: Caller,
   { outcome, request }: QuorateError,
   what: string,

@@ -1,8 +1,8 @@
 import { QuorateError } from "@quorate/base";
 import { KvError, kv } from "@quorate/kv";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import type { Report } from "../facts/catalogue.ts";
 import type { Program } from "./program.ts";
 import { settleIfUnknown } from "./settle-request.ts";
@@ -41,7 +41,7 @@ export const storeProgram: Program = async (world, client, number) => {
 
 /** Makes a call and returns the revision of its result, or 0 if the call failed. */
 async function revisionOfCall(
-  world: World,
+  world: ModelCluster,
   client: SimulatedClient,
   what: string,
   call: () => Promise<number>,

@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
 import type { WatchChecker, WatchSelection } from "../invariants/watch.ts";
 import { keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import type { Program } from "./program.ts";
 
 /** Maximum duration of most watches, on the client's clock. */

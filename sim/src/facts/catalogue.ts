@@ -1,5 +1,5 @@
-/** All invariants that the simulator checks, by the ids that reports use. */
-export const INVARIANTS = {
+/** The invariants of the log, and those that the runs with models check. */
+export const LOG_INVARIANTS = {
   A1: "The promised ballot on a disk never decreases, not even across restarts.",
   A2: "A promise, vote, lease grant or watermark is on the sender's disk before the message leaves.",
   A3: "A node sends no promise, vote or heartbeat reply for a ballot below the one that it has promised. A vote counts as a promise.",
@@ -101,6 +101,59 @@ export const INVARIANTS = {
   X2: "A node stops serving only because of a fault of its disk.",
   X3: "No command makes a state machine throw an error.",
 } as const;
+
+/** The invariants that the workloads and the stories of the scenarios check. */
+const SCENARIO_INVARIANTS = {
+  Q1: "The date of a room never goes back, and follows the clocks of the majority.",
+  Q2: "A timer fires once its date has come, and before any later command.",
+  Q3: "Each effect is applied once, in the order of its sender, also after a restore, and in cycles above the limits.",
+  Q4: "A room that refuses for long holds up only the effects for it, and these can be dropped at once.",
+  R1: "At most one group serves a key. After healing, exactly one does, and the root table names it.",
+  R2: "Calls, reads, transactions and the keys of scans are strictly serializable.",
+  R3: "The revision of a key and the clock of a room never go back. Timers and TTLs fire, and never early.",
+  R4: "Scans and watches miss and repeat nothing.",
+  R5: "`sessionEnded` runs once per room and session. No room sees one number for two sessions.",
+  R6: "Under constant load on one key, a call, a transaction and a move of this key end. Callers of one key take turns.",
+  R7: "While each group has a majority, a backup succeeds, and does not wait for a silent node.",
+  V1: "A counter has every acknowledged increment, and none that was refused or never sent.",
+  V2: "A request takes effect at most once in all groups, and its reported outcome is true.",
+  V3: "The reads and conditions of a transaction hold at its commit.",
+  V4: "Ten seconds after healing, no intent, outcome, claim, upload, pause or ordered move is left.",
+  V5: "A restored cluster has the newest surviving copy of each key and, if no entries were lost, whole transactions.",
+  V10: "A keyspace gives the same results as kv, also in an export and a followed map.",
+  V11: "A room returns the values that it got, and a failed command changes nothing.",
+  V12: "Each job of an operator has its documented effect, also the second time.",
+  V13: "All replicas have the steps that any node has completed, and no others.",
+  V14: "A halted group serves again, by itself or after the documented remedy.",
+  V15: "Every replica has what the first release acknowledged, and its locks last until their sessions expire.",
+  V16: "A program that lacks a machine of the old log stops, and a client of the first release is told why it is refused.",
+  Y1: "Unless a loss was accepted, the history is linearizable, locks stay held, and there is one primary.",
+  Y2: "After a loss, each group has a beginning of its old log, at least up to the reported revision.",
+  Y3: "Within a timeline, all replicas apply the same entry in each slot.",
+  Y4: "Fencing tokens of a new timeline exceed all older ones.",
+  Y5: "No lock and no followed map outlives a loss unnoticed.",
+  Y6: "Once all faults have ended, all groups return to being in sync.",
+  Y7: "One cut link, or the loss of the arbiter, causes no failover.",
+  Y8: "Registers are linearizable if R + W > N, and all stores are equal after repair().",
+  Y9: "The calls of each actor are linearizable, and their outcomes are true.",
+  Y10: "After a loss, each range has one owner and its old data, and the report names exactly the half transactions. After a brief lag, there are none.",
+  Y11: "A worker never runs two messages under one token at a time, and no two workers have the same token.",
+  Y12: "Nodes that would call a group complete have all its chosen entries, and no late mark replaces a newer one.",
+  Y13: "With an arbiter, a site takes over from a lost one by itself, if that loses nothing.",
+  Y14: "A node that a failover has left behind stops when it meets the new primary.",
+  Y15: "An old primary stops when the arbiter has recorded a failover that accepts a loss.",
+  Y16: "After a loss, an effect is repeated only with its cause, and new ones arrive. After a brief lag, each has its cause and one result.",
+  Z1: "A healed cluster soon has as many voters as were set, spread as evenly over the sites as possible.",
+  Z2: "A healed cluster soon has all leaders in the sites that were set.",
+  Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",
+  Z4: "While a site with keyed replicas on several nodes is silent, no keyed group gets a new replica.",
+} as const;
+
+/** All invariants that the simulator checks, by the ids that reports use. */
+export const INVARIANTS: typeof LOG_INVARIANTS & typeof SCENARIO_INVARIANTS = {
+  ...LOG_INVARIANTS,
+  ...SCENARIO_INVARIANTS,
+};
 
 /** The id of one of the {@link INVARIANTS}. */
 export type InvariantId = keyof typeof INVARIANTS;

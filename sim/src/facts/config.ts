@@ -16,6 +16,14 @@ export const CLUSTER = "simulated";
  */
 export const QUORUMS = ["majority", "flexible", "zones"] as const;
 
+/** What runs in a scenario. Its layout and its further choices follow from the seed. */
+export interface Plan {
+  readonly scenario: string;
+  readonly workloads: readonly string[];
+  /** Counts the runs of this scenario in a campaign. The scenario takes its rare stories in turn. */
+  readonly turn: number;
+}
+
 /**
  * The configuration of a run. With the seed and the fault schedule it determines the run
  * completely. It is plain data, so that it can be saved to a file.
@@ -173,6 +181,11 @@ export interface RunConfig {
    */
   readonly omittedCalls: readonly string[];
   readonly plant: PlantedBug;
+  /**
+   * Makes the run a scenario. Of the other fields, only `kinds`, `wire` and `lowLimits` then count. Without it, the run
+   * compares the store, the locks and keyed machines with models.
+   */
+  readonly plan?: Plan;
 }
 
 /**

@@ -101,10 +101,18 @@ export function uncoveredEvents(
 /** Marks the named moments among the counts of a run. */
 export const MOMENT_PREFIX = "moment ";
 
+/** Marks the meetings of a step and a kind of fault among the counts of a run. */
+export const MEETING_PREFIX = "met ";
+
+export function nameMeeting(step: string, kind: string): string {
+  return `${MEETING_PREFIX}${step} under ${kind}`;
+}
+
 /** Counts how often each event was reached. */
 export class Coverage {
   readonly #counts = new Map<string, number>(COVERAGE_EVENTS.map((name) => [name, 0]));
   readonly #moments = new Map<string, number>();
+  readonly #notes = new Map<string, number>();
 
   hit(name: CoverageEvent): void {
     this.#counts.set(name, this.#counts.get(name)! + 1);
@@ -115,12 +123,17 @@ export class Coverage {
     this.#moments.set(moment, (this.#moments.get(moment) ?? 0) + 1);
   }
 
+  /** Counts an event of a scenario, or a meeting of a step and a fault. */
+  note(name: string): void {
+    this.#notes.set(name, (this.#notes.get(name) ?? 0) + 1);
+  }
+
   count(name: CoverageEvent): number {
     return this.#counts.get(name)!;
   }
 
   all(): Readonly<Record<string, number>> {
     const moments = [...this.#moments].map(([moment, count]) => [MOMENT_PREFIX + moment, count] as const);
-    return Object.fromEntries([...this.#counts, ...moments]);
+    return Object.fromEntries([...this.#counts, ...moments, ...this.#notes]);
   }
 }

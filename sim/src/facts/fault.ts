@@ -73,10 +73,51 @@ export const FAULT_KINDS = [
   "leader-reelected",
   "old-frames",
   "relay-deaf",
+  "late-step",
+  "late-reply",
+  "repeated-step",
+  "unknown-step",
+  "workload",
+  "site",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */
 export type FaultKind = (typeof FAULT_KINDS)[number];
+
+/** The kinds that only scenarios have. The faults `workload` and `site` are defined by their parts. */
+export const SCENARIO_KINDS: readonly FaultKind[] = FAULT_KINDS.slice(FAULT_KINDS.indexOf("late-step"));
+
+/** The kinds that can strike in any cluster. The others need the operators, machines or clients of one kind of run. */
+export const FAULT_FAMILIES: Readonly<
+  Record<"network" | "crash" | "disk" | "clock" | "operator", readonly FaultKind[]>
+> = {
+  network: [
+    ...(["delay", "slow-link", "duplicate", "reorder", "loss", "flap", "corrupt-frames", "old-frames"] as const),
+    ...([
+      "one-way",
+      "partial",
+      "isolate",
+      "split",
+      "relay-deaf",
+      "leader-cut-off",
+      "leader-storm",
+      "leader-outrun",
+    ] as const),
+    ...(["leader-duel", "leader-overtaken", "leader-reelected"] as const),
+    ...(["client-slow", "client-cut", "client-deaf", "client-mute", "client-reset"] as const),
+    ...(["late-step", "late-reply", "repeated-step", "unknown-step"] as const),
+  ],
+  crash: [
+    ...(["kill", "power-loss", "file-crash", "leader-crash", "blackout", "pause", "starve"] as const),
+    ...(["client-stop", "client-starved", "client-death"] as const),
+  ],
+  disk: [
+    ...(["disk-stall", "disk-full", "shortage", "disk-error"] as const),
+    ...(["read-error", "bit-rot", "misdirected-write", "lost-write", "old-copy", "wipe"] as const),
+  ],
+  clock: ["wall-jump", "clock-drift", "sleep", "client-clock-steps"],
+  operator: ["transfer", "step-down", "upgrade"],
+};
 
 /**
  * One fault of a schedule, as plain data.
@@ -102,6 +143,11 @@ export interface Fault {
    * lost.
    */
   readonly randomBits: number;
+  /**
+   * A step of a protocol, such as `decide`. The fault then waits for the next one, and hits the node and the group that
+   * take it. By default, it strikes at once.
+   */
+  readonly step?: string;
 }
 
 /** Maximum value of `node` and `peer` in a {@link Fault}. */

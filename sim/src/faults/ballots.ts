@@ -3,7 +3,7 @@
  * would do the same only once in a short run, because each silence makes the election timeouts grow.
  */
 import type { Accept } from "@quorate/paxos";
-import type { SimulatedNode } from "../world/simulated-node.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
 import { type Script, scripted } from "./script.ts";
 import type { FaultDefinition, FaultTargets, Undo } from "./strike.ts";
 
@@ -84,9 +84,9 @@ export const leaderReelected: FaultDefinition = {
 function whenOpenLeaderProposes(
   script: Script,
   { group }: FaultTargets,
-  step: (accept: Accept, leader: SimulatedNode) => void,
+  step: (accept: Accept, leader: VirtualNode) => void,
 ): void {
-  const isNew = ({ ballot, entries, ackTo }: Accept, sender: SimulatedNode): boolean =>
+  const isNew = ({ ballot, entries, ackTo }: Accept, sender: VirtualNode): boolean =>
     sender.openBallotIn(group.id) === ballot && entries[0]!.slot > ackTo;
   script.whenSent("accept", isNew, step);
 }
@@ -100,17 +100,17 @@ function withholdAccepts(script: Script, { ballot }: Accept): void {
 }
 
 /** Ends a ballot before its accepts arrive. Its leader is left out of elections until the returned function is called. */
-function deposeUnheard(script: Script, accept: Accept, leader: SimulatedNode): Undo {
+function deposeUnheard(script: Script, accept: Accept, leader: VirtualNode): Undo {
   withholdAccepts(script, accept);
   script.stepDown(leader, 1);
   return script.withhold(({ kind }, from) => from === leader.id && (kind === "pre-vote" || kind === "promise"));
 }
 
 /** Lets only this node win an election. */
-function favour(script: Script, { id }: SimulatedNode): void {
+function favour(script: Script, { id }: VirtualNode): void {
   script.withhold(({ kind }, from) => kind === "pre-vote" && from !== id);
 }
 
-function fewHeartbeatsMs({ world }: FaultTargets): number {
-  return world.config.electionTimeoutMs / 2;
+function fewHeartbeatsMs({ cluster }: FaultTargets): number {
+  return cluster.electionTimeoutMs / 2;
 }

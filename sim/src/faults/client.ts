@@ -1,12 +1,22 @@
 import type { Fault } from "../facts/fault.ts";
-import type { World } from "../world/world.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
+import type { ClientMachine } from "../world/virtual-world.ts";
 import { isLogWrite, starveProcess, pauseProcess } from "./crash.ts";
-import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, type Undo } from "./strike.ts";
+import {
+  undoAll,
+  type FaultDefinition,
+  describeDuration,
+  DO_NOTHING,
+  cutLinks,
+  MISSED,
+  type ModelFault,
+  type Undo,
+} from "./strike.ts";
 
 /** Stops a client process for a while. */
 export const clientStop: FaultDefinition = {
   coverageEvent: "client process stopped",
-  strike: ({ world, client }) => pauseProcess(world, client),
+  strike: ({ cluster, client }) => pauseProcess(cluster, client),
   describe: ({ client }, fault) => `${client} stops ${describeDuration(fault)}`,
 };
 
@@ -16,9 +26,10 @@ export const clientStop: FaultDefinition = {
  */
 export const clientDeath: FaultDefinition = {
   coverageEvent: "client replaced after its death",
-  strike: ({ world, client, fault: { randomBits } }) => {
-    if (losesPower(randomBits)) world.network.setPowerLost(client.id, true);
-    world.replaceClient(client);
+  strike: ({ cluster, client, fault: { randomBits } }) => {
+    if (client.replace === undefined) return MISSED;
+    if (losesPower(randomBits)) cluster.network.setPowerLost(client.address, true);
+    client.replace();
     return DO_NOTHING;
   },
   describe: ({ client }, { randomBits }) =>
@@ -32,8 +43,7 @@ function losesPower(randomBits: number): boolean {
 /** Cuts a client off from one node. */
 export const clientCut: FaultDefinition = {
   coverageEvent: "client cut off from a node",
-  strike: ({ world, client, node }) =>
-    undoAll(world.network.cut(client.id, node.id), world.network.cut(node.id, client.id)),
+  strike: ({ client, node }) => cutLinks(node, [client]),
   describe: ({ client, node }, fault) => `${client} and ${node} are cut off from each other ${describeDuration(fault)}`,
 };
 
@@ -42,11 +52,11 @@ export const clientCut: FaultDefinition = {
  * request is applied, and the node never learns that.
  */
 export const relayDeaf: FaultDefinition = {
-  strike: ({ world }) => {
+  strike: ({ cluster }) => {
     let heal = DO_NOTHING;
-    const disarm = world.whenReached("requests-passed-on", (relay) => {
-      const others = world.nodes.filter((node) => node !== relay);
-      heal = undoAll(...others.map(({ id }) => world.network.cut(id, relay.id)));
+    const disarm = cluster.whenReached("requests-passed-on", (relay) => {
+      const others = cluster.nodes.filter((node) => node !== relay);
+      heal = undoAll(...others.map(({ address }) => cluster.network.cut(address, relay.address)));
     });
     return undoAll(disarm, () => heal());
   },
@@ -57,21 +67,23 @@ export const relayDeaf: FaultDefinition = {
 /** Cuts all links to a client, but no link from it. So replies pile up at the nodes. */
 export const clientDeaf: FaultDefinition = {
   coverageEvent: "client that receives nothing",
-  strike: ({ world, client }) => undoAll(...world.nodes.map(({ id }) => world.network.cut(id, client.id))),
+  strike: ({ cluster, client }) =>
+    undoAll(...cluster.nodes.map(({ address }) => cluster.network.cut(address, client.address))),
   describe: ({ client }, fault) => `nothing reaches ${client} ${describeDuration(fault)}`,
 };
 
 /** Cuts all links from a client, but no link to it. */
 export const clientMute: FaultDefinition = {
   coverageEvent: "client that reaches no node",
-  strike: ({ world, client }) => undoAll(...world.nodes.map(({ id }) => world.network.cut(client.id, id))),
+  strike: ({ cluster, client }) =>
+    undoAll(...cluster.nodes.map(({ address }) => cluster.network.cut(client.address, address))),
   describe: ({ client }, fault) => `nothing that ${client} sends arrives ${describeDuration(fault)}`,
 };
 
 /** Limits the bandwidth of a client. */
 export const clientSlow: FaultDefinition = {
   coverageEvent: "client with little bandwidth",
-  strike: ({ world, client, fault }) => world.network.limitBandwidth(client.id, bytesPerMs(fault.randomBits)),
+  strike: ({ cluster, client, fault }) => cluster.network.limitBandwidth(client.address, bytesPerMs(fault.randomBits)),
   describe: ({ client }, fault) =>
     `the connections of ${client} carry only ${bytesPerMs(fault.randomBits)} bytes per millisecond ${describeDuration(fault)}`,
 };
@@ -80,11 +92,15 @@ function bytesPerMs(randomBits: number): number {
   return [1, 4, 16, 64][randomBits % 4]!;
 }
 
+export function breakConnections({ world }: VirtualCluster, client: ClientMachine): void {
+  client.process.enter(() => world.resetConnections(client));
+}
+
 /** Breaks all connections of a client repeatedly. */
 export const clientReset: FaultDefinition = {
   coverageEvent: "connections of a client broken repeatedly",
-  strike: ({ world, client, fault: { randomBits } }) =>
-    repeatEvery(world, 20 + (randomBits % 400), () => client.breakConnections()),
+  strike: ({ cluster, client, fault: { randomBits } }) =>
+    repeatEvery(cluster, 20 + (randomBits % 400), () => breakConnections(cluster, client)),
   describe: ({ client }, fault) => `the connections of ${client} break repeatedly ${describeDuration(fault)}`,
 };
 
@@ -93,13 +109,13 @@ export const clientReset: FaultDefinition = {
  * these are all nodes, otherwise one or two. The fault waits for their next write to the log: replies and
  * events are then due, while a client that sends first would lose its connection before there are any.
  */
-export const clientDenied: FaultDefinition = {
-  strike: ({ world, node, peer, fault }) => {
-    const nodes = deniesEverywhere(fault) ? world.nodes : [node, peer];
+export const clientDenied: ModelFault = {
+  strike: ({ cluster, node, peer, fault }) => {
+    const nodes = deniesEverywhere(fault) ? cluster.nodes : [node, peer];
     let restore = DO_NOTHING;
-    const disarm = world.whenDiskOperates(
+    const disarm = cluster.whenDiskOperates(
       (writer, operation) => nodes.includes(writer) && isLogWrite(operation),
-      () => (restore = undoAll(...nodes.flatMap(({ tokensFile }) => tokensFile?.deny() ?? []))),
+      () => (restore = undoAll(...nodes.flatMap(({ id }) => cluster.tokensFiles.get(id)?.deny() ?? []))),
     );
     return undoAll(disarm, () => restore());
   },
@@ -119,23 +135,23 @@ function deniesEverywhere({ randomBits }: Fault): boolean {
  */
 export const clientStarved: FaultDefinition = {
   coverageEvent: "client with little processor time",
-  strike: ({ world, client, fault: { randomBits } }) =>
-    undoAll(starveProcess(world, client, randomBits), client.process.clocks.slowDownReadings(randomBits % 100)),
+  strike: ({ cluster, client, fault: { randomBits } }) =>
+    undoAll(starveProcess(cluster, client, randomBits), client.process.clocks.slowDownReadings(randomBits % 100)),
   describe: ({ client }, fault) => `${client} gets little processor time ${describeDuration(fault)}`,
 };
 
 /** Corrects the wall clock of a client by up to 500 ms repeatedly. */
 export const clientClockSteps: FaultDefinition = {
   coverageEvent: "wall clock of a client corrected repeatedly",
-  strike: ({ world, client, fault: { randomBits } }) => {
+  strike: ({ cluster, client, fault: { randomBits } }) => {
     const stepMs = [-500, -25, 25, 500][randomBits % 4]!;
-    return repeatEvery(world, 100 + ((randomBits >>> 2) % 1000), () => client.process.clocks.jumpWallClock(stepMs));
+    return repeatEvery(cluster, 100 + ((randomBits >>> 2) % 1000), () => client.process.clocks.jumpWallClock(stepMs));
   },
   describe: ({ client }, fault) => `the wall clock of ${client} is corrected repeatedly ${describeDuration(fault)}`,
 };
 
 /** Runs `act` immediately, and again every `everyMs`, until the returned function is called. */
-function repeatEvery({ time }: World, everyMs: number, act: () => void): Undo {
+function repeatEvery({ time }: VirtualCluster, everyMs: number, act: () => void): Undo {
   let isOver = false;
   const runAgain = (): void => {
     if (isOver) return;

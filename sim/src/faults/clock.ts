@@ -22,10 +22,10 @@ function jumpMs(randomBits: number): number {
  * rate. This violates the bound on clock drift that leases and lock clients rely on.
  */
 export const clockDrift: FaultDefinition = {
-  strike: ({ world, node, client, fault: { randomBits } }) => {
+  strike: ({ cluster, node, client, fault: { randomBits } }) => {
     const { clocks } = randomBits % 2 === 0 ? node : client.process;
     const { rate } = clocks;
-    world.areClocksWithinDrift = false;
+    cluster.world.areClocksWithinDrift = false;
     clocks.rate = rateOf(randomBits);
     return () => {
       clocks.rate = rate;

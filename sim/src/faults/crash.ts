@@ -1,7 +1,7 @@
 import type { DiskOperation } from "@quorate/log";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { ClientMachine } from "../world/virtual-world.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { Fault } from "../facts/fault.ts";
 import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, type Undo } from "./strike.ts";
 
@@ -21,13 +21,13 @@ const LONG_TURN_MS_SPREAD = 200;
  * Stops a process until the returned function is called. This simulates a blocked event loop, a
  * debugger or a swapping machine.
  */
-export function pauseProcess(world: World, { id, process }: SimulatedNode | SimulatedClient): Undo {
+export function pauseProcess(cluster: VirtualCluster, { address: id, process }: VirtualNode | ClientMachine): Undo {
   if (process === null) return DO_NOTHING;
   process.stop();
-  world.observer.processPaused(id);
+  cluster.observer.processPaused(id);
   return () => {
     process.resume();
-    if (process.isAlive && !process.isStopped) world.observer.processResumed(id);
+    if (process.isAlive && !process.isStopped) cluster.observer.processResumed(id);
   };
 }
 
@@ -35,7 +35,11 @@ export function pauseProcess(world: World, { id, process }: SimulatedNode | Simu
  * Gives a process little processor time: it stops repeatedly, as if some turns of its event loop
  * took very long.
  */
-export function starveProcess({ time }: World, { process }: SimulatedNode | SimulatedClient, randomBits: number): Undo {
+export function starveProcess(
+  { time }: VirtualCluster,
+  { process }: VirtualNode | ClientMachine,
+  randomBits: number,
+): Undo {
   if (process === null) return DO_NOTHING;
   const longTurnMs = LONG_TURN_MS_MIN + (randomBits % LONG_TURN_MS_SPREAD);
   const betweenTurnsMs = 1 + ((randomBits >>> 8) % 20);
@@ -62,13 +66,13 @@ export function starveProcess({ time }: World, { process }: SimulatedNode | Simu
 
 /** Makes some turns of a node's event loop take too long. */
 export const starve: FaultDefinition = {
-  strike: ({ world, node, fault: { randomBits } }) => starveProcess(world, node, randomBits),
+  strike: ({ cluster, node, fault: { randomBits } }) => starveProcess(cluster, node, randomBits),
   describe: ({ node }, fault) => `${node} gets little processor time ${describeDuration(fault)}`,
 };
 
 /** Stops a process while its clocks continue. */
 export const pause: FaultDefinition = {
-  strike: ({ world, node }) => pauseProcess(world, node),
+  strike: ({ cluster, node }) => pauseProcess(cluster, node),
   describe: ({ node }, fault) => `${node} stops ${describeDuration(fault)}`,
 };
 
@@ -77,14 +81,14 @@ export const pause: FaultDefinition = {
  * machine of a client, otherwise that of a node.
  */
 export const sleep: FaultDefinition = {
-  strike: ({ world, node, client, fault }) => {
+  strike: ({ cluster, node, client, fault }) => {
     if (hitsClientMachine(fault)) {
       const { process } = client;
       process.clocks.sleep();
-      return undoAll(() => process.clocks.wake(), pauseProcess(world, client));
+      return undoAll(() => process.clocks.wake(), pauseProcess(cluster, client));
     }
     if (node.process !== null) node.clocks.sleep();
-    return undoAll(() => node.clocks.wake(), pauseProcess(world, node));
+    return undoAll(() => node.clocks.wake(), pauseProcess(cluster, node));
   },
   describe: ({ node, client }, fault) =>
     `the machine of ${hitsClientMachine(fault) ? client : node} sleeps ${describeDuration(fault)}`,
@@ -100,9 +104,9 @@ function hitsClientMachine({ randomBits }: Fault): boolean {
  */
 export const kill: FaultDefinition = {
   strike: ({ node, fault }) => {
-    if (isOrderly(fault)) node.stop();
+    if (isOrderly(fault)) node.supervisor.stop();
     else node.kill();
-    return () => node.start();
+    return () => node.supervisor.start();
   },
   describe: ({ node }, fault) =>
     `${node} ${isOrderly(fault) ? "shuts down" : "is killed"}, and restarts ${describeDuration(fault).replace("for", "after")}`,
@@ -118,16 +122,16 @@ function isOrderly({ randomBits }: Fault): boolean {
  * moment would rarely hit a write.
  */
 export const powerLoss: FaultDefinition = {
-  strike: ({ world, node, fault: { randomBits } }) => {
+  strike: ({ cluster, config, node, fault: { randomBits } }) => {
     if (!isDuringWrite(randomBits)) {
       node.losePower(randomBits);
-      return () => node.start();
+      return () => node.supervisor.start();
     }
     // Most writes have only one sector, which is seldom torn.
-    const bytesMin = world.config.valueBytes > 0 && randomBits % 4 !== 1 ? world.config.valueBytes : 0;
-    const isSuchWrite = (writer: SimulatedNode, operation: DiskOperation): boolean =>
+    const bytesMin = config.valueBytes > 0 && randomBits % 4 !== 1 ? config.valueBytes : 0;
+    const isSuchWrite = (writer: VirtualNode, operation: DiskOperation): boolean =>
       writer === node && isLogWrite(operation) && operation.bytes >= bytesMin;
-    return losePowerDuring(world, isSuchWrite, UNIT_WRITE_MS, randomBits);
+    return losePowerDuring(cluster, isSuchWrite, UNIT_WRITE_MS, randomBits);
   },
   describe: ({ node }, fault) =>
     isDuringWrite(fault.randomBits)
@@ -148,12 +152,12 @@ function isDuringWrite(randomBits: number): boolean {
  * that moment or a few milliseconds later.
  */
 export const fileCrash: FaultDefinition = {
-  strike: ({ world, fault: { randomBits } }) => {
+  strike: ({ cluster, fault: { randomBits } }) => {
     const folder = folderOf(randomBits);
-    const isFileCreation = (_who: SimulatedNode, { kind, path }: DiskOperation): boolean =>
+    const isFileCreation = (_who: VirtualNode, { kind, path }: DiskOperation): boolean =>
       kind === "create" && path.startsWith(folder);
-    return losePowerDuring(world, isFileCreation, FILE_CREATION_MS, randomBits, () =>
-      world.coverage.hit("power lost while a file was created"),
+    return losePowerDuring(cluster, isFileCreation, FILE_CREATION_MS, randomBits, () =>
+      cluster.coverage.hit("power lost while a file was created"),
     );
   },
   describe: (_names, fault) =>
@@ -166,20 +170,20 @@ function folderOf(randomBits: number): string {
 
 /** Cuts the power of a machine within `withinMs` after its disk begins a matching operation. */
 function losePowerDuring(
-  world: World,
-  matches: (node: SimulatedNode, operation: DiskOperation) => boolean,
+  cluster: VirtualCluster,
+  matches: (node: VirtualNode, operation: DiskOperation) => boolean,
   withinMs: number,
   randomBits: number,
   onPowerLost: () => void = DO_NOTHING,
 ): Undo {
   let isOver = false;
   let start: Undo = DO_NOTHING;
-  const disarm = world.whenDiskOperates(matches, (node) => {
-    world.time.after((withinMs * ((randomBits >>> 4) % 64)) / 64, () => {
+  const disarm = cluster.whenDiskOperates(matches, (node) => {
+    cluster.time.after((withinMs * ((randomBits >>> 4) % 64)) / 64, () => {
       if (isOver) return;
       onPowerLost();
       node.losePower(randomBits);
-      start = () => node.start();
+      start = () => node.supervisor.start();
     });
   });
   return () => {
@@ -191,10 +195,10 @@ function losePowerDuring(
 
 /** Cuts the power of all machines at the same time. */
 export const blackout: FaultDefinition = {
-  strike: ({ world, fault }) => {
-    for (const each of world.nodes) each.losePower(fault.randomBits);
+  strike: ({ cluster, fault }) => {
+    for (const each of cluster.nodes) each.losePower(fault.randomBits);
     return () => {
-      for (const each of world.nodes) each.start();
+      for (const each of cluster.nodes) each.supervisor.start();
     };
   },
   describe: (_names, fault) => `all nodes lose power ${describeDuration(fault)}`,

@@ -1,12 +1,20 @@
 import type { Fault } from "../facts/fault.ts";
 import type { SpaceShortage } from "../world/faulty-disk.ts";
-import { REPAIR_AFTER_MS } from "../world/placement.ts";
+import { REPAIR_AFTER_MS } from "../model/placement.ts";
 import { cutOffOnceOpened } from "./newcomer.ts";
-import { type FaultDefinition, type FaultTargets, describeDuration, DO_NOTHING, undoAll, type Undo } from "./strike.ts";
+import {
+  type FaultDefinition,
+  type FaultTargets,
+  describeDuration,
+  DO_NOTHING,
+  MISSED,
+  undoAll,
+  type Undo,
+} from "./strike.ts";
 
 /** Stalls a disk: no operation completes. */
 export const diskStall: FaultDefinition = {
-  strike: ({ node }) => node.stallDisk(),
+  strike: ({ node }) => node.disk.stall(),
   describe: ({ node }, fault) => `the disk of ${node} completes no operation ${describeDuration(fault)}`,
 };
 
@@ -28,16 +36,16 @@ const FILLED_DISKS = ["receiver", "target", "receiver", "all"] as const;
  * data needs free space too, as on a copy-on-write file system.
  */
 export const diskFull: FaultDefinition = {
-  strike: ({ world, node, fault }) => {
+  strike: ({ cluster, node, fault }) => {
     const { disks, shortage } = readShortage(fault);
-    if (disks === "target") return node.fillDisk(shortage);
-    if (disks === "all") return undoAll(...world.nodes.map((each) => each.fillDisk(shortage)));
+    if (disks === "target") return node.disk.fill(shortage);
+    if (disks === "all") return undoAll(...cluster.nodes.map((each) => each.disk.fill(shortage)));
     let free: Undo = DO_NOTHING;
-    const disarm = world.whenDiskOperates(
+    const disarm = cluster.whenDiskOperates(
       (_who, { kind, path }) => kind === "write" && path.endsWith(RECEIVED_SUFFIX),
       (who) => {
-        world.coverage.hit("disk full while a snapshot arrived");
-        free = who.fillDisk(shortage);
+        cluster.coverage.hit("disk full while a snapshot arrived");
+        free = who.disk.fill(shortage);
       },
     );
     return () => {
@@ -73,13 +81,13 @@ function readShortage({ randomBits }: Fault): {
  * Otherwise it is the next sync of a snapshot, on any node.
  */
 export const diskError: FaultDefinition = {
-  strike: ({ world, node, fault: { randomBits } }) => {
-    if (!isForSnapshot(randomBits)) return node.failSync(() => true);
+  strike: ({ cluster, node, fault: { randomBits } }) => {
+    if (!isForSnapshot(randomBits)) return node.supervisor.failSync(() => true);
     const isSnapshot = (path: string): boolean => path.startsWith("snapshot/");
-    return world.whenDiskOperates(
+    return cluster.whenDiskOperates(
       (_who, { kind, path }) => kind === "sync" && isSnapshot(path),
       (who) => {
-        who.failSync(isSnapshot);
+        who.supervisor.failSync(isSnapshot);
       },
     );
   },
@@ -98,12 +106,12 @@ function isForSnapshot(randomBits: number): boolean {
 function createDamageFault(what: string, strike: (hit: FaultTargets) => void): FaultDefinition {
   return {
     strike: (hit) => {
-      const { world, node } = hit;
-      if (!world.dataLossGuard.tryLose(node)) return DO_NOTHING;
+      const { cluster, node } = hit;
+      if (!cluster.dataLossGuard.tryLose(node)) return MISSED;
       strike(hit);
       return () => {
         node.kill();
-        node.start();
+        node.supervisor.start();
       };
     },
     describe: ({ node }, fault) => `${what} ${node}, which restarts ${describeDuration(fault).replace("for", "after")}`,
@@ -115,30 +123,30 @@ function createDamageFault(what: string, strike: (hit: FaultTargets) => void): F
  * connections.
  */
 export const descriptorShortage: FaultDefinition = {
-  strike: ({ node }) => node.lackDescriptors(),
+  strike: ({ node }) => node.disk.lackDescriptors(),
   describe: ({ node }, fault) => `${node} has no file descriptor left ${describeDuration(fault)}`,
 };
 
 /** Makes a synced block unreadable. */
 export const readError: FaultDefinition = createDamageFault(
   "a block becomes unreadable on the disk of",
-  ({ node, fault }) => node.spoilBlock(fault.randomBits),
+  ({ node, fault }) => node.supervisor.spoilBlock(fault.randomBits),
 );
 
 /** Flips bits in synced data. */
 export const bitRot: FaultDefinition = createDamageFault("bits rot on the disk of", ({ node, fault }) =>
-  node.flipSyncedBits(fault.randomBits),
+  node.supervisor.flipSyncedBits(fault.randomBits),
 );
 
 /** Loses the next write to the log, although its sync succeeds. */
 export const lostWrite: FaultDefinition = createDamageFault("a write is lost on the disk of", ({ node, fault }) =>
-  node.spoilWrite("lost", fault.randomBits),
+  node.supervisor.spoilWrite("lost", fault.randomBits),
 );
 
 /** Puts the next write to the log at a wrong position, although its sync succeeds. */
 export const misdirectedWrite: FaultDefinition = createDamageFault(
   "a write lands in the wrong place on the disk of",
-  (hit) => hit.node.spoilWrite("misdirected", hit.fault.randomBits),
+  (hit) => hit.node.supervisor.spoilWrite("misdirected", hit.fault.randomBits),
 );
 
 /** Time in which the new disk opens a group, and controllers replace the replicas of the lost one. */
@@ -150,12 +158,12 @@ function isCutOffAfterWipe({ randomBits }: Pick<Fault, "randomBits">): boolean {
 
 /** Replaces a disk by an empty one. Does nothing if chosen entries could get lost. */
 export const wipe: FaultDefinition = {
-  strike: ({ world, node, fault }) => {
-    if (!world.dataLossGuard.tryLose(node)) return DO_NOTHING;
-    node.wipe();
-    if (!isCutOffAfterWipe(fault)) return () => node.start();
-    node.start();
-    return cutOffOnceOpened(world, node, world.groups.slice(1));
+  strike: ({ cluster, node, fault }) => {
+    if (!cluster.dataLossGuard.tryLose(node)) return MISSED;
+    node.supervisor.wipe();
+    if (!isCutOffAfterWipe(fault)) return () => node.supervisor.start();
+    node.supervisor.start();
+    return cutOffOnceOpened(node, cluster.groups.slice(1));
   },
   durationMs: (fault) => fault.forMs + (isCutOffAfterWipe(fault) ? REPLACEMENT_MS : 0),
   describe: ({ node }, fault) =>
@@ -179,10 +187,10 @@ const PEERS_INFORMED_MS = 1000;
  * Once the cluster heals, no disk is replaced any more.
  */
 export const oldCopy: FaultDefinition = {
-  strike: ({ world, node }) => {
-    node.swapCopy();
+  strike: ({ cluster, node }) => {
+    node.supervisor.swapCopy();
     return () => {
-      if (world.areFaultsActive) node.putBackCopy();
+      if (cluster.world.areFaultsActive) node.supervisor.putBackCopy();
     };
   },
   durationMs: ({ forMs }) => PEERS_INFORMED_MS + forMs,

@@ -1,9 +1,9 @@
 import { QuorateError } from "@quorate/base";
 import { kv } from "@quorate/kv";
-import { endpointOf, createSocketOpener } from "../world/client-sockets.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { World } from "../world/world.ts";
-import { type FaultDefinition, describeDuration, DO_NOTHING } from "./strike.ts";
+import { createClientOpener } from "../world/sockets.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
+import { type ModelFault, describeDuration, DO_NOTHING } from "./strike.ts";
 
 /** Event handlers that do nothing, for sockets whose client ignores all events. */
 const NO_HANDLERS = {
@@ -18,21 +18,26 @@ const NO_HANDLERS = {
  * Checks the outcome of a call that no client program awaits. The call may fail, but only with a
  * `QuorateError`.
  */
-function checkOutcome(world: World, client: SimulatedClient, what: string, call: Promise<unknown>): void {
+function checkOutcome(cluster: ModelCluster, client: SimulatedClient, what: string, call: Promise<unknown>): void {
   call.catch((error: unknown) => {
     if (!(error instanceof QuorateError))
-      world.report("X1", error instanceof Error ? String(error.stack) : String(error));
-    else world.failed(client, error, what);
+      cluster.report("X1", error instanceof Error ? String(error.stack) : String(error));
+    else cluster.failed(client, error, what);
   });
 }
 
 /** Makes a client send many calls at the same time. */
-export const clientBurst: FaultDefinition = {
-  strike: ({ world, client, fault: { randomBits } }) => {
+export const clientBurst: ModelFault = {
+  strike: ({ cluster, client, fault: { randomBits } }) => {
     client.process.enter(() => {
       const store = kv(client.caller);
       for (let count = 0; count < callCount(randomBits); count++) {
-        checkOutcome(world, client, "one of many puts", store.put(`many-${count % 3}`, `burst ${randomBits} ${count}`));
+        checkOutcome(
+          cluster,
+          client,
+          "one of many puts",
+          store.put(`many-${count % 3}`, `burst ${randomBits} ${count}`),
+        );
       }
     });
     return DO_NOTHING;
@@ -45,8 +50,8 @@ function callCount(randomBits: number): number {
 }
 
 /** Makes a client open many watches and read only every other one. */
-export const clientWatches: FaultDefinition = {
-  strike: ({ world, client, fault: { randomBits } }) => {
+export const clientWatches: ModelFault = {
+  strike: ({ cluster, client, fault: { randomBits } }) => {
     const abort = new AbortController();
     client.process.enter(() => {
       for (let count = 0; count < watchCount(randomBits); count++) {
@@ -55,7 +60,7 @@ export const clientWatches: FaultDefinition = {
           await watch.started();
           if (count % 2 === 0) for await (const _event of watch);
         };
-        checkOutcome(world, client, "one of many watches", read());
+        checkOutcome(cluster, client, "one of many watches", read());
       }
     });
     return () => client.process.enter(() => abort.abort());
@@ -69,19 +74,19 @@ function watchCount(randomBits: number): number {
 }
 
 /** Makes a client request many large replies without waiting for them. */
-export const requestLargeReplies: FaultDefinition = {
+export const requestLargeReplies: ModelFault = {
   coverageEvent: "large replies requested without waiting",
-  strike: ({ world, client, fault: { randomBits } }) => {
+  strike: ({ cluster, client, fault: { randomBits } }) => {
     client.process.enter(() => {
       const store = kv(client.caller);
       for (let count = 0; count < 8; count++) {
         const value = "#".repeat(1000 + ((randomBits >>> 4) % 2000));
-        checkOutcome(world, client, "a large put", store.put(`many-large-${count}`, value, { ttlMs: 2000 }));
+        checkOutcome(cluster, client, "a large put", store.put(`many-large-${count}`, value, { ttlMs: 2000 }));
       }
       for (let count = 0; count < 1 + (randomBits % 16); count++) {
-        checkOutcome(world, client, "a large range", store.range({ prefix: "" }));
+        checkOutcome(cluster, client, "a large range", store.range({ prefix: "" }));
       }
-      checkOutcome(world, client, "a large delete", store.deleteRange({ prefix: "many-" }, { previous: true }));
+      checkOutcome(cluster, client, "a large delete", store.deleteRange({ prefix: "many-" }, { previous: true }));
     });
     return DO_NOTHING;
   },
@@ -89,13 +94,13 @@ export const requestLargeReplies: FaultDefinition = {
 };
 
 /** Opens connections that send nothing, or invalid data. */
-export const strangerConnections: FaultDefinition = {
+export const strangerConnections: ModelFault = {
   coverageEvent: "connections of strangers opened",
-  strike: ({ world, client, node, fault: { randomBits } }) => {
-    const openSocket = createSocketOpener(world, client);
+  strike: ({ cluster, client, node, fault: { randomBits } }) => {
+    const openSocket = createClientOpener(cluster.world, client);
     client.process.enter(() => {
       for (let count = 0; count < 1 + (randomBits % 12); count++) {
-        const socket = openSocket(`${endpointOf(node.id)}/client`, {
+        const socket = openSocket(`${node.endpoint}/client`, {
           ...NO_HANDLERS,
           opened: () => {
             if (sendsInvalidData(randomBits)) socket.send(Uint8Array.of(0x82, 1, randomBits % 256, count));

@@ -1,10 +1,11 @@
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { Fault } from "../facts/fault.ts";
+import { breakConnections } from "./client.ts";
 import { scripted } from "./script.ts";
-import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, once, type Undo } from "./strike.ts";
+import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, cutLinks, once, type Undo } from "./strike.ts";
 
 /** Minimum duration of the fault `leader-storm`, in milliseconds. */
 const STORM_MS_MIN = 500;
@@ -19,25 +20,23 @@ const RECONNECT_TIMEOUTS_MAX = 3;
  * Cuts the leader of a group off from all non-voters and most voters, so that only a minority
  * receives its entries. The next leader may not know these entries.
  */
-export function cutOff(world: World, { operator }: SimulatedGroup, { id }: SimulatedNode, randomBits: number): Undo {
-  const undos: Undo[] = [];
-  const voters = operator.targetVoterIds().filter((voter) => voter !== id);
+export function cutOff({ operator }: SimulatedGroup, leader: VirtualNode, randomBits: number): Undo {
+  const voters = operator.targetVoterIds().filter((voter) => voter !== leader.id);
   const reachedVoterCount = randomBits % Math.max(1, Math.ceil(voters.length / 2));
   const first = (randomBits >>> 8) % Math.max(1, voters.length);
   const reachedVoters = new Set(voters.filter((_, index) => (index + first) % voters.length < reachedVoterCount));
-  for (const other of world.nodes) {
-    if (other.id === id || reachedVoters.has(other.id)) continue;
-    undos.push(world.network.cut(id, other.id), world.network.cut(other.id, id));
-  }
-  return undoAll(...undos);
+  return cutLinks(
+    leader,
+    leader.cluster.others(leader).filter(({ id }) => !reachedVoters.has(id)),
+  );
 }
 
 /** Waits until a leader sends accept messages, and cuts it off from a majority. */
 export const leaderCutOff: FaultDefinition = {
-  strike: ({ world, group, fault: { randomBits } }) => {
+  strike: ({ cluster, group, fault: { randomBits } }) => {
     let heal = DO_NOTHING;
-    const disarm = world.whenAccepts(group.id, (leader) => {
-      heal = cutOff(world, group, leader, randomBits);
+    const disarm = cluster.whenAccepts(group.id, (leader) => {
+      heal = cutOff(group, leader, randomBits);
     });
     return () => undoAll(disarm, () => heal())();
   },
@@ -54,20 +53,20 @@ export const leaderCutOff: FaultDefinition = {
  * delay, the same few nodes would win every election.
  */
 export const leaderStorm: FaultDefinition = {
-  strike: ({ world, group, fault: { randomBits } }) => {
+  strike: ({ cluster, group, fault: { randomBits } }) => {
     let lastCutOff = 0;
     const heals: Undo[] = [];
     let disarm = DO_NOTHING;
     const armForNextLeader = (): void => {
-      disarm = world.whenAccepts(group.id, (leader) => {
+      disarm = cluster.whenAccepts(group.id, (leader) => {
         armForNextLeader();
         if (leader.id === lastCutOff) return;
         lastCutOff = leader.id;
         const bits = keyedBits(randomBits, Purpose.storm, heals.length);
         const reconnectPrevious = heals.at(-1) ?? DO_NOTHING;
-        heals.push(once(cutOff(world, group, leader, bits)));
-        world.time.after(
-          (RECONNECT_TIMEOUTS_MAX * world.config.electionTimeoutMs * (bits >>> 24)) / 256,
+        heals.push(once(cutOff(group, leader, bits)));
+        cluster.time.after(
+          (RECONNECT_TIMEOUTS_MAX * cluster.electionTimeoutMs * (bits >>> 24)) / 256,
           reconnectPrevious,
         );
       });
@@ -87,15 +86,15 @@ function stormMs({ forMs }: Pick<Fault, "forMs">): number {
 
 /** Waits until a leader sends accept messages, and crashes it right afterwards. */
 export const leaderCrash: FaultDefinition = {
-  strike: ({ world, group, fault: { randomBits } }) => {
+  strike: ({ cluster, group, fault: { randomBits } }) => {
     let isOver = false;
     let start: Undo = () => undefined;
-    const disarm = world.whenAccepts(group.id, (leader) => {
-      world.time.after(randomBits % 4, () => {
+    const disarm = cluster.whenAccepts(group.id, (leader) => {
+      cluster.time.after(randomBits % 4, () => {
         if (isOver) return;
         if (randomBits % 8 < 4) leader.losePower(randomBits);
         else leader.kill();
-        start = () => leader.start();
+        start = () => leader.supervisor.start();
       });
     });
     return () => {
@@ -133,20 +132,19 @@ const HAND_BACK_ATTEMPTS = 5;
  * is ahead of its successor's, which stood still during the election.
  */
 export const leaderOutrun: FaultDefinition = {
-  strike: scripted((script, { world, group: { id: group, operator } }) => {
-    const disarm = world.whenAccepts(group, (leader) => {
+  strike: scripted((script, { cluster, group: { id: group, operator } }) => {
+    const disarm = cluster.whenAccepts(group, (leader) => {
       const { id, process } = leader;
-      const others = world.nodes.filter((node) => node !== leader);
-      const links = others.flatMap((node) => [world.network.cut(id, node.id), world.network.cut(node.id, id)]);
-      const heal = script.untilEnd(undoAll(...links, world.strayFrames.letSnapshotsPass(id)));
+      const others = cluster.nodes.filter((node) => node !== leader);
+      const heal = script.untilEnd(undoAll(cutLinks(leader, others), cluster.strayFrames.letSnapshotsPass(id)));
       const handBack = (attempts: number): void => {
         if (attempts === 0 || operator.leader() === leader) return script.end();
         operator.transferTo(id);
         script.after(OUTRUN_CHECK_MS, () => handBack(attempts - 1));
       };
-      const electsFromMs = world.time.nowMs + world.config.electionTimeoutMs;
+      const electsFromMs = cluster.time.nowMs + cluster.electionTimeoutMs;
       const moveClients = once(() => {
-        for (const client of world.clients) if (client.id % 2 === 0) client.breakConnections();
+        for (const client of cluster.clients) if (client.address % 2 === 0) breakConnections(cluster, client);
       });
       const checkNodes = (): void => {
         if (leader.process !== process) return;
@@ -155,8 +153,8 @@ export const leaderOutrun: FaultDefinition = {
           return handBack(HAND_BACK_ATTEMPTS);
         }
         for (const other of others)
-          if (other.replicaOf(group) !== null) world.strayFrames.repeatLastAnswer(group, other.id, id);
-        if (world.time.nowMs >= electsFromMs) helpOthersOvertake(world, group, leader, others);
+          if (other.replicaOf(group) !== null) cluster.strayFrames.repeatLastAnswer(group, other.id, id);
+        if (cluster.time.nowMs >= electsFromMs) helpOthersOvertake(cluster, group, leader, others);
         if (operator.leader() !== leader) moveClients();
         script.after(OUTRUN_CHECK_MS, checkNodes);
       };
@@ -173,10 +171,10 @@ export const leaderOutrun: FaultDefinition = {
  * One step of {@link leaderOutrun}: makes the other nodes elect a leader, take a checkpoint and send it.
  */
 function helpOthersOvertake(
-  { peers, strayFrames }: World,
+  { peers, strayFrames }: VirtualCluster,
   group: number,
-  leader: SimulatedNode,
-  others: readonly SimulatedNode[],
+  leader: VirtualNode,
+  others: readonly VirtualNode[],
 ): void {
   const { openBallot, appliedTo } = leader.replicaOf(group)!.state();
   // The others have overtaken this leader once they have applied two more slots: the first no-op of

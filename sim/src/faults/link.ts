@@ -35,7 +35,7 @@ const DAMAGED_FRACTION_MAX = 0.1;
  */
 function createNoiseFault(what: string, noiseOf: (strength: number) => Partial<Noise>): FaultDefinition {
   return {
-    strike: ({ world, strength }) => world.network.disturb({ ...NO_NOISE, ...noiseOf(strength) }),
+    strike: ({ cluster, strength }) => cluster.network.disturb({ ...NO_NOISE, ...noiseOf(strength) }),
     describe: (_names, fault) => `all links between nodes ${what} ${describeDuration(fault)}`,
   };
 }
@@ -48,8 +48,8 @@ function createNoiseFault(what: string, noiseOf: (strength: number) => Partial<N
  * is chosen. Most bugs of the protocol appear only in this situation.
  */
 export const flap: FaultDefinition = {
-  strike: ({ world, fault, strength }) =>
-    world.network.disturb({
+  strike: ({ cluster, fault, strength }) =>
+    cluster.network.disturb({
       ...NO_NOISE,
       shutFraction: FLAP_FRACTION_MIN + FLAP_FRACTION_SPREAD * strength,
       flapIntervalMs: FLAP_MS_MIN + ((fault.randomBits >>> 10) % FLAP_MS_SPREAD),
@@ -66,9 +66,9 @@ export const delay: FaultDefinition = createNoiseFault("are slow", (strength) =>
  * messages of one ballot may arrive during a later ballot.
  */
 export const slowLink: FaultDefinition = {
-  strike: ({ world, fault: { randomBits }, node, peer, strength }) => {
-    const others = isToAll(randomBits) ? world.nodes.filter((other) => other !== node) : [peer];
-    return undoAll(...others.map(({ id }) => world.network.addLatency(node.id, id, slowMs(strength))));
+  strike: ({ cluster, fault: { randomBits }, node, peer, strength }) => {
+    const others = isToAll(randomBits) ? cluster.nodes.filter((other) => other !== node) : [peer];
+    return undoAll(...others.map(({ address }) => cluster.network.addLatency(node.address, address, slowMs(strength))));
   },
   describe: ({ node, peer }, fault) => {
     const to = isToAll(fault.randomBits) ? "all others" : peer;
@@ -91,8 +91,8 @@ export const duplicate: FaultDefinition = createNoiseFault("repeat frames", (str
  * offers a snapshot that the node no longer needs.
  */
 export const oldFrames: FaultDefinition = {
-  strike: ({ world, fault: { randomBits } }) => {
-    world.strayFrames.repeat(repeatedAge(randomBits));
+  strike: ({ cluster, fault: { randomBits } }) => {
+    cluster.strayFrames.repeat(repeatedAge(randomBits));
     return DO_NOTHING;
   },
   describe: (_names, { randomBits }) =>
@@ -113,7 +113,7 @@ export const loss: FaultDefinition = createNoiseFault("lose frames", (strength) 
 }));
 /** Flips bits in frames, or cuts their end off. */
 export const corruptFrames: FaultDefinition = {
-  strike: ({ world, strength }) =>
-    world.network.disturb({ ...NO_NOISE, damagedFraction: DAMAGED_FRACTION_MAX * strength }),
+  strike: ({ cluster, strength }) =>
+    cluster.network.disturb({ ...NO_NOISE, damagedFraction: DAMAGED_FRACTION_MAX * strength }),
   describe: (_names, fault) => `links damage frames, those of clients too, ${describeDuration(fault)}`,
 };

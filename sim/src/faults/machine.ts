@@ -1,15 +1,16 @@
 import { DISK_REPLACEMENTS, MEMBERSHIP_CHANGES } from "../facts/fault-effects.ts";
 import type { Fault, FaultKind } from "../facts/fault.ts";
-import type { Deviation } from "../world/impurity.ts";
-import { describeDuration, DO_NOTHING, type FaultDefinition } from "./strike.ts";
+import type { Deviation } from "../model/impurity.ts";
+import { describeDuration, DO_NOTHING, type ModelFault } from "./strike.ts";
 
 /** Makes some commands of the keyed machine exhaust the stack of one node, of all others, or of all. */
-export const shortStack: FaultDefinition = {
-  strike: ({ world, node, fault }) => {
+export const shortStack: ModelFault = {
+  strike: ({ cluster, node, fault }) => {
     // If a member loses its disk before it has renounced a step, only an operator can skip the step.
-    if (world.config.kinds.some((kind) => kind === "read-error" || DISK_REPLACEMENTS.includes(kind))) return DO_NOTHING;
-    const all = world.nodes.map(({ id }) => id);
-    return world.shortStacks.strike([all, [node.id], all.filter((id) => id !== node.id)][choiceOf(fault)]!);
+    if (cluster.config.kinds.some((kind) => kind === "read-error" || DISK_REPLACEMENTS.includes(kind)))
+      return DO_NOTHING;
+    const all = cluster.nodes.map(({ id }) => id);
+    return cluster.shortStacks.strike([all, [node.id], all.filter((id) => id !== node.id)][choiceOf(fault)]!);
   },
   durationMs: shortStackMs,
   describe: ({ node }, fault) =>
@@ -25,11 +26,11 @@ const RIVALS_OF_IMPURITY: readonly FaultKind[] = [
 ];
 
 /** Makes the keyed machine compute a wrong state or result on one node, once in each of its groups. */
-export const impureMachine: FaultDefinition = {
-  strike: ({ world, node, fault }) => {
-    if (world.placement !== null || world.config.kinds.some((kind) => RIVALS_OF_IMPURITY.includes(kind)))
+export const impureMachine: ModelFault = {
+  strike: ({ cluster, node, fault }) => {
+    if (cluster.placement !== null || cluster.config.kinds.some((kind) => RIVALS_OF_IMPURITY.includes(kind)))
       return DO_NOTHING;
-    for (const { id, impurity } of world.groups.slice(1)) {
+    for (const { id, impurity } of cluster.groups.slice(1)) {
       const voters = node.replicaOf(id)?.state().membership.members.voters.length ?? 0;
       // A snapshot can spread the wrong state, and two equal halves would halt the group.
       if (voters >= 3 && voters % 2 === 1) impurity.arm(node.id, deviationOf(fault, id));

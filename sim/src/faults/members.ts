@@ -1,12 +1,13 @@
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
 import { cutOff } from "./leader.ts";
 import { scripted } from "./script.ts";
 import type { Fault } from "../facts/fault.ts";
 import {
   undoAll,
   type FaultDefinition,
-  type FaultTargets,
+  type ModelFault,
+  type ModelTargets,
   describeDuration,
   DO_NOTHING,
   once,
@@ -17,9 +18,9 @@ import {
 const POWER_LOSS_DELAY_MS_MAX = 8;
 
 /** Picks a machine that is not a voter, and makes it a voter or, one time in four, a non-voter. */
-export const addMember: FaultDefinition = {
-  strike: ({ world, group: { operator }, fault, node }) => {
-    const outside = world.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
+export const addMember: ModelFault = {
+  strike: ({ cluster, group: { operator }, fault, node }) => {
+    const outside = cluster.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
     const added = outside[fault.node % Math.max(1, outside.length)];
     if (added !== undefined) operator.setRole(added.id, fault.randomBits % 4 === 0 ? "non-voter" : "voter");
     else operator.setRole(node.id, "voter");
@@ -30,7 +31,7 @@ export const addMember: FaultDefinition = {
 };
 
 /** Removes a voter, unless it is the last one. */
-export const membersRemove: FaultDefinition = {
+export const membersRemove: ModelFault = {
   strike: ({ group: { operator }, fault }) => {
     const voters = operator.targetVoterIds();
     if (voters.length > 1) operator.setRole(voters[fault.node % voters.length]!, "absent");
@@ -40,10 +41,10 @@ export const membersRemove: FaultDefinition = {
 };
 
 /** Replaces a voter by another machine in a single change. */
-export const membersReplace: FaultDefinition = {
-  strike: ({ world, group: { operator }, fault }) => {
+export const membersReplace: ModelFault = {
+  strike: ({ cluster, group: { operator }, fault }) => {
     const voters = operator.targetVoterIds();
-    const outside = world.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
+    const outside = cluster.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
     if (outside.length === 0) return DO_NOTHING;
     operator.setRole(voters[fault.node % voters.length]!, "absent");
     operator.setRole(outside[fault.peer % outside.length]!.id, "voter");
@@ -56,7 +57,7 @@ export const membersReplace: FaultDefinition = {
  * Gives every machine a random role in a single change. Or replaces as many followers as there are other machines, so
  * that the leader may have no promises from a quorum of the new voters.
  */
-export const changeManyRoles: FaultDefinition = {
+export const changeManyRoles: ModelFault = {
   strike: (hit) => {
     if (replacesFollowers(hit.fault)) replaceFollowers(hit);
     else drawRoles(hit);
@@ -72,9 +73,9 @@ function replacesFollowers({ peer }: Fault): boolean {
   return peer % 2 === 1;
 }
 
-function replaceFollowers({ world, group: { operator } }: FaultTargets): void {
+function replaceFollowers({ cluster, group: { operator } }: ModelTargets): void {
   const followers = operator.targetVoterIds().filter((id) => id !== operator.leader()?.id);
-  const outside = world.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
+  const outside = cluster.nodes.filter(({ id }) => operator.roleOf(id) !== "voter");
   for (const [index, { id }] of outside.slice(0, followers.length).entries()) {
     operator.setRole(followers[index]!, "absent");
     operator.setRole(id, "voter");
@@ -82,7 +83,7 @@ function replaceFollowers({ world, group: { operator } }: FaultTargets): void {
   operator.requestChanges();
 }
 
-function drawRoles({ world: { nodes }, group: { operator }, fault: { randomBits } }: FaultTargets): void {
+function drawRoles({ cluster: { nodes }, group: { operator }, fault: { randomBits } }: ModelTargets): void {
   const first = nodes[randomBits % nodes.length]!;
   for (const { id } of nodes) {
     const bits = (randomBits >>> (2 * (id % 14))) & 3;
@@ -91,7 +92,7 @@ function drawRoles({ world: { nodes }, group: { operator }, fault: { randomBits 
 }
 
 /** Removes the leader from the cluster. */
-export const leaderRemoved: FaultDefinition = {
+export const leaderRemoved: ModelFault = {
   strike: ({ group: { operator } }) => {
     const leader = operator.leader();
     if (leader !== null && operator.targetVoterIds().length > 1) operator.setRole(leader.id, "absent");
@@ -104,10 +105,10 @@ export const leaderRemoved: FaultDefinition = {
  * Replaces a voter, or removes one if there is no other machine. When the leader proposes this
  * change, the leader loses power, all nodes lose power, or the leader is cut off from a majority.
  */
-export const disturbedMemberChange: FaultDefinition = {
+export const disturbedMemberChange: ModelFault = {
   strike: (hit) => {
-    const { world, group, fault } = hit;
-    const hasOtherMachine = world.nodes.some(({ id }) => group.operator.roleOf(id) !== "voter");
+    const { cluster, group, fault } = hit;
+    const hasOtherMachine = cluster.nodes.some(({ id }) => group.operator.roleOf(id) !== "voter");
     (hasOtherMachine ? membersReplace : membersRemove).strike(hit);
     return pickDisturbance(fault) === "cut off" ? cutOffOnChange(hit) : losePowerOnChange(hit);
   },
@@ -125,31 +126,31 @@ function pickDisturbance({ randomBits }: Pick<Fault, "randomBits">): keyof typeo
   return (["power lost", "all power lost", "cut off", "cut off"] as const)[randomBits % 4]!;
 }
 
-function losePowerOnChange({ world, group, fault }: FaultTargets): Undo {
+function losePowerOnChange({ cluster, group, fault }: ModelTargets): Undo {
   const { randomBits } = fault;
   let isOver = false;
-  const nodesWithoutPower: SimulatedNode[] = [];
-  const losePower = (leader: SimulatedNode): void => {
-    world.time.after((POWER_LOSS_DELAY_MS_MAX * ((randomBits >>> 4) % 64)) / 64, () => {
+  const nodesWithoutPower: VirtualNode[] = [];
+  const losePower = (leader: VirtualNode): void => {
+    cluster.time.after((POWER_LOSS_DELAY_MS_MAX * ((randomBits >>> 4) % 64)) / 64, () => {
       if (isOver) return;
-      nodesWithoutPower.push(...(pickDisturbance(fault) === "all power lost" ? world.nodes : [leader]));
+      nodesWithoutPower.push(...(pickDisturbance(fault) === "all power lost" ? cluster.nodes : [leader]));
       for (const each of nodesWithoutPower) each.losePower(randomBits);
     });
   };
-  const disarm = world.whenAccepts(group.id, losePower, "members");
+  const disarm = cluster.whenAccepts(group.id, losePower, "members");
   return () => {
     isOver = true;
     disarm();
-    for (const each of nodesWithoutPower) each.start();
+    for (const each of nodesWithoutPower) each.supervisor.start();
   };
 }
 
-function cutOffOnChange({ world, group, fault }: FaultTargets): Undo {
+function cutOffOnChange({ cluster, group, fault }: ModelTargets): Undo {
   let heal = DO_NOTHING;
-  const cutOffLeader = (leader: SimulatedNode): void => {
-    heal = cutOff(world, group, leader, fault.randomBits >>> 2);
+  const cutOffLeader = (leader: VirtualNode): void => {
+    heal = cutOff(group, leader, fault.randomBits >>> 2);
   };
-  const disarm = world.whenAccepts(group.id, cutOffLeader, "members");
+  const disarm = cluster.whenAccepts(group.id, cutOffLeader, "members");
   return () => undoAll(disarm, () => heal())();
 }
 
@@ -172,8 +173,8 @@ const PROPOSAL_MS = 50;
  * Usually the request goes to a new leader, which has never heard the dead voters. In long runs, it
  * may instead wait until the same leader has noticed their death.
  */
-export const removeVotersByMistake: FaultDefinition = {
-  strike: scripted((script, { world: { nodes, config }, group: { id: group, operator }, fault: { randomBits } }) => {
+export const removeVotersByMistake: ModelFault = {
+  strike: scripted((script, { cluster: { nodes, config }, group: { id: group, operator }, fault: { randomBits } }) => {
     const leader = operator.leader();
     const { voters = [] } = leader?.replicaOf(group)!.state().membership.members ?? {};
     const others = voters.map(({ node }) => node).filter((id) => id !== leader!.id);
@@ -182,7 +183,7 @@ export const removeVotersByMistake: FaultDefinition = {
     if (leader === null || deadVoters.length === 0) return script.end();
     for (const id of deadVoters) {
       nodes[id - 1]!.kill();
-      script.untilEnd(() => nodes[id - 1]!.start());
+      script.untilEnd(() => nodes[id - 1]!.supervisor.start());
     }
     const makeMistake = (): void => {
       operator.keepOnly([operator.leader()?.id ?? 0, ...deadVoters]);
@@ -211,8 +212,8 @@ const RETURN_CHECK_MS = 5;
  * Removes a voter, and adds it again as soon as it is no longer a member. Repeats this until the
  * fault ends. In a group other than 1, the replica deletes its data in between.
  */
-export const membersReturn: FaultDefinition = {
-  strike: ({ world, group: { operator }, fault }) => {
+export const membersReturn: ModelFault = {
+  strike: ({ cluster, group: { operator }, fault }) => {
     const voters = operator.targetVoterIds();
     if (voters.length === 1) return DO_NOTHING;
     const id = voters[fault.node % voters.length]!;
@@ -221,7 +222,7 @@ export const membersReturn: FaultDefinition = {
       if (isOver) return;
       operator.setRole(id, operator.isMember(id) ? "absent" : "voter");
       operator.requestChanges();
-      world.time.after(RETURN_CHECK_MS, changeRole);
+      cluster.time.after(RETURN_CHECK_MS, changeRole);
     };
     changeRole();
     return () => {
@@ -243,13 +244,13 @@ const CANDIDATE_VOTERS_MIN = 3;
  * The operator then removes the candidate, and adds it again after it has left. So a node returns
  * that has promised a ballot of which no other member knows.
  */
-export const candidateRemoved: FaultDefinition = {
+export const candidateRemoved: ModelFault = {
   strike: (hit) => {
-    const { world, group } = hit;
+    const { cluster, group } = hit;
     const { operator } = group;
     if (operator.targetVoterIds().length < CANDIDATE_VOTERS_MIN) return DO_NOTHING;
     let undo = DO_NOTHING;
-    const disarm = world.whenSends(
+    const disarm = cluster.whenSends(
       group.id,
       ({ kind }) => kind === "prepare",
       (candidate) => {
@@ -266,8 +267,8 @@ export const candidateRemoved: FaultDefinition = {
 };
 
 /** Cuts a voter off until the operator has removed it, and adds it again after it has left. */
-function removeUnheard({ world, group: { id: group, operator } }: FaultTargets, node: SimulatedNode): Undo {
-  const { network, nodes, time } = world;
+function removeUnheard({ cluster, group: { id: group, operator } }: ModelTargets, node: VirtualNode): Undo {
+  const { network, nodes, time } = cluster;
   const others = nodes.filter((other) => other !== node);
   const heal = once(undoAll(...others.flatMap(({ id }) => [network.cut(node.id, id), network.cut(id, node.id)])));
   let isOver = false;
@@ -293,7 +294,7 @@ function removeUnheard({ world, group: { id: group, operator } }: FaultTargets, 
 
 /** Asks the leader to transfer its leadership to another node. */
 export const transfer: FaultDefinition = {
-  strike: ({ world: { nodes }, group: { operator }, node }) => {
+  strike: ({ cluster: { nodes }, group: { operator }, node }) => {
     operator.transferTo(node === operator.leader() ? (node.id % nodes.length) + 1 : node.id);
     return DO_NOTHING;
   },

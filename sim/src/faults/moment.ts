@@ -1,8 +1,8 @@
 import type { Fault } from "../facts/fault.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import { pauseProcess } from "./crash.ts";
-import { describeDuration, DO_NOTHING, type FaultDefinition, once, type Undo, undoAll } from "./strike.ts";
+import { describeDuration, DO_NOTHING, type FaultDefinition, once, type Undo, cutLinks } from "./strike.ts";
 
 /** How long the fault waits for its moment. */
 const ARMED_MS = 1000;
@@ -11,32 +11,26 @@ const DEFAULT_MOMENT = "opened";
 
 interface Effect {
   readonly words: string;
-  begin(world: World, node: SimulatedNode, randomBits: number): Undo;
+  begin(cluster: VirtualCluster, node: VirtualNode, randomBits: number): Undo;
 }
 
 const EFFECTS: readonly Effect[] = [
   {
     words: "is killed",
-    begin: (_world, node) => {
+    begin: (_cluster, node) => {
       node.kill();
-      return () => node.start();
+      return () => node.supervisor.start();
     },
   },
   {
     words: "loses power",
-    begin: (_world, node, randomBits) => {
+    begin: (_cluster, node, randomBits) => {
       node.losePower(randomBits);
-      return () => node.start();
+      return () => node.supervisor.start();
     },
   },
-  { words: "stops", begin: (world, node) => pauseProcess(world, node) },
-  {
-    words: "is isolated",
-    begin: ({ network, nodes }, { id }) =>
-      undoAll(
-        ...nodes.flatMap((other) => (other.id === id ? [] : [network.cut(id, other.id), network.cut(other.id, id)])),
-      ),
-  },
+  { words: "stops", begin: (cluster, node) => pauseProcess(cluster, node) },
+  { words: "is isolated", begin: (cluster, node) => cutLinks(node, cluster.others(node)) },
 ];
 
 function effectOf({ randomBits }: Fault): Effect {
@@ -45,15 +39,15 @@ function effectOf({ randomBits }: Fault): Effect {
 
 /** Hits the next node that reaches the run's moment: right after that step, or up to 3 ms later. */
 export const atMoment: FaultDefinition = {
-  strike: ({ world, fault }) => {
+  strike: ({ cluster, config, fault }) => {
     let isOver = false;
     let end = DO_NOTHING;
-    const disarm = world.whenReached(world.config.moment ?? DEFAULT_MOMENT, (node) =>
-      world.time.after([0, 0, 1, 3][(fault.randomBits >>> 4) % 4]!, () => {
+    const disarm = cluster.whenReached(config.moment ?? DEFAULT_MOMENT, (node) =>
+      cluster.time.after([0, 0, 1, 3][(fault.randomBits >>> 4) % 4]!, () => {
         if (isOver) return;
-        world.coverage.hit("fault at a named moment");
-        end = once(effectOf(fault).begin(world, node, fault.randomBits));
-        world.time.after(fault.forMs, end);
+        cluster.coverage.hit("fault at a named moment");
+        end = once(effectOf(fault).begin(cluster, node, fault.randomBits));
+        cluster.time.after(fault.forMs, end);
       }),
     );
     return () => {

@@ -1,29 +1,33 @@
 import type { RunConfig } from "../facts/config.ts";
 import type { Fault } from "../facts/fault.ts";
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
-import type { NodeSettings } from "../world/node-limits.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
-import { describeDuration, type FaultDefinition, type Undo } from "./strike.ts";
+import type { NodeSettings } from "../model/node-limits.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
+import { describeDuration, type FaultDefinition, type ModelFault, type Undo } from "./strike.ts";
 
 /** Restarts nodes with their next release. */
 export const upgrade: FaultDefinition = {
-  strike: ({ world, fault }) => restartInTurn(world, fault, (node) => node.upgrade()),
+  strike: ({ cluster, fault }) =>
+    restartInTurn(cluster, fault, (node) => {
+      cluster.installNextRelease(node);
+      node.kill();
+    }),
   describe: (_names, fault) => describe(fault, "the next release"),
 };
 
 /** Restarts nodes with other settings. A leader then changes the length of leases in the log. */
-export const reconfigure: FaultDefinition = {
-  strike: ({ world, fault }) =>
-    restartInTurn(world, fault, (node) => {
-      node.settings = settingsOf(world.config, fault);
+export const reconfigure: ModelFault = {
+  strike: ({ cluster, fault }) =>
+    restartInTurn(cluster, fault, (node) => {
+      cluster.settings.set(node.id, settingsOf(cluster.config, fault));
       node.kill();
     }),
   describe: (_names, fault) => describe(fault, "other settings"),
 };
 
 /** Ends and starts one node after the other. Half of the time, it skips some of them. */
-function restartInTurn({ nodes, time }: World, fault: Fault, end: (node: SimulatedNode) => void): Undo {
+function restartInTurn({ nodes, time }: VirtualCluster, fault: Fault, end: (node: VirtualNode) => void): Undo {
   let isOver = false;
   const stepMs = fault.forMs / nodes.length;
   const count = restartsAll(fault) ? nodes.length : 1 + ((fault.randomBits >>> 1) % nodes.length);
@@ -32,12 +36,12 @@ function restartInTurn({ nodes, time }: World, fault: Fault, end: (node: Simulat
     time.after(index * stepMs, () => {
       if (isOver) return;
       end(node);
-      time.after(stepMs / 2, () => node.start());
+      time.after(stepMs / 2, () => node.supervisor.start());
     });
   }
   return () => {
     isOver = true;
-    for (const node of nodes) node.start();
+    for (const node of nodes) node.supervisor.start();
   };
 }
 

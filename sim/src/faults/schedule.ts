@@ -41,3 +41,14 @@ export function scheduleOf(
   const [faults] = fc.sample(arbitrarySchedule(kinds, seconds, gapMs), { seed: seed | 0, numRuns: 1, unbiased: true });
   return faults!.map((fault, index) => (index === 0 && fromMs > 0 ? { ...fault, gapMs: fromMs + fault.gapMs } : fault));
 }
+
+/** Keeps only the faults with these numbers, counted from 1. They strike at the same times as before. */
+export function keepFaults(schedule: readonly Fault[], numbers: readonly number[]): readonly Fault[] {
+  let skippedMs = 0;
+  return schedule.flatMap((fault, index) => {
+    const gapMs = skippedMs + fault.gapMs;
+    const isKept = numbers.includes(index + 1);
+    skippedMs = isKept ? 0 : gapMs;
+    return isKept ? [{ ...fault, gapMs }] : [];
+  });
+}

@@ -1,8 +1,12 @@
-import type { SimulatedClient } from "../world/simulated-client.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
+import type { ModelGroup } from "../model/model-group.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ClientMachine } from "../world/virtual-world.ts";
 import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { CoverageEvent } from "../facts/coverage.ts";
+import type { RunConfig } from "../facts/config.ts";
 import type { Fault } from "../facts/fault.ts";
 
 /** Ends the effect of a fault. */
@@ -11,19 +15,32 @@ export type Undo = () => void;
 /** An undo function that does nothing, for faults without a lasting effect. */
 export const DO_NOTHING: Undo = () => undefined;
 
+/** Returned in place of an undo function by a fault that cannot strike now. */
+export const MISSED: Undo = () => undefined;
+
 /** A fault, and the group, nodes and client that it may hit in a run. */
 export interface FaultTargets {
-  readonly world: World;
+  readonly cluster: VirtualCluster;
+  readonly config: RunConfig;
   readonly fault: Fault;
   /** The group whose members or leader the fault affects. */
   readonly group: SimulatedGroup;
-  readonly node: SimulatedNode;
+  readonly node: VirtualNode;
   /** The other end of a link. It may be the same as `node`. */
-  readonly peer: SimulatedNode;
-  readonly client: SimulatedClient;
+  readonly peer: VirtualNode;
+  readonly client: ClientMachine;
   /** Strength of the fault, from 0 to less than 1. */
   readonly strength: number;
 }
+
+/** The targets of a fault that needs the operators, machines or clients of a run with models. */
+export interface ModelTargets extends FaultTargets {
+  readonly cluster: ModelCluster;
+  readonly group: ModelGroup;
+  readonly client: SimulatedClient;
+}
+
+export type ModelFault = FaultDefinition<ModelTargets>;
 
 /** The nodes that a fault involved in one run. The schedule alone does not determine them. */
 export interface InvolvedNodes {
@@ -47,12 +64,12 @@ export interface TargetNames {
 }
 
 /** The effect and the description of one kind of fault. */
-export interface FaultDefinition {
+export interface FaultDefinition<Targets = FaultTargets> {
   /**
    * Starts the fault and returns a function that ends it. Does nothing if the fault does not apply,
    * for example if the process to kill is dead already.
    */
-  strike(hit: FaultTargets): Undo;
+  readonly strike: (hit: Targets) => Undo;
   /**
    * The coverage event that is counted when this fault strikes. If it is absent, nothing is counted
    * at that time, but other code may count the effects of the fault.
@@ -88,4 +105,12 @@ export function strengthOf({ randomBits }: Fault): number {
 /** Describes how long a fault lasts. */
 export function describeDuration({ forMs }: Pick<Fault, "forMs">): string {
   return `for ${(forMs / 1000).toFixed(forMs < 1000 ? 3 : 1)} s`;
+}
+
+/** Cuts both directions of the links between a node and some others. */
+export function cutLinks({ cluster, address }: VirtualNode, others: readonly { readonly address: number }[]): Undo {
+  const { network } = cluster;
+  return undoAll(
+    ...others.flatMap((other) => [network.cut(address, other.address), network.cut(other.address, address)]),
+  );
 }

@@ -1,7 +1,7 @@
 import type { ConfigOptions, RunConfig } from "../facts/config.ts";
 import { hashText, keyedBits, keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
-import { FAULT_KINDS, type FaultKind } from "../facts/fault.ts";
+import { FAULT_KINDS, type FaultKind, SCENARIO_KINDS } from "../facts/fault.ts";
 import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
 import { aimOf, withAim } from "./aims.ts";
 import { type Draws, evenDraws, independentDraws } from "./draws.ts";
@@ -285,9 +285,9 @@ const FEW_KINDS = 8;
  * them.
  */
 function kindsOf(seed: number, theme: Theme, without: readonly FaultKind[]): readonly FaultKind[] {
-  const allowed = FAULT_KINDS.filter((kind) => !without.includes(kind));
+  const allowed = FAULT_KINDS.filter((kind) => !without.includes(kind) && !SCENARIO_KINDS.includes(kind));
   const kinds = FAULT_KINDS.filter((kind, index) => {
-    if (without.includes(kind)) return false;
+    if (!allowed.includes(kind)) return false;
     // The first turns off some checks of a group, and the second needs an aim.
     if (kind === "impure-machine" || kind === "at-moment") return theme.kinds.includes(kind);
     return theme.kinds.includes(kind) || keyedFraction(seed, Purpose.swarm, 100 + index) < theme.otherKindsProbability;

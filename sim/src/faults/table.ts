@@ -1,6 +1,4 @@
 import { nameNodes } from "@quorate/base";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { World } from "../world/world.ts";
 import * as ballots from "./ballots.ts";
 import * as client from "./client.ts";
 import * as clock from "./clock.ts";
@@ -15,11 +13,12 @@ import * as moment from "./moment.ts";
 import { newcomerRemoved } from "./newcomer.ts";
 import * as partition from "./partition.ts";
 import * as restart from "./rolling-restart.ts";
+import * as steps from "./steps.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
-import { type FaultDefinition, type InvolvedNodes, type TargetNames, strengthOf, type Undo } from "./strike.ts";
+import { type InvolvedNodes, MISSED, type ModelFault, type TargetNames } from "./strike.ts";
 
-/** The definition of each kind of fault. */
-const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
+/** The definition of each kind of fault. Those of `FAULT_FAMILIES` need only `FaultTargets`. */
+export const FAULTS: Readonly<Record<FaultKind, ModelFault>> = {
   delay: link.delay,
   "slow-link": link.slowLink,
   duplicate: link.duplicate,
@@ -90,33 +89,13 @@ const FAULTS: Readonly<Record<FaultKind, FaultDefinition>> = {
   "leader-overtaken": ballots.leaderOvertaken,
   "leader-reelected": ballots.leaderReelected,
   "old-frames": link.oldFrames,
+  "late-step": steps.lateStep,
+  "late-reply": steps.lateReply,
+  "repeated-step": steps.repeatedStep,
+  "unknown-step": steps.unknownStep,
+  workload: { strike: () => MISSED, describe: () => "a fault of a workload strikes" },
+  site: { strike: () => MISSED, describe: () => "a fault of a site strikes" },
 };
-
-/** Returns the group whose members or leader a fault affects. Group 1 stands in for one that does not exist yet. */
-export function targetGroup({ groups }: World, { randomBits }: Fault): SimulatedGroup {
-  const group = groups[(randomBits >>> 16) % groups.length]!;
-  return group.members.currentMembers === null ? groups[0]! : group;
-}
-
-/**
- * Starts a fault, and returns a function that ends it. The fields `node` and `peer` of the fault
- * select its targets.
- */
-export function strike(world: World, fault: Fault): Undo {
-  const { nodes, clients } = world;
-  const group = targetGroup(world, fault);
-  const definition = FAULTS[fault.kind];
-  if (definition.coverageEvent !== undefined) world.coverage.hit(definition.coverageEvent);
-  return definition.strike({
-    world,
-    fault,
-    group,
-    node: (hitsLeader(fault) ? group.operator.leader() : null) ?? nodes[fault.node % nodes.length]!,
-    peer: nodes[fault.peer % nodes.length]!,
-    client: clients[fault.node % clients.length]!,
-    strength: strengthOf(fault),
-  });
-}
 
 /** Returns the duration of a fault in milliseconds of true time. */
 export function durationMs(fault: Fault): number {

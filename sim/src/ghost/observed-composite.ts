@@ -15,15 +15,13 @@ import {
 /** Observes the steps of one replica. */
 export interface StepObserver {
   /** Called before a batch is applied, and again before a failed step resumes. */
-  began(batch: Uint8Array, slot: number): void;
+  began?(batch: Uint8Array, slot: number): void;
   /** Called with the outcome of each request of a step, before the client receives it. */
-  settled(request: RequestId, settlement: Settlement, revisionBefore: number): void;
+  settled?(request: RequestId, settlement: Settlement, revisionBefore: number): void;
   /** Called after a step that brought a new version of a machine into force. */
-  upgraded(): void;
-  /** Called after a batch that was applied without a failure. */
-  ended?(composite: Composite, batch: Uint8Array, slot: number): void;
+  upgraded?(): void;
   /** Called when a watch opens or closes. */
-  watchChanged(machine: string, watch: object, isOpen: boolean): void;
+  watchChanged?(machine: string, watch: object, isOpen: boolean): void;
 }
 
 /** The state machines of one replica, wrapped so that each step is reported. */
@@ -71,14 +69,14 @@ export class ObservedComposite implements Composite {
   }
 
   step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void {
-    const began = (): void => this.#observer.began(batch, place?.slot ?? 0);
+    const began = (): void => this.#observer.began?.(batch, place?.slot ?? 0);
     began();
     const before = this.#inner.revision;
     try {
       this.#inner.step(
         batch,
         (request, settlement) => {
-          this.#observer.settled(request, settlement, before);
+          this.#observer.settled?.(request, settlement, before);
           reply(request, settlement);
         },
         place,
@@ -94,10 +92,9 @@ export class ObservedComposite implements Composite {
       }
       throw thrown;
     }
-    this.#observer.ended?.(this.#inner, batch, place?.slot ?? 0);
     const totalBefore = this.#versionsTotal;
     this.#versionsTotal = sumOfVersions(this.#inner);
-    if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded();
+    if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded?.();
   }
 
   query(machine: string, query: Uint8Array, waitsUpTo?: number): Uint8Array {
@@ -106,11 +103,11 @@ export class ObservedComposite implements Composite {
 
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
     const watcher = this.#inner.watch(machine, request, wake);
-    this.#observer.watchChanged(machine, watcher, true);
+    this.#observer.watchChanged?.(machine, watcher, true);
     return {
       pull: (bytesMax) => watcher.pull(bytesMax),
       close: () => {
-        this.#observer.watchChanged(machine, watcher, false);
+        this.#observer.watchChanged?.(machine, watcher, false);
         watcher.close();
       },
     };

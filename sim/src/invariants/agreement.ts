@@ -1,3 +1,4 @@
+import { DATE_MACHINE } from "@quorate/machine";
 import { type DurableState, type Entry, type Output, showBallot } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
 import type { VoteTally } from "../ghost/ghost-log.ts";
@@ -9,11 +10,12 @@ import { Checker } from "./checker.ts";
  * values stay on enough disks, and contain only commands that clients sent.
  */
 export class AgreementChecker extends Checker {
-  /** Checksums of the commands that clients have sent, by session and request number. */
-  readonly #sentCommandDigests = new Map<string, number>();
+  /** Checksums of the commands of each request, by session and number. A transaction has one for each attempt. */
+  readonly #sentCommandDigests = new Map<string, readonly number[]>();
 
   override requestSent(_client: number, session: number, number: number, machine: string, command: Uint8Array): void {
-    this.#sentCommandDigests.set(`${session}:${number}`, digestOf(machine, command));
+    const id = `${session}:${number}`;
+    this.#sentCommandDigests.set(id, [...(this.#sentCommandDigests.get(id) ?? []), digestOf(machine, command)]);
   }
 
   override chosen(vote: VoteTally, firstValue: Value | null): void {
@@ -30,9 +32,11 @@ export class AgreementChecker extends Checker {
   #checkCommandsWereSent({ value, ballot }: VoteTally): void {
     if (value.kind !== "batch") return;
     for (const { request, machine, command } of commandsOf(value.bytes)) {
+      // The leader sets the date itself.
+      if (machine === DATE_MACHINE) continue;
       const id = `${request.session}:${request.number}`;
       const submitted = this.#sentCommandDigests.get(id);
-      if (submitted === digestOf(machine, command)) continue;
+      if (submitted?.includes(digestOf(machine, command)) === true) continue;
       const what = submitted === undefined ? "which no client sent" : "which differs from what its client sent";
       this.report(
         "C4",

@@ -4,16 +4,16 @@
  */
 import { Worker } from "node:worker_threads";
 import { runDefaultCampaign } from "../campaign/campaign.ts";
-import { runScenarioCampaign } from "../campaign/scenario-campaign.ts";
+import type { Plan } from "../facts/config.ts";
 import type { FaultKind } from "../facts/fault.ts";
 import type { RecordedFailure } from "../report/record-failure.ts";
-import { SCENARIOS } from "../scenarios/index.ts";
 
 /** The campaign to run, that is, a series of runs with consecutive seeds. */
 export interface ChildTask {
   readonly seed: number;
   readonly seeds: number;
-  readonly scenario?: string | undefined;
+  /** See `Mutant.needs`. By default, no run is left out. */
+  readonly needs?: string | undefined;
   readonly seconds: number;
   readonly without: readonly FaultKind[];
   readonly cpuSecondsMax: number;
@@ -91,6 +91,12 @@ function cpuSeconds(): number {
   return Math.round((user + system) / 1e4 - 100 * idleAtSeconds) / 100;
 }
 
+function partsOf(plan: Plan | null): readonly string[] {
+  return plan === null
+    ? ["models"]
+    : [plan.scenario, ...plan.workloads, ...(plan.workloads.length > 0 ? ["workloads"] : [])];
+}
+
 async function run(task: ChildTask): Promise<ChildResult> {
   let kill: Kill | null = null;
   const { seed, seeds, seconds, without, cpuSecondsMax, shrinkCpuSecondsMax } = task;
@@ -110,6 +116,7 @@ async function run(task: ChildTask): Promise<ChildResult> {
     shrink: { runsMax: isSmall ? Infinity : 0, cpuMsMax: shrinkCpuSecondsMax * 1000, simplify: false },
     failuresMax: 1,
     repeatsRuns: false,
+    skips: (plan: Plan | null) => task.needs !== undefined && !partsOf(plan).includes(task.needs),
     progress: () => undefined,
     violationFound: ({ invariant, witness }: Pick<Kill, "invariant" | "witness">, before: number) => {
       const wallSeconds = Math.round((performance.now() - beganMs) / 10) / 100;
@@ -117,25 +124,12 @@ async function run(task: ChildTask): Promise<ChildResult> {
       kill = { ...found, ...NOT_SHRUNK, wallSeconds };
     },
   } as const;
-  const record = (
-    shrunk: Pick<Kill, "witness" | "faults" | "kinds" | "faultsBefore" | "shrinkRuns" | "minimal">,
-  ): void => {
+  const failed = ({ failure: { witness, faultList, schedule }, ...counts }: RecordedFailure): void => {
     const shrinkCpuSeconds = Math.round((cpuSeconds() - kill!.cpuSeconds) * 100) / 100;
-    kill = { ...kill!, ...shrunk, kinds: [...new Set(shrunk.kinds)], shrinkCpuSeconds, isSmall };
+    const kinds = [...new Set(schedule.map(({ kind }) => kind))];
+    kill = { ...kill!, ...counts, witness, faults: faultList, kinds, shrinkCpuSeconds, isSmall };
   };
-  const failed = ({ failure: { witness, faultList, schedule }, ...counts }: RecordedFailure): void =>
-    record({ ...counts, witness, faults: faultList, kinds: schedule.map(({ kind }) => kind) });
-  const scenario = SCENARIOS.find(({ name }) => name === task.scenario);
-  if (scenario?.name !== task.scenario) throw new Error(`there is no scenario ${task.scenario}`);
-  const { runs } = await (scenario === undefined
-    ? runDefaultCampaign(isSmall ? { ...options, failed } : options)
-    : runScenarioCampaign(scenario, {
-        ...options,
-        failed: ({ witness, faults, faultsBefore, shrinkRuns, minimal }) => {
-          const [descriptions, kinds] = [faults.map((each) => each.description), faults.map(({ kind }) => kind)];
-          record({ witness, faults: descriptions, kinds, faultsBefore, shrinkRuns, minimal });
-        },
-      }));
+  const { runs } = await runDefaultCampaign(isSmall ? { ...options, failed } : options);
   return { runs, cpuSeconds: cpuSeconds(), kill };
 }
 

@@ -166,8 +166,7 @@ class Campaign {
    */
   async runUnmodified(): Promise<void> {
     const { file, ignoresEarlierResults, isJson } = this.#settings;
-    const ofDefaultRun = MUTANTS.filter(({ scenario }) => scenario === undefined);
-    const seeds = Math.max(50, ...ofDefaultRun.map((mutant) => this.resultOf(mutant)?.kill?.seeds ?? 0));
+    const seeds = Math.max(50, ...MUTANTS.map((mutant) => this.resultOf(mutant)?.kill?.seeds ?? 0));
     if (!ignoresEarlierResults && this.results.clean !== null && this.results.clean.seeds >= seeds) return;
     const clean = await runUnmodified(seeds, this.#options);
     this.results = { ...this.results, clean };

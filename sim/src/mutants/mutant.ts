@@ -17,8 +17,11 @@ export interface Mutant {
    * only a similar bug. The text names the excluded bug, and says why it cannot occur.
    */
   readonly originalBug?: string;
-  /** The scenario whose runs find the bug. By default, the default run does. A scenario has no control run. */
-  readonly scenario?: string;
+  /**
+   * The scenario or workload without which the bug does no harm; `workloads` stands for any workload. The hunt saves time
+   * by leaving out the other runs of the campaign. Such a bug has no control run. By default, no run is left out.
+   */
+  readonly needs?: string;
   readonly patches: readonly Patch[];
   /** Ids of the invariants that should detect the bug. The kill table shows which one did. */
   readonly expects: readonly string[];

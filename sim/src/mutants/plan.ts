@@ -20,7 +20,7 @@ export function nextStep(mutant: Mutant, result: HuntResult | undefined, options
   if (kill === null) return null;
   if (options.shrinkCpuSecondsMax > 0 && !kill.isSmall) return "shrink";
   const isControlled = control !== null && String(control.without) === String(faultsOmittedInControl(mutant));
-  return options.control && !isControlled && mutant.scenario === undefined ? "control" : null;
+  return options.control && !isControlled && mutant.needs === undefined ? "control" : null;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { FAULT_KINDS } from "../facts/fault.ts";
-import { sentenceOf } from "../scenarios/index.ts";
+import { type InvariantId, INVARIANTS } from "../facts/catalogue.ts";
 import type { Kill } from "./child.ts";
 import { checksumOf, HUNT_SECONDS, type HuntResult } from "./hunt.ts";
 import { type Mutant, rowOf } from "./mutant.ts";
@@ -122,9 +122,9 @@ export function tableOf(mutants: readonly Mutant[], results: Results, sources: s
   const currentResults = resultsOf(mutants, results);
   const { killed, survivors } = summaryOf(mutants, results);
   const kills = [...currentResults.values()].flatMap(({ kill }) => (kill === null ? [] : [kill]));
-  const violatedInvariants = mutants.flatMap(({ id, scenario }) => {
+  const violatedInvariants = mutants.flatMap(({ id }) => {
     const invariant = currentResults.get(id)?.kill?.invariant;
-    return invariant === undefined ? [] : [`- **${invariant}**: ${sentenceOf(invariant, scenario)}`];
+    return invariant === undefined ? [] : [`- **${invariant}**: ${INVARIANTS[invariant as InvariantId]}`];
   });
   const medianKillSeconds = medianOf(kills.map(({ cpuSeconds }) => cpuSeconds));
   const longestKill = Math.max(0, ...kills.map(({ cpuSeconds }) => cpuSeconds));
@@ -167,16 +167,16 @@ ${[...new Set(violatedInvariants)].sort().join("\n")}
 /** Creates the page `docs/kill-table.md`. */
 export function pageOf(mutants: readonly Mutant[], results: Results): string {
   const currentResults = resultsOf(mutants, results);
-  const rows = mutants.map(({ id, what, scenario, expects }) => {
+  const rows = mutants.map(({ id, what, expects }) => {
     const result = currentResults.get(id);
     const verdict = result === undefined ? `${expects.join(", ")}?` : (result.kill?.invariant ?? "**survived**");
-    return `| ${id} | ${what} | ${verdict}${scenario === undefined ? "" : ` (${scenario})`} |`;
+    return `| ${id} | ${what} | ${verdict} |`;
   });
   return `# The kill table
 
 Each row is a bug that similar systems have had. A [patch](../sim/src/mutants/patches) plants it into a copy of the
-sources, and the usual campaign, or that of the scenario in brackets, runs on that copy until an
-[invariant](simulator.md) fails. \`npm run sim:kill-table\` generates this page. A question mark means that no hunt
+sources, and the usual campaign runs on that copy until an [invariant](simulator.md) fails.
+ \`npm run sim:kill-table\` generates this page. A question mark means that no hunt
 for this page ran long enough to find the bug, so these invariants are only expected to.
 
 | Row | What is wrong | Invariant |

@@ -5,6 +5,7 @@ import { LOW_VALUES } from "../facts/low-limits.ts";
 import { configOf } from "../faults/swarm.ts";
 import { INVARIANTS } from "../facts/catalogue.ts";
 import { PLANTED_BUGS, QUORUMS, type RunConfig } from "../facts/config.ts";
+import { SCENARIO_NAMES } from "../scenarios/draw.ts";
 import type { Repro } from "./repro.ts";
 
 /**
@@ -96,6 +97,10 @@ function parseRepro(text: string, file: string): Repro {
     `"config.lowLimits" must have known limits, each a number of 0 or more`,
   );
   must(typeof moment === "string", `"config.moment" must be a text`);
+  must(
+    fields["plan"] === undefined || isPlan(fields["plan"]),
+    `"config.plan" must name a scenario, its workloads and a turn`,
+  );
   must(Array.isArray(schedule), `"schedule" must be a list of faults`);
   for (const [index, fault] of (schedule as readonly unknown[]).entries()) mustBeFault(index, fault, must);
   return repro as Repro;
@@ -133,6 +138,11 @@ function isObject(value: unknown): value is Json {
 
 function isListOf(value: unknown, isOne: (each: unknown) => boolean): boolean {
   return Array.isArray(value) && value.every(isOne);
+}
+
+function isPlan(value: unknown): boolean {
+  const isName = (name: unknown): boolean => SCENARIO_NAMES.includes(name as string);
+  return isObject(value) && isName(value["scenario"]) && isListOf(value["workloads"], isName) && isWhole(value["turn"]);
 }
 
 function isCall(value: unknown): boolean {

@@ -4,7 +4,7 @@ import type { Violation } from "../facts/catalogue.ts";
 import type { FailingCase, ShrinkBudget } from "../shrink/attempts.ts";
 import { shrink } from "../shrink/shrink.ts";
 import { runOnce } from "../run/run.ts";
-import { reproOf } from "./repro.ts";
+import { reproOf, withFaultLines } from "./repro.ts";
 import { TraceRecorder } from "./trace-recorder.ts";
 import type { Failure } from "./write-failure.ts";
 
@@ -35,7 +35,8 @@ export async function recordFailure(
   const recorder = new TraceRecorder();
   const { config, seed, schedule, runs, minimal } = shrunk;
   const systemUnderTest = systemUnderTestFor(config);
-  const { violation, hash } = await runOnce(config, seed, schedule, systemUnderTest, [recorder]);
+  const result = await runOnce(config, seed, schedule, systemUnderTest, [recorder]);
+  const { violation, hash } = result;
   // If the same run succeeds now, it is not deterministic: the failure depends on something outside
   // the run.
   const shrinkLog =
@@ -43,7 +44,10 @@ export async function recordFailure(
   const finalViolation = violation ?? found;
   return {
     failure: {
-      ...reproOf({ ...shrunk, shrinkLog }, finalViolation, hash, systemUnderTest, recorder.faultOutcomes),
+      ...withFaultLines(
+        reproOf({ ...shrunk, shrinkLog }, finalViolation, hash, systemUnderTest, recorder.faultOutcomes),
+        result,
+      ),
       trace: recorder.trace(finalViolation),
     },
     faultsBefore: failing.schedule.length,

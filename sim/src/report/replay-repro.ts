@@ -3,7 +3,7 @@ import { machineNames, type SystemUnderTest, type CreateSystemUnderTest } from "
 import { runOnce } from "../run/run.ts";
 import { divergenceOf } from "./divergence.ts";
 import { ReproError } from "./read-repro.ts";
-import { type Repro, reproOf } from "./repro.ts";
+import { type Repro, reproOf, withFaultLines } from "./repro.ts";
 import { TraceRecorder } from "./trace-recorder.ts";
 import type { Failure } from "./write-failure.ts";
 
@@ -51,10 +51,11 @@ export async function replayRepro(
 async function replayOnce(repro: Repro, systemUnderTest: SystemUnderTest): Promise<ReplayResult> {
   const { config, seed, schedule } = repro;
   const recorder = new TraceRecorder();
-  const { violation, hash, simulatedMs } = await runOnce(config, seed, schedule, systemUnderTest, [recorder]);
+  const result = await runOnce(config, seed, schedule, systemUnderTest, [recorder]);
+  const { violation, hash, simulatedMs } = result;
   const isSame = violation?.invariant === repro.invariant && hash === repro.hash;
   if (violation === null) return { hash, simulatedMs, isSame, failure: null };
-  const newRepro = reproOf(repro, violation, hash, systemUnderTest, recorder.faultOutcomes);
+  const newRepro = withFaultLines(reproOf(repro, violation, hash, systemUnderTest, recorder.faultOutcomes), result);
   return { hash, simulatedMs, isSame, failure: { ...newRepro, trace: recorder.trace(violation) } };
 }
 

@@ -1,4 +1,5 @@
 import { writeFileSync } from "node:fs";
+import type { RunResult } from "../run/run.ts";
 import { machineNames, type SystemUnderTest } from "../clients/program.ts";
 import type { Fault } from "../facts/fault.ts";
 import type { InvolvedNodes } from "../faults/strike.ts";
@@ -54,6 +55,15 @@ export function reproOf(
   const sentence = INVARIANTS[invariant];
   const description = { invariant, sentence, witness, atMs: violation.atMs, hash, faultList, shrinkLog, whyNecessary };
   return { format: 2, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
+}
+
+/** In a scenario, only the run knows when each fault has struck, and what it has hit. */
+export function withFaultLines<R extends Repro>(repro: R, { faultLines }: Pick<RunResult, "faultLines">): R {
+  if (faultLines === undefined) return repro;
+  return {
+    ...repro,
+    faultList: repro.schedule.map(({ kind }, index) => faultLines.get(index) ?? `${kind} has not struck`),
+  };
 }
 
 export function writeRepro(file: string, repro: Repro): void {

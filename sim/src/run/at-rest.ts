@@ -1,10 +1,10 @@
-import type { SimulatedNode } from "../world/simulated-node.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
 
 /**
  * Names a queue, window or quota of a node that is not at its idle value; undefined if there is none. All clients must
  * have ended.
  */
-export function findBusyGauge(node: SimulatedNode): string | undefined {
+export function findBusyGauge(node: VirtualNode): string | undefined {
   const gauges: [name: string, excess: number][] = [];
   for (const replica of node.replicas) {
     const { group, role, leader, waiting, waitingBytes, undecided, watchers, counters } = replica.status();
@@ -16,7 +16,7 @@ export function findBusyGauge(node: SimulatedNode): string | undefined {
       [`undecided batches in group ${group}`, undecided],
       [`waiting reads in group ${group}`, counters["reads-waiting"]!],
       [`open requests in group ${group}`, counters["requests-open"]!],
-      [`watchers of ended clients in group ${group}`, watchers - node.ownWatchCount(group)],
+      [`watchers of ended clients in group ${group}`, watchers - (node.running?.replicas.ownWatchCount(group) ?? 0)],
     );
   }
   // A count below zero is wrong too, but more watches may be open than the replica still serves.
@@ -25,7 +25,7 @@ export function findBusyGauge(node: SimulatedNode): string | undefined {
 }
 
 /** Describes the requests that a node has not answered; undefined if there are none. */
-export function findOpenRequests(node: SimulatedNode): string | undefined {
-  const count = node.running?.clients.openRequests() ?? 0;
+export function findOpenRequests(node: VirtualNode): string | undefined {
+  const count = node.running?.node.clients.openRequests() ?? 0;
   return count === 0 ? undefined : `node ${node.id} has not answered ${count} requests`;
 }

@@ -1,7 +1,7 @@
 import type { ReplicaState } from "@quorate/log";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { ModelGroup } from "../model/model-group.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**
  * How long calls may still fail after the cluster serves again, in milliseconds. In this time,
@@ -17,16 +17,16 @@ const LAG_SLOTS_MAX = 64;
  * follow the same leader and have repaired their disks. The core is the set of nodes that were
  * healed.
  */
-export function isCoreServing({ groups }: World, core: readonly SimulatedNode[]): boolean {
+export function isCoreServing({ groups }: ModelCluster, core: readonly VirtualNode[]): boolean {
   return groups.every((group) => isGroupServing(group, core));
 }
 
-function isGroupServing({ id, members, operator }: SimulatedGroup, core: readonly SimulatedNode[]): boolean {
+function isGroupServing({ id, members, operator }: ModelGroup, core: readonly VirtualNode[]): boolean {
   if (members.currentMembers === null || !operator.isSettled()) return false;
   let first: ReplicaState | null = null;
   for (const node of core) {
     if (!isMember(node, members)) continue;
-    const state = node.checkStateIn(id);
+    const state = node.supervisor.checkStateIn(id);
     if (state === null || state.leader === 0 || state.damage.faulty > 0) return false;
     first ??= state;
     if (state.leader !== first.leader || state.appliedTo + LAG_SLOTS_MAX < first.chosenTo) return false;
@@ -38,16 +38,16 @@ function isGroupServing({ id, members, operator }: SimulatedGroup, core: readonl
  * Whether in each group, all members in the core have the same state, and the operator has nothing
  * left to do.
  */
-export function hasConverged({ groups }: World, core: readonly SimulatedNode[]): boolean {
+export function hasConverged({ groups }: ModelCluster, core: readonly VirtualNode[]): boolean {
   return groups.every((group) => hasGroupConverged(group, core));
 }
 
-function hasGroupConverged({ id, members, operator }: SimulatedGroup, core: readonly SimulatedNode[]): boolean {
+function hasGroupConverged({ id, members, operator }: ModelGroup, core: readonly VirtualNode[]): boolean {
   if (members.currentMembers === null || !operator.isSettled()) return false;
   let first: ReplicaState | null = null;
   for (const node of core) {
     if (!isMember(node, members)) continue;
-    const state = node.checkStateIn(id);
+    const state = node.supervisor.checkStateIn(id);
     if (state === null || state.appliedTo !== state.chosenTo || state.undecided > 0) return false;
     first ??= state;
     // A leader outside the core cannot work, even if its followers have not noticed this yet.
@@ -57,7 +57,7 @@ function hasGroupConverged({ id, members, operator }: SimulatedGroup, core: read
 }
 
 /** Whether the current membership includes this node with its current incarnation. */
-export function isMember(node: SimulatedNode, { currentMembers }: SimulatedGroup["members"]): boolean {
+export function isMember(node: VirtualNode, { currentMembers }: ModelGroup["members"]): boolean {
   if (currentMembers === null) return false;
   return [...currentMembers.voters, ...currentMembers.nonVoters].some(
     (member) => member.node === node.id && member.incarnation === node.incarnation,
@@ -65,7 +65,7 @@ export function isMember(node: SimulatedNode, { currentMembers }: SimulatedGroup
 }
 
 /** Describes the state of a node in each group, for reports. */
-export function describeNode({ groups }: World, node: SimulatedNode): string {
+export function describeNode({ groups }: ModelCluster, node: VirtualNode): string {
   const states = groups.map(({ id }) => {
     const state = node.replicaOf(id)?.state();
     const where = groups.length === 1 ? "" : `in group ${id}, `;
@@ -81,9 +81,9 @@ export function describeNode({ groups }: World, node: SimulatedNode): string {
 }
 
 /** Describes a member of group 1 in the core whose present process the catalog does not know; undefined if there is none. */
-export function findUnregistered({ catalog, members }: World, core: readonly SimulatedNode[]): string | undefined {
+export function findUnregistered({ catalog, members }: ModelCluster, core: readonly VirtualNode[]): string | undefined {
   return core
     .filter((node) => isMember(node, members))
-    .map(({ running }) => (running === null ? "" : catalog.explainOutdatedEntry(running.host!.status())))
+    .map(({ running }) => (running === null ? "" : catalog.explainOutdatedEntry(running.node.host!.status())))
     .find((problem) => problem !== "");
 }

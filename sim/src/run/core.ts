@@ -1,7 +1,7 @@
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**
  * Chooses the core: the nodes that work again when the faults are over. The other nodes never
@@ -11,7 +11,7 @@ import type { World } from "../world/world.ts";
  * out each node, in a random order. It leaves out a node only if the remaining nodes with intact
  * disks are still a quorum of each membership that may decide a slot.
  */
-export function chooseCore(world: World): readonly SimulatedNode[] {
+export function chooseCore(world: ModelCluster): readonly VirtualNode[] {
   const { nodes, seed, config, groups } = world;
   const bits = keyedBits(seed, Purpose.core, 0);
   // A cluster needs all of its initial nodes until it has formed, and has created its keyed groups.
@@ -23,7 +23,7 @@ export function chooseCore(world: World): readonly SimulatedNode[] {
   // Only all members together, or an operator, can skip a failed step (rule 28).
   if (world.shortStacks.hasStepFailed) return nodes;
   const memberships = groups.flatMap(({ operator }) => operator.possibleMemberships());
-  let core: readonly SimulatedNode[] = nodes;
+  let core: readonly VirtualNode[] = nodes;
   const order = [...nodes].sort((left, right) => rank(seed, left) - rank(seed, right));
   // If a third of the nodes is silent, the placement controllers only wait. So leave out fewer.
   const coreMin = world.placement !== null && (bits >>> 2) % 4 !== 0 ? Math.floor((2 * nodes.length) / 3) + 1 : 0;
@@ -42,16 +42,16 @@ export function chooseCore(world: World): readonly SimulatedNode[] {
  * Disables a node outside the core for the rest of the run. The node loses power, or one direction
  * of its links to the core is cut.
  */
-export function disableOutsideCore(world: World, node: SimulatedNode, core: readonly SimulatedNode[]): void {
+export function disableOutsideCore(world: ModelCluster, node: VirtualNode, core: readonly VirtualNode[]): void {
   const bits = keyedBits(world.seed, Purpose.core, node.id, 1);
   if (bits % 2 === 0) return node.losePower(world.seed);
-  node.start();
+  node.supervisor.start();
   for (const { id } of core) {
     if (bits % 4 === 1) world.network.cut(node.id, id);
     else world.network.cut(id, node.id);
   }
 }
 
-function rank(seed: number, { id }: SimulatedNode): number {
+function rank(seed: number, { id }: VirtualNode): number {
   return keyedBits(seed, Purpose.core, id);
 }

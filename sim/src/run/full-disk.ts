@@ -1,10 +1,10 @@
 import { KV_NAME } from "@quorate/kv";
 import { writeLargeValues } from "../clients/large-values.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
-import type { SimulatedClient } from "../world/simulated-client.ts";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import type { SimulatedClient } from "../model/simulated-client.ts";
+import type { ModelGroup } from "../model/model-group.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**
  * Maximum time in milliseconds until the writes of a client fill the current log segment. A node
@@ -23,15 +23,15 @@ export const HANDOVER_MS_MAX = 5000;
  * the other voters of the group can write without this node.
  */
 export function canFillDisk(
-  { groups, systemUnderTest }: World,
-  core: readonly SimulatedNode[],
-  node: SimulatedNode,
+  { groups, systemUnderTest }: ModelCluster,
+  core: readonly VirtualNode[],
+  node: VirtualNode,
 ): boolean {
   return systemUnderTest.ownMachines.includes(KV_NAME) && canSpare(groups[0]!, core, node);
 }
 
 /** Whether a node leads a group whose other voters can write without it. */
-export function leadsSparingGroup({ groups }: World, core: readonly SimulatedNode[], node: SimulatedNode): boolean {
+export function leadsSparingGroup({ groups }: ModelCluster, core: readonly VirtualNode[], node: VirtualNode): boolean {
   return groups.some((group) => node.openBallotIn(group.id) !== 0 && canSpare(group, core, node));
 }
 
@@ -39,7 +39,7 @@ export function leadsSparingGroup({ groups }: World, core: readonly SimulatedNod
  * Whether the other voters in `core` can elect a leader and write without this node. The core is
  * the set of nodes that were healed after the faults.
  */
-function canSpare({ members }: SimulatedGroup, core: readonly SimulatedNode[], { id }: SimulatedNode): boolean {
+function canSpare({ members }: ModelGroup, core: readonly VirtualNode[], { id }: VirtualNode): boolean {
   if (members.currentMembers === null) return false;
   return areBothQuorums(
     members.currentMembers,
@@ -52,12 +52,12 @@ function canSpare({ members }: SimulatedGroup, core: readonly SimulatedNode[], {
  * or until `mustHandOver` returns false. Returns a function that frees the disk.
  */
 export function fillDiskOf(
-  world: World,
-  node: SimulatedNode,
+  world: ModelCluster,
+  node: VirtualNode,
   client: SimulatedClient,
   mustHandOver: () => boolean,
 ): () => void {
-  const freeDisk = node.fillDisk({ freeBytes: 0, copiesOnWrite: false });
+  const freeDisk = node.disk.fill({ freeBytes: 0, copiesOnWrite: false });
   let isOver = false;
   const isEnough = (): boolean => isOver || node.isDiskFull || !mustHandOver();
   void writeLargeValues(world, client, isEnough);

@@ -5,10 +5,10 @@ import { CUT_LINKS, POWER_LOSSES, RESTARTS } from "../facts/fault-effects.ts";
 import { keyedBits, Purpose } from "../facts/keyed-random.ts";
 import { DO_NOTHING, type Undo, undoAll } from "../faults/strike.ts";
 import { areBothQuorums } from "../world/active-memberships.ts";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import type { ModelGroup } from "../model/model-group.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import { describeNode, isMember } from "./calm.ts";
 
 /** A group counts as idle once its leader has sent nothing for this many election timeouts. */
@@ -41,9 +41,9 @@ const SESSION_TTL_MS = 10_000;
  * campaign without these faults would still find the bugs that they reveal.
  */
 export class IdleGroupTest {
-  readonly #world: World;
-  readonly #core: readonly SimulatedNode[];
-  readonly #group: SimulatedGroup;
+  readonly #world: ModelCluster;
+  readonly #core: readonly VirtualNode[];
+  readonly #group: ModelGroup;
   readonly #runUntil: (endMs: number, isMet: () => boolean) => Promise<void>;
   readonly #bits: number;
   /**
@@ -56,8 +56,8 @@ export class IdleGroupTest {
 
   /** @param runUntil - runs the simulation until the condition is met, or until this time. */
   constructor(
-    world: World,
-    core: readonly SimulatedNode[],
+    world: ModelCluster,
+    core: readonly VirtualNode[],
     runUntil: (endMs: number, isMet: () => boolean) => Promise<void>,
   ) {
     this.#world = world;
@@ -130,7 +130,7 @@ export class IdleGroupTest {
     const members = this.#core.filter((node) => isMember(node, this.#group.members));
     const one = members[(this.#bits >>> 8) % members.length]!;
     const other = members[(this.#bits >>> 16) % members.length]!;
-    const canSpare = (node: SimulatedNode): boolean =>
+    const canSpare = (node: VirtualNode): boolean =>
       this.#hasQuorum(
         this.#group,
         members.filter((each) => each !== node),
@@ -152,7 +152,7 @@ export class IdleGroupTest {
    * Ends the process of a node, and returns a description. If only the process dies, the other nodes
    * notice it at once. If the machine loses power, they notice only its silence.
    */
-  #stop(node: SimulatedNode): string {
+  #stop(node: VirtualNode): string {
     const losesPower = this.#has(POWER_LOSSES) && (this.#bits >>> 27) % 4 !== 0;
     if (losesPower) node.losePower(this.#bits);
     else node.kill();
@@ -165,7 +165,7 @@ export class IdleGroupTest {
    */
   #stopMainGroup(): string | null {
     const [mainGroup] = this.#world.groups;
-    const isInGroup = (node: SimulatedNode): number => (isMember(node, this.#group.members) ? 1 : 0);
+    const isInGroup = (node: VirtualNode): number => (isMember(node, this.#group.members) ? 1 : 0);
     let running = this.#core.filter((node) => node.process !== null);
     for (const node of [...running].sort((one, two) => isInGroup(one) - isInGroup(two))) {
       const others = running.filter((each) => each !== node);
@@ -180,13 +180,13 @@ export class IdleGroupTest {
     return `group ${MAIN_GROUP} has no quorum${restarts ? ", and all nodes have restarted" : ""}`;
   }
 
-  #restart(nodes: readonly SimulatedNode[]): void {
+  #restart(nodes: readonly VirtualNode[]): void {
     for (const node of nodes) node.kill();
-    for (const node of nodes) node.start();
+    for (const node of nodes) node.supervisor.start();
   }
 
   /** Whether these nodes can elect a leader. Replicas that have lost votes do not vote any more. */
-  #hasQuorum({ id: group, members: { currentMembers } }: SimulatedGroup, running: readonly SimulatedNode[]): boolean {
+  #hasQuorum({ id: group, members: { currentMembers } }: ModelGroup, running: readonly VirtualNode[]): boolean {
     const voters = running.filter((node) => node.replicaOf(group)?.state().damage.abstains !== true);
     return (
       currentMembers !== null &&

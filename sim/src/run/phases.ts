@@ -3,19 +3,19 @@ import type { Verdict } from "@quorate/check";
 import type { Program, SystemUnderTest } from "../clients/program.ts";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Fault } from "../facts/fault.ts";
-import { durationMs, strike, targetGroup } from "../faults/table.ts";
+import { Injector } from "../faults/injector.ts";
 import type { LivenessChecker } from "../invariants/liveness.ts";
 import { ResourceChecker, type ResourceUse } from "../invariants/resources.ts";
-import { OmittedCall } from "../world/call-ledger.ts";
-import { SimulatedClient } from "../world/simulated-client.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import { logBytesMaxOf } from "../world/node-limits.ts";
-import { MAIN_GROUP } from "../world/machines-under-test.ts";
-import type { World } from "../world/world.ts";
+import { OmittedCall } from "../model/call-ledger.ts";
+import { SimulatedClient } from "../model/simulated-client.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import { logBytesMaxOf } from "../model/node-limits.ts";
+import { MAIN_GROUP } from "../model/machines-under-test.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import { findBusyGauge, findOpenRequests } from "./at-rest.ts";
 import { describeNode, findUnregistered, GRACE_MS, hasConverged, isMember, isCoreServing } from "./calm.ts";
 import { chooseCore, disableOutsideCore } from "./core.ts";
-import { drain, type PromiseWatch } from "./drain.ts";
+import { drain, type PromiseWatch } from "../world/drain.ts";
 import { IdleGroupTest } from "./idle-groups.ts";
 import { testPlacement } from "./placement-test.ts";
 import { findStrayReplica } from "./stray-replicas.ts";
@@ -51,22 +51,28 @@ const REST_POLL_MS = 20;
 export class Phases {
   /** The verdict of the search for a linearization; null if there was no search. */
   searchVerdict: Verdict | null = null;
-  readonly #world: World;
+  readonly #world: ModelCluster;
   readonly #systemUnderTest: SystemUnderTest;
   readonly #promises: PromiseWatch;
   readonly #programs = new Map<SimulatedClient, Program>();
-  readonly #undos = new Set<() => void>();
+  readonly #injector: Injector;
   /** All clients of the run, also those that have ended. */
   readonly #clients: SimulatedClient[] = [];
-  #core: readonly SimulatedNode[] = [];
+  #core: readonly VirtualNode[] = [];
 
-  constructor(world: World, systemUnderTest: SystemUnderTest, schedule: readonly Fault[], promises: PromiseWatch) {
+  constructor(
+    world: ModelCluster,
+    systemUnderTest: SystemUnderTest,
+    schedule: readonly Fault[],
+    promises: PromiseWatch,
+  ) {
     this.#world = world;
     this.#promises = promises;
     this.#systemUnderTest = systemUnderTest;
     world.replaceClient = (client) => this.#replaceClient(client);
     for (const program of systemUnderTest.programs) this.#addClient(program);
-    this.#scheduleFaults(schedule);
+    this.#injector = new Injector(world.world, world.config, schedule);
+    this.#injector.begin([world]);
   }
 
   /** Kills a client process abruptly and starts another one in its place. */
@@ -107,9 +113,9 @@ export class Phases {
     this.#world.history.check(report);
     if (this.#world.violation !== null || this.#world.seed % SEARCH_EVERY === 0)
       this.searchVerdict = this.#world.history.search(report);
-    for (const node of this.#world.nodes) node.recordRequestCoverage();
+    for (const node of this.#world.nodes) node.running?.recordRequestCoverage();
     for (const node of this.#world.nodes)
-      for (const { id } of this.#world.groups) this.#world.hash.add(node.checkStateIn(id)?.appliedTo ?? 0);
+      for (const { id } of this.#world.groups) this.#world.hash.add(node.supervisor.checkStateIn(id)?.appliedTo ?? 0);
     this.#world.hash.add(this.#world.history.length);
     this.#world.hash.add(this.#world.time.nowMs);
   }
@@ -250,8 +256,8 @@ export class Phases {
     return this.#core.flatMap((node) => {
       const states = this.#world.groups.flatMap(({ id }) => node.replicaOf(id)?.state() ?? []);
       if (states.length === 0) return [];
-      const paths = node.disk.paths().filter((path) => path.startsWith("wal/"));
-      const walBytes = paths.reduce((sum, path) => sum + node.disk.durableContent(path).length, 0);
+      const paths = node.disk.memory.paths().filter((path) => path.startsWith("wal/"));
+      const walBytes = paths.reduce((sum, path) => sum + node.disk.memory.durableContent(path).length, 0);
       const snapshotBytes = node.replicas.reduce((sum, replica) => sum + replica.state().snapshotBytes, 0);
       const waitingCount = states.reduce((sum, { waiting, undecided }) => sum + waiting + undecided, 0);
       const servesAllGroups =
@@ -352,32 +358,8 @@ export class Phases {
     });
   }
 
-  #scheduleFaults(schedule: readonly Fault[]): void {
-    let atMs = 0;
-    for (const [index, fault] of schedule.entries()) {
-      atMs += fault.gapMs;
-      this.#world.time.at(atMs, () => this.#strike(index, fault));
-    }
-  }
-
-  #strike(index: number, fault: Fault): void {
-    if (!this.#world.areFaultsActive) return;
-    const { id, operator } = targetGroup(this.#world, fault);
-    this.#world.observer.faultStruck(index, fault, operator.leader()?.id ?? 0, id);
-    this.#world.currentFault = index;
-    const end = strike(this.#world, fault);
-    const undo = (): void => {
-      if (!this.#undos.delete(undo)) return;
-      end();
-      this.#world.observer.faultEnded(index, fault);
-    };
-    this.#undos.add(undo);
-    this.#world.time.after(durationMs(fault), undo);
-  }
-
   #heal(): void {
-    this.#world.areFaultsActive = false;
-    for (const undo of [...this.#undos]) undo();
+    this.#injector.end();
     this.#core = chooseCore(this.#world);
     // From now on, the operators request no membership changes, because they might need nodes that
     // never recover. The placement controllers must notice by themselves which nodes are dead.
@@ -387,7 +369,7 @@ export class Phases {
     this.#world.calmCore = this.#core;
     this.#world.observer.healed(this.#core.map(({ id }) => id));
     for (const node of this.#world.nodes) {
-      if (this.#core.includes(node)) node.start();
+      if (this.#core.includes(node)) node.supervisor.start();
       else disableOutsideCore(this.#world, node, this.#core);
     }
   }

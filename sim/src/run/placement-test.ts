@@ -1,8 +1,8 @@
-import { MAIN_GROUP, supports } from "../world/machines-under-test.ts";
-import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../world/placement.ts";
-import type { SimulatedGroup } from "../world/simulated-group.ts";
-import type { SimulatedNode } from "../world/simulated-node.ts";
-import type { World } from "../world/world.ts";
+import { MAIN_GROUP, supports } from "../model/machines-under-test.ts";
+import { describeSizes, type Placement, REPAIR_AFTER_MS } from "../model/placement.ts";
+import type { ModelGroup } from "../model/model-group.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import type { ModelCluster } from "../model/model-cluster.ts";
 import { findUnregistered } from "./calm.ts";
 
 /** The number of voters that the controllers want for each group. */
@@ -23,10 +23,10 @@ const CHECK_EVERY_MS = 50;
 
 /** A healed world with placement controllers. */
 interface HealedWorld {
-  readonly world: World;
+  readonly world: ModelCluster;
   readonly placement: Placement;
   /** The nodes that work again. */
-  readonly core: readonly SimulatedNode[];
+  readonly core: readonly VirtualNode[];
 }
 
 /** A violation: the replicas of a group are on the wrong nodes. */
@@ -44,9 +44,9 @@ interface Misplacement {
  * @param runUntil - runs the simulation until the condition is met, or until this time.
  */
 export async function testPlacement(
-  world: World,
+  world: ModelCluster,
   placement: Placement,
-  core: readonly SimulatedNode[],
+  core: readonly VirtualNode[],
   runUntil: (endMs: number, isMet: () => boolean) => Promise<void>,
 ): Promise<void> {
   const { time, groups } = world;
@@ -100,7 +100,7 @@ function isOutage(healed: HealedWorld): boolean {
 }
 
 /** Whether a node is a member of a keyed group, as far as the replicas in the core know. */
-function hasReplica({ world, core }: HealedWorld, { id }: SimulatedNode): boolean {
+function hasReplica({ world, core }: HealedWorld, { id }: VirtualNode): boolean {
   const states = world.groups
     .filter((group) => group.id !== MAIN_GROUP)
     .flatMap((group) => core.flatMap((node) => node.replicaOf(group.id)?.state() ?? []));
@@ -111,14 +111,14 @@ function hasReplica({ world, core }: HealedWorld, { id }: SimulatedNode): boolea
 }
 
 /** Whether this node does not answer the controllers, because nothing passes in one direction. */
-function isSilent({ world: { network }, core }: HealedWorld, node: SimulatedNode): boolean {
+function isSilent({ world: { network }, core }: HealedWorld, node: VirtualNode): boolean {
   if (core.includes(node)) return false;
   const { id } = core[0]!;
   return node.process === null || network.isCut(node.id, id) || network.isCut(id, node.id);
 }
 
 /** Returns why the replicas of a group are not where they should be; null if they are. */
-function findMisplacement(healed: HealedWorld, group: SimulatedGroup): Misplacement | null {
+function findMisplacement(healed: HealedWorld, group: ModelGroup): Misplacement | null {
   const free = findFreeNodes(healed, group);
   const wrongReplica = findWrongReplica(healed, group, free);
   if (wrongReplica !== null) return { invariant: "P5", what: `group ${group.id} ${wrongReplica}` };
@@ -127,7 +127,7 @@ function findMisplacement(healed: HealedWorld, group: SimulatedGroup): Misplacem
 }
 
 /** Returns the nodes that could have one more replica of a group. */
-function findFreeNodes({ world, placement, core }: HealedWorld, group: SimulatedGroup): readonly SimulatedNode[] {
+function findFreeNodes({ world, placement, core }: HealedWorld, group: ModelGroup): readonly VirtualNode[] {
   const { voters = [] } = group.members.currentMembers ?? {};
   const versions = group.operator.leader()?.replicaOf(group.id)?.state().versions ?? new Map<string, number>();
   return core.filter(
@@ -141,7 +141,7 @@ function findFreeNodes({ world, placement, core }: HealedWorld, group: Simulated
 }
 
 /** Returns which replica a group has on a wrong node, or which it lacks; null if there is none. */
-function findWrongReplica(healed: HealedWorld, group: SimulatedGroup, [free]: readonly SimulatedNode[]): string | null {
+function findWrongReplica(healed: HealedWorld, group: ModelGroup, [free]: readonly VirtualNode[]): string | null {
   const { world, placement } = healed;
   const { voters = [], nonVoters = [] } = group.members.currentMembers ?? {};
   if (nonVoters.length > 0) return `still has a new replica on node ${nonVoters[0]!.node} that is not a voter`;
@@ -162,11 +162,7 @@ function findWrongReplica(healed: HealedWorld, group: SimulatedGroup, [free]: re
  * Returns why the voters of a group could be in more zones; null if they could not. They could if
  * two of them share a zone, and a free node is in a zone without voters.
  */
-function findSharedZone(
-  { placement }: HealedWorld,
-  group: SimulatedGroup,
-  free: readonly SimulatedNode[],
-): string | null {
+function findSharedZone({ placement }: HealedWorld, group: ModelGroup, free: readonly VirtualNode[]): string | null {
   const { voters = [] } = group.members.currentMembers ?? {};
   const zones = placement.countZones(voters);
   if (zones === voters.length) return null;

@@ -1,41 +1,19 @@
-import type { Verdict } from "@quorate/check";
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
 import type { SystemUnderTest } from "../clients/program.ts";
 import type { Fault } from "../facts/fault.ts";
-import type { Violation } from "../facts/catalogue.ts";
 import type { RunConfig } from "../facts/config.ts";
 import type { Observer } from "../facts/observer.ts";
-import { PromiseWatch } from "./drain.ts";
+import { PromiseWatch } from "../world/drain.ts";
+import { findScenario } from "../scenarios/index.ts";
+import { runScenario } from "../scenarios/scenario.ts";
+import { describeError, resultOf, type RunResult } from "../world/run-result.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 import { Phases } from "./phases.ts";
-import { nextTask } from "./task-end.ts";
-import { setTraps } from "./traps.ts";
-import { World } from "../world/world.ts";
+import { nextTask } from "../world/task-end.ts";
+import { setTraps } from "../world/traps.ts";
+import { ModelCluster } from "../model/model-cluster.ts";
 
-/** The result of one run. */
-export interface RunResult {
-  /**
-   * Hash over every step, message, disk operation and client frame, in order. Equal runs have equal
-   * hashes.
-   */
-  readonly hash: string;
-  /** Number of steps. */
-  readonly events: number;
-  readonly simulatedMs: number;
-  readonly violation: Violation | null;
-  /**
-   * The verdict of the search for a linearization of the clients' history; null if there was no
-   * search.
-   */
-  readonly searchVerdict: Verdict | null;
-  /**
-   * The calls that clients made before the final checks, in order. For example, `3:7` is the
-   * seventh call of client 3.
-   */
-  readonly calls: readonly string[];
-  /** Number of calls by key-value clients. */
-  readonly operations: number;
-  readonly coverage: Readonly<Record<string, number>>;
-}
+export type { RunResult };
 
 /**
  * Simulates one run. The result depends only on the arguments, byte for byte. Only one run at a
@@ -55,23 +33,21 @@ export async function runOnce(
   observers: readonly Observer[] = [],
   checked: boolean = true,
 ): Promise<RunResult> {
+  if (config.plan !== undefined)
+    return runScenario(findScenario(config.plan.scenario), config, seed, schedule, observers);
   const promises = new PromiseWatch();
   const restore = setTraps();
   try {
     systemUnderTest.begin();
-    const world = new World(config, seed, systemUnderTest, systemUnderTest.programs.length, observers, checked);
-    const phases = new Phases(world, systemUnderTest, schedule, promises);
+    const world = new VirtualWorld({ seed, limitMs: Infinity });
+    // The phases take each step themselves.
+    world.time.freeze();
+    world.time.onError = (error) => world.report("X1", describeError(error));
+    const cluster = new ModelCluster(world, config, systemUnderTest, observers, checked);
+    const phases = new Phases(cluster, systemUnderTest, schedule, promises);
     await phases.run();
-    return {
-      hash: world.hash.toString(),
-      events: world.time.eventsRun,
-      simulatedMs: world.time.nowMs,
-      violation: world.violation,
-      searchVerdict: phases.searchVerdict,
-      calls: world.calls.callsMade,
-      operations: world.history.length,
-      coverage: world.coverage.all(),
-    };
+    const { searchVerdict } = phases;
+    return { ...resultOf(world), searchVerdict, calls: cluster.calls.callsMade, operations: cluster.history.length };
   } finally {
     restore();
     promises.stop();

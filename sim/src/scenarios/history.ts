@@ -1,5 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { check, HistoryRecorder, type Model, type Scalar, showOperation } from "@quorate/check";
+import type { InvariantId } from "../facts/catalogue.ts";
 import type { ScenarioRun } from "./scenario.ts";
 
 /** The calls of a scenario, as their callers saw them. */
@@ -23,7 +24,7 @@ export class CallHistory {
   }
 
   /** Fails the run with `invariant` if the history is not linearizable. */
-  judge(run: ScenarioRun, invariant: string, model: Model): void {
+  judge(run: ScenarioRun, invariant: InvariantId, model: Model): void {
     const history = this.#recorder.history();
     const { verdict, firstBadEventAt } = check(history, model);
     if (verdict === "unknown") throw new Error("the history is too hard to check");

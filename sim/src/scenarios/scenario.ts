@@ -1,24 +1,42 @@
-import { nextTask } from "../run/task-end.ts";
-import { setTraps } from "../run/traps.ts";
-import { TimeLimitError } from "../virtual/running-time.ts";
-import { type ClusterOptions, VirtualCluster } from "../virtual/virtual-cluster.ts";
-import { VirtualWorld } from "../virtual/virtual-world.ts";
+import type { InvariantId } from "../facts/catalogue.ts";
+import type { Plan, RunConfig } from "../facts/config.ts";
+import type { Fault, FaultKind } from "../facts/fault.ts";
+import type { Observer } from "../facts/observer.ts";
+import type { Step } from "../facts/steps.ts";
+import { Injector, type OwnStrike } from "../faults/injector.ts";
+import { describeError, resultOf, type RunResult } from "../world/run-result.ts";
+import { TimeLimitError } from "../world/running-time.ts";
+import { nextTask } from "../world/task-end.ts";
+import { setTraps } from "../world/traps.ts";
+import { type ClusterOptions, VirtualCluster } from "../world/virtual-cluster.ts";
+import { VirtualWorld } from "../world/virtual-world.ts";
 import { Random } from "./random.ts";
+import { readmit } from "./recovery.ts";
 
 /** A run that has not ended after this much virtual time violates K1. */
 const RUN_MS_MAX = 600_000;
 
-/**
- * A workload with its own clusters, faults and checks. It suits what the default run cannot model, such as several
- * clusters, or groups that come and go. To add one, give it a folder and list it in `index.ts`.
- */
-export interface Scenario {
-  /** The value of `--scenario`. */
-  readonly name: string;
-  /** The sentence of each invariant that `run` checks, by id. X1, X2 and K1 apply to every scenario. */
-  readonly invariants: Readonly<Record<string, string>>;
+/** What a scenario or a workload says about the faults of its runs. */
+export interface FaultWishes {
+  /** The steps that it takes while faults strike. Faults aim at them. */
+  readonly steps: readonly Step[];
+  /** The kinds under which its checks do not hold. */
+  readonly excludes?: readonly FaultKind[];
+  /** Kinds that every run gets, such as `workload` or `site`. */
+  readonly always?: readonly FaultKind[];
+  /** The least mean time between two faults. Their durations grow with it. */
+  readonly gapMs?: number;
   /** Events that a long campaign must reach. */
   readonly events: readonly string[];
+}
+
+/** A layout of clusters, and the story of what happens to it. To add one, give it a folder and list it in `index.ts`. */
+export interface Scenario extends FaultWishes {
+  readonly name: string;
+  /** The share of its runs that get workloads; 0 if it runs only its own clients. */
+  readonly workloadShare: number;
+  /** Whether it needs the production transport between nodes. */
+  readonly needsSockets?: boolean;
   /** May depend on nothing but `run`. An error is a violation of X1. */
   run(run: ScenarioRun): Promise<void>;
 }
@@ -36,65 +54,45 @@ export type Strike = (random: Random, run: ScenarioRun) => Struck | null;
 /** Faults by name. */
 export type Strikes = Readonly<Record<string, Strike>>;
 
-export interface ScenarioViolation {
-  readonly invariant: string;
-  readonly witness: string;
-  readonly atMs: number;
-}
-
-export interface ScenarioFault {
-  /** Identifies the fault among those that the seed draws, from 1. */
-  readonly number: number;
-  readonly kind: string;
-  readonly description: string;
-}
-
-export interface ScenarioResult {
-  /** Equal runs have equal hashes. */
-  readonly hash: string;
-  readonly events: number;
-  readonly simulatedMs: number;
-  readonly violation: ScenarioViolation | null;
-  readonly coverage: Readonly<Record<string, number>>;
-  /** The faults that have struck. */
-  readonly faults: readonly ScenarioFault[];
-}
-
 export interface Disturbance {
   readonly ms: number;
-  /** A run uses about half of these kinds. */
-  readonly faults: Strikes;
-  /** Kinds that it uses in any case. */
-  readonly always?: Strikes;
-  /** Mean time between two faults, and mean duration of one. By default, the seed picks 250 to 1,000. */
-  readonly gapMs?: number;
+  /** Each fault hits one of them. */
+  readonly clusters: readonly VirtualCluster[];
+  /** The faults of the kinds `workload` and `site`. */
+  readonly workload?: Strikes;
+  readonly site?: Strikes;
 }
 
 /** What a scenario uses during one run. */
 export class ScenarioRun {
   readonly seed: number;
+  readonly config: RunConfig;
+  readonly plan: Plan;
   readonly world: VirtualWorld;
-  readonly #scenario: Scenario;
-  readonly #onlyFaults: readonly number[] | null;
-  readonly #coverage: Record<string, number>;
-  readonly #faults: ScenarioFault[] = [];
-  #violation: ScenarioViolation | null = null;
-  #faultCount = 0;
-  #end: () => void = () => undefined;
+  readonly #injector: Injector;
+  /** They observe the first cluster. */
+  readonly #observers: Observer[];
 
-  /** @param onlyFaults - the numbers of the faults that may strike; null for all. */
-  constructor(scenario: Scenario, seed: number, onlyFaults: readonly number[] | null) {
+  constructor(config: RunConfig, seed: number, schedule: readonly Fault[], observers: readonly Observer[]) {
     this.seed = seed;
+    this.config = config;
+    this.plan = config.plan!;
     this.world = new VirtualWorld({ seed, limitMs: RUN_MS_MAX });
     this.world.time.onError = (error) => this.#failWith(error);
-    this.#scenario = scenario;
-    this.#onlyFaults = onlyFaults;
-    this.#coverage = Object.fromEntries(scenario.events.map((event) => [event, 0]));
+    this.#injector = new Injector(this.world, config, schedule);
+    this.#observers = [...observers];
   }
 
-  createCluster(options: ClusterOptions = {}): VirtualCluster {
-    return new VirtualCluster(this.world, options);
-  }
+  /** Returns a cluster whose log is checked. No fault destroys one of its disks, unless `lossesMax` is raised. */
+  readonly createCluster = (options: ClusterOptions = {}): VirtualCluster => {
+    const { wire, kinds: faultKinds } = this.config;
+    const setup = { wire, faultKinds, isChecked: true, ...options.setup };
+    const cluster = new VirtualCluster(this.world, { ...options, setup });
+    cluster.dataLossGuard.lossesMax = 0;
+    for (const node of cluster.nodes) node.supervisor.onRejoined = () => this.spawn(readmit(node));
+    for (const observer of this.#observers.splice(0)) cluster.observe(observer);
+    return cluster;
+  };
 
   startCluster(options: ClusterOptions = {}): Promise<VirtualCluster> {
     return this.createCluster(options).start();
@@ -105,16 +103,12 @@ export class ScenarioRun {
   }
 
   hit(event: string): void {
-    const count = this.#coverage[event];
-    if (count === undefined) throw new Error(`"${event}" is not one of the events of ${this.#scenario.name}`);
-    this.#coverage[event] = count + 1;
+    this.world.coverage.note(event);
   }
 
   /** Ends the run with a violation. The caller continues until its next `await`. */
-  fail(invariant: string, witness: string): void {
-    this.#violation ??= { invariant, witness, atMs: this.world.nowMs };
-    this.world.time.freeze();
-    this.#end();
+  fail(invariant: InvariantId, witness: string): void {
+    this.world.report(invariant, witness);
   }
 
   /** Lets `work` continue in the background. Its error is a violation. */
@@ -122,71 +116,59 @@ export class ScenarioRun {
     work.catch((error: unknown) => this.#failWith(error));
   }
 
-  /** Injects random faults for `ms`, and then ends them all. Restarted nodes may not serve yet. */
-  async disturb({ ms, faults, always = {}, gapMs }: Disturbance): Promise<void> {
-    const { time } = this.world;
-    const plan = this.random(`faults from ${this.#faultCount}`);
-    const strikes = [...plan.some(Object.entries(faults)), ...Object.entries(always)];
-    const meanMs = gapMs ?? plan.pick([250, 500, 1000]);
-    for (let afterMs = plan.below(meanMs); afterMs < ms && strikes.length > 0; afterMs += 1 + plan.below(2 * meanMs)) {
-      const number = ++this.#faultCount;
-      const [kind, strike] = plan.pick(strikes);
-      const forMs = Math.min(plan.below(plan.pick([300, 2 * meanMs, 6 * meanMs])), ms - afterMs - 1);
-      if (this.#onlyFaults?.includes(number) === false) continue;
-      time.after(afterMs, () => {
-        const struck = strike(this.random(`fault ${number}`), this);
-        if (struck === null) return;
-        const description = `${(time.nowMs / 1000).toFixed(3)} s: ${kind} of ${struck.target} for ${forMs} ms`;
-        this.#faults.push({ number, kind, description });
-        if (struck.end !== undefined) time.after(forMs, struck.end);
-      });
-    }
+  /** Lets the next `ms` of the fault schedule pass, and then ends all faults. Restarted nodes may not serve yet. */
+  async disturb({ ms, clusters, ...own }: Disturbance): Promise<void> {
+    // Some kinds hit a node or a client.
+    for (const cluster of clusters) if (cluster.clients.length === 0) cluster.clients.push(cluster.connect());
+    const strike: OwnStrike = ({ kind, randomBits }) => {
+      const random = this.random(`fault ${randomBits}`);
+      const strikes = Object.entries((kind === "site" ? own.site : own.workload) ?? {});
+      const [name, begin] = strikes.length === 0 ? [] : random.pick(strikes);
+      const struck = begin?.(random, this) ?? null;
+      return struck && { ...struck, what: `${name} of ${struck.target}` };
+    };
+    this.#injector.begin(clusters, strike);
     await this.world.sleep(ms);
+    this.#injector.end();
   }
 
   /** Runs the scenario. Use {@link runScenario}. */
-  async complete(): Promise<ScenarioResult> {
+  async complete(scenario: Pick<Scenario, "run">): Promise<RunResult> {
+    const { world } = this;
     await new Promise<void>((resolve) => {
-      this.#end = resolve;
+      world.onViolation = () => (world.time.freeze(), resolve());
       // Time reaches its limit even if nothing else is due.
-      this.world.time.at(RUN_MS_MAX + 1, () => undefined);
-      this.spawn(this.#scenario.run(this).then(resolve));
+      world.time.at(RUN_MS_MAX + 1, () => undefined);
+      this.spawn(scenario.run(this).then(resolve));
     });
-    const { hash, time } = this.world;
     try {
-      this.world.close();
+      world.close();
     } catch (error) {
       // The failure of a node explains why others wait.
-      if (this.#violation?.invariant === "K1") this.#violation = null;
+      if (world.violation?.invariant === "K1") world.violation = null;
       this.fail("X2", String(error));
     }
-    hash.add(time.nowMs);
-    hash.add(time.eventsRun);
-    return {
-      hash: hash.toString(),
-      events: time.eventsRun,
-      simulatedMs: time.nowMs,
-      violation: this.#violation,
-      coverage: this.#coverage,
-      faults: this.#faults,
-    };
+    world.hash.add(world.nowMs);
+    world.hash.add(world.time.eventsRun);
+    return { ...resultOf(world), faultLines: this.#injector.lines };
   }
 
   #failWith(error: unknown): void {
-    const witness = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    this.fail(error instanceof TimeLimitError ? "K1" : "X1", witness);
+    this.fail(error instanceof TimeLimitError ? "K1" : "X1", describeError(error));
   }
 }
 
 /** Simulates one run. The result depends only on the arguments. Only one run at a time may be active in a process. */
 export async function runScenario(
-  scenario: Scenario,
+  scenario: Pick<Scenario, "run">,
+  config: RunConfig,
   seed: number,
-  onlyFaults: readonly number[] | null = null,
-): Promise<ScenarioResult> {
+  schedule: readonly Fault[],
+  observers: readonly Observer[] = [],
+): Promise<RunResult> {
   const restore = setTraps();
   try {
-    return await new ScenarioRun(scenario, seed, onlyFaults).complete();
+    return await new ScenarioRun(config, seed, schedule, observers).complete(scenario);
   } finally {
     restore();
     await nextTask();

@@ -18,6 +18,8 @@ export interface BestCase extends FailingCase {
    * seventh call of client 3.
    */
   readonly calls: readonly string[];
+  /** In a scenario: the numbers of the faults that have struck, from 1. */
+  readonly struck: readonly number[];
 }
 
 /** Limits and options for shrinking a failing case. */
@@ -58,7 +60,7 @@ export class Attempts {
     budget: ShrinkBudget,
     systemUnderTestFor: CreateSystemUnderTest,
   ) {
-    this.best = { ...failing, calls: [] };
+    this.best = { ...failing, calls: [], struck: [] };
     this.invariant = invariant;
     this.#budget = budget;
     this.#systemUnderTestFor = systemUnderTestFor;
@@ -118,9 +120,15 @@ export class Attempts {
     return result.calls.length < this.best.calls.length && this.#compareFailure(candidate, result) === "alike";
   }
 
-  #compareFailure(candidate: FailingCase, { violation, calls }: RunResult): "alike" | InvariantId | null {
+  #compareFailure(candidate: FailingCase, { violation, calls, faultLines }: RunResult): "alike" | InvariantId | null {
     if (violation?.invariant !== this.invariant) return violation?.invariant ?? null;
-    this.best = { ...cutAtViolation(violation, candidate), calls };
+    const struck = [...(faultLines?.keys() ?? [])].map((index) => index + 1);
+    // In a scenario, the time of the schedule is not that of the run.
+    this.best = {
+      ...(candidate.config.plan === undefined ? cutAtViolation(violation, candidate) : candidate),
+      calls,
+      struck,
+    };
     return "alike";
   }
 }

@@ -1,4 +1,5 @@
 import type { Fault } from "../facts/fault.ts";
+import { keepFaults } from "../faults/schedule.ts";
 import type { Attempts } from "./attempts.ts";
 
 /**
@@ -12,6 +13,16 @@ export async function halveSeconds(attempts: Attempts): Promise<void> {
   while (halved && attempts.best.config.seconds > 1) {
     const { config } = attempts.best;
     halved = await attempts.try({ ...attempts.best, config: { ...config, seconds: Math.ceil(config.seconds / 2) } });
+  }
+}
+
+/** Removes the faults of a scenario that have not struck, and then each workload that the failure does not need. */
+export async function reducePlan(attempts: Attempts): Promise<void> {
+  await attempts.try({ ...attempts.best, schedule: keepFaults(attempts.best.schedule, attempts.best.struck) });
+  for (const name of attempts.best.config.plan!.workloads) {
+    const { config } = attempts.best;
+    const workloads = config.plan!.workloads.filter((other) => other !== name);
+    await attempts.try({ ...attempts.best, config: { ...config, plan: { ...config.plan!, workloads } } });
   }
 }
 
@@ -40,10 +51,6 @@ export async function removeFaults(attempts: Attempts, order: "last to first" | 
 
 /** Returns the schedule without some faults. The others strike at the same times as before. */
 export function withoutFaults(schedule: readonly Fault[], from: number, count: number): readonly Fault[] {
-  const end = Math.min(from + count, schedule.length);
-  const removedGapMs = schedule.slice(from, end).reduce((sum, { gapMs }) => sum + gapMs, 0);
-  const rest = schedule
-    .slice(end)
-    .map((fault, index) => (index === 0 ? { ...fault, gapMs: fault.gapMs + removedGapMs } : fault));
-  return [...schedule.slice(0, from), ...rest];
+  const numbers = schedule.map((_, index) => index + 1);
+  return keepFaults(schedule, numbers.toSpliced(from, count));
 }

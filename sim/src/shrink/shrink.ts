@@ -5,7 +5,7 @@ import { Attempts, type BestCase, type FailingCase, type ShrinkBudget } from "./
 import { simplifyFaults, reduceLoad } from "./simplify.ts";
 import { type Minimality, makeOneMinimal } from "./one-minimal.ts";
 import { removeCalls } from "./remove-calls.ts";
-import { halveSeconds, removeFaults } from "./remove-faults.ts";
+import { halveSeconds, reducePlan, removeFaults } from "./remove-faults.ts";
 
 export type { FailingCase, ShrinkBudget } from "./attempts.ts";
 
@@ -53,7 +53,8 @@ export async function shrink(
   let callsBefore = 0;
   if (budget.runsMax > 0 && (await attempts.runCandidate(failing)) === "alike") {
     callsBefore = attempts.best.calls.length;
-    if (attempts.best.config.seconds === failing.config.seconds) await halveSeconds(attempts);
+    if (failing.config.plan !== undefined) await reducePlan(attempts);
+    else if (attempts.best.config.seconds === failing.config.seconds) await halveSeconds(attempts);
     const caseBeforeRemoval = attempts.best;
     await removeFaults(attempts, "last to first");
     minimality = await makeOneMinimal(attempts);
@@ -62,7 +63,7 @@ export async function shrink(
     if (minimality.minimal && budget.simplify !== false) minimality = await simplify(attempts, minimality);
   }
   const { best, runs } = attempts;
-  const { calls, ...smallest } = best;
+  const { calls, struck: _struck, ...smallest } = best;
   const shrinkLog = [
     ...describeReductions(failing, best, systemUnderTestFor),
     ...(calls.length < callsBefore ? [`calls: ${callsBefore} → ${calls.length}`] : []),

@@ -25,7 +25,7 @@ const SMALLER_SIZES: readonly (readonly [LoadSize | "nodes", number])[] = [
 
 /** Reduces the number of clients, nodes, keys and low limits. */
 export async function reduceLoad(attempts: Attempts): Promise<void> {
-  for (const [size, value] of SMALLER_SIZES) {
+  for (const [size, value] of attempts.best.config.plan === undefined ? SMALLER_SIZES : []) {
     const { config } = attempts.best;
     if ((config[size] ?? 0) <= value || !(size === "nodes" || attempts.systemUnderTestFor(config).sizes.includes(size)))
       continue;

@@ -38,6 +38,8 @@ interface GuardedCluster {
  * - An accept quorum. Without it, no new entry could be chosen.
  */
 export class DataLossGuard {
+  /** How many disks may count as lost at a time. A replaced disk counts for good. */
+  lossesMax: number = Infinity;
   readonly #cluster: GuardedCluster;
   readonly #lost = new Set<string>();
 
@@ -56,6 +58,7 @@ export class DataLossGuard {
     if (!isFormed || groups.some(({ members }) => members.currentMembers === null)) return false;
     const identity = diskKeyOf(id, incarnation);
     if (incarnation === 0 || this.#lost.has(identity)) return true;
+    if (this.#lost.size >= this.lossesMax) return false;
     // A node with an empty disk asks the initial nodes whether the cluster exists. If the disks of
     // all initial nodes were lost, these nodes would form a second cluster.
     if (!initialNodes.some((initialNode) => initialNode.id !== id && initialNode.incarnation > 0)) return false;

@@ -1,6 +1,5 @@
 import type { FoundRecord, MemoryDisk, StoredRecord } from "@quorate/log";
 import { type Members, quorumOf } from "@quorate/paxos";
-import { CLUSTER } from "../facts/config.ts";
 import { DiskFacts } from "../ghost/disk-facts.ts";
 import { SegmentReader } from "../ghost/disk-reader.ts";
 import { Values } from "../ghost/value.ts";
@@ -19,7 +18,7 @@ export interface DiskCopy {
 interface Machine {
   readonly id: number;
   readonly incarnation: number;
-  readonly disk: MemoryDisk;
+  readonly disk: { readonly memory: MemoryDisk };
 }
 
 /** A group that may have data on a copied disk. */
@@ -49,7 +48,7 @@ export function copyDisk(
     return quorum.isPrepareQuorum(quorum.bit(id, incarnation));
   };
   if (memberships.some(isQuorum)) return null;
-  const copy = disk.copy(() => undefined);
+  const copy = disk.memory.copy(() => undefined);
   copy.kill();
   // The copy may also contain two units that are being written now.
   return { incarnation, madeMs: nowMs, unit: unit + 2, disk: copy };
@@ -57,12 +56,13 @@ export function copyDisk(
 
 /** Returns the groups of which `disk` has promises, votes or other facts that the copy lacks. */
 export function findOutdatedGroups<Group extends CopiedGroup>(
+  cluster: string,
   copy: DiskCopy,
   disk: MemoryDisk,
   groups: readonly Group[],
 ): readonly Group[] {
-  const copiedRecords = readLog(copy.disk);
-  const presentRecords = readLog(disk);
+  const copiedRecords = readLog(cluster, copy.disk);
+  const presentRecords = readLog(cluster, disk);
   const values = new Values();
   return groups.filter(({ id }) => {
     const facts = new DiskFacts();
@@ -88,13 +88,14 @@ export function findOutdatedGroups<Group extends CopiedGroup>(
  * know that everything up to the change of the members is chosen.
  */
 export function isKnownAsOld(
+  cluster: string,
   { incarnation, madeMs, unit }: DiskCopy,
   node: number,
   { id, members }: CopiedGroup,
   machines: readonly Machine[],
 ): boolean {
   const hasHeard = ({ disk }: Machine): boolean =>
-    readLog(disk).some(
+    readLog(cluster, disk.memory).some(
       ({ group, record }) =>
         group === id &&
         record.kind === "heard" &&
@@ -108,7 +109,7 @@ export function isKnownAsOld(
 }
 
 /** Returns the durable records of all groups, in the order in which they were written. */
-function readLog(disk: MemoryDisk): readonly FoundRecord[] {
-  const reader = new SegmentReader(CLUSTER);
+function readLog(cluster: string, disk: MemoryDisk): readonly FoundRecord[] {
+  const reader = new SegmentReader(cluster);
   return disk.paths().flatMap((path) => reader.readFile(path, () => disk.durableContent(path))?.intact ?? []);
 }

@@ -58,13 +58,13 @@ interface Link {
 
 /**
  * The simulated network between nodes and clients. It delays, loses, duplicates and damages data.
- * The parameters `from`, `to` and `end` are ids of nodes or clients.
+ * The parameters `from`, `to` and `end` are addresses of nodes or clients.
  */
 export class SimulatedNetwork {
   readonly #time: VirtualTime;
   readonly #seed: number;
   readonly #hash: RollingHash;
-  readonly #observer: Observer;
+  readonly #observer: Pick<Observer, "linkCut" | "linkHealed">;
   readonly #links = new Map<number, Link>();
   #noises: readonly Noise[] = [];
   /** Additional latencies of each link, in milliseconds. The largest one applies. */
@@ -76,7 +76,7 @@ export class SimulatedNetwork {
   /** When the connection of each pair of nodes last broke. */
   readonly #brokenMs = new Map<number, number>();
 
-  constructor(time: VirtualTime, seed: number, hash: RollingHash, observer: Observer) {
+  constructor(time: VirtualTime, seed: number, hash: RollingHash, observer: Pick<Observer, "linkCut" | "linkHealed">) {
     this.#time = time;
     this.#seed = seed;
     this.#hash = hash;

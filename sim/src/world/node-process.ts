@@ -1,24 +1,16 @@
 import { QuorateError } from "@quorate/base";
+import type { Dial } from "@quorate/client";
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
-import { type MemoryDisk, type MemoryNetwork, type PeerMessage, withoutSync } from "@quorate/log";
-import { NET_LIMITS, type PeerTransport } from "@quorate/net";
-import type { Sender } from "@quorate/paxos";
-import { CLUSTER, type RunConfig } from "../facts/config.ts";
-import type { Coverage, CoverageEvent } from "../facts/coverage.ts";
+import { createPeerTransportOver, type PeerTransport } from "@quorate/net";
+import type { CoverageEvent } from "../facts/coverage.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
-import { endpointOf } from "./client-sockets.ts";
-import { MAIN_GROUP, machinesOfRelease, type MachinesUnderTest } from "./machines-under-test.ts";
-import { hostLimitsOf, type NodeSettings, portLimitsOf, sessionLimitsOf } from "./node-limits.ts";
-import { NodeReplicas, type NodeReplicasOptions, type NodeReplicasWorld } from "./node-replicas.ts";
-import { observedDial } from "./observed-dial.ts";
+import { hostLimitsOf, mergeOptions, type NodeOptions, type NodeOptionsSource } from "./node-options.ts";
+import { NodeReplicas, servedOf } from "./node-replicas.ts";
 import { observedTransport } from "./observed-transport.ts";
-import { createSocketTransport, type PeerSocketsWorld, type SocketTransportOptions } from "./peer-sockets.ts";
-import { type Placement, PLACEMENT_SETTINGS, zoneNameOf } from "./placement.ts";
 import type { Process } from "./process.ts";
-import type { RelayLedger } from "./relay-ledger.ts";
 import type { ListeningSide } from "./socket-pair.ts";
-import type { TokensFile } from "./tokens-file.ts";
-import type { VirtualTime } from "./virtual-time.ts";
+import { createPeerOpener } from "./sockets.ts";
+import type { VirtualNode } from "./virtual-node.ts";
 
 /**
  * Maps counters of the client port and the transport to coverage events. An event has happened if its counter is
@@ -34,184 +26,122 @@ const EVENTS_BY_COUNTER: Readonly<Record<string, CoverageEvent>> = {
   "requests-passed-on": "call passed on to the leader",
 };
 
-/** The parts of the simulated world that a node process uses. */
-export interface NodeProcessWorld extends NodeReplicasWorld, PeerSocketsWorld {
-  readonly seed: number;
-  readonly systemUnderTest: MachinesUnderTest;
-  /** Null if operators choose the members of all groups. */
-  readonly placement: Placement | null;
-  readonly groups: readonly {
-    readonly id: number;
-    /** Null if operators choose the members of all groups. */
-    readonly controlledOperator: {
-      startStep(node: number, ...step: Parameters<NonNullable<NodeHooks["startStep"]>>): void;
-    } | null;
-  }[];
-  readonly time: VirtualTime;
-  readonly coverage: Coverage;
-  readonly peers: MemoryNetwork;
-  readonly relays: RelayLedger;
-  /** Called when a node reaches a named moment. */
-  reached(node: number, moment: string): void;
-  /** Called when a node hands a message to its transport. */
-  sent(node: number, sender: Sender, to: readonly number[], message: PeerMessage, group: number): void;
-}
-
-/** Options of a node process. */
-export interface NodeProcessOptions extends Omit<NodeReplicasOptions, "machines"> {
-  readonly process: Process;
-  readonly disk: MemoryDisk;
-  readonly tokensFile: TokensFile | null;
-  readonly addresses: SocketTransportOptions["addresses"];
-  /** The number of this process among all processes that the machine has started, from 1. */
-  readonly start: number;
-  /** Whether the node joins an existing cluster instead of forming one. */
-  readonly joins: boolean;
-  readonly release: number;
-  /** Settings that replace those of the run. */
-  readonly settings: NodeSettings;
-  /** Called when the process, or one of its replicas, stops serving permanently. */
-  readonly onFailed: (error: QuorateError) => void;
-}
-
 /** One process of a node: what `assembleNode` builds for production, on a simulated machine. */
 export class NodeProcess {
+  readonly process: Process;
   readonly node: AssembledNode;
   readonly replicas: NodeReplicas;
-  /** The transport over sockets; null if the run passes messages between nodes as objects. */
-  readonly #sockets: PeerTransport | null;
-  readonly #world: NodeProcessWorld;
-  readonly #options: NodeProcessOptions;
-  #hasStarted = false;
+  /** The transport over sockets; null if the cluster passes messages as objects. */
+  readonly transport: PeerTransport | null;
+  /** Resolves once the node serves. */
+  readonly started: Promise<void>;
+  hasStarted = false;
+  readonly #machine: VirtualNode;
+  readonly #options: NodeOptions;
 
-  constructor(world: NodeProcessWorld, options: NodeProcessOptions) {
-    this.#world = world;
-    this.#options = options;
-    const { services, machines } = machinesOfRelease(world.systemUnderTest, world.config, options.release);
-    this.replicas = new NodeReplicas(world, { ...options, machines: [...services, ...machines] });
-    const config = { ...world.config, ...options.settings };
-    const { node: id, process, disk, addresses, joins, start } = options;
-    const seed = keyedSeed(world.seed, Purpose.nodeSeed, id, start);
-    const lowLimits = seed % 4 === 0 ? {} : config.lowLimits;
-    process.onReached = (moment) => world.reached(id, moment);
-    const node = (): AssembledNode => this.node;
-    this.#sockets = config.wire ? createSocketTransport(world, { id, process, seed, addresses, node }) : null;
-    const runLater = (run: () => void): void => world.time.after(0.5, () => process.enter(run));
+  constructor(machine: VirtualNode, process: Process, sources: readonly NodeOptionsSource[]) {
+    const { cluster, id, address, startCount, sockets } = machine;
+    const { world } = cluster;
+    const { clock } = process;
+    const seed = keyedSeed(world.seed, Purpose.nodeSeed, address, startCount);
+    const createDial = ({ cluster: name = "" } = {}): Dial => world.createDial(machine, process, name);
+    this.process = process;
+    this.#machine = machine;
+    this.#options = mergeOptions(sources, { id, node: machine, clock, seed, createDial });
+    this.replicas = new NodeReplicas(machine, clock);
+    const { limits, electionTimeoutMs, peerLimits = {}, guard: _guard, ...options } = this.#options;
+    const { cluster: name = cluster.name, initialNodes = [id], isMemoryFull = (): boolean => false } = options;
+    const endpointsOf = (ids: readonly number[]): Map<number, string> =>
+      new Map(ids.map((peer) => [peer, cluster.endpointOf(peer)]));
+    process.onReached = (moment) => cluster.reached(machine, moment);
+    // A node is configured with the addresses of the initial nodes only, and learns the others from its peers.
+    this.transport = !cluster.wire
+      ? null
+      : createPeerTransportOver({
+          cluster: name,
+          node: id,
+          peers: endpointsOf([...initialNodes, id]),
+          savedAddresses: machine.savedAddresses,
+          saveAddresses: (addresses) => (machine.savedAddresses = addresses),
+          incarnation: () => this.node.incarnation(),
+          isMember: (peer) => this.node.mustReach(peer),
+          memberIncarnation: (peer) => this.node.memberIncarnation(peer),
+          clock,
+          seed,
+          limits: peerLimits,
+          openSocket: createPeerOpener(world, { id, address, cluster, sockets, listener: () => null }, process),
+        });
+    const observed = observedTransport(this.transport ?? cluster.peers.transport(id), (sender, to, message, group) =>
+      cluster.sent(id, sender, to, message, group),
+    );
     this.node = assembleNode({
-      disk: config.plant === "sync-does-nothing" ? withoutSync(disk, runLater) : disk,
-      transport: observedTransport(this.#sockets ?? world.peers.transport(id), (sender, to, message, group) =>
-        world.sent(id, sender, to, message, group),
-      ),
-      peers: this.#sockets ?? {
-        endpoints: new Map(allNodes(config).map((peer) => [peer, endpointOf(peer)])),
-        status: () => [],
-      },
-      clock: process.clock,
+      disk: machine.disk.memory,
+      transport: world.traffic.wrapTransport(observed, machine, process, (peer) => cluster.nodes[peer - 1]!),
+      peers: this.transport ?? { endpoints: endpointsOf(cluster.nodes.map((node) => node.id)), status: () => [] },
+      clock,
       seed,
-      cluster: CLUSTER,
+      cluster: name,
       id,
-      pid: start,
-      initialNodes: allNodes(config).slice(0, config.nodes),
-      join: joins,
-      zone: zoneNameOf(config, world.seed, id),
-      services,
-      machines,
+      pid: startCount,
+      initialNodes,
+      join: false,
+      zone: "",
+      machines: [],
       skippedRequests: [],
-      sessionLimits: sessionLimitsOf(config),
-      groups: config.groups === 1 ? undefined : config.groups - MAIN_GROUP,
-      leaseMs: config.leaseMs,
       upgradesAutomatically: true,
-      ...(world.placement === null ? {} : PLACEMENT_SETTINGS),
-      hostLimits: hostLimitsOf(config, world.seed, id, lowLimits),
-      portLimits: portLimitsOf(config, lowLimits),
+      hostLimits: { ...hostLimitsOf(limits, electionTimeoutMs), isMemoryFull },
+      portLimits: {},
+      ...options,
       hooks: this.#createHooks(),
     });
-    this.node.start().then(
-      () => (this.#hasStarted = true),
-      (error: unknown) => this.#fail(error),
-    );
-    world.observer.processStarted(id, start);
+    this.started = this.node.start().then(() => void (this.hasStarted = true));
   }
 
-  /** Whether all groups that have data on this node serve. */
-  get areAllServing(): boolean {
-    const isServing = (group: number): boolean => this.replicas.find(group) !== null;
-    return (
-      isServing(MAIN_GROUP) && this.node.host!.storedGroups().every(({ group, hasLeft }) => hasLeft || isServing(group))
-    );
+  listener(isPeer: boolean): Pick<ListeningSide, "process" | "accept"> {
+    const { process } = this;
+    if (isPeer) return { process, accept: (make) => this.transport!.accept(make) };
+    return { process, accept: (make) => this.node.clients.accept(this.#options.guard?.(make) ?? make) };
   }
 
-  /** Returns the end that accepts client connections for this process. */
-  listener(): Pick<ListeningSide, "process" | "frameBytesMax" | "accept"> {
-    const { process, tokensFile } = this.#options;
-    return {
-      process,
-      frameBytesMax: NET_LIMITS.clientFrameBytesMax,
-      accept: (make) => this.node.clients.accept(tokensFile?.guard(make, process.clock) ?? make),
-    };
-  }
-
-  /** Returns the end that accepts the connections of other nodes. */
-  peerListener(): Pick<ListeningSide, "process" | "accept"> {
-    return { process: this.#options.process, accept: (make) => this.#sockets!.accept(make) };
-  }
-
-  /** Stops the node as `close` of `createNode` does, and then calls `stopped`. A node that still starts just ends. */
-  close(stopped: () => void): void {
-    if (!this.#hasStarted) return stopped();
-    const close = async (): Promise<void> => {
-      await this.node.handOver();
-      await this.node.close();
-      this.#world.coverage.hit("node stopped in an orderly way");
-    };
-    this.#options.process.enter(() => void close().then(stopped, (error: unknown) => this.#fail(error)));
-  }
-
-  /** Ends the process abruptly. */
-  end(): void {
-    this.recordRequestCoverage();
-    this.#options.process.end();
+  /** Handles an error with which the process, or one of its groups, has stopped serving. */
+  fail(error: unknown, hook: "onFailed" | "onGroupFailed" = "onFailed"): void {
+    const { cluster, supervisor, failures } = this.#machine;
+    if (!(error instanceof QuorateError)) return cluster.time.onError(error);
+    if (!this.process.isAlive || supervisor.handleFailure(error)) return;
+    (this.#options.hooks?.[hook] ?? ((failure): unknown => failures.push(failure)))(error);
   }
 
   /** Records in the run's coverage whether connections or requests were refused or passed on. */
   recordRequestCoverage(): void {
-    const counters = { ...this.#sockets?.counters(), ...this.node.clients.counters() };
+    const counters = { ...this.transport?.counters(), ...this.node.clients.counters() };
     for (const [counter, event] of Object.entries(EVENTS_BY_COUNTER)) {
-      if ((counters[counter] ?? 0) > 0) this.#world.coverage.hit(event);
+      if ((counters[counter] ?? 0) > 0) this.#machine.cluster.coverage.hit(event);
     }
   }
 
   #createHooks(): NodeHooks {
-    const { observer, relays, placement, groups } = this.#world;
-    const { node, start } = this.#options;
+    const machine = this.#machine;
+    const { world } = machine.cluster;
+    const { hooks = {} } = this.#options;
     return {
-      beforeOpen: (options) => this.replicas.beforeOpen(options),
-      serve: (replica) => this.replicas.serve(replica),
-      onFailed: (error) => this.#fail(error),
-      onGroupFailed: (error) => this.#fail(error),
-      // Disk faults make checkpoints fail, and `onMachineFault` reports the other errors.
-      onError: () => undefined,
-      onBug: ({ cause }) => this.#fail(cause),
-      onMachineFault: (_group, fault) => this.replicas.reportFault(fault),
+      onError: (error) => machine.errors.push(error),
+      onBug: ({ cause }) => world.time.onError(cause),
+      onWarning: (kind, what) => machine.warnings.push(`${kind}: ${what}`),
       wrapOwnDial: (dial) =>
-        observedDial(placement?.observeController(dial, `${node}/${start}`) ?? dial, observer, node),
-      startStep: (step, replica, done) => {
-        const operator = groups[step.group - MAIN_GROUP]!.controlledOperator;
-        if (operator !== null) return operator.startStep(node, step, replica, done);
-        done(new QuorateError("NO_LEADER", "not-applied", "operators choose the members in this run"), undefined);
+        world.traffic.wrapDial(dial, machine, this.process, (endpoint) => world.nodes.get(endpoint)),
+      ...hooks,
+      beforeOpen: (options) => {
+        const observed = this.replicas.beforeOpen(options);
+        return hooks.beforeOpen?.(observed) ?? observed;
       },
-      relayObserver: relays.observerOf(node),
+      serve: (replica) => {
+        this.replicas.add(replica);
+        machine.incarnation = this.node.incarnation();
+        machine.supervisor.beganToServe();
+        return hooks.serve?.(replica) ?? this.replicas.trapSteps(replica, servedOf(replica, false));
+      },
+      onFailed: (error) => this.fail(error),
+      onGroupFailed: (error) => this.fail(error, "onGroupFailed"),
     };
   }
-
-  #fail(error: unknown): void {
-    const { process, onFailed } = this.#options;
-    if (!(error instanceof QuorateError))
-      this.#world.report("X1", error instanceof Error ? (error.stack ?? error.message) : String(error));
-    else if (process.isAlive) onFailed(error);
-  }
-}
-
-function allNodes({ nodes, spares }: RunConfig): readonly number[] {
-  return Array.from({ length: nodes + spares }, (_, index) => index + 1);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeStandby } from "@quorate/placement";
-import { VirtualCluster } from "../../../sim/src/virtual/virtual-cluster.ts";
+import { VirtualCluster } from "../../../sim/src/world/virtual-cluster.ts";
 import { startTwoSites, statusOf } from "./start.ts";
 
 const CASES = [

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { counter, Ledger } from "../../../sim/src/scenarios/standby/ledger.ts";
 import { TwoSites, type TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
-import { VirtualWorld } from "../../../sim/src/virtual/virtual-world.ts";
+import { VirtualWorld } from "../../../sim/src/world/virtual-world.ts";
 
 export type { TwoSites };
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { quorumOf } from "@quorate/paxos";
 import { plainQuorumOf } from "../../../sim/src/ghost/plain-quorum.ts";
-import { quorumZoneOf, ruleOf } from "../../../sim/src/world/quorum-rule.ts";
+import { quorumZoneOf, ruleOf } from "../../../sim/src/model/quorum-rule.ts";
 
 for (const quorum of ["majority", "flexible", "zones"] as const) {
   test(`the ghost and the engine agree on every set of up to seven voters: ${quorum}`, () => {

@@ -42,12 +42,13 @@ test("a promise that is sent before it is on disk is found within a few seeds, i
   assert.ok(clean.complete);
 });
 
-test("a bug that names a scenario is hunted in that scenario", async () => {
+test("the hunt for a bug that needs a workload leaves out the other runs of the campaign", async () => {
   const patch = {
-    file: "sim/src/scenarios/counters/scenario.ts",
+    file: "sim/src/scenarios/workloads/counters.ts",
     anchor: "[sum + 1, sum + 1]",
     replacement: "[sum, sum + 1]",
   };
-  const { kill } = await hunt({ ...SLOT_SKIPPED, scenario: "counters", patches: [patch] }, FEW);
-  assert.deepEqual([kill?.invariant, kill?.seeds], ["V1", 1]);
+  const { kill, runs } = await hunt({ ...SLOT_SKIPPED, needs: "counters", patches: [patch] }, FEW);
+  assert.deepEqual([kill?.invariant, runs], ["V1", 1]);
+  assert.ok(kill.seeds > 1);
 });

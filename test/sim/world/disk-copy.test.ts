@@ -15,7 +15,7 @@ function newLog(): Process {
 }
 
 function machineOf(id: number, { disk }: { readonly disk: MemoryDisk }) {
-  return { id, incarnation: id * 1_000, disk };
+  return { id, incarnation: id * 1_000, disk: { memory: disk } };
 }
 
 /** Copies the disk of node 1, whose last write unit has the number 10. */
@@ -34,7 +34,8 @@ describe("an old copy of a disk", () => {
     log.write(1, promised(1), accepted(1, 1));
     log.write(2, promised(1), accepted(1, 1));
     const copy = copyOf(log);
-    const outdatedGroups = (): readonly number[] => findOutdatedGroups(copy, log.disk, GROUPS).map(({ id }) => id);
+    const outdatedGroups = (): readonly number[] =>
+      findOutdatedGroups(CLUSTER, copy, log.disk, GROUPS).map(({ id }) => id);
     assert.deepEqual(outdatedGroups(), []);
     log.write(2, accepted(2, 1));
     assert.deepEqual(outdatedGroups(), [2]);
@@ -53,7 +54,7 @@ describe("an old copy of a disk", () => {
     log.turns.run();
     assert.ok(!log.disk.paths().includes(firstSegment!), "the first segment was removed");
     assert.deepEqual(
-      findOutdatedGroups(copy, log.disk, GROUPS).map(({ id }) => id),
+      findOutdatedGroups(CLUSTER, copy, log.disk, GROUPS).map(({ id }) => id),
       [1, 2],
     );
   });
@@ -62,7 +63,7 @@ describe("an old copy of a disk", () => {
     const logs = [newLog(), newLog(), newLog()];
     const machines = logs.map((log, index) => machineOf(index + 1, log));
     const copy = copyOf(logs[0]!);
-    const isKnown = (): boolean => isKnownAsOld(copy, 1, GROUPS[1]!, machines);
+    const isKnown = (): boolean => isKnownAsOld(CLUSTER, copy, 1, GROUPS[1]!, machines);
     logs[1]!.write(2, heard(20));
     logs[2]!.write(1, heard(20));
     logs[2]!.write(2, heard(copy.unit));
@@ -77,9 +78,9 @@ describe("an old copy of a disk", () => {
     logs[1]!.write(2, heard(20));
     const machines = logs.map((log, index) => machineOf(index + 1, log));
     const withoutThree = { id: 2, members: { inForceSince: () => [WITHOUT_THREE] } };
-    assert.equal(isKnownAsOld(copy, 1, withoutThree, machines), true);
+    assert.equal(isKnownAsOld(CLUSTER, copy, 1, withoutThree, machines), true);
     const withNewDisk = machines.map((machine) => (machine.id === 3 ? { ...machine, incarnation: 3_001 } : machine));
-    assert.equal(isKnownAsOld(copy, 1, GROUPS[1]!, withNewDisk), true);
-    assert.equal(isKnownAsOld(copy, 1, GROUPS[1]!, machines), false);
+    assert.equal(isKnownAsOld(CLUSTER, copy, 1, GROUPS[1]!, withNewDisk), true);
+    assert.equal(isKnownAsOld(CLUSTER, copy, 1, GROUPS[1]!, machines), false);
   });
 });

@@ -3,7 +3,7 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout as later } from "node:timers";
 import { scheduler, setTimeout as wait } from "node:timers/promises";
-import { setTraps } from "../../../sim/src/run/traps.ts";
+import { setTraps } from "../../../sim/src/world/traps.ts";
 
 /**
  * The ways in which programs get the time or random numbers from the platform, each with the name

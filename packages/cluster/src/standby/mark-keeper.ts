@@ -112,6 +112,7 @@ export class MarkKeeper {
       const marks = led.map(({ mark }) => mark!);
       return isTrusted(old) ? withMarks(old, { number, id }, marks) : null;
     });
+    this.#context.clock.reached?.("marks-stored");
     this.#stored.delete(name);
     if (!isTrusted(record))
       return "the arbiter has lost its data, so this site cannot continue alone until both sites have adopted it again";

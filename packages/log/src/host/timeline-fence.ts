@@ -109,6 +109,7 @@ export class TimelineFence implements Timelines {
     writeIdentity(options.disk, identity, (error) => {
       if (error !== null || stopError() !== null) return done(error ?? createClosedError(), undefined);
       const { current } = this;
+      options.clock.reached?.(timeline.isOpen ? "timeline-opened" : "timeline-entered");
       formation.adopt(identity);
       this.#update();
       announce();

@@ -2,7 +2,7 @@ import type { Mutant } from "../mutant.ts";
 
 function bug(id: string, what: string, file: string, anchor: string, replacement: string): Mutant {
   const patches = [{ file: `packages/sdk/src/registers/${file}`, anchor, replacement }];
-  return { id, what, scenario: "registers", patches, expects: ["Y8"], revealedBy: "contention" };
+  return { id, what, needs: "registers", patches, expects: ["Y8"], revealedBy: "contention" };
 }
 
 export const registerBugs: readonly Mutant[] = [

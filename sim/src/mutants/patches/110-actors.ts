@@ -8,7 +8,7 @@ function bug(id: string, what: string, ...changes: readonly Change[]): Mutant {
     anchor,
     replacement,
   }));
-  return { id, what, scenario: "actors", patches, expects: ["Y9"], revealedBy: "contention" };
+  return { id, what, needs: "actors", patches, expects: ["Y9"], revealedBy: "contention" };
 }
 
 export const actorBugs: readonly Mutant[] = [

@@ -1,6 +1,6 @@
 import type { Mutant } from "../mutant.ts";
 
-const common = { scenario: "sites", revealedBy: "contention" } as const;
+const common = { needs: "sites", revealedBy: "contention" } as const;
 
 export const siteBugs: readonly Mutant[] = [
   {

@@ -4,7 +4,7 @@ type Change = readonly [file: string, anchor: string, replacement: string];
 
 function bug(id: string, what: string, expects: readonly string[], ...changes: readonly Change[]): Mutant {
   const patches = changes.map(([file, anchor, replacement]) => ({ file: `packages/${file}`, anchor, replacement }));
-  return { id, what, scenario: "standby", patches, expects, revealedBy: "contention" };
+  return { id, what, needs: "standby", patches, expects, revealedBy: "contention" };
 }
 
 const ARBITER = "cluster/src/standby/arbiter.ts";

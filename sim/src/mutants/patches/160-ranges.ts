@@ -19,7 +19,7 @@ function bug(id: string, what: string, expects: string, ...patches: (readonly [s
     what,
     patches: patches.map(([file, anchor, replacement]): Patch => ({ file, anchor, replacement })),
     expects: expects.split(" "),
-    scenario: "ranges",
+    needs: "workloads",
     revealedBy: "contention",
   };
 }

@@ -4,7 +4,7 @@ const RELEASES = "packages/cluster/src/transactions/releases.ts";
 
 function bug(id: string, what: string, file: string, anchor: string, replacement: string): Mutant {
   const patches = [{ file, anchor, replacement }];
-  return { id, what, patches, expects: ["Y10", "Y16"], scenario: "losses", revealedBy: "contention" };
+  return { id, what, patches, expects: ["Y10", "Y16"], needs: "losses", revealedBy: "contention" };
 }
 
 export const lossBugs: readonly Mutant[] = [

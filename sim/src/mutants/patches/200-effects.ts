@@ -5,7 +5,7 @@ const EFFECTS = "machine/src/system/effects";
 
 function bug(id: string, expected: string, what: string, file: string, anchor: string, replacement: string): Mutant {
   const patches = [{ file: `packages/${file}`, anchor, replacement }];
-  return { id, what, scenario: "effects", patches, expects: [expected], revealedBy: "contention" };
+  return { id, what, needs: "effects", patches, expects: [expected], revealedBy: "contention" };
 }
 
 export const effectBugs: readonly Mutant[] = [

@@ -1,9 +1,10 @@
 import { encodeCbor, QuorateError } from "@quorate/base";
 import { type CallOptions, keyed, type ReadOptions } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
+import type { InvariantId } from "../../facts/catalogue.ts";
 import { showData } from "../../facts/show-data.ts";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import { JOURNAL, journal } from "../journal.ts";
 import { PATIENT } from "../patience.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -84,7 +85,7 @@ export class Books {
 
   /** Waits until `findProblem` finds none, and fails the run if that takes too long. */
   async eventually(
-    invariant: string,
+    invariant: InvariantId,
     findProblem: () => Promise<string | undefined> | string | undefined,
   ): Promise<void> {
     const { world } = this.#run;

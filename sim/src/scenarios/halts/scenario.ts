@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
-import { nodeFaults } from "../faults.ts";
+import { FAULT_KINDS, type FaultKind } from "../../facts/fault.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import { pickTurns } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Books } from "./books.ts";
@@ -9,19 +9,23 @@ import { Flaws, machinesOf, notes } from "./machines.ts";
 
 const EPISODE_COUNT = 4;
 const FAULTS_MS = 600;
+const HARMLESS_KINDS: readonly FaultKind[] = ["pause", "starve", "delay", "reorder", "disk-stall"];
 
 /** The application's machines exhaust the stack, differ between nodes or throw, and an operator gets them going again. */
 export const halts: Scenario = {
   name: "halts",
-  invariants: {
-    V13: "All replicas have the steps that any node has completed, and no others.",
-    V14: "A halted group serves again, by itself or after the documented remedy.",
-  },
+  workloadShare: 0,
+  steps: [],
+  // After a crash, a replica rightly waits for an operator at a step that it may have run.
+  excludes: FAULT_KINDS.filter((kind) => !HARMLESS_KINDS.includes(kind)),
+  gapMs: 200,
   events: Object.keys(EPISODES),
   async run(run) {
     const random = run.random("episodes");
     const flaws = new Flaws();
     const cluster = await run.startCluster({
+      // The replicas differ on purpose.
+      setup: { isChecked: false },
       sessionLimits: LIMITS,
       limits: { checkpointEntries: random.pick([8, 8, 1000]), digestMs: random.pick([50, 1000]) },
       perNode: ({ id }) => ({ machines: machinesOf(flaws, id), isMemoryFull: () => flaws.fullNode === id }),
@@ -30,13 +34,10 @@ export const halts: Scenario = {
     const books = new Books(run, cluster, flaws);
     await books.open(client);
     const watched = watchNotes(run, client);
-    // After a crash, a replica rightly waits for an operator at a step that it may have run.
-    const { pause, "slow-link": slowLink, "disk-stall": diskStall } = nodeFaults(cluster.nodes);
-    const faults = { pause: pause!, "slow-link": slowLink!, "disk-stall": diskStall! };
-    for (const name of pickTurns(run.seed, random, Object.keys(EPISODES), EPISODE_COUNT)) {
+    for (const name of pickTurns(run.plan.turn, random, Object.keys(EPISODES), EPISODE_COUNT)) {
       const [book] = await Promise.all([
         EPISODES[name]!({ run, cluster, client, random, flaws, books }),
-        run.disturb({ ms: FAULTS_MS, faults, gapMs: 200 }),
+        run.disturb({ ms: FAULTS_MS, clusters: [cluster] }),
       ]);
       await books.settle(book);
       flaws.overflows.clear();

@@ -1,5 +1,5 @@
 import { decodeBatch, RANGES_ADDRESS, type RangesCommand, rangesCommands } from "@quorate/machine";
-import type { Packet } from "../../virtual/traffic.ts";
+import type { Packet } from "../../world/traffic.ts";
 import type { TwoSites } from "../standby/two-sites.ts";
 
 /** The standby gets nothing more of a group. */

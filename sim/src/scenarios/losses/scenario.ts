@@ -1,12 +1,12 @@
 import { catalogMachine } from "@quorate/catalog";
 import { callGroup, queryGroup, readLossReport, untilRepaired } from "@quorate/cluster";
 import { ALL_KEYS, FIRST_KEYED_GROUP, KEYSPACE_MACHINE, MAIN_GROUP, ROUTING_END } from "@quorate/ranges";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
-import { GroupGhost } from "../ranges/group-ghost.ts";
-import { Load } from "../ranges/load.ts";
-import { driveMoves, operate } from "../ranges/operator.ts";
-import { StepFaults } from "../ranges/step-faults.ts";
-import { attempt, eventually } from "../ranges/workload.ts";
+import { awaitRecovery } from "../recovery.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
+import { GroupGhost } from "../mix/group-ghost.ts";
+import { Load } from "../mix/load.ts";
+import { driveMoves, operate } from "../mix/movers.ts";
+import { attempt, eventually } from "../workloads/workload.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { TwoSites } from "../standby/two-sites.ts";
 import { cutFromStandby } from "./cuts.ts";
@@ -15,17 +15,15 @@ import { books, Transfers } from "./transfers.ts";
 const LIMIT = { timeoutMs: 30_000 };
 /** With the lag of a healthy standby, this is still below the wait of standby rule 12. */
 const BRIEF_LAG_MS = 250;
+const FAULTS_MS = 2_000;
 
 /** Transactions, moves and effects run while the standby loses some groups, and then the primary dies. */
 export const losses: Scenario = {
   name: "losses",
-  invariants: {
-    R1: "At most one group of the primary serves a key.",
-    Y10: "After a loss, each range has one owner and its old data, and the report names exactly the half transactions. After a brief lag, there are none.",
-    Y16: "After a loss, an effect is repeated only with its cause, and new ones arrive. After a brief lag, each has its cause and one result.",
-  },
+  workloadShare: 0,
+  steps: ["timeline-entered", "timeline-opened", "opened", "close", "close", "repair", "repair"],
+  gapMs: 200,
   events: [
-    "import applied",
     ...["split", "merge", "add"].map((kind) => `operator's ${kind} ended`),
     "import lost",
     "half transaction named",
@@ -35,21 +33,23 @@ export const losses: Scenario = {
   async run(run) {
     const random = run.random("layout");
     const isBrief = random.below(3) === 0;
-    const ghost = new GroupGhost(run, ["import"]);
-    const stepFaults = new StepFaults();
-    const sites = await new TwoSites(run.world, {
-      mode: "performance",
-      hasArbiter: false,
-      sizes: [1, random.pick([1, 1, 1, 3])],
-      rttMs: random.pick([2, 20]),
-      groups: random.pick([2, 3]),
-      machines: [books],
-      limits: { checkpointEntries: random.pick([30, 1_000]) },
-      rangeLimits: { rangeRoundMs: 500 },
-      perNode: (process) => ({
-        hooks: process.id === 1 ? { beforeOpen: ghost.beforeOpen } : stepFaults.hooksOf(process),
-      }),
-    }).start();
+    const ghost = new GroupGhost(run);
+    const sites = new TwoSites(
+      run.world,
+      {
+        mode: "performance",
+        hasArbiter: false,
+        sizes: [1, random.pick([1, 1, 1, 3])],
+        rttMs: random.pick([2, 20]),
+        groups: random.pick([2, 3]),
+        machines: [books],
+        limits: { checkpointEntries: random.pick([30, 1_000]) },
+        rangeLimits: { rangeRoundMs: 500 },
+      },
+      run.createCluster,
+    );
+    sites.cluster.observe(ghost);
+    await sites.start();
     const transfers = new Transfers(run);
     const writer = sites.connect(sites.east);
     await transfers.prepare(writer);
@@ -57,10 +57,11 @@ export const losses: Scenario = {
     await sites.operate((operator) => operator.until("the standby", ({ isReady, lagMs }) => isReady && lagMs === 0));
     const moving = await losePrimary(run, sites, { ghost, transfers, isBrief });
     const client = sites.connect(sites.west);
-    disturbRepair(run, sites, stepFaults, client);
-    await attempt(() => sites.operate((operator) => operator.failOver("west", { acceptsLoss: true }), sites.west));
+    disturbRepair(run, sites, client);
+    const isDisturbed = random.below(2) === 0;
+    await Promise.all([failOver(sites), isDisturbed && run.disturb({ ms: FAULTS_MS, clusters: [sites.cluster] })]);
     await untilRepaired(client, client.process.clock, LIMIT);
-    await Promise.all([stepFaults.heal(run), ...moving]);
+    await Promise.all([awaitRecovery(sites.cluster), ...moving]);
     await eventually(run, "Y10", 20_000, () => describeDisorder(client));
     const report = await readLossReport(client, LIMIT);
     if (report === null) return run.fail("Y10", "there is no report");
@@ -72,6 +73,12 @@ export const losses: Scenario = {
   },
 };
 
+/** Repeats the command until a timeline has opened, because faults may interrupt it. */
+async function failOver(sites: TwoSites): Promise<void> {
+  for (; !sites.west.some((node) => (sites.timelineOf(node) ?? 0) > 0); await sites.world.sleep(300))
+    await attempt(() => sites.operate((operator) => operator.failOver("west", { acceptsLoss: true }), sites.west));
+}
+
 /** Returns the operations on ranges that may still run. */
 async function losePrimary(
   run: ScenarioRun,
@@ -80,10 +87,10 @@ async function losePrimary(
 ): Promise<readonly Promise<unknown>[]> {
   const { world, cluster, east } = sites;
   const random = run.random("loss");
-  const load = new Load(run, cluster, [transfers], Infinity);
+  const load = new Load(run, cluster, [transfers], 1_000);
   // The functions that move ranges read `endMs` once, so they end by themselves.
   const healthyMs = 300 + random.below(1_200);
-  const moves = { ghost, targets: transfers.targets, endMs: world.nowMs + healthyMs + 700 };
+  const moves = { ghost, targets: transfers.targets, endMs: world.nowMs + healthyMs + 700, round: 1 };
   const mover = random.pick([operate, operate, driveMoves, driveMoves, null]);
   const moving = mover === null ? [] : [mover(run, cluster, moves)];
   await world.sleep(healthyMs);
@@ -97,15 +104,20 @@ async function losePrimary(
   const lagMs = isBrief ? BRIEF_LAG_MS : random.pick([700, 1_200, 2_500]);
   for (const aim of more) world.time.after(random.below(lagMs), () => cuts.push(cutFromStandby(sites, aim)));
   await world.sleep(lagMs);
-  for (const node of east) node.losePower();
+  for (const node of east) {
+    node.losePower();
+    node.supervisor.keepsDown = true;
+  }
   for (const { process } of load.clients) process.end();
+  cluster.clients.length = 0;
   await world.sleep(Math.max(500, moves.endMs - world.nowMs));
   for (const cut of cuts) cut.end();
+  ghost.stop();
   return moving;
 }
 
 /** Lets some groups follow the plan of the repair before others. Then the nodes crash, or the plan becomes void. */
-function disturbRepair(run: ScenarioRun, sites: TwoSites, stepFaults: StepFaults, client: VirtualClient): void {
+function disturbRepair(run: ScenarioRun, sites: TwoSites, client: VirtualClient): void {
   const random = run.random("repair");
   const fault = random.pick(["none", "crash", "crash", "close"]);
   if (fault === "none") return;
@@ -116,12 +128,12 @@ function disturbRepair(run: ScenarioRun, sites: TwoSites, stepFaults: StepFaults
     if (fault === "close") return run.spawn(callGroup(client, FIRST_KEYED_GROUP + random.below(2), close, LIMIT));
     for (const node of random.some(sites.west)) {
       node.losePower();
-      run.spawn(sites.restart(node));
+      node.supervisor.start();
     }
   };
-  stepFaults.delayNext(run, "repair", 1, 200);
+  sites.cluster.stepTraps.delay("repair", 1, 200);
   const step = fault === "crash" && random.below(4) === 0 ? "add-halves" : "repair";
-  stepFaults.beforeNext(step, () => run.world.time.after(random.pick([0.5, 30]), strike));
+  sites.cluster.stepTraps.beforeNext(step, () => run.world.time.after(random.pick([0.5, 30]), strike));
 }
 
 /** Describes a span without exactly one owner, or what the protocol has not cleaned up. */

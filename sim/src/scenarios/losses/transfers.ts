@@ -2,7 +2,7 @@ import type { LossReport } from "@quorate/cluster";
 import { operation } from "@quorate/kv";
 import { type CallOptions, fromReducer, type GroupWrites, keyed, type KeyedMachineDefinition } from "@quorate/machine";
 import { hasKey } from "@quorate/ranges";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import {
   attempt,
@@ -15,7 +15,7 @@ import {
   sample,
   type Target,
   type Workload,
-} from "../ranges/workload.ts";
+} from "../workloads/workload.ts";
 import type { ScenarioRun } from "../scenario.ts";
 
 interface Entry {

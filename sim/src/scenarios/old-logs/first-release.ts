@@ -16,8 +16,8 @@ import {
 } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { promiseOf } from "@quorate/server/portable";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import { hostLimitsOf } from "../../virtual/virtual-node.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import { hostLimitsOf } from "../../world/node-options.ts";
 import { Process } from "../../world/process.ts";
 import { journal } from "../journal.ts";
 import type { Random } from "../random.ts";

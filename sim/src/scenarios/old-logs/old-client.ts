@@ -2,8 +2,8 @@ import type { ServerFrame } from "@quorate/client";
 import { SESSION_MACHINE, sessionCommands } from "@quorate/machine";
 import { CloseCode, dialOver, type Socket } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
 import { MachineClocks } from "../../world/machine-clocks.ts";
 import { Process } from "../../world/process.ts";
 
@@ -13,7 +13,7 @@ import { Process } from "../../world/process.ts";
  */
 export async function connectAsOldClient({ world }: VirtualCluster, { endpoint }: VirtualNode): Promise<string[]> {
   const process = new Process(world.time, new MachineClocks(world.time, 1, 0));
-  const open = world.createSocketOpener({ address: world.nextAddress() }, process);
+  const open = world.createSocketOpener({ address: world.nextAddress(), sockets: new Set() }, process);
   let socket: Socket;
   const dial = dialOver({ clock: process.clock, cluster: "", openSocket: (...args) => (socket = open(...args)) });
   await new Promise((closed) => {

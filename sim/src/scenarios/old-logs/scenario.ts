@@ -1,11 +1,12 @@
 import { encodeCbor, sameBytes } from "@quorate/base";
 import { KEEP_ALL, LOSE_ALL } from "@quorate/log";
+import { awaitRecovery } from "../recovery.ts";
+import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import { showData } from "../../facts/show-data.ts";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import { checkNoneDiverged } from "../divergence.ts";
-import { nodeFaults } from "../faults.ts";
 import { journal } from "../journal.ts";
 import { codeOf, insist, PATIENT } from "../patience.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
@@ -19,19 +20,23 @@ const FAULTS_MS = 1_500;
 /** Today's nodes take over the disks of the first release, under faults. Each has its checkpoint at another slot. */
 export const oldLogs: Scenario = {
   name: "old-logs",
-  invariants: {
-    V15: "Every replica has what the first release acknowledged, and its locks last until their sessions expire.",
-    V16: "A program that lacks a machine of the old log stops, and a client of the first release is told why it is refused.",
-  },
+  workloadShare: 0,
+  needsSockets: true,
+  steps: STEPS_BY_PROTOCOL.log,
+  // A lock lasts for a span of log time.
+  excludes: ["clock-drift"],
   events: ["old node left behind", "machine missing"],
   async run(run) {
     const random = run.random("operator");
     const machines = [journal(), ledger(random.below(2) === 0)] as never[];
     const limits = { checkpointEntries: random.pick([3, 1000]) };
-    const cluster = run.createCluster({ machines, limits });
+    const cluster = run.createCluster({ machines, limits, setup: { isChecked: false } });
     const acknowledged = await useFirstRelease(run, cluster);
     if (random.below(3) === 0) await startWithoutLedger(run, cluster.node(1), machines);
-    for (const node of cluster.nodes) run.spawn(node.start({ machines }));
+    for (const node of cluster.nodes) {
+      node.configure({ machines });
+      node.supervisor.start();
+    }
     const client = cluster.connect({ sessionTtlMs: 300_000 });
     const takeLock = async (): Promise<void> => {
       const { token } = await insist(run, () => client.lock.acquire(LOCK, PATIENT));
@@ -39,7 +44,8 @@ export const oldLogs: Scenario = {
       if (earlyMs > 0 || token <= acknowledged.token)
         run.fail("V15", `the lock of token ${acknowledged.token} got token ${token}, ${-earlyMs} ms after its expiry`);
     };
-    await Promise.all([takeLock(), run.disturb({ ms: FAULTS_MS, faults: nodeFaults(cluster.nodes) })]);
+    await Promise.all([takeLock(), run.disturb({ ms: FAULTS_MS, clusters: [cluster] })]);
+    await awaitRecovery(cluster);
     await checkReplicas(run, cluster, client, acknowledged);
     const node = random.pick(cluster.nodes);
     const codes = (await connectAsOldClient(cluster, node)).join(", ");

@@ -1,7 +1,7 @@
 import { MemoryDisk } from "@quorate/log";
 import { restoreFolders } from "@quorate/server/portable";
 import { type Backup, openBackup, saveBackup } from "../../clients/backup-file.ts";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 
 /** Saves a backup of a cluster without keyed groups. */
 export async function backUp(cluster: VirtualCluster): Promise<Backup> {

@@ -2,10 +2,9 @@ import { QuorateError } from "@quorate/base";
 import { register } from "@quorate/check";
 import { type Quorums, registers, type Registers } from "@quorate/sdk";
 import type { Backup } from "../../clients/backup-file.ts";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
-import { clientFaults, nodeFaults } from "../faults.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import { CallHistory } from "../history.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { backUp, restore } from "./restore.ts";
@@ -47,11 +46,16 @@ interface User {
 /** Three users share registers in three stores, one of which may be restored from an old backup. */
 export const leaderless: Scenario = {
   name: "registers",
-  invariants: { Y8: "Registers are linearizable if R + W > N, and all stores are equal after repair()." },
+  workloadShare: 0,
+  steps: [],
+  gapMs: 400,
   events: ["call answered", "call with an unknown outcome", "store refilled", "run with R + W ≤ N"],
   async run(run) {
     const plan = run.random("plan");
-    const stores = await Promise.all(["x", "y", "z"].map((cluster) => run.startCluster({ cluster, nodes: 1 })));
+    // The checks of the log need its whole history, which a restored store lacks.
+    const stores = await Promise.all(
+      ["x", "y", "z"].map((cluster) => run.startCluster({ cluster, nodes: 1, setup: { isChecked: false } })),
+    );
     const quorums = plan.pick([MAJORITIES, MAJORITIES, MAJORITIES, { w: 3, r: 1 }, { w: 1, r: 3 }, { w: 1, r: 1 }]);
     const operator = connect(stores, quorums);
     // The first backup has no marker, so restoring it is like losing the disk.
@@ -70,10 +74,10 @@ export const leaderless: Scenario = {
     const history = new CallHistory();
     const endMs = run.world.nowMs + LOAD_MS;
     const loses = quorums.w > 1 && plan.fraction() < 0.7;
-    const nodes = stores.filter((store) => !loses || store !== victim).flatMap((store) => store.nodes);
-    const faults = { ...nodeFaults(nodes), ...clientFaults(users.flatMap(({ connections }) => connections)) };
+    const clusters = stores.filter((store) => !loses || store !== victim);
+    for (const { clients } of clusters) clients.push(...users.flatMap(({ connections }) => connections));
     await Promise.all([
-      run.disturb({ ms: LOAD_MS, faults }),
+      run.disturb({ ms: LOAD_MS, clusters }),
       loses && loseStore(run, victim, plan.pick(backups), operator, users[0]!),
       loses && useTwoMajorities(run, history, byDistance, quorums),
       ...users.flatMap((user, number) =>

@@ -1,6 +1,7 @@
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { NodeOptions, VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { NodeOptions } from "../../world/node-options.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import { insist } from "../patience.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";

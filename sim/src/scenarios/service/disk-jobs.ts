@@ -4,7 +4,7 @@ import { type FolderReport, inspectFolder, MemoryDisk, type UnitReport } from "@
 import { MAIN_GROUP } from "@quorate/ranges";
 import { promiseOf, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup } from "../../clients/backup-file.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
 import { codeOf, insist, PATIENT } from "../patience.ts";
 import { type Desk, type Job, restart, waitFor } from "./desk.ts";
 
@@ -59,6 +59,7 @@ export const damageDisk: Job = async (desk) => {
   if ((await inspect(bare)).faults[0]?.code !== "LOG_CORRUPT") return "the inspection misses damage in both identities";
   for (const file of identities) bare.deleteDurably(file);
   if ((await inspect(bare)).faults[0]?.code !== "WIPED") return "the inspection misses the loss of the identity";
+  desk.cluster.observer.diskDamaged(node.id);
   for (const [file, position] of random.some(repairable)) node.disk.memory.flipBit(file, position, 0);
   await restart(desk, node);
   return undefined;

@@ -1,6 +1,7 @@
-import type { NodeOptions } from "../../virtual/virtual-node.ts";
+import { awaitRecovery } from "../recovery.ts";
+import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import type { NodeOptions } from "../../world/node-options.ts";
 import { checkNoneDiverged } from "../divergence.ts";
-import { nodeFaults } from "../faults.ts";
 import { pickTurns } from "../random.ts";
 import type { Scenario } from "../scenario.ts";
 import { boxes, sweepOften, useBoxes } from "./boxes.ts";
@@ -18,11 +19,12 @@ const CLIENT = { sessionTtlMs: 300_000 };
 /** An operator services a cluster, and does each job twice, while applications use the cluster. */
 export const service: Scenario = {
   name: "service",
-  invariants: {
-    V10: "A keyspace gives the same results as kv, also in an export and a followed map.",
-    V11: "A room returns the values that it got, and a failed command changes nothing.",
-    V12: "Each job of an operator has its documented effect, also the second time.",
-  },
+  workloadShare: 0,
+  needsSockets: true,
+  steps: [...STEPS_BY_PROTOCOL.log, "reserve", "decide", "resolve"],
+  // Its jobs set the clocks themselves.
+  excludes: ["wall-jump", "clock-drift"],
+  gapMs: 200,
   events: Object.keys(JOBS),
   async run(run) {
     const random = run.random("operator");
@@ -43,9 +45,9 @@ export const service: Scenario = {
     const load = Promise.all([useTwins, useBoxes].map((use) => use(run, cluster.connect(CLIENT), () => isOver)));
     run.spawn(load);
     await split(desk);
-    await run.disturb({ ms: FAULTS_MS, faults: nodeFaults(cluster.nodes) });
-    await run.world.until(() => cluster.nodes.every((node) => node.replica() !== undefined));
-    const names = pickTurns(run.seed, random, Object.keys(JOBS), JOB_COUNT);
+    await run.disturb({ ms: FAULTS_MS, clusters: [cluster] });
+    await awaitRecovery(cluster);
+    const names = pickTurns(run.plan.turn, random, Object.keys(JOBS), JOB_COUNT);
     for (const name of [...names, ...names]) {
       const overdue = run.world.sleep(JOB_MS_MAX).then(() => `it has not ended after ${JOB_MS_MAX} ms`);
       const problem = await Promise.race([JOBS[name]!(desk), overdue]);

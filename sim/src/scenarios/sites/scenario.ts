@@ -4,10 +4,12 @@ import { changeSiteSettings, createAskNode } from "@quorate/cluster";
 import { fromReducer, keyed } from "@quorate/machine";
 import { readSiteStatus, type SiteStatus } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
-import { nodeFaults } from "../faults.ts";
+import { awaitRecovery } from "../recovery.ts";
+import { Mix, MIX_STEPS } from "../mix/mix.ts";
+import type { InvariantId } from "../../facts/catalogue.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Scenario, ScenarioRun, Strikes } from "../scenario.ts";
 import { drawLayout, findMisplacedVoters, type Layout } from "./layout.ts";
 
@@ -16,6 +18,7 @@ const register = keyed(
 );
 
 const GROUPS = [MAIN_GROUP, 2, 3];
+const FAULTS_MS = 3000;
 const REPAIR_AFTER_MS = 3000;
 const PLACED_MS_MAX = 40_000;
 /** Longer than any election, and long enough for the controllers to begin a repair. */
@@ -27,17 +30,21 @@ const LIMIT = { timeoutMs: 20_000 };
 /** Two to four distant sites get their settings, suffer faults, and then lose one site. */
 export const sites: Scenario = {
   name: "sites",
-  invariants: {
-    Z1: "A healed cluster soon has as many voters as were set, spread as evenly over the sites as possible.",
-    Z2: "A healed cluster soon has all leaders in the sites that were set.",
-    Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",
-    Z4: "While a site with keyed replicas on several nodes is silent, no keyed group gets a new replica.",
-  },
+  workloadShare: 0.7,
+  steps: MIX_STEPS,
+  always: ["site"],
+  gapMs: 200,
   events: ["five replicas placed", "site loss survived", "site loss stopped a group", "site of the leaders lost"],
   async run(run) {
-    const world = new SiteWorld(run);
+    // An operator would add groups, which the checks of the sites do not expect.
+    const mix = new Mix(run, ["drivers", "drivers", "none"]);
+    const world = new SiteWorld(run, mix);
     await world.start();
-    await run.disturb({ ms: 3000, faults: { ...nodeFaults(world.cluster.nodes), ...world.faults() } });
+    await mix.prepare();
+    const faults = { clusters: [world.cluster], site: world.faults(), workload: mix.strikes };
+    await Promise.all([mix.load(FAULTS_MS), run.disturb({ ms: FAULTS_MS, ...faults })]);
+    await mix.verify();
+    await awaitRecovery(world.cluster);
     await world.loseSite(await world.untilPlaced());
   },
 };
@@ -50,17 +57,19 @@ class SiteWorld {
   /** A key in each keyed group. */
   readonly #keys = new Map<number, string>();
 
-  constructor(run: ScenarioRun) {
+  constructor(run: ScenarioRun, mix: Mix) {
     const layout = drawLayout(run.random("layout"));
     this.#run = run;
     this.#layout = layout;
     this.cluster = run.createCluster({
       nodes: layout.sites.length,
       groups: GROUPS.length - 1,
-      machines: [register],
+      ...mix.optionsWith(register),
       repairAfterMs: REPAIR_AFTER_MS,
       ownSessionTtlMs: 2000,
     });
+    this.cluster.dataLossGuard.lossesMax = 1;
+    mix.attach(this.cluster);
     for (const [index, name] of layout.names.entries()) {
       const others = layout.names.slice(index + 1).flatMap((other) => this.#inSite(other));
       run.world.delay(this.#inSite(name), others, layout.rttMs / 2);
@@ -147,7 +156,7 @@ class SiteWorld {
     }
   }
 
-  #findProblem(group: number): readonly [invariant: string, what: string] | null {
+  #findProblem(group: number): readonly [invariant: InvariantId, what: string] | null {
     const { sites: siteOf, names, settings } = this.#layout;
     const leader = this.cluster.nodes.find((node) => node.replica(group)?.state().role === "leader");
     if (leader === undefined) return ["Z1", `group ${group} has no leader`];
@@ -180,7 +189,7 @@ class SiteWorld {
     const running = this.#inSite(site).filter(({ isUp }) => isUp);
     for (const node of running) node.losePower();
     return () => {
-      for (const node of running) if (!node.isUp) this.#run.spawn(node.start());
+      for (const node of running) node.supervisor.start();
     };
   }
 

@@ -1,11 +1,13 @@
 import { crc32c, QuorateError } from "@quorate/base";
 import { nameArbiter } from "@quorate/catalog";
 import { type ArbiterRecord, arbiterRecordCodec, type Decision, judge, type NodeHoldings } from "@quorate/cluster";
-import type { ReplicaObserver } from "@quorate/log";
+import type { Composite } from "@quorate/machine";
 import type { Entry, LogTail } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { NodeOptions, VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import { IgnoringObserver } from "../../facts/observer.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { TwoSites } from "./two-sites.ts";
 
@@ -24,12 +26,14 @@ const TRIAL: Omit<Decision, "arbiter" | "marks"> = {
 };
 
 /** Compares the logs of all timelines, and asks all the time what a failover would lose. */
-export class StandbyGhost {
-  /** Must be set before an operator accepts a loss. */
+export class StandbyGhost extends IgnoringObserver {
+  /** Whether an operator has accepted a loss. */
   mayLose = false;
+  onLossAccepted: () => void = () => undefined;
   /** The highest revision of the main group in the first timeline. */
   oldRevision = 0;
   readonly #run: ScenarioRun;
+  readonly #cluster: VirtualCluster;
   /** By group and slot: the entry in each timeline. */
   readonly #entries = new Map<string, Map<string, string>>();
   /** By group: the last slot that each node has applied in the first timeline. */
@@ -37,24 +41,15 @@ export class StandbyGhost {
   /** By timeline and group: the first slot that differs from the first timeline. */
   readonly #lostFrom = new Map<string, number>();
 
-  constructor(run: ScenarioRun) {
+  constructor(run: ScenarioRun, cluster: VirtualCluster) {
+    super();
+    this.#cluster = cluster;
+    cluster.observe(this);
     this.#run = run;
   }
 
-  /** Returns the options that make a node report its entries. */
-  observe(node: VirtualNode): NodeOptions {
-    const ignore = (): void => undefined;
-    const observerOf = (group: number): ReplicaObserver => ({
-      began: ignore,
-      output: ignore,
-      readsAsked: ignore,
-      readsAnswered: ignore,
-      checkpointing: ignore,
-      checkpointed: ignore,
-      installed: ignore,
-      applied: (entry, _, { revision }) => this.#applied(node, group, entry, revision),
-    });
-    return { hooks: { beforeOpen: (options) => ({ ...options, observer: observerOf(options.group) }) } };
+  override applied(node: number, entry: Entry, _tookEffect: boolean, { revision }: Composite, group: number): void {
+    this.#applied(this.#cluster.node(node), group, entry, revision);
   }
 
   /** Checks Y12 until a failover begins. */

@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { fromReducer, keyed, type KeyedMachineDefinition } from "@quorate/machine";
-import type { VirtualClient, VirtualWorld } from "../../virtual/virtual-world.ts";
+import type { VirtualClient, VirtualWorld } from "../../world/virtual-world.ts";
 
 export const counter: KeyedMachineDefinition<number, null, number, null, number> = keyed(
   fromReducer<number, null, number>({ name: "counter", version: 1, initial: 0, apply: (sum) => [sum + 1, sum + 1] }),

@@ -31,6 +31,8 @@ export interface Plan {
   /** Whether the site that dies or is cut off is the target of the switchover, and not the primary. */
   readonly losesTarget: boolean;
   readonly crashStep: Step | null;
+  /** Whether random faults strike during the failover, in place of the crash at a step. */
+  readonly isDisturbed: boolean;
 }
 
 type Story = (random: Random) => Partial<Omit<Plan, "layout"> & Plan["layout"]>;
@@ -48,6 +50,8 @@ const GUARDED = { mode: "availability", hasArbiter: true } as const;
 const STEADY = { isAutomatic: false, isSwitching: false } as const;
 const HALFWAY = { isSwitching: true, isHalfway: true } as const;
 const UNEVEN = { ...STEADY, mode: "performance", sizes: [1, 3], prelude: "uneven" } as const;
+
+const DISTURBED = { ...STEADY, climax: "death", crashStep: null, isDisturbed: true } as const;
 
 const automatic: Story = (random) => ({ mode: random.pick(SYNCHRONOUS), hasArbiter: true, isAutomatic: true });
 
@@ -68,10 +72,12 @@ const STORIES: readonly Story[] = [
   () => ({ prelude: "faults" }),
   () => ({ prelude: "switchover" }),
   () => ({ prelude: "faults", hasArbiter: true }),
+  (random) => ({ ...DISTURBED, mode: random.pick(SYNCHRONOUS) }),
+  () => ({ ...DISTURBED, mode: "protection", prelude: "faults" }),
 ];
 
-/** Consecutive seeds take the stories in turn, so that a short campaign has all of them. */
-export function drawPlan(seed: number, random: Random): Plan {
+/** Consecutive runs take the stories in turn, so that a short campaign has all of them. */
+export function drawPlan(turn: number, random: Random): Plan {
   const drawn = {
     mode: random.pick(STANDBY_MODES),
     hasArbiter: random.fraction() < 0.7,
@@ -85,8 +91,9 @@ export function drawPlan(seed: number, random: Random): Plan {
     climax: random.pick(["death", "cut-off"] as const),
     losesTarget: random.fraction() < 0.4,
     crashStep: random.fraction() < 0.7 ? random.pick(STEPS) : null,
+    isDisturbed: false,
   } as const;
-  const story = STORIES[(seed + STORIES.length - 1) % STORIES.length]!(random);
+  const story = STORIES[(turn + STORIES.length - 1) % STORIES.length]!(random);
   const { mode, hasArbiter, sizes, rttMs, repairAfterMs, ...plan } = { ...drawn, ...story };
   return {
     ...plan,

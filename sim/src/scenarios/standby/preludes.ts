@@ -1,27 +1,30 @@
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { Interception } from "../../virtual/traffic.ts";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import { nodeFaults } from "../faults.ts";
+import type { Mix } from "../mix/mix.ts";
+import { awaitRecovery } from "../recovery.ts";
+import type { Interception } from "../../world/traffic.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { unlessBug } from "./ghost.ts";
 import type { Plan } from "./plan.ts";
 import type { TwoSites } from "./two-sites.ts";
 
 /** Returns the faults that last until the sites are healed. East is the primary when it begins. */
-type Prelude = (run: ScenarioRun, sites: TwoSites) => Promise<readonly Interception[]>;
+type Prelude = (run: ScenarioRun, sites: TwoSites, mix: Mix) => Promise<readonly Interception[]>;
 
 /** Long enough for a fall-back, and for writes after it. */
 const FALL_BACK_MS = 3_200;
+const FAULTS_MS = 5_000;
 
 export const PRELUDES: Readonly<Record<Plan["prelude"], Prelude>> = {
   none: () => Promise.resolve([]),
 
-  async faults(run, sites) {
-    await run.disturb({
-      ms: 6_000,
-      faults: nodeFaults([...sites.cluster.nodes, ...sites.arbiter]),
-      always: siteFaults(sites),
-    });
+  async faults(run, sites, mix) {
+    const { cluster, east, west } = sites;
+    // A site must survive the loss of a disk by itself.
+    if (east.length > 2 && west.length > 2) cluster.dataLossGuard.lossesMax = 1;
+    await Promise.all([mix.load(FAULTS_MS), disturbSites(run, sites, mix, FAULTS_MS)]);
+    cluster.dataLossGuard.lossesMax = 0;
+    await awaitRecovery(cluster);
     await run.world.sleep(run.random("rest").pick([0, 300, 2_500]));
     return [];
   },
@@ -148,15 +151,22 @@ async function changeLeader({ world, cluster }: TwoSites, among: readonly Virtua
   );
 }
 
+/** Lets faults hit the nodes of both sites, and now and then the arbiter. */
+export function disturbSites(run: ScenarioRun, sites: TwoSites, mix: Mix, ms: number, hasOwn = true): Promise<void> {
+  const { cluster, arbiterCluster } = sites;
+  const clusters = [cluster, cluster, cluster, arbiterCluster ?? cluster];
+  return run.disturb({ ms, clusters, site: hasOwn ? siteFaults(sites) : {}, workload: mix.strikes });
+}
+
 function siteFaults(sites: TwoSites): Strikes {
   const { east, west, arbiter, world } = sites;
   const onArbiter: Strikes = {
     "arbiter-link": (random) => ({ target: "the arbiter", end: world.cut(random.pick([east, west]), arbiter) }),
     "slow-arbiter": (random) => ({ target: "the arbiter", end: world.delay(random.some(east), arbiter, 600) }),
-    "arbiter-wipe": (_, run) => {
+    "arbiter-wipe": () => {
       if (arbiter[0]!.replica() === undefined) return null;
       arbiter[0]!.wipe();
-      run.spawn(arbiter[0]!.start());
+      arbiter[0]!.supervisor.start();
       return { target: "the arbiter" };
     },
     "operator-fall-back": (_, run) => {

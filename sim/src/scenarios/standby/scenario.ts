@@ -1,14 +1,16 @@
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient } from "../../virtual/virtual-world.ts";
+import { Mix } from "../mix/mix.ts";
+import { awaitRecovery } from "../recovery.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { readRecord, StandbyGhost, unlessBug } from "./ghost.ts";
 import { counter, Ledger } from "./ledger.ts";
 import { drawPlan, type Plan, STEPS } from "./plan.ts";
-import { PRELUDES } from "./preludes.ts";
+import { disturbSites, PRELUDES } from "./preludes.ts";
 import { type Site, Takeover } from "./takeover.ts";
 import { TwoSites } from "./two-sites.ts";
 
@@ -17,24 +19,20 @@ const FAILOVER_AFTER_MS = 3_000;
 const CUT_MS = 8_000;
 /** Several times the interval at which nodes read the arbiter. */
 const YIELD_MS_MAX = 25_000;
+/** The workloads begin this long before the climax, and their last operations outlast it. */
+const LEAD_MS = 400;
+const DISTURBED_MS = 3_000;
 const LIMIT = { timeoutMs: 40_000 };
 
 /** A primary with a standby is disturbed. Then it loses one link, or a site dies or is cut off, and returns. */
 export const standby: Scenario = {
   name: "standby",
-  invariants: {
-    Y1: "Unless a loss was accepted, the history is linearizable, locks stay held, and there is one primary.",
-    Y2: "After a loss, each group has a beginning of its old log, at least up to the reported revision.",
-    Y3: "Within a timeline, all replicas apply the same entry in each slot.",
-    Y4: "Fencing tokens of a new timeline exceed all older ones.",
-    Y5: "No lock and no followed map outlives a loss unnoticed.",
-    Y6: "Once all faults have ended, all groups return to being in sync.",
-    Y7: "One cut link, or the loss of the arbiter, causes no failover.",
-    Y12: "Nodes that would call a group complete have all its chosen entries, and no late mark replaces a newer one.",
-    Y13: "With an arbiter, a site takes over from a lost one by itself, if that loses nothing.",
-    Y14: "A node that a failover has left behind stops when it meets the new primary.",
-    Y15: "An old primary stops when the arbiter has recorded a failover that accepts a loss.",
-  },
+  workloadShare: 0.6,
+  steps: ["import", "opened", "marks-stored", "release", "timeline-entered", "timeline-opened"],
+  // The ledger reads under a lease, and a lock must stay held.
+  excludes: ["clock-drift"],
+  always: ["site"],
+  gapMs: 400,
   events: [
     "link between the sites cut",
     "arbiter cut off or lost",
@@ -60,29 +58,37 @@ class StandbyRun {
   readonly #ghost: StandbyGhost;
   readonly #sites: TwoSites;
   readonly #ledger: Ledger;
+  readonly #mix: Mix;
   /** The standby when the climax begins. */
   readonly #target: Site;
   /** The site that survives the climax. */
   #winner: Site;
+  #lastLoad: Promise<void> = Promise.resolve();
   #mendArbiter = (): void => undefined;
 
   constructor(run: ScenarioRun) {
     const random = run.random("run");
-    const plan = drawPlan(run.seed, run.random("plan"));
+    const plan = drawPlan(run.plan.turn, run.random("plan"));
     this.#run = run;
     this.#random = random;
     this.#plan = plan;
-    this.#ghost = new StandbyGhost(run);
-    this.#sites = new TwoSites(run.world, {
-      ...plan.layout,
-      leaseMs: random.pick([0, 0, 1_000]),
-      electionTimeoutMs: random.pick([300, 600, 600]),
-      failoverAfterMs: plan.isAutomatic ? FAILOVER_AFTER_MS : 0,
-      ownSessionTtlMs: 4_000,
-      machines: [counter],
-      limits: { checkpointEntries: random.pick([20, 1_000]) },
-      perNode: ({ node }) => this.#ghost.observe(node),
-    });
+    this.#mix = new Mix(run, ["operator", "drivers", "none"]);
+    this.#sites = new TwoSites(
+      run.world,
+      {
+        ...plan.layout,
+        leaseMs: random.pick([0, 0, 1_000]),
+        electionTimeoutMs: random.pick([300, 600, 600]),
+        failoverAfterMs: plan.isAutomatic ? FAILOVER_AFTER_MS : 0,
+        ownSessionTtlMs: 4_000,
+        ...this.#mix.optionsWith(counter),
+        limits: { checkpointEntries: random.pick([20, 1_000]) },
+      },
+      run.createCluster,
+    );
+    this.#ghost = new StandbyGhost(run, this.#sites.cluster);
+    this.#ghost.onLossAccepted = () => this.#mix.abandon();
+    this.#mix.attach(this.#sites.cluster);
     this.#ledger = new Ledger(run.world);
     this.#target = plan.prelude === "switchover" ? "east" : "west";
     this.#winner = plan.losesTarget ? otherThan(this.#target) : this.#target;
@@ -101,8 +107,12 @@ class StandbyRun {
     const followed = await witness.kv.follow("ledger/");
     // A site that is only cut off goes on serving its own clients.
     await this.#ledger.run(client, 200).run(sites.connect(this.#losers), 200).untilWritten(2);
-    const lasting = await PRELUDES[plan.prelude](run, sites);
+    await this.#mix.prepare();
+    const lasting = await PRELUDES[plan.prelude](run, sites, this.#mix);
     if (plan.prelude === "switchover" || plan.prelude === "new replica") await this.#requireReady();
+    this.#lastLoad = this.#mix.load(3 * LEAD_MS);
+    run.spawn(this.#lastLoad);
+    if (this.#mix.workloads.length > 0) await run.world.sleep(LEAD_MS);
     if (plan.isSwitching) await this.#untilSwitching();
     if (plan.climax === "one link") return this.#cutOneLink();
     this.#ledger.read(sites.connect(this.#losers));
@@ -113,7 +123,8 @@ class StandbyRun {
       heal();
       for (const fault of lasting) fault.end();
       await this.#requireReady();
-      return this.#requireNothingLost(sites.connect());
+      await this.#requireNothingLost(sites.connect());
+      return this.#verifyWorkloads();
     }
     const reader = sites.connect(sites[this.#winner]);
     const { token } = await reader.lock.acquire("new", LIMIT);
@@ -180,6 +191,7 @@ class StandbyRun {
     requireNoFailover();
     await this.#requireReady();
     await this.#requireNothingLost(sites.connect());
+    await this.#verifyWorkloads();
     requireNoFailover();
   }
 
@@ -189,8 +201,16 @@ class StandbyRun {
     const { world } = sites;
     if (this.#plan.climax === "death") {
       const lose = this.#random.pick(["losePower", "kill"] as const);
-      for (const node of losers) node[lose]();
-      return () => losers.forEach((node) => this.#run.spawn(sites.restart(node)));
+      for (const node of losers) {
+        node[lose]();
+        node.supervisor.keepsDown = true;
+      }
+      return () => {
+        for (const { supervisor } of losers) {
+          supervisor.keepsDown = false;
+          supervisor.start();
+        }
+      };
     }
     const mend = world.cut(losers, sites[this.#winner]);
     if (this.#plan.climax === "cut-off") this.#mendArbiter = world.cut(losers, sites.arbiter);
@@ -215,6 +235,7 @@ class StandbyRun {
     const victims = plan.prelude === "uneven" ? takeover.nodes.slice(-1) : this.#random.some(takeover.nodes);
     const isOpen = takeover.opened !== undefined;
     const crash = plan.crashStep === null || isOpen ? null : takeover.crashAt(plan.crashStep, victims);
+    const disturbed = plan.isDisturbed && disturbSites(run, sites, this.#mix, DISTURBED_MS, false);
     if (plan.isAutomatic && plan.climax !== "rivals") await takeover.expectAutomatic();
     const result = await takeover.byHand(!plan.layout.hasArbiter || plan.climax !== "death");
     if (takeover.opened !== undefined || result !== null)
@@ -223,6 +244,7 @@ class StandbyRun {
       );
     takeover.end();
     await crash;
+    if (disturbed !== false) await disturbed.then(() => awaitRecovery(sites.cluster));
     if (takeover.opened === undefined) mend();
     else if (plan.isSwitching) run.hit("failover during a switchover");
     return { timeline: takeover.opened, result };
@@ -255,6 +277,7 @@ class StandbyRun {
     await run.world
       .until(() => !sites.cluster.nodes.some(isStray), 20_000)
       .catch(() => run.fail("Y14", `node ${sites.cluster.nodes.find(isStray)?.id} still runs`));
+    await this.#verifyWorkloads();
     if (this.#random.fraction() < 0.5) return;
     await run.world.sleep(1);
     for (const node of [...sites.superseded]) {
@@ -275,6 +298,13 @@ class StandbyRun {
     node.losePower();
     this.#run.hit("crash while joining");
     await this.#sites.add(node);
+  }
+
+  async #verifyWorkloads(): Promise<void> {
+    // After a loss, their clients are dead, and the load never ends.
+    if (this.#ghost.mayLose) return;
+    await this.#lastLoad;
+    await this.#mix.verify();
   }
 
   async #requireReady(): Promise<void> {

@@ -1,7 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import type { FailoverResult } from "@quorate/cluster";
 import type { Timeline } from "@quorate/log";
-import type { VirtualNode } from "../../virtual/virtual-node.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { StandbyGhost } from "./ghost.ts";
 import type { Step } from "./plan.ts";
@@ -43,7 +43,10 @@ export class Takeover {
     isForced?: boolean;
     isDryRun?: boolean;
   }): Promise<FailoverResult | string> {
-    if (options.acceptsLoss === true) this.#ghost.mayLose = true;
+    if (options.acceptsLoss === true) {
+      this.#ghost.mayLose = true;
+      this.#ghost.onLossAccepted();
+    }
     return this.#sites
       .operate((operator) => operator.failOver(this.#site, { ...options, lockPauseMs: 500 }), this.nodes)
       .catch((error: unknown) => (error instanceof QuorateError ? error.message : Promise.reject(error as Error)));

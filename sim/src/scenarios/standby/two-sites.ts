@@ -2,9 +2,11 @@ import { QuorateError } from "@quorate/base";
 import type { StandbySettings } from "@quorate/catalog";
 import { StandbyOperator } from "@quorate/cluster";
 import { connectFrom } from "@quorate/sdk";
-import { type ClusterOptions, VirtualCluster } from "../../virtual/virtual-cluster.ts";
-import type { NodeOptions, StartingProcess, VirtualNode } from "../../virtual/virtual-node.ts";
-import type { VirtualClient, VirtualWorld } from "../../virtual/virtual-world.ts";
+import { readmit } from "../recovery.ts";
+import { type ClusterOptions, VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { NodeOptions, StartingProcess } from "../../world/node-options.ts";
+import type { VirtualNode } from "../../world/virtual-node.ts";
+import type { VirtualClient, VirtualWorld } from "../../world/virtual-world.ts";
 
 export interface TwoSitesOptions extends Omit<ClusterOptions, "perNode"> {
   readonly mode: StandbySettings["mode"];
@@ -31,7 +33,11 @@ export class TwoSites {
   readonly #options: TwoSitesOptions;
   #startCount = 0;
 
-  constructor(world: VirtualWorld, options: TwoSitesOptions) {
+  constructor(
+    world: VirtualWorld,
+    options: TwoSitesOptions,
+    create = (all: ClusterOptions): VirtualCluster => new VirtualCluster(world, all),
+  ) {
     const {
       mode: _mode,
       failoverAfterMs: _afterMs,
@@ -43,15 +49,16 @@ export class TwoSites {
     } = options;
     this.world = world;
     this.#options = options;
-    this.arbiterCluster = hasArbiter ? new VirtualCluster(world, { nodes: 1, cluster: "arbiter" }) : null;
-    this.arbiter = this.arbiterCluster?.nodes ?? [];
-    this.cluster = new VirtualCluster(world, {
+    this.cluster = create({
       nodes: sizes[0] + sizes[1],
       // The controller plans every 500 ms.
       repairAfterMs: 30_000,
       ...rest,
       perNode: (process) => this.#optionsOf(process, sizes[0], perNode?.(process) ?? {}),
     });
+    // An arbiter that loses its disk begins anew, so the checks of one history do not apply to it.
+    this.arbiterCluster = hasArbiter ? create({ nodes: 1, cluster: "arbiter", setup: { isChecked: false } }) : null;
+    this.arbiter = this.arbiterCluster?.nodes ?? [];
     this.east = this.cluster.nodes.slice(0, sizes[0]);
     this.west = this.cluster.nodes.slice(sizes[0]);
     world.delay(this.east, this.west, rttMs / 2);
@@ -126,16 +133,8 @@ export class TwoSites {
   async add(node: VirtualNode): Promise<void> {
     this.superseded.delete(node);
     await node.start({ join: true });
-    const added = { node: node.id, incarnation: node.assembled.incarnation(), zone: 0 };
-    while (node.replica()?.state().role === "removed") {
-      const main = (await this.cluster.leader()).replica()!;
-      const { members, slot } = main.state().membership;
-      const nonVoters = [...members.nonVoters.filter((each) => each.node !== node.id), added];
-      const target = { ...members, nonVoters: nonVoters.sort((one, other) => one.node - other.node) };
-      // A refused change is planned again.
-      main.changeMembers(target, () => undefined, { plannedAtSlot: slot });
-      await this.world.sleep(300);
-    }
+    await readmit(node);
+    await this.world.until(() => node.replica()?.state().role !== "removed");
   }
 
   #optionsOf({ id, node, clock, createDial }: StartingProcess, eastCount: number, more: NodeOptions): NodeOptions {

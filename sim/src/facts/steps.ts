@@ -1,0 +1,42 @@
+/** The steps of the protocols, at which faults aim, and whose meetings with faults a campaign counts. */
+import {
+  EFFECTS_MACHINE,
+  effectsCommands,
+  machineNameOf,
+  RANGES_MACHINE,
+  rangesCommands,
+  SESSION_MACHINE,
+  sessionCommands,
+} from "@quorate/machine";
+
+/** By protocol. A step is a command that reaches the leader of its group, or a moment that production code names. */
+export const STEPS_BY_PROTOCOL = {
+  log: ["opened", "resigned", "members-changed", "checkpoints", "snapshots-installed"],
+  sessions: ["session open", "session renew", "session close"],
+  transactions: ["reserve", "decide", "resolve", "inquire", "forget", "claim"],
+  moves: ["reserve-slice", "upload", "import"],
+  backups: ["pause", "resume"],
+  effects: ["effects deliver", "effects settle", "effects forget"],
+  standby: ["marks-stored", "release", "timeline-entered", "timeline-opened", "close", "repair"],
+} as const;
+
+export type Step = (typeof STEPS_BY_PROTOCOL)[keyof typeof STEPS_BY_PROTOCOL][number];
+
+export const STEPS: readonly Step[] = Object.values(STEPS_BY_PROTOCOL).flat();
+
+const NAMES: ReadonlySet<string> = new Set(STEPS);
+
+export function isStep(name: string): name is Step {
+  return NAMES.has(name);
+}
+
+/** Names a command of one of Quorate's own protocols, as `STEPS` does. Returns an empty text for any other command. */
+export function nameCommand(address: string, command: Uint8Array): string {
+  const machine = machineNameOf(address);
+  if (machine === SESSION_MACHINE) return `session ${sessionCommands.decode(command).kind}`;
+  if (machine === EFFECTS_MACHINE) return `effects ${effectsCommands.decode(command).kind}`;
+  if (machine !== RANGES_MACHINE) return "";
+  const decoded = rangesCommands.decode(command);
+  // A transaction within one group has no other steps.
+  return decoded.kind === "decide" && decoded.votes.length === 0 ? "" : decoded.kind;
+}

@@ -1,0 +1,166 @@
+/** Carries out a schedule of faults, and counts which steps of the protocols they meet. */
+import type { RunConfig } from "../facts/config.ts";
+import { nameMeeting } from "../facts/coverage.ts";
+import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
+import { isStep } from "../facts/steps.ts";
+import type { SimulatedGroup } from "../world/simulated-group.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
+import type { VirtualNode } from "../world/virtual-node.ts";
+import { CLIENT_ADDRESS_BASE, type VirtualWorld } from "../world/virtual-world.ts";
+import {
+  describeDuration,
+  type FaultTargets,
+  MISSED,
+  type ModelTargets,
+  strengthOf,
+  type TargetNames,
+  type Undo,
+} from "./strike.ts";
+import { durationMs, FAULTS } from "./table.ts";
+
+/** These kinds wait for their step themselves. */
+const TRAPS: ReadonlySet<FaultKind> = new Set(["late-step", "late-reply", "repeated-step", "unknown-step"]);
+/** A fault strikes so long after its step: before its entry is written, while it is, or when it is answered. */
+const AFTER_STEP_MS = [0, 0.1, 0.6, 1.5, 3, 6];
+
+/** Begins a fault that a part of a scenario defines. Returns null if none applies now. */
+export type OwnStrike = (fault: Fault) => { readonly what: string; readonly end?: Undo } | null;
+
+/** Where a step is taken. */
+interface Place {
+  readonly node: VirtualNode;
+  /** 0 if it is not known. */
+  readonly group: number;
+}
+
+/** The time of the schedule passes only between `begin` and `end`, which a run may call repeatedly. */
+export class Injector {
+  /** Describes each fault that has struck, by its index in the schedule. */
+  readonly lines: Map<number, string> = new Map();
+  readonly #world: VirtualWorld;
+  readonly #config: RunConfig;
+  readonly #schedule: readonly Fault[];
+  /** The kinds of the faults that are in force, by the function that ends each. Null if one has missed. */
+  readonly #active = new Map<Undo, FaultKind | null>();
+  /** The faults that wait for their step, by index. They keep waiting from one period to the next. */
+  readonly #aimed = new Set<number>();
+  /** Null while no fault may strike. */
+  #period: { readonly clusters: readonly VirtualCluster[]; readonly own: OwnStrike | undefined } | null = null;
+  #beganMs = 0;
+  #passedMs = 0;
+  #nextIndex = 0;
+
+  constructor(world: VirtualWorld, config: RunConfig, schedule: readonly Fault[]) {
+    this.#world = world;
+    this.#config = config;
+    this.#schedule = schedule;
+    if (config.plan !== undefined) world.moments.arm(({ moment, ...place }) => (this.#reached(moment, place), false));
+  }
+
+  /** Each fault hits one of `clusters`. */
+  begin(clusters: readonly VirtualCluster[], own?: OwnStrike): void {
+    const { time } = this.#world;
+    const period = (this.#period = { clusters, own });
+    this.#world.areFaultsActive = true;
+    this.#beganMs = time.nowMs;
+    let atMs = time.nowMs - this.#passedMs;
+    for (const [index, fault] of this.#schedule.entries()) {
+      atMs += fault.gapMs;
+      if (index < this.#nextIndex) continue;
+      time.at(atMs, () => {
+        if (this.#period !== period) return;
+        this.#nextIndex = index + 1;
+        if (fault.step === undefined || TRAPS.has(fault.kind)) this.#strike(index, null);
+        else this.#aimed.add(index);
+      });
+    }
+  }
+
+  /** Ends all faults. Restarted nodes may not serve yet. */
+  end(): void {
+    this.#period = null;
+    this.#passedMs += this.#world.nowMs - this.#beganMs;
+    this.#world.areFaultsActive = false;
+    for (const undo of [...this.#active.keys()]) undo();
+  }
+
+  #reached(moment: string, place: Place): void {
+    const period = this.#period;
+    if (period === null || !isStep(moment) || !period.clusters.includes(place.node.cluster)) return;
+    for (const kind of this.#active.values()) if (kind !== null) this.#world.coverage.note(nameMeeting(moment, kind));
+    const index = [...this.#aimed].find((each) => this.#schedule[each]!.step === moment);
+    if (index === undefined) return;
+    this.#aimed.delete(index);
+    const { kind, peer } = this.#schedule[index]!;
+    this.#world.time.after(AFTER_STEP_MS[peer % AFTER_STEP_MS.length]!, () => {
+      if (this.#period === period && this.#strike(index, place)) this.#world.coverage.note(nameMeeting(moment, kind));
+    });
+  }
+
+  /** Returns whether the fault applied. */
+  #strike(index: number, place: Place | null): boolean {
+    const fault = this.#schedule[index]!;
+    const targets = this.#findTargets(fault, place);
+    if (targets === null) return false;
+    const { cluster, group } = targets;
+    const definition = FAULTS[fault.kind];
+    cluster.observer.faultStruck(index, fault, group.operator.leader()?.id ?? 0, group.id);
+    this.#world.currentFault = index;
+    if (definition.coverageEvent !== undefined) cluster.coverage.hit(definition.coverageEvent);
+    const own = fault.kind === "workload" || fault.kind === "site" ? this.#period!.own?.(fault) : null;
+    const what = own ? `${own.what} ${describeDuration(fault)}` : definition.describe(namesOf(targets), fault);
+    // The kinds of a run are those that its clusters support.
+    const end = own ? own.end : definition.strike(targets as ModelTargets);
+    const undo = (): void => {
+      if (!this.#active.delete(undo)) return;
+      end?.();
+      cluster.observer.faultEnded(index, fault);
+    };
+    this.#active.set(undo, end === MISSED ? null : fault.kind);
+    this.#world.time.after(durationMs(fault), undo);
+    if (end === MISSED) return false;
+    const when = place === null ? "" : `at ${fault.step}, `;
+    this.lines.set(index, `${(this.#world.nowMs / 1000).toFixed(3)} s: ${when}${what}`);
+    return true;
+  }
+
+  /** The fields `node` and `peer` of a fault select its targets. Returns null if no group exists yet. */
+  #findTargets(fault: Fault, place: Place | null): FaultTargets | null {
+    const { clusters } = this.#period!;
+    const cluster = place?.node.cluster ?? clusters[(fault.randomBits >>> 24) % clusters.length]!;
+    const { nodes, clients, groups } = cluster;
+    const group = groups[(place?.group ?? 0) - 1] ?? pickGroup(groups, fault);
+    if (group === undefined) return null;
+    // Another node than the one that takes a step may drive its protocol.
+    const first =
+      place !== null && fault.node % 4 !== 0 ? place.node : hitsLeader(fault) ? group.operator.leader() : null;
+    return {
+      cluster,
+      config: this.#config,
+      fault,
+      group,
+      node: first ?? nodes[fault.node % nodes.length]!,
+      peer: nodes[fault.peer % nodes.length]!,
+      client: clients[fault.node % clients.length]!,
+      strength: strengthOf(fault),
+    };
+  }
+}
+
+/** Group 1 stands in for one that does not exist yet. */
+function pickGroup(groups: readonly SimulatedGroup[], { randomBits }: Fault): SimulatedGroup | undefined {
+  const group = groups[(randomBits >>> 16) % groups.length];
+  return group?.members.currentMembers === null ? groups[0] : group;
+}
+
+function namesOf({ cluster, group, node, peer, client }: FaultTargets): TargetNames {
+  const ofGroup = group.id === 1 ? "" : ` of group ${group.id}`;
+  const name = ({ id, address }: VirtualNode): string => `node ${id}${id === address ? "" : ` of ${cluster.name}`}`;
+  return {
+    ofGroup,
+    leader: `the leader${ofGroup}`,
+    node: name(node),
+    peer: name(peer),
+    client: `client ${client.address - CLIENT_ADDRESS_BASE}`,
+  };
+}

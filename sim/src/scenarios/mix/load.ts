@@ -1,0 +1,65 @@
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
+import type { ScenarioRun } from "../scenario.ts";
+import type { Workload } from "../workloads/workload.ts";
+
+const CLIENTS = 3;
+/** More than one, so that a reserved key does not stop a client. */
+const WORKERS_PER_CLIENT = 2;
+/** Each worker pauses for up to this time, or longer in a long load, so that it costs no more than a short one. */
+const PAUSE_MS = 120;
+const PAUSES_MAX = 12;
+
+type Stepping = Required<Pick<Workload, "step">>;
+
+/** Clients that run the steps of workloads. Faults hit them. */
+export class Load {
+  /** The living clients. */
+  readonly clients: VirtualClient[] = [];
+  readonly #run: ScenarioRun;
+  readonly #cluster: VirtualCluster;
+  readonly #workloads: readonly Stepping[];
+  readonly #pauseMs: number;
+  readonly #work = new Map<VirtualClient, Promise<unknown>>();
+  #isOver = false;
+
+  /** @param ms - about how long it will run. */
+  constructor(run: ScenarioRun, cluster: VirtualCluster, workloads: readonly Stepping[], ms: number) {
+    this.#run = run;
+    this.#cluster = cluster;
+    this.#workloads = workloads;
+    this.#pauseMs = Math.max(PAUSE_MS, ms / PAUSES_MAX);
+    for (let index = 0; index < CLIENTS; index++) cluster.clients.push(this.#startClient(index));
+  }
+
+  /** Waits for the last operations, and closes the clients. */
+  async end(): Promise<void> {
+    this.#isOver = true;
+    for (const client of this.clients) delete client.replace;
+    await Promise.all(this.clients.map((client) => this.#work.get(client)!.then(() => client.close())));
+  }
+
+  #startClient(index: number): VirtualClient {
+    const { clients } = this.#cluster;
+    const client = this.#cluster.connect({ staysAtOneNode: index === 0, sessionTtlMs: index === 1 ? 1_000 : 4_000 });
+    const workers = Array.from({ length: WORKERS_PER_CLIENT }, (_, worker) => this.#runWorker(client, worker));
+    client.replace = () => {
+      client.process.end();
+      clients[clients.indexOf(client)] = this.#startClient(index);
+    };
+    this.clients[index] = client;
+    this.#work.set(client, Promise.all(workers));
+    this.#run.spawn(this.#work.get(client)!);
+    return client;
+  }
+
+  async #runWorker(client: VirtualClient, worker: number): Promise<void> {
+    const { world } = this.#run;
+    const random = this.#run.random(`${client.owner} ${worker}`);
+    for (; !this.#isOver && client.process.isAlive; await world.sleep(random.below(this.#pauseMs))) {
+      // The longest limit outlasts a failover.
+      const timeoutMs = random.pick(worker === 0 ? [300, 300, 300, 3_000, 15_000] : [70, 150]);
+      await random.pick(this.#workloads).step(client, random, { timeoutMs });
+    }
+  }
+}

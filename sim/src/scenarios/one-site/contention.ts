@@ -1,0 +1,66 @@
+import { operation } from "@quorate/kv";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
+import type { ScenarioRun } from "../scenario.ts";
+import type { GroupGhost } from "../mix/group-ghost.ts";
+import { drawMove } from "../mix/movers.ts";
+import { attempt, keyTarget, ORDERS } from "../workloads/workload.ts";
+
+const HOT = "hot";
+const LIMIT = { timeoutMs: 2_000 };
+
+/** Writes one key without a pause, in a healthy cluster. Others must still get their turn (R6). */
+export async function contend(run: ScenarioRun, cluster: VirtualCluster, ghost: GroupGhost): Promise<void> {
+  const random = run.random("contention");
+  const atomic = (client: VirtualClient): Promise<unknown> =>
+    client
+      .atomic()
+      .do(client.keyspace(ORDERS), operation.increment(HOT))
+      .do(client.tenants("mail").at(client.owner), operation.increment(HOT))
+      .commit(LIMIT);
+  const transact = (client: VirtualClient): Promise<unknown> => rewriteSlowly(run, client);
+  const state = { isOver: false };
+  const writers = Array.from({ length: 4 }, async () => {
+    const [client, write] = [cluster.connect(), random.pick([call, atomic])];
+    while (!state.isOver) await attempt(() => write(client));
+    await client.close();
+  });
+  await run.world.sleep(30);
+  const newcomer = cluster.connect();
+  for (const [name, write] of Object.entries({ call, atomic, transact }))
+    if ((await attempt(() => write(newcomer))).outcome !== "ok") run.fail("R6", `${name} does not end in time`);
+  const move = drawMove(ghost, keyTarget(HOT), random);
+  const result = move === null ? null : await cluster.node(1).moveSlice(move);
+  if (result?.kind === "aborted") run.fail("R6", `a move ends with ${JSON.stringify(result.abort)}`);
+  state.isOver = true;
+  await Promise.all([...writers, newcomer.close()]);
+  run.hit("hot key shared");
+}
+
+/** Only a claim stops plain calls. Among transactions, their pauses would let `transact` slip through. */
+export async function outlastCalls(run: ScenarioRun, cluster: VirtualCluster): Promise<void> {
+  const [writer, newcomer] = [cluster.connect(), cluster.connect()];
+  const state = { isOver: false };
+  await attempt(() => call(writer));
+  const write = async (): Promise<void> => {
+    for (; !state.isOver; await run.world.sleep(3)) await attempt(() => call(writer));
+  };
+  const writing = write();
+  if ((await attempt(() => rewriteSlowly(run, newcomer))).outcome !== "ok") run.fail("R6", "calls starve transact");
+  state.isOver = true;
+  await writing;
+  await Promise.all([writer.close(), newcomer.close()]);
+}
+
+function call(client: VirtualClient): Promise<unknown> {
+  return client.keyspace(ORDERS).increment(HOT, 1, LIMIT);
+}
+
+function rewriteSlowly(run: ScenarioRun, client: VirtualClient): Promise<unknown> {
+  return client.transact(async (transaction) => {
+    const orders = transaction.in(client.keyspace(ORDERS));
+    const entry = await orders.get(HOT);
+    await run.world.sleep(10);
+    orders.put(HOT, entry?.text ?? "0");
+  }, LIMIT);
+}

@@ -1,0 +1,48 @@
+import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import { actors } from "./actors.ts";
+import { createBallast } from "./ballast.ts";
+import { accounts, createBank } from "./bank.ts";
+import { lists } from "./cells.ts";
+import { counters } from "./counters.ts";
+import { effects } from "./effects.ts";
+import { Lists } from "./lists.ts";
+import { createSeats } from "./seats.ts";
+import { createTickets } from "./tickets.ts";
+import { alarms, Timers } from "./timers.ts";
+import { createVisits, visited } from "./visits.ts";
+import type { WorkloadKind } from "./workload.ts";
+
+const { transactions, sessions } = STEPS_BY_PROTOCOL;
+/** Most faults aim at the steps that every transaction takes. */
+const steps = [...transactions, "reserve", "decide", "decide", "resolve", "resolve"] as const;
+
+/** Any of them may run together, in any layout. */
+export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
+  lists: {
+    machines: [lists],
+    steps,
+    events: ["atomic committed", "transact committed", "unknown outcome", "scan completed", "watch resumed"],
+    create: (run) => new Lists(run),
+  },
+  bank: { machines: [accounts], steps, events: ["otherwise committed"], create: createBank },
+  seats: { machines: [], steps, events: ["range read by a commit"], create: createSeats },
+  tickets: { machines: [], steps: [...steps, "claim"], events: ["turns taken"], create: createTickets },
+  timers: {
+    machines: [alarms],
+    steps,
+    // Log time follows the clock of the leader.
+    excludes: ["clock-drift"],
+    events: ["key expired"],
+    create: (run, cluster) => new Timers(run, cluster.stepTraps),
+  },
+  visits: {
+    machines: visited,
+    steps: [...steps, ...sessions],
+    events: ["session ended by a move"],
+    create: createVisits,
+  },
+  ballast: { machines: [], steps: ["upload"], events: [], create: createBallast },
+  counters,
+  effects,
+  actors,
+};

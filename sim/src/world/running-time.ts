@@ -1,0 +1,69 @@
+import { drain, PromiseWatch } from "./drain.ts";
+import { VirtualTime } from "./virtual-time.ts";
+
+/** The event loop gets a turn after this many steps, so that the test runner can report. */
+const STEPS_PER_TASK = 2000;
+
+/** Taken before the traps of a run replace it. */
+const { setImmediate } = globalThis as unknown as { setImmediate(this: void, run: () => void): void };
+
+/** Thrown when time reaches its limit. */
+export class TimeLimitError extends Error {}
+
+/** Virtual time that advances whenever no promise callback is pending. */
+export class RunningTime extends VirtualTime {
+  /**
+   * Called if a node reports a bug. Also called if a step throws, or at the limit, and time then stands still.
+   * A rejection that nobody handles fails a test.
+   */
+  onError: (error: unknown) => void = (error) => void Promise.reject(error as Error);
+  readonly #limitMs: number;
+  /** Each is called after every step, and returns whether it is done. */
+  readonly #checks = new Set<() => boolean>();
+  #freezes = 0;
+  #isRunning = false;
+
+  constructor(limitMs: number) {
+    super();
+    this.#limitMs = limitMs;
+  }
+
+  override at(atMs: number, run: () => void): void {
+    super.at(atMs, run);
+    if (!this.#isRunning && this.#freezes === 0) this.#run().catch((error: unknown) => this.onError(error));
+  }
+
+  /** Stops time until the returned function is called. */
+  freeze(): () => void {
+    this.#freezes += 1;
+    return () => {
+      this.#freezes -= 1;
+      this.after(0, () => undefined);
+    };
+  }
+
+  afterEachStep(check: () => boolean): void {
+    this.#checks.add(check);
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    // `drain` waits for all promise callbacks only if one of them calls it.
+    await Promise.resolve();
+    await drain();
+    const promises = new PromiseWatch();
+    try {
+      for (let steps = 1; this.#freezes === 0 && this.nextMs < Infinity; steps++) {
+        if (this.nextMs > this.#limitMs) throw new TimeLimitError(`still waiting after ${this.#limitMs} virtual ms`);
+        this.step();
+        for (const check of this.#checks) if (check()) this.#checks.delete(check);
+        if (steps % STEPS_PER_TASK === 0) await new Promise<void>((resolve) => setImmediate(resolve));
+        if (promises.mayHaveCallbacks) await drain();
+        promises.reset();
+      }
+      this.#isRunning = false;
+    } finally {
+      promises.stop();
+    }
+  }
+}
