@@ -47,6 +47,8 @@ function findProblem({ nodes, groups, dataLossGuard }: VirtualCluster): string {
     const { voters = [], nonVoters = [] } = members.currentMembers ?? {};
     const lost = [...voters, ...nonVoters].find(({ node, incarnation }) => dataLossGuard.isLost(node, incarnation));
     if (lost !== undefined) return `group ${id} still has the lost disk of node ${lost.node}`;
+    const arriving = id === MAIN_GROUP ? undefined : nonVoters.find(({ isStandby }) => isStandby !== true);
+    if (arriving !== undefined) return `node ${arriving.node} has not become a voter of group ${id}`;
   }
   return "";
 }

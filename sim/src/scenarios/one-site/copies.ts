@@ -124,7 +124,7 @@ export async function startCopy(
 ): Promise<VirtualCluster> {
   const { world } = run;
   // The checks of the log need its whole history.
-  const copy = run.createCluster({ ...options, nodes: 1, setup: { isChecked: false } });
+  const copy = run.createCluster({ ...options, nodes: 1, setup: { isChecked: false, wire: true } });
   copy.observe(ghost);
   const node = copy.node(1);
   const reader = copy.connect();
