@@ -6,6 +6,7 @@ import {
   type Composite,
   type FrozenMachine,
   type Image,
+  type MachineHistory,
   type Restore,
   type Settlement,
   type SupportedMachine,
@@ -25,7 +26,7 @@ export interface StepObserver {
 }
 
 /** The state machines of one replica, wrapped so that each step is reported. */
-export class ObservedComposite implements Composite {
+export class ObservedComposite implements Required<Composite> {
   readonly #inner: Composite;
   readonly #observer: StepObserver;
   #versionsTotal: number;
@@ -123,6 +124,18 @@ export class ObservedComposite implements Composite {
 
   freesSpace(request: RequestId, machine: string, command: Uint8Array): boolean {
     return this.#inner.freesSpace?.(request, machine, command) ?? false;
+  }
+
+  listHistories(): readonly MachineHistory[] {
+    return this.#inner.listHistories?.() ?? [];
+  }
+
+  findTargets(batch: Uint8Array): readonly { readonly machine: string; readonly key: string }[] {
+    return this.#inner.findTargets?.(batch) ?? [];
+  }
+
+  get timeline(): number {
+    return this.#inner.timeline ?? 0;
   }
 
   dueMs(): number {

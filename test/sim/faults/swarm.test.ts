@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, FAULT_KINDS, type FaultKind } from "@quorate/sim";
 import { aimOf } from "../../../sim/src/faults/aims.ts";
+import { SCENARIO_KINDS } from "../../../sim/src/facts/fault.ts";
 import { LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
 import { MOMENTS } from "../../../sim/src/faults/aims.ts";
 
@@ -13,7 +14,8 @@ function kindsOf(seed: number, ...kinds: readonly FaultKind[]): readonly FaultKi
 const SEEDS = Array.from({ length: 200 }, (_, index) => index);
 
 test("where few kinds of faults are allowed, every run has some of them, and each of them some runs have not", () => {
-  for (const kind of FAULT_KINDS) for (const seed of SEEDS.slice(0, 20)) assert.deepEqual(kindsOf(seed, kind), [kind]);
+  for (const kind of FAULT_KINDS.filter((kind) => !SCENARIO_KINDS.includes(kind)))
+    for (const seed of SEEDS.slice(0, 20)) assert.deepEqual(kindsOf(seed, kind), [kind]);
   const drawn = SEEDS.map((seed) => kindsOf(seed, "kill", "wipe", "duplicate"));
   assert.ok(drawn.every((kinds) => kinds.length > 0));
   for (const kind of ["kill", "wipe", "duplicate"] as const) {
