@@ -1,4 +1,4 @@
-import { type Clock, type Code, decodeCbor, forwardAbort, QuorateError, reasonOf, xxh32 } from "@quorate/base";
+import { type Clock, type Code, decodeCbor, forwardAbort, Knob, QuorateError, reasonOf, xxh32 } from "@quorate/base";
 import { choosePauseMs, limitWait, pause } from "@quorate/client";
 import { type CallOptions, refusedError } from "@quorate/machine";
 import { type AnyActor, encodeValue, nameActor, storedKeyOf } from "./definition.ts";
@@ -33,7 +33,7 @@ const CALL_TIMEOUT_MS = 30_000;
 const ATTEMPT_EXTRA_MS = 2_000;
 const PAUSE_MS_MIN = 20;
 const PAUSE_MS_MAX = 500;
-const OWNERS_MAX = 10_000;
+const OWNERS_MAX = new Knob("actors.ownersMax", 10_000);
 const encoder = new TextEncoder();
 
 /** One call, over all its attempts. */
@@ -222,7 +222,7 @@ export class ActorCaller {
   #noteOwner(storedKey: string, url: string): void {
     this.#owners.delete(storedKey);
     this.#owners.set(storedKey, url);
-    if (this.#owners.size > OWNERS_MAX) this.#owners.delete(this.#owners.keys().next().value!);
+    if (this.#owners.size > OWNERS_MAX.value) this.#owners.delete(this.#owners.keys().next().value!);
   }
 }
 

@@ -43,6 +43,7 @@ export {
   SETTLE_HINT,
 } from "./errors.ts";
 export { IdMap } from "./id-map.ts";
+export { asKnobs, Knob, lowerKnobs } from "./knobs.ts";
 export { CLOCK_LAG_MS_MAX, LeaseClock, type LeaseTime } from "./lease-clock.ts";
 export {
   type Conversion,

@@ -1,3 +1,4 @@
+import { Knob } from "@quorate/base";
 import type { At } from "@quorate/machine";
 import {
   FIRST_KEYED_GROUP,
@@ -65,7 +66,7 @@ export interface RangeResult {
 type Change = Partial<RangeCatalog> | string;
 type Of<K> = Extract<RangeCommand, { kind: K }>;
 
-const ENDED_MAX = 256;
+const ENDED_MAX = new Knob("moves.endedMax", 256);
 const MOVES_MAX = 2 * GROUPS_MAX;
 const OUTDATED = "the ranges have changed meanwhile. Try again";
 const TABLE_FULL = `the root table would have more than ${RANGES_MAX} ranges. Merge some first`;
@@ -108,7 +109,9 @@ function findChange(state: CatalogState, command: RangeCommand, { revision }: At
     case "end-move": {
       const move = ranges.moves.find(({ id }) => id === command.id);
       if (move === undefined) return {};
-      const ended = [...ranges.ended, { id: move.id, from: move.from, problem: command.problem }].slice(-ENDED_MAX);
+      const ended = [...ranges.ended, { id: move.id, from: move.from, problem: command.problem }].slice(
+        -ENDED_MAX.value,
+      );
       return { moves: ranges.moves.filter((other) => other !== move), ended, changedAt: revision };
     }
     case "add-cut":

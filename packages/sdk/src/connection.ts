@@ -1,6 +1,6 @@
 import type { ActorDefinition } from "@quorate/actor";
 import { argument, type AsyncClosable, type Clock } from "@quorate/base";
-import { type Client, createClient, keyedInteger, routerOf, type Dial } from "@quorate/client";
+import { type Client, type ClientLimits, createClient, type Dial, keyedInteger, routerOf } from "@quorate/client";
 import { type Keyspace, keyspaceClient, type Kv, kv, type Tenants, tenantsClient } from "@quorate/kv";
 import { lock, type LockClient } from "@quorate/lock";
 import type { CallOptions, KeyedMachineDefinition, MachineDefinition, Shape } from "@quorate/machine";
@@ -91,6 +91,8 @@ export interface Platform {
   readonly staysAtOneNode: boolean;
   /** Default of `ConnectOptions.onWarning`. */
   readonly onWarning?: (message: string) => void;
+  /** Only the simulator sets them. */
+  readonly limits?: Partial<ClientLimits>;
 }
 
 /** Creates the client that `connect` returns, both in Node and in browsers. */
@@ -107,6 +109,7 @@ export function connectFrom(platform: Platform, options: ConnectOptions | readon
     seed,
     staysAtOneNode: connectOptions.staysAtOneNode ?? (staysAtEndpoints || platform.staysAtOneNode),
     staysAtEndpoints,
+    limits: platform.limits ?? {},
     ...(onWarning === undefined ? {} : { onWarning }),
     ...(connectOptions.sessionTtlMs === undefined ? {} : { sessionTtlMs: connectOptions.sessionTtlMs }),
   });

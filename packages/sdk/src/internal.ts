@@ -31,3 +31,4 @@ export { UntypedRooms } from "./untyped-rooms.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";
 export { dueMark } from "./recipes/due-jobs.ts";
 export { JobKeys, jobName } from "./recipes/job-keys.ts";
+export { type Job, jobQueue } from "./recipes/index.ts";

@@ -1,7 +1,7 @@
 import type { RunConfig } from "../facts/config.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import { MAIN_GROUP, type MachinesUnderTest } from "../model/machines-under-test.ts";
-import type { Token } from "../model/tokens-file.ts";
+import type { Token } from "../world/tokens-file.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
 
 /**

@@ -1,5 +1,5 @@
-/** The invariants of the log, and those that the runs with models check. */
-export const LOG_INVARIANTS = {
+/** All invariants that the simulator checks, by the ids that reports use. */
+export const INVARIANTS = {
   A1: "The promised ballot on a disk never decreases, not even across restarts.",
   A2: "A promise, vote, lease grant or watermark is on the sender's disk before the message leaves.",
   A3: "A node sends no promise, vote or heartbeat reply for a ballot below the one that it has promised. A vote counts as a promise.",
@@ -100,14 +100,18 @@ export const LOG_INVARIANTS = {
   X1: "No step throws an error.",
   X2: "A node stops serving only because of a fault of its disk.",
   X3: "No command makes a state machine throw an error.",
-} as const;
-
-/** The invariants that the workloads and the stories of the scenarios check. */
-const SCENARIO_INVARIANTS = {
+  // Only scenarios check the rest.
+  E6: "A state that is restored from an image has all that the replica had, and gives the same results from then on.",
+  E7: "The target of a move has the keys, clocks, timers, revisions, date and effect receipts that the source had.",
+  E8: "A takeover without a loss, and a restore, change nothing in a state but what is documented.",
   Q1: "The date of a room never goes back, and follows the clocks of the majority.",
   Q2: "A timer fires once its date has come, and before any later command.",
   Q3: "Each effect is applied once, in the order of its sender, also after a restore, and in cycles above the limits.",
   Q4: "A room that refuses for long holds up only the effects for it, and these can be dropped at once.",
+  Q5: "A job is added and completed once if it was acknowledged, never if it was refused, and else at most once.",
+  Q6: "Each attempt of a job runs once, not before its delay or backoff is over, and not beyond the limit of attempts.",
+  Q7: "No two clients rely on one lock at a time, its tokens rise, and a fenced write succeeds only while it is held.",
+  Q8: "No lock stays with a client that has released or lost it, or has failed to acquire it.",
   R1: "At most one group serves a key. After healing, exactly one does, and the root table names it.",
   R2: "Calls, reads, transactions and the keys of scans are strictly serializable.",
   R3: "The revision of a key and the clock of a room never go back. Timers and TTLs fire, and never early.",
@@ -148,12 +152,6 @@ const SCENARIO_INVARIANTS = {
   Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",
   Z4: "While a site with keyed replicas on several nodes is silent, no keyed group gets a new replica.",
 } as const;
-
-/** All invariants that the simulator checks, by the ids that reports use. */
-export const INVARIANTS: typeof LOG_INVARIANTS & typeof SCENARIO_INVARIANTS = {
-  ...LOG_INVARIANTS,
-  ...SCENARIO_INVARIANTS,
-};
 
 /** The id of one of the {@link INVARIANTS}. */
 export type InvariantId = keyof typeof INVARIANTS;

@@ -79,6 +79,9 @@ export const FAULT_KINDS = [
   "unknown-step",
   "workload",
   "site",
+  "time-jump",
+  "final-error",
+  "session-end",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */
@@ -105,7 +108,7 @@ export const FAULT_FAMILIES: Readonly<
     ] as const),
     ...(["leader-duel", "leader-overtaken", "leader-reelected"] as const),
     ...(["client-slow", "client-cut", "client-deaf", "client-mute", "client-reset"] as const),
-    ...(["late-step", "late-reply", "repeated-step", "unknown-step"] as const),
+    ...(["late-step", "late-reply", "repeated-step", "unknown-step", "final-error"] as const),
   ],
   crash: [
     ...(["kill", "power-loss", "file-crash", "leader-crash", "blackout", "pause", "starve"] as const),
@@ -115,8 +118,8 @@ export const FAULT_FAMILIES: Readonly<
     ...(["disk-stall", "disk-full", "shortage", "disk-error"] as const),
     ...(["read-error", "bit-rot", "misdirected-write", "lost-write", "old-copy", "wipe"] as const),
   ],
-  clock: ["wall-jump", "clock-drift", "sleep", "client-clock-steps"],
-  operator: ["transfer", "step-down", "upgrade"],
+  clock: ["wall-jump", "clock-drift", "sleep", "client-clock-steps", "time-jump"],
+  operator: ["transfer", "step-down", "upgrade", "session-end", "client-denied"],
 };
 
 /**

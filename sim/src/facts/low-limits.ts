@@ -1,7 +1,10 @@
 import type { ClientLimits } from "@quorate/client";
+import type { keyspaceMachine, KvLimits } from "@quorate/kv";
 import type { LogLimits, SnapshotLimits, WalLimits } from "@quorate/log";
+import type { SessionLimits } from "@quorate/machine";
 import type { NetLimits } from "@quorate/net";
 import type { EngineLimits } from "@quorate/paxos";
+import type { RangeLimits } from "@quorate/placement";
 
 interface Limits {
   readonly log: LogLimits;
@@ -10,13 +13,20 @@ interface Limits {
   readonly engine: EngineLimits;
   readonly port: NetLimits;
   readonly client: ClientLimits;
+  readonly ranges: RangeLimits;
+  readonly session: SessionLimits;
+  readonly kv: KvLimits;
+  readonly keyspace: NonNullable<Parameters<typeof keyspaceMachine>[0]>;
 }
+
+type Table = { readonly [Part in keyof Limits]?: { readonly [Name in keyof Limits[Part]]?: readonly number[] } };
+type Values = Readonly<Record<string, Readonly<Record<string, readonly number[]>>>>;
 
 /**
  * Values with which a few dozen calls reach what takes thousands in production. A cluster must work with any
  * combination of them. `RunConfig` has fields for further limits, on which the checks depend.
  */
-const LOW_LIMITS: { readonly [Part in keyof Limits]: { readonly [Name in keyof Limits[Part]]?: readonly number[] } } = {
+const LOW_LIMITS: Table = {
   log: {
     batchesUndecidedMax: [1, 2],
     waitingBytesMax: [16_384],
@@ -67,15 +77,75 @@ const LOW_LIMITS: { readonly [Part in keyof Limits]: { readonly [Name in keyof L
   },
 };
 
+const STORE_LIMITS = {
+  historyRevisionsMax: [2, 16],
+  historyBytesMax: [1024],
+  compactionRevisionsMax: [1],
+  compactionChangesMax: [1],
+  expiriesMax: [1],
+  pageKeysMax: [1, 3],
+  pageBytesMax: [1, 256],
+  countKeysMax: [1, 3],
+};
+
+/** Only scenarios draw these. */
+const SCENARIO_LIMITS: Table = {
+  // Reads that wait for reserved keys must leave room for the reads that free them.
+  log: { batchCommandsMax: [1, 4], turnRoundsMax: [1], readsMax: [32] },
+  snapshot: { chunkBytes: [256, 4096] },
+  engine: { windowSlots: [4, 16], messageEntriesMax: [1, 4] },
+  ranges: { moveRestPercent: [0], rangeRoundMs: [200] },
+  session: { unreleasedBytesMax: [256, 2048] },
+  kv: STORE_LIMITS,
+  keyspace: { ...STORE_LIMITS, progressIntervalRevisions: [1, 4], retentionMs: [100, 2000], heavyBytes: [1] },
+};
+
+/** The constants of the packages that are a `Knob`. Only scenarios draw them. */
+export const KNOBS: Values = {
+  rooms: {
+    firingsMax: [1, 2],
+    firedMax: [1],
+    scannedKeysMax: [1, 2],
+    pageBytesMax: [0],
+    outdatedBytesMax: [0],
+    departuresMax: [2, 4],
+    changedKeysMax: [1],
+    busySeconds: [0, 1],
+    idleBatchesMax: [0, 4],
+  },
+  sessions: { rebuildEntriesMin: [1], ownIdleMs: [0, 100], callTtlMs: [1000, 4000] },
+  transactions: { claimMs: [50], claimsMax: [0, 1], claimedSpansMax: [1], askersMax: [1], idleMs: [0, 100] },
+  receipts: { countMax: [2, 10], writesWeightMax: [1], pageWeight: [1] },
+  moves: { sliceBytesMax: [1, 512], pieceBytesMax: [64, 512], uploadMs: [200], measuredKeysMin: [1], endedMax: [1, 2] },
+  effects: {
+    runMax: [1, 2],
+    longHops: [2],
+    answerBytesMax: [1],
+    answerIdsMax: [1, 4],
+    skippedMs: [500],
+    laneChannelsMax: [1, 2],
+    lookChannels: [1, 2],
+    forgetMs: [20, 200],
+    pileReceipts: [1, 4],
+  },
+  actors: { resultLifetimeMs: [20, 500], resultsMax: [1, 2], ownersMax: [1] },
+  registers: { pageKeys: [1, 2], batchBytes: [1] },
+  queues: { candidatesMax: [1, 2], releasesMax: [1] },
+  history: { chunkChangesMax: [1, 3] },
+};
+
 /** Limits by their full names, such as `log.readsMax`. */
 export type LowLimits = Readonly<Record<string, number>>;
 
-/** The values of each low limit, by its full name. */
-export const LOW_VALUES: ReadonlyMap<string, readonly number[]> = new Map(
-  Object.entries(LOW_LIMITS).flatMap(([part, limits]) =>
-    Object.entries(limits).map(([name, values]) => [`${part}.${name}`, values as readonly number[]] as const),
-  ),
-);
+/** The values of each low limit of the runs with models, by its full name. */
+export const LOW_VALUES: ReadonlyMap<string, readonly number[]> = byFullName(LOW_LIMITS);
+/** The same for scenarios, which have these limits and more. */
+export const ALL_LOW_VALUES: typeof LOW_VALUES = byFullName(LOW_LIMITS, SCENARIO_LIMITS, KNOBS);
+
+function byFullName(...tables: readonly (Table | Values)[]): typeof LOW_VALUES {
+  const parts = tables.flatMap((table) => Object.entries(table as Values));
+  return new Map(parts.flatMap(([part, all]) => Object.entries(all).map(([name, each]) => [`${part}.${name}`, each])));
+}
 
 /** Returns the limits of one part, by their short names. */
 export function limitsOfPart<Part extends keyof Limits>(part: Part, limits: LowLimits = {}): Partial<Limits[Part]> {

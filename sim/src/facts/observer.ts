@@ -18,6 +18,8 @@ export interface ObservedRun {
   machinesOf(group: number): readonly MachineDefinition<Shape>[];
   /** Current true time, in milliseconds since the start of the run. */
   readonly nowMs: number;
+  /** The time that the fault `time-jump` has added to all clocks, and that `nowMs` leaves out. */
+  readonly skippedMs?: number;
   /** Returns the current reading of a node's monotonic clock. */
   clockMs(node: number): number;
   /** Returns the current rate of a node's clocks relative to true time. */

@@ -1,4 +1,5 @@
 /** The steps of the protocols, at which faults aim, and whose meetings with faults a campaign counts. */
+import { LOCK_MACHINE } from "@quorate/lock";
 import {
   EFFECTS_MACHINE,
   effectsCommands,
@@ -8,11 +9,13 @@ import {
   SESSION_MACHINE,
   sessionCommands,
 } from "@quorate/machine";
+import { ACTORS_MACHINE } from "@quorate/sdk";
 
 /** By protocol. A step is a command that reaches the leader of its group, or a moment that production code names. */
 export const STEPS_BY_PROTOCOL = {
   log: ["opened", "resigned", "members-changed", "checkpoints", "snapshots-installed"],
-  sessions: ["session open", "session renew", "session close"],
+  sessions: ["session open", "session renew", "session settle", "session close"],
+  calls: ["call", "kv call", "lock call", "actor call"],
   transactions: ["reserve", "decide", "resolve", "inquire", "forget", "claim"],
   moves: ["reserve-slice", "upload", "import"],
   backups: ["pause", "resume"],
@@ -30,13 +33,19 @@ export function isStep(name: string): name is Step {
   return NAMES.has(name);
 }
 
-/** Names a command of one of Quorate's own protocols, as `STEPS` does. Returns an empty text for any other command. */
+const CALLS: ReadonlyMap<string, Step> = new Map([
+  ["kv", "kv call"],
+  [LOCK_MACHINE, "lock call"],
+  [ACTORS_MACHINE, "actor call"],
+]);
+
+/** Names a command as `STEPS` does, which lists only some of those of Quorate's own protocols. */
 export function nameCommand(address: string, command: Uint8Array): string {
   const machine = machineNameOf(address);
   if (machine === SESSION_MACHINE) return `session ${sessionCommands.decode(command).kind}`;
   if (machine === EFFECTS_MACHINE) return `effects ${effectsCommands.decode(command).kind}`;
-  if (machine !== RANGES_MACHINE) return "";
+  if (machine !== RANGES_MACHINE) return CALLS.get(machine) ?? "call";
   const decoded = rangesCommands.decode(command);
   // A transaction within one group has no other steps.
-  return decoded.kind === "decide" && decoded.votes.length === 0 ? "" : decoded.kind;
+  return decoded.kind === "decide" && decoded.votes.length === 0 ? "call" : decoded.kind;
 }

@@ -2,16 +2,7 @@ import type { Fault } from "../facts/fault.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { ClientMachine } from "../world/virtual-world.ts";
 import { isLogWrite, starveProcess, pauseProcess } from "./crash.ts";
-import {
-  undoAll,
-  type FaultDefinition,
-  describeDuration,
-  DO_NOTHING,
-  cutLinks,
-  MISSED,
-  type ModelFault,
-  type Undo,
-} from "./strike.ts";
+import { undoAll, type FaultDefinition, describeDuration, DO_NOTHING, cutLinks, MISSED, type Undo } from "./strike.ts";
 
 /** Stops a client process for a while. */
 export const clientStop: FaultDefinition = {
@@ -109,7 +100,7 @@ export const clientReset: FaultDefinition = {
  * these are all nodes, otherwise one or two. The fault waits for their next write to the log: replies and
  * events are then due, while a client that sends first would lose its connection before there are any.
  */
-export const clientDenied: ModelFault = {
+export const clientDenied: FaultDefinition = {
   strike: ({ cluster, node, peer, fault }) => {
     const nodes = deniesEverywhere(fault) ? cluster.nodes : [node, peer];
     let restore = DO_NOTHING;

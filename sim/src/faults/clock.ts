@@ -38,3 +38,15 @@ export const clockDrift: FaultDefinition = {
 function rateOf(randomBits: number): number {
   return 2 ** ((((randomBits >>> 1) % 1000) / 1000) * 2 - 1);
 }
+
+/** Outlasts sessions of 10 s, the minute of many retries, and the results and histories of 10 minutes. */
+const SKIPS_MS = [10_000, 35_000, 70_000, 320_000, 620_000, 900_000];
+
+/** Lets minutes pass on all clocks, during which nothing happens. */
+export const timeJump: FaultDefinition = {
+  strike: ({ cluster, fault }) => {
+    cluster.time.skip(SKIPS_MS[fault.randomBits % SKIPS_MS.length]!);
+    return DO_NOTHING;
+  },
+  describe: (_names, { randomBits }) => `${SKIPS_MS[randomBits % SKIPS_MS.length]! / 1000} s pass at once`,
+};

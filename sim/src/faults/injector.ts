@@ -19,7 +19,13 @@ import {
 import { durationMs, FAULTS } from "./table.ts";
 
 /** These kinds wait for their step themselves. */
-const TRAPS: ReadonlySet<FaultKind> = new Set(["late-step", "late-reply", "repeated-step", "unknown-step"]);
+const TRAPS: ReadonlySet<FaultKind> = new Set([
+  "late-step",
+  "late-reply",
+  "repeated-step",
+  "unknown-step",
+  "final-error",
+]);
 /** A fault strikes so long after its step: before its entry is written, while it is, or when it is answered. */
 const AFTER_STEP_MS = [0, 0.1, 0.6, 1.5, 3, 6];
 
@@ -28,6 +34,7 @@ export type OwnStrike = (fault: Fault) => { readonly what: string; readonly end?
 
 /** Where a step is taken. */
 interface Place {
+  readonly cluster: VirtualCluster;
   readonly node: VirtualNode;
   /** 0 if it is not known. */
   readonly group: number;
@@ -54,7 +61,8 @@ export class Injector {
     this.#world = world;
     this.#config = config;
     this.#schedule = schedule;
-    if (config.plan !== undefined) world.moments.arm(({ moment, ...place }) => (this.#reached(moment, place), false));
+    if (config.plan !== undefined)
+      world.moments.arm(({ moment, node, group }) => (this.#reached(moment, node, group), false));
   }
 
   /** Each fault hits one of `clusters`. */
@@ -84,9 +92,12 @@ export class Injector {
     for (const undo of [...this.#active.keys()]) undo();
   }
 
-  #reached(moment: string, place: Place): void {
+  #reached(moment: string, at: object, group: number): void {
     const period = this.#period;
-    if (period === null || !isStep(moment) || !period.clusters.includes(place.node.cluster)) return;
+    if (period === null || !isStep(moment)) return;
+    const cluster = period.clusters.find(({ nodes }) => nodes.some((node) => node === at));
+    if (cluster === undefined) return;
+    const place = { cluster, node: at as VirtualNode, group };
     for (const kind of this.#active.values()) if (kind !== null) this.#world.coverage.note(nameMeeting(moment, kind));
     const index = [...this.#aimed].find((each) => this.#schedule[each]!.step === moment);
     if (index === undefined) return;
@@ -127,7 +138,7 @@ export class Injector {
   /** The fields `node` and `peer` of a fault select its targets. Returns null if no group exists yet. */
   #findTargets(fault: Fault, place: Place | null): FaultTargets | null {
     const { clusters } = this.#period!;
-    const cluster = place?.node.cluster ?? clusters[(fault.randomBits >>> 24) % clusters.length]!;
+    const cluster = place?.cluster ?? clusters[(fault.randomBits >>> 24) % clusters.length]!;
     const { nodes, clients, groups } = cluster;
     const group = groups[(place?.group ?? 0) - 1] ?? pickGroup(groups, fault);
     if (group === undefined) return null;

@@ -27,7 +27,7 @@ export function cutOff({ operator }: SimulatedGroup, leader: VirtualNode, random
   const reachedVoters = new Set(voters.filter((_, index) => (index + first) % voters.length < reachedVoterCount));
   return cutLinks(
     leader,
-    leader.cluster.others(leader).filter(({ id }) => !reachedVoters.has(id)),
+    leader.cluster.nodes.filter(({ id }) => id !== leader.id && !reachedVoters.has(id)),
   );
 }
 

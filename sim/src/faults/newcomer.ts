@@ -45,7 +45,12 @@ export function cutOffOnceOpened(
     if (isOver) return;
     const opened = groups.find(({ id }) => node.replicaOf(id) !== null);
     if (opened === undefined) return cluster.time.after(OPENED_CHECK_MS, check);
-    heal = once(cutLinks(node, cluster.others(node)));
+    heal = once(
+      cutLinks(
+        node,
+        cluster.nodes.filter((other) => other !== node),
+      ),
+    );
     onOpened();
     healOnceRemoved(opened);
   };

@@ -4,14 +4,14 @@ import { TOO_LATE_MS } from "../world/step-traps.ts";
 import type { FaultDefinition } from "./strike.ts";
 
 /** A trap stays armed for this long, because some steps are rare. */
-const ARMED_MS = 1000;
+export const ARMED_MS = 1000;
 
 function readDelay({ randomBits }: Fault): { readonly ms: number; readonly count: number } {
   if (randomBits % 12 === 0) return { ms: TOO_LATE_MS, count: 1 };
   return (randomBits >>> 4) % 2 === 0 ? { ms: 30, count: 20 } : { ms: 300, count: 3 };
 }
 
-function nameNext(count: number, { step }: Fault): string {
+export function nameNext(count: number, { step }: Fault): string {
   return `the next ${count} × ${step ?? "any step"}`;
 }
 

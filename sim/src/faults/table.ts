@@ -13,6 +13,7 @@ import * as moment from "./moment.ts";
 import { newcomerRemoved } from "./newcomer.ts";
 import * as partition from "./partition.ts";
 import * as restart from "./rolling-restart.ts";
+import * as sessions from "./sessions.ts";
 import * as steps from "./steps.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
 import { type InvolvedNodes, MISSED, type ModelFault, type TargetNames } from "./strike.ts";
@@ -93,8 +94,11 @@ export const FAULTS: Readonly<Record<FaultKind, ModelFault>> = {
   "late-reply": steps.lateReply,
   "repeated-step": steps.repeatedStep,
   "unknown-step": steps.unknownStep,
+  "final-error": sessions.finalError,
+  "session-end": sessions.sessionEnd,
   workload: { strike: () => MISSED, describe: () => "a fault of a workload strikes" },
   site: { strike: () => MISSED, describe: () => "a fault of a site strikes" },
+  "time-jump": clock.timeJump,
 };
 
 /** Returns the duration of a fault in milliseconds of true time. */

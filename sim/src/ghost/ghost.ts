@@ -94,6 +94,11 @@ export class Ghost extends IgnoringObserver {
     return this.#nodes.values();
   }
 
+  /** The time that the clocks of the nodes measure. */
+  get trueMs(): number {
+    return this.run.nowMs + (this.run.skippedMs ?? 0);
+  }
+
   /** Current true time. */
   get nowMs(): number {
     return this.run.nowMs;

@@ -27,54 +27,54 @@ export interface StepObserver {
 
 /** The state machines of one replica, wrapped so that each step is reported. */
 export class ObservedComposite implements Required<Composite> {
-  readonly #inner: Composite;
+  readonly inner: Composite;
   readonly #observer: StepObserver;
   #versionsTotal: number;
 
   constructor(inner: Composite, observer: StepObserver) {
-    this.#inner = inner;
+    this.inner = inner;
     this.#observer = observer;
     this.#versionsTotal = sumOfVersions(inner);
   }
 
   get machines(): readonly SupportedMachine[] {
-    return this.#inner.machines;
+    return this.inner.machines;
   }
 
   get onlyIfPresent(): readonly string[] {
-    return this.#inner.onlyIfPresent;
+    return this.inner.onlyIfPresent;
   }
 
   get revision(): number {
-    return this.#inner.revision;
+    return this.inner.revision;
   }
 
   get logTimeMs(): number {
-    return this.#inner.logTimeMs;
+    return this.inner.logTimeMs;
   }
 
   get digest(): number {
-    return this.#inner.digest;
+    return this.inner.digest;
   }
 
   get limits(): Readonly<Record<string, number>> {
-    return this.#inner.limits;
+    return this.inner.limits;
   }
 
   get versions(): ReadonlyMap<string, number> {
-    return this.#inner.versions;
+    return this.inner.versions;
   }
 
   activation(machine: string, version: number, logVersion?: number): Activation {
-    return this.#inner.activation(machine, version, logVersion);
+    return this.inner.activation(machine, version, logVersion);
   }
 
   step(batch: Uint8Array, reply: (request: RequestId, settlement: Settlement) => void, place?: BatchPlace): void {
     const began = (): void => this.#observer.began?.(batch, place?.slot ?? 0);
     began();
-    const before = this.#inner.revision;
+    const before = this.inner.revision;
     try {
-      this.#inner.step(
+      this.inner.step(
         batch,
         (request, settlement) => {
           this.#observer.settled?.(request, settlement, before);
@@ -94,16 +94,16 @@ export class ObservedComposite implements Required<Composite> {
       throw thrown;
     }
     const totalBefore = this.#versionsTotal;
-    this.#versionsTotal = sumOfVersions(this.#inner);
+    this.#versionsTotal = sumOfVersions(this.inner);
     if (totalBefore > 0 && this.#versionsTotal > totalBefore) this.#observer.upgraded?.();
   }
 
   query(machine: string, query: Uint8Array, waitsUpTo?: number): Uint8Array {
-    return this.#inner.query(machine, query, waitsUpTo);
+    return this.inner.query(machine, query, waitsUpTo);
   }
 
   watch(machine: string, request: Uint8Array, wake: () => void): Watcher<Uint8Array> {
-    const watcher = this.#inner.watch(machine, request, wake);
+    const watcher = this.inner.watch(machine, request, wake);
     this.#observer.watchChanged?.(machine, watcher, true);
     return {
       pull: (bytesMax) => watcher.pull(bytesMax),
@@ -115,47 +115,47 @@ export class ObservedComposite implements Required<Composite> {
   }
 
   describeFormats(): string {
-    return this.#inner.describeFormats();
+    return this.inner.describeFormats();
   }
 
   needsMemory(request: RequestId, machine: string, command: Uint8Array): boolean {
-    return this.#inner.needsMemory(request, machine, command);
+    return this.inner.needsMemory(request, machine, command);
   }
 
   freesSpace(request: RequestId, machine: string, command: Uint8Array): boolean {
-    return this.#inner.freesSpace?.(request, machine, command) ?? false;
+    return this.inner.freesSpace?.(request, machine, command) ?? false;
   }
 
   listHistories(): readonly MachineHistory[] {
-    return this.#inner.listHistories?.() ?? [];
+    return this.inner.listHistories?.() ?? [];
   }
 
   findTargets(batch: Uint8Array): readonly { readonly machine: string; readonly key: string }[] {
-    return this.#inner.findTargets?.(batch) ?? [];
+    return this.inner.findTargets?.(batch) ?? [];
   }
 
   get timeline(): number {
-    return this.#inner.timeline ?? 0;
+    return this.inner.timeline ?? 0;
   }
 
   dueMs(): number {
-    return this.#inner.dueMs();
+    return this.inner.dueMs();
   }
 
   get auditedChanges(): number {
-    return this.#inner.auditedChanges ?? 0;
+    return this.inner.auditedChanges ?? 0;
   }
 
   freezeMachines(all: boolean): readonly FrozenMachine[] {
-    return this.#inner.freezeMachines?.(all) ?? [];
+    return this.inner.freezeMachines?.(all) ?? [];
   }
 
   image(): Image {
-    return this.#inner.image();
+    return this.inner.image();
   }
 
   restore(): Restore<Composite> {
-    const inner = this.#inner.restore();
+    const inner = this.inner.restore();
     return {
       push: (chunk) => inner.push(chunk),
       end: () => new ObservedComposite(inner.end(), this.#observer),

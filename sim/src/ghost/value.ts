@@ -1,4 +1,4 @@
-import { type Batch, type BatchCommand, decodeBatch } from "@quorate/machine";
+import { type Batch, type BatchCommand, decodeBatch, TIMELINE_ACTIVATION } from "@quorate/machine";
 import { type Entry, type EntryKind, showBallot } from "@quorate/paxos";
 import { valueIdentity } from "./value-identity.ts";
 
@@ -41,11 +41,20 @@ function areEqual(one: Uint8Array, other: Uint8Array): boolean {
 
 const decodedBatches = new WeakMap<Uint8Array, Batch>();
 
-/** Returns the commands of a batch. Each batch is decoded only once. */
-export function commandsOf(bytes: Uint8Array): readonly BatchCommand[] {
+/** Each batch is decoded only once. */
+function batchOf(bytes: Uint8Array): Batch {
   let batch = decodedBatches.get(bytes);
   if (batch === undefined) decodedBatches.set(bytes, (batch = decodeBatch(bytes)));
-  return batch.commands;
+  return batch;
+}
+
+export function commandsOf(bytes: Uint8Array): readonly BatchCommand[] {
+  return batchOf(bytes).commands;
+}
+
+/** Returns the number of the timeline that a batch begins; 0 if it begins none. */
+export function timelineOf(bytes: Uint8Array): number {
+  return batchOf(bytes).activations.find(({ machine }) => machine === TIMELINE_ACTIVATION)?.version ?? 0;
 }
 
 /** Describes a value briefly, for reports. */

@@ -59,7 +59,7 @@ export class OrderChecker extends Checker {
     if (node.openBallot !== value!.origin) return;
     const key = `${value!.origin} ${value!.slot}`;
     if (this.#writtenMs.has(key)) return;
-    this.#writtenMs.set(key, this.ghost.nowMs);
+    this.#writtenMs.set(key, this.ghost.trueMs);
     this.#checkBatchStamp(node, record.entry);
   }
 
@@ -72,7 +72,7 @@ export class OrderChecker extends Checker {
     const lastApplied = this.#appliedLogTimes.get(node.id);
     const writtenMs = lastApplied === undefined ? undefined : this.#lastWrittenMs[lastApplied.slot];
     if (writtenMs === undefined || !this.ghost.areAllWithinDrift()) return;
-    const passedMs = this.ghost.nowMs - writtenMs;
+    const passedMs = this.ghost.trueMs - writtenMs;
     const logTimePassedMs = peekBatchLogTimeMs(bytes) - lastApplied!.logTimeMs;
     if (logTimePassedMs <= passedMs * (1 + DRIFT_MAX) + ROUNDING_MS) return;
     const comparison = `${logTimePassedMs.toFixed(3)} ms after its state, which is ${passedMs.toFixed(3)} ms old`;

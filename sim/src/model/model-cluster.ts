@@ -32,7 +32,7 @@ import { hasPlacement, Placement, zoneNameOf } from "./placement.ts";
 import { RelayLedger } from "./relay-ledger.ts";
 import { ShortStacks } from "./short-stacks.ts";
 import type { SimulatedClient } from "./simulated-client.ts";
-import { TokensFile, usesTokens } from "./tokens-file.ts";
+import { TokensFile, usesTokens } from "../world/tokens-file.ts";
 
 /** It is small, so that slow readers cause back pressure. */
 const BUFFER_BYTES = 32 * 1024;
@@ -65,8 +65,6 @@ export class ModelCluster extends VirtualCluster {
   readonly relays: RelayLedger = new RelayLedger(this.report);
   /** By node: what its next process gets in place of the settings of the run. */
   readonly settings: Map<number, NodeSettings> = new Map();
-  /** By node. Empty if the run uses no tokens. */
-  readonly tokensFiles: Map<number, TokensFile> = new Map();
   /** The nodes that must work after healing; empty before healing. */
   calmCore: readonly VirtualNode[] = [];
   /** Whether the load phase still runs. */

@@ -1,13 +1,14 @@
 import { initialPositions } from "@quorate/ranges";
 import type { Observer } from "../facts/observer.ts";
 import type { CheckedMachines } from "../invariants/checks.ts";
-import { SimulatedGroup } from "../world/simulated-group.ts";
+import { type ClusterOfGroup, SimulatedGroup } from "../world/simulated-group.ts";
 import { ControlledOperator } from "./controlled-operator.ts";
 import { Impurity } from "./impurity.ts";
-import { MAIN_GROUP, releasesOf } from "./machines-under-test.ts";
-import type { ModelCluster } from "./model-cluster.ts";
-import { Operator } from "./operator.ts";
+import { type MachinesUnderTest, MAIN_GROUP, releasesOf } from "./machines-under-test.ts";
+import { type OperatedCluster, Operator } from "./operator.ts";
 import { PlacedOperator } from "./placed-operator.ts";
+
+type ModelCluster = ClusterOfGroup & OperatedCluster & { readonly systemUnderTest: MachinesUnderTest };
 
 /** A group whose machines are compared with models, and whose members an operator chooses or confirms. */
 export class ModelGroup extends SimulatedGroup {

@@ -7,17 +7,34 @@ import { type Members, NO_BYTES } from "@quorate/paxos";
 import type { RunConfig } from "../facts/config.ts";
 import { describeMachineFault } from "../ghost/describe-fault.ts";
 import { ObservedComposite } from "../ghost/observed-composite.ts";
+import type { CatalogChecker } from "../invariants/catalog.ts";
 import type { NodeOptions, StartingProcess } from "../world/node-options.ts";
 import { servedOf } from "../world/node-replicas.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualNode } from "../world/virtual-node.ts";
-import { MAIN_GROUP, machinesOfRelease, supports } from "./machines-under-test.ts";
-import type { ModelCluster } from "./model-cluster.ts";
+import { type MachinesUnderTest, MAIN_GROUP, machinesOfRelease, supports } from "./machines-under-test.ts";
+import type { ModelGroup } from "./model-group.ts";
 import { hostLimitsOf, peerLimitsOf, portLimitsOf, sessionLimitsOf } from "./node-limits.ts";
 import { observedDial } from "./observed-dial.ts";
-import { PLACEMENT_SETTINGS, zoneNameOf } from "./placement.ts";
+import { type Placement, PLACEMENT_SETTINGS, zoneNameOf } from "./placement.ts";
 import { quorumZoneOf, ruleOf } from "./quorum-rule.ts";
+import type { RelayLedger } from "./relay-ledger.ts";
+import type { ShortStacks } from "./short-stacks.ts";
 
-export function modelOptionsOf(cluster: ModelCluster, { id, node, clock, seed }: StartingProcess): NodeOptions {
+interface ModelCluster extends VirtualCluster {
+  readonly config: RunConfig;
+  readonly systemUnderTest: MachinesUnderTest;
+  readonly settings: ReadonlyMap<number, Partial<RunConfig>>;
+  readonly groups: ModelGroup[];
+  readonly catalog: CatalogChecker;
+  readonly placement: Placement | null;
+  readonly relays: RelayLedger;
+  readonly shortStacks: ShortStacks;
+  impurityOf(group: number): ModelGroup["impurity"];
+}
+
+export function modelOptionsOf(cluster: ModelCluster, { id, clock, seed }: StartingProcess): NodeOptions {
+  const node = cluster.node(id);
   const { services, machines } = machinesOfRelease(cluster.systemUnderTest, cluster.config, node.release);
   const config = { ...cluster.config, ...cluster.settings.get(id) };
   const lowLimits = seed % 4 === 0 ? {} : config.lowLimits;

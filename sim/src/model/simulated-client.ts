@@ -16,7 +16,7 @@ import { clocksOf, type MachineClocks } from "../world/machine-clocks.ts";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
 import { MAIN_GROUP } from "./machines-under-test.ts";
 import type { ActiveMemberships } from "../world/active-memberships.ts";
-import { type Token, usesTokens } from "./tokens-file.ts";
+import { type Token, usesTokens } from "../world/tokens-file.ts";
 import type { VirtualTime } from "../world/virtual-time.ts";
 
 /**

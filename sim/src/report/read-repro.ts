@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS } from "../facts/fault.ts";
-import { LOW_VALUES } from "../facts/low-limits.ts";
+import { ALL_LOW_VALUES } from "../facts/low-limits.ts";
 import { configOf } from "../faults/swarm.ts";
 import { INVARIANTS } from "../facts/catalogue.ts";
 import { PLANTED_BUGS, QUORUMS, type RunConfig } from "../facts/config.ts";
@@ -93,7 +93,7 @@ function parseRepro(text: string, file: string): Repro {
   must(Number(ticksPerTimeout) >= 1, `"config.ticksPerTimeout" must be a number of 1 or more`);
   must(
     isObject(lowLimits) &&
-      Object.entries(lowLimits).every(([name, value]) => LOW_VALUES.has(name) && Number(value) >= 0),
+      Object.entries(lowLimits).every(([name, value]) => ALL_LOW_VALUES.has(name) && Number(value) >= 0),
     `"config.lowLimits" must have known limits, each a number of 0 or more`,
   );
   must(typeof moment === "string", `"config.moment" must be a text`);

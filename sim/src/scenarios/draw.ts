@@ -1,6 +1,7 @@
 /** Draws the scenario of a seed, its workloads and its faults, each independently of the others. */
 import type { Plan, RunConfig } from "../facts/config.ts";
 import { type Fault, FAULT_FAMILIES, type FaultKind, SCENARIO_KINDS } from "../facts/fault.ts";
+import { ALL_LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
 import { evenDraws } from "../faults/draws.ts";
 import { scheduleOf } from "../faults/schedule.ts";
 import { configOf } from "../faults/swarm.ts";
@@ -108,9 +109,22 @@ export function caseOf(seed: number, plan: Plan, meetings: readonly Meeting[] = 
     gapMs,
     valueBytes: 0,
     wire: !used.some((kind) => OBJECT_KINDS.has(kind)),
+    lowLimits: lowLimitsOf(seed, parts),
     plan,
   };
   return { config, schedule };
+}
+
+/** Lowers none, a quarter or most of the limits. */
+function lowLimitsOf(seed: number, parts: readonly FaultWishes[]): LowLimits {
+  const share = new Random(seed, "limits").pick([0, 0.25, 0.75]);
+  const kept = parts.flatMap(({ keeps = [] }) => keeps);
+  const lowered = [...ALL_LOW_VALUES].flatMap(([name, values]) => {
+    const random = new Random(seed, name);
+    const isLow = random.fraction() < share && !kept.some((start) => name.startsWith(start));
+    return isLow ? [[name, random.pick(values)] as const] : [];
+  });
+  return Object.fromEntries(lowered);
 }
 
 /** Returns the events that the runs of a plan can reach. */

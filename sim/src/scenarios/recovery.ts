@@ -8,8 +8,7 @@ const RECOVERY_MS_MAX = 60_000;
 const POLL_MS = 100;
 
 /** Makes the new disk of a node a member of the main group, in the role of its old one, or else without a vote. */
-export async function readmit(node: VirtualNode): Promise<void> {
-  const { world, groups } = node.cluster;
+export async function readmit({ world, groups }: VirtualCluster, node: VirtualNode): Promise<void> {
   for (; !hasPresentDisk(node); await world.sleep(3 * POLL_MS)) {
     const leader = groups[0]!.operator.leader();
     if (leader === null || node.incarnation === 0) continue;

@@ -1,12 +1,15 @@
+import { lowerKnobs } from "@quorate/base";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Plan, RunConfig } from "../facts/config.ts";
 import type { Fault, FaultKind } from "../facts/fault.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { Step } from "../facts/steps.ts";
 import { Injector, type OwnStrike } from "../faults/injector.ts";
+import { mergeOptions, type NodeOptionsSource } from "../world/node-options.ts";
 import { describeError, resultOf, type RunResult } from "../world/run-result.ts";
 import { TimeLimitError } from "../world/running-time.ts";
 import { nextTask } from "../world/task-end.ts";
+import { guardOptionsOf, usesTokens } from "../world/tokens-file.ts";
 import { setTraps } from "../world/traps.ts";
 import { type ClusterOptions, VirtualCluster } from "../world/virtual-cluster.ts";
 import { VirtualWorld } from "../world/virtual-world.ts";
@@ -22,6 +25,8 @@ export interface FaultWishes {
   readonly steps: readonly Step[];
   /** The kinds under which its checks do not hold. */
   readonly excludes?: readonly FaultKind[];
+  /** The limits that its checks need at their defaults, by the start of their names. */
+  readonly keeps?: readonly string[];
   /** Kinds that every run gets, such as `workload` or `site`. */
   readonly always?: readonly FaultKind[];
   /** The least mean time between two faults. Their durations grow with it. */
@@ -78,6 +83,7 @@ export class ScenarioRun {
     this.config = config;
     this.plan = config.plan!;
     this.world = new VirtualWorld({ seed, limitMs: RUN_MS_MAX });
+    this.world.lowLimits = config.lowLimits ?? {};
     this.world.time.onError = (error) => this.#failWith(error);
     this.#injector = new Injector(this.world, config, schedule);
     this.#observers = [...observers];
@@ -87,9 +93,15 @@ export class ScenarioRun {
   readonly createCluster = (options: ClusterOptions = {}): VirtualCluster => {
     const { wire, kinds: faultKinds } = this.config;
     const setup = { wire, faultKinds, isChecked: true, ...options.setup };
-    const cluster = new VirtualCluster(this.world, { ...options, setup });
+    const machines = (options.machines ?? []).map(({ name }) => name);
+    const perNode: NodeOptionsSource = (process) =>
+      mergeOptions(
+        [options.perNode ?? {}, usesTokens(this.config) ? guardOptionsOf(cluster, process, machines) : {}],
+        process,
+      );
+    const cluster: VirtualCluster = new VirtualCluster(this.world, { ...options, perNode, setup });
     cluster.dataLossGuard.lossesMax = 0;
-    for (const node of cluster.nodes) node.supervisor.onRejoined = () => this.spawn(readmit(node));
+    for (const node of cluster.nodes) node.supervisor.onRejoined = () => this.spawn(readmit(cluster, node));
     for (const observer of this.#observers.splice(0)) cluster.observe(observer);
     return cluster;
   };
@@ -100,6 +112,11 @@ export class ScenarioRun {
 
   random(purpose: string): Random {
     return new Random(this.seed, purpose);
+  }
+
+  /** Whether the run has lowered a limit whose name starts with one of these. */
+  hasLow(...starts: readonly string[]): boolean {
+    return Object.keys(this.world.lowLimits).some((name) => starts.some((start) => name.startsWith(start)));
   }
 
   hit(event: string): void {
@@ -167,10 +184,12 @@ export async function runScenario(
   observers: readonly Observer[] = [],
 ): Promise<RunResult> {
   const restore = setTraps();
+  const resetKnobs = lowerKnobs(config.lowLimits ?? {});
   try {
     return await new ScenarioRun(config, seed, schedule, observers).complete(scenario);
   } finally {
     restore();
     await nextTask();
+    resetKnobs();
   }
 }

@@ -48,26 +48,26 @@ export class MachineClocks {
   set rate(rate: number) {
     this.#baseMs = this.nowMs() - this.#aheadMs;
     this.#wallBaseMs = this.wallMs() - this.#aheadMs;
-    this.#uptimeBaseMs += (this.#time.nowMs - this.#baseTrueMs) * this.#rate;
-    this.#baseTrueMs = this.#time.nowMs;
+    this.#uptimeBaseMs += (this.#time.trueMs - this.#baseTrueMs) * this.#rate;
+    this.#baseTrueMs = this.#time.trueMs;
     this.#uncountedSleepMs = 0;
-    if (this.#activeSleeps > 0) this.#asleepFromMs = this.#time.nowMs;
+    if (this.#activeSleeps > 0) this.#asleepFromMs = this.#time.trueMs;
     this.#rate = rate;
     if (Math.abs(rate - 1) > DRIFT_MAX) this.#hasAlwaysKeptDriftBound = false;
   }
 
   nowMs(): number {
-    const trueMs = this.#activeSleeps > 0 ? this.#asleepFromMs : this.#time.nowMs;
+    const trueMs = this.#activeSleeps > 0 ? this.#asleepFromMs : this.#time.trueMs;
     return this.#baseMs + (trueMs - this.#baseTrueMs - this.#uncountedSleepMs) * this.#rate + this.#aheadMs;
   }
 
   wallMs(): number {
-    return this.#wallBaseMs + (this.#time.nowMs - this.#baseTrueMs) * this.#rate + this.#delayReading();
+    return this.#wallBaseMs + (this.#time.trueMs - this.#baseTrueMs) * this.#rate + this.#delayReading();
   }
 
   /** Time since boot, including sleep, in steps of 10 ms as on Linux. */
   uptimeMs(): number {
-    const uptimeMs = this.#uptimeBaseMs + (this.#time.nowMs - this.#baseTrueMs) * this.#rate + this.#delayReading();
+    const uptimeMs = this.#uptimeBaseMs + (this.#time.trueMs - this.#baseTrueMs) * this.#rate + this.#delayReading();
     return Math.floor(uptimeMs / 10) * 10;
   }
 
@@ -135,7 +135,7 @@ export class MachineClocks {
    * `sleep`, or `endAllSleep` once.
    */
   sleep(): void {
-    if (this.#activeSleeps === 0) this.#asleepFromMs = this.#time.nowMs;
+    if (this.#activeSleeps === 0) this.#asleepFromMs = this.#time.trueMs;
     this.#activeSleeps += 1;
     this.#sleepCount += 1;
   }
@@ -143,7 +143,7 @@ export class MachineClocks {
   wake(): void {
     if (this.#activeSleeps === 0) return;
     this.#activeSleeps -= 1;
-    if (this.#activeSleeps === 0) this.#uncountedSleepMs += this.#time.nowMs - this.#asleepFromMs;
+    if (this.#activeSleeps === 0) this.#uncountedSleepMs += this.#time.trueMs - this.#asleepFromMs;
   }
 
   /** Ends all sleep, because a new process starts only on a machine that is awake. */

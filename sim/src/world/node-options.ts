@@ -10,9 +10,9 @@ import {
   type WalLimits,
 } from "@quorate/log";
 import type { NetLimits } from "@quorate/net";
-import { ENGINE_DEFAULTS } from "@quorate/paxos";
+import { ENGINE_DEFAULTS, type EngineLimits } from "@quorate/paxos";
+import { limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
 import type { ListeningSide } from "./socket-pair.ts";
-import type { VirtualNode } from "./virtual-node.ts";
 
 type AssembleNodeOptions = Parameters<typeof assembleNode>[0];
 
@@ -32,6 +32,7 @@ export interface NodeOptions extends Partial<Omit<AssembleNodeOptions, "hooks">>
   readonly hooks?: Partial<NodeHooks>;
   /** The defaults are those of production, but segments have 256 KiB and commands at most 64 KiB. */
   readonly limits?: Partial<LogLimits & WalLimits & SnapshotLimits>;
+  readonly engineLimits?: Partial<EngineLimits>;
   readonly electionTimeoutMs?: number;
   readonly isMemoryFull?: () => boolean;
   /** The limits of the production transport between nodes. */
@@ -43,7 +44,6 @@ export interface NodeOptions extends Partial<Omit<AssembleNodeOptions, "hooks">>
 /** What a process that is about to start can use. */
 export interface StartingProcess {
   readonly id: number;
-  readonly node: VirtualNode;
   readonly clock: Clock;
   /** New at each start. */
   readonly seed: number;
@@ -66,11 +66,20 @@ export function mergeOptions(sources: readonly NodeOptionsSource[], process: Sta
     }));
 }
 
+/** A quarter of the processes ignore the limits, so they differ between nodes and change at restarts. */
+export function withLowLimits(low: LowLimits): NodeOptionsSource {
+  const limits = { ...limitsOfPart("log", low), ...limitsOfPart("wal", low), ...limitsOfPart("snapshot", low) };
+  const options = { limits, engineLimits: limitsOfPart("engine", low), portLimits: limitsOfPart("port", low) };
+  return ({ seed }) => (seed % 4 === 0 ? {} : options);
+}
+
 export function hostLimitsOf(
   changed: NodeOptions["limits"],
   electionTimeoutMs: number = ELECTION_TIMEOUT_MS,
+  engineLimits: NodeOptions["engineLimits"] = {},
 ): AssembleNodeOptions["hostLimits"] {
   const limits = { ...LOG_LIMITS, ...WAL_DEFAULTS, ...SNAPSHOT_DEFAULTS, ...SMALL_FILES, ...changed };
-  const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / 6 };
+  const engine = { ...ENGINE_DEFAULTS, limits: { ...ENGINE_DEFAULTS.limits, ...engineLimits } };
+  const protocol = { ...engine, electionTimeoutMs, heartbeatMs: electionTimeoutMs / 6 };
   return { limits, walLimits: limits, snapshotLimits: limits, protocol };
 }

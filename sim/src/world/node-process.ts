@@ -10,7 +10,7 @@ import { observedTransport } from "./observed-transport.ts";
 import type { Process } from "./process.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 import { createPeerOpener } from "./sockets.ts";
-import type { VirtualNode } from "./virtual-node.ts";
+import type { NodeView } from "./surroundings.ts";
 
 /**
  * Maps counters of the client port and the transport to coverage events. An event has happened if its counter is
@@ -36,10 +36,10 @@ export class NodeProcess {
   /** Resolves once the node serves. */
   readonly started: Promise<void>;
   hasStarted = false;
-  readonly #machine: VirtualNode;
-  readonly #options: NodeOptions;
+  readonly #machine: NodeView;
+  readonly options: NodeOptions;
 
-  constructor(machine: VirtualNode, process: Process, sources: readonly NodeOptionsSource[]) {
+  constructor(machine: NodeView, process: Process, sources: readonly NodeOptionsSource[]) {
     const { cluster, id, address, startCount, sockets } = machine;
     const { world } = cluster;
     const { clock } = process;
@@ -47,9 +47,9 @@ export class NodeProcess {
     const createDial = ({ cluster: name = "" } = {}): Dial => world.createDial(machine, process, name);
     this.process = process;
     this.#machine = machine;
-    this.#options = mergeOptions(sources, { id, node: machine, clock, seed, createDial });
+    this.options = mergeOptions(sources, { id, clock, seed, createDial });
     this.replicas = new NodeReplicas(machine, clock);
-    const { limits, electionTimeoutMs, peerLimits = {}, guard: _guard, ...options } = this.#options;
+    const { limits, engineLimits, electionTimeoutMs, peerLimits = {}, guard: _guard, ...options } = this.options;
     const { cluster: name = cluster.name, initialNodes = [id], isMemoryFull = (): boolean => false } = options;
     const endpointsOf = (ids: readonly number[]): Map<number, string> =>
       new Map(ids.map((peer) => [peer, cluster.endpointOf(peer)]));
@@ -89,7 +89,7 @@ export class NodeProcess {
       machines: [],
       skippedRequests: [],
       upgradesAutomatically: true,
-      hostLimits: { ...hostLimitsOf(limits, electionTimeoutMs), isMemoryFull },
+      hostLimits: { ...hostLimitsOf(limits, electionTimeoutMs, engineLimits), isMemoryFull },
       portLimits: {},
       ...options,
       hooks: this.#createHooks(),
@@ -100,7 +100,7 @@ export class NodeProcess {
   listener(isPeer: boolean): Pick<ListeningSide, "process" | "accept"> {
     const { process } = this;
     if (isPeer) return { process, accept: (make) => this.transport!.accept(make) };
-    return { process, accept: (make) => this.node.clients.accept(this.#options.guard?.(make) ?? make) };
+    return { process, accept: (make) => this.node.clients.accept(this.options.guard?.(make) ?? make) };
   }
 
   /** Handles an error with which the process, or one of its groups, has stopped serving. */
@@ -108,7 +108,7 @@ export class NodeProcess {
     const { cluster, supervisor, failures } = this.#machine;
     if (!(error instanceof QuorateError)) return cluster.time.onError(error);
     if (!this.process.isAlive || supervisor.handleFailure(error)) return;
-    (this.#options.hooks?.[hook] ?? ((failure): unknown => failures.push(failure)))(error);
+    (this.options.hooks?.[hook] ?? ((failure): unknown => failures.push(failure)))(error);
   }
 
   /** Records in the run's coverage whether connections or requests were refused or passed on. */
@@ -122,7 +122,7 @@ export class NodeProcess {
   #createHooks(): NodeHooks {
     const machine = this.#machine;
     const { world } = machine.cluster;
-    const { hooks = {} } = this.#options;
+    const { hooks = {} } = this.options;
     return {
       onError: (error) => machine.errors.push(error),
       onBug: ({ cause }) => world.time.onError(cause),

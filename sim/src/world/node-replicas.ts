@@ -4,20 +4,21 @@ import type { ServedReplica } from "@quorate/net";
 import { isStep, nameCommand } from "../facts/steps.ts";
 import { ObservedComposite } from "../ghost/observed-composite.ts";
 import { ObservedReplica } from "./observed-replica.ts";
-import type { VirtualNode } from "./virtual-node.ts";
+import type { NodeView } from "./surroundings.ts";
 
 /** The machines that nodes watch themselves. */
 const WATCHED_BY_NODES = /^(?:lock$|quorate\.)/u;
 
 /** Connects the replicas that one node process opens with the observers of its cluster. */
 export class NodeReplicas {
-  readonly #node: VirtualNode;
+  readonly #node: NodeView;
   readonly #clock: Clock;
   readonly #ownWatches = new Map<number, Set<object>>();
   readonly #observed = new Map<number, ObservedReplica>();
+  readonly #machines = new Map<number, ObservedComposite>();
   readonly #serving = new Map<number, Replica>();
 
-  constructor(node: VirtualNode, clock: Clock) {
+  constructor(node: NodeView, clock: Clock) {
     this.#node = node;
     this.#clock = clock;
   }
@@ -63,6 +64,7 @@ export class NodeReplicas {
         else ownWatches.delete(watch);
       },
     });
+    this.#machines.set(group, machine);
     const left = (): void => {
       this.#serving.delete(group);
       onLeft?.();
@@ -75,20 +77,24 @@ export class NodeReplicas {
     this.#serving.set(replica.group, replica);
   }
 
-  /** Reports the commands that the node's parts pass to a replica, and lets faults act on those that are steps. */
+  /** Reports the commands that the node's parts pass to a replica, and lets faults act on them. */
   trapSteps({ group }: Replica, served: ServedReplica): ServedReplica {
     const { id, cluster } = this.#node;
     return {
       ...served,
       submit: (request, releasedTo, machine, command, done) => {
         cluster.observer.requestSent(id, request.session, request.number, machine, command, group);
-        const step = this.openBallotIn(group) === 0 ? "" : nameCommand(machine, command);
+        if (this.openBallotIn(group) === 0) return served.submit(request, releasedTo, machine, command, done);
+        const step = nameCommand(machine, command);
+        const arrived = { step, group, session: request.session, number: request.number };
         if (isStep(step)) cluster.reached(this.#node, step, group);
-        const hit = step === "" ? undefined : cluster.stepTraps.take(step);
+        const hit = cluster.stepTraps.take(arrived);
         if (hit === undefined) return served.submit(request, releasedTo, machine, command, done);
         const copy = new Uint8Array(command);
         hit({
+          ...arrived,
           clock: this.#clock,
+          needsMemory: () => this.#machines.get(group)!.needsMemory(request, machine, copy),
           submit: (replied) => served.submit(request, releasedTo, machine, copy, replied),
           done,
         });

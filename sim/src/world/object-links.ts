@@ -2,7 +2,7 @@
 import { type FramePart, memoryNetwork, type MemoryNetwork } from "@quorate/log";
 import { refusalOfPeerFrame } from "./corrupt-frames.ts";
 import { type Arrive, INTACT, RESEND_MS } from "./network.ts";
-import type { VirtualCluster } from "./virtual-cluster.ts";
+import type { ClusterView } from "./surroundings.ts";
 
 interface Frame {
   readonly number: number;
@@ -12,7 +12,7 @@ interface Frame {
   readonly deliver: () => void;
 }
 
-export function createObjectLinks(cluster: VirtualCluster): MemoryNetwork {
+export function createObjectLinks(cluster: ClusterView): MemoryNetwork {
   const { network, time, strayFrames } = cluster;
   return memoryNetwork((from, to, bytes, deliver, parts) => {
     const frame = { number: cluster.frameLeaves(from, to, parts), from, to, parts, deliver };
@@ -30,7 +30,7 @@ export function createObjectLinks(cluster: VirtualCluster): MemoryNetwork {
 }
 
 /** Handles a frame that has reached its destination, or that was lost (`passed` is false). */
-function arriveWhole(cluster: VirtualCluster, { number, from, to, parts, deliver }: Frame, passed: boolean): void {
+function arriveWhole(cluster: ClusterView, { number, from, to, parts, deliver }: Frame, passed: boolean): void {
   const { observer, peers, network } = cluster;
   const { process, address } = cluster.node(to);
   if (passed && process !== null && process.isRunning) {
@@ -62,7 +62,7 @@ function arriveWhole(cluster: VirtualCluster, { number, from, to, parts, deliver
  * If the receiver cannot decode the frame, the connection breaks. If the receiver could decode it, the simulator
  * assumes that TCP's checksums detect the damage, and sends the undamaged frame again.
  */
-function arriveDamaged(cluster: VirtualCluster, { from, to, parts }: Frame, damage: number, arrive: Arrive): void {
+function arriveDamaged(cluster: ClusterView, { from, to, parts }: Frame, damage: number, arrive: Arrive): void {
   const why = refusalOfPeerFrame(from, parts, damage);
   if (why === "") return cluster.time.after(RESEND_MS, () => arrive(true, INTACT));
   cluster.hash.addText(why);

@@ -175,7 +175,7 @@ class Timer {
 
   arm(): void {
     const { clocks } = this.#process;
-    this.#time.after(Math.max(0, this.#dueMs - clocks.nowMs()) / clocks.rate, this.#expired);
+    this.#time.at(this.#time.nowMs + Math.max(0, this.#dueMs - clocks.nowMs()) / clocks.rate, this.#expired, true);
   }
 
   readonly #expired = (): void => {

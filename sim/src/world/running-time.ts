@@ -28,8 +28,8 @@ export class RunningTime extends VirtualTime {
     this.#limitMs = limitMs;
   }
 
-  override at(atMs: number, run: () => void): void {
-    super.at(atMs, run);
+  override at(atMs: number, run: () => void, isTimer = false): void {
+    super.at(atMs, run, isTimer);
     if (!this.#isRunning && this.#freezes === 0) this.#run().catch((error: unknown) => this.onError(error));
   }
 

@@ -1,12 +1,19 @@
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { InvariantId, Report } from "../facts/catalogue.ts";
-import { combineObservers, type Observer } from "../facts/observer.ts";
-import { FileReader } from "../ghost/disk-reader.ts";
+import { combineObservers, type ObservedRun, type Observer } from "../facts/observer.ts";
+import { FileReader, type SegmentReader } from "../ghost/disk-reader.ts";
 import { Ghost } from "../ghost/ghost.ts";
 import { type CheckedMachines, Checks } from "../invariants/checks.ts";
 import { ActiveMemberships } from "./active-memberships.ts";
 import { GroupOperator } from "./group-operator.ts";
-import type { VirtualCluster } from "./virtual-cluster.ts";
+import type { ClusterView } from "./surroundings.ts";
+import type { VirtualNode } from "./virtual-node.ts";
+
+export interface ClusterOfGroup extends Pick<ClusterView, "name" | "coverage" | "report"> {
+  readonly nodes: readonly VirtualNode[];
+  readonly segments: SegmentReader | null;
+  readonly observedRun: ObservedRun;
+}
 
 export interface GroupOptions {
   /** By default, only the log and the sessions are checked. */
@@ -31,7 +38,7 @@ export class SimulatedGroup {
   readonly observer: Observer;
 
   constructor(
-    cluster: VirtualCluster,
+    cluster: ClusterOfGroup,
     id: number,
     { machines = NO_MODELS, observers = [], excuses }: GroupOptions = {},
   ) {

@@ -21,7 +21,7 @@ import { dialSimulated, type ListeningSide, type SocketProcess, type SocketSide 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A machine to which sockets lead. */
-interface ListeningNode {
+export interface ListeningNode {
   readonly id: number;
   readonly address: number;
   readonly cluster: {

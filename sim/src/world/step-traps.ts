@@ -1,4 +1,4 @@
-/** Holds back, repeats or hides the commands of Quorate's own protocols, at the leaders that get them. */
+/** Holds back, repeats or hides commands at the leaders that get them. */
 import { type Clock, QuorateError } from "@quorate/base";
 import type { Done } from "@quorate/log";
 import type { Reply } from "@quorate/machine";
@@ -7,9 +7,20 @@ import type { VirtualTime } from "./virtual-time.ts";
 /** After this time, the participants of a first attempt have asked for its outcome. */
 export const TOO_LATE_MS = 2_600;
 
+/** Longer than the time limit of any call of a node. */
+const WITHHELD_MS = 11_000;
+
 /** A command that has reached the leader of its group. */
-export interface Arrival {
+export interface Command {
+  readonly step: string;
+  readonly group: number;
+  readonly session: number;
+  readonly number: number;
+}
+
+export interface Arrival extends Command {
   readonly clock: Clock;
+  readonly needsMemory: () => boolean;
   /** Passes a copy of the command on. */
   readonly submit: (done: Done<Reply>) => void;
   /** Answers its sender. */
@@ -17,17 +28,21 @@ export interface Arrival {
 }
 
 interface Trap {
-  /** Null matches all steps. */
-  readonly step: string | null;
+  readonly matches: (command: Command) => boolean;
   /** The number of commands that it still hits. */
   left: number;
   readonly hit: (arrival: Arrival) => void;
 }
 
-/** `step` is a name of `nameCommand`. */
+/** `step` is a name of `nameCommand`. Null matches all steps. */
 export class StepTraps {
   /** When the last command that a trap holds is passed on. */
   endMs = 0;
+  /** When a fault last closed a session. Its client could not know that, so it may have relied on it for too long. */
+  sessionClosedMs: number = -Infinity;
+  /** The latest command with a session, by step. That of any step is under the empty name. */
+  readonly latest: Map<string, Command> = new Map();
+  readonly #withheld = new Set<() => void>();
   readonly #time: VirtualTime;
   readonly #traps = new Set<Trap>();
 
@@ -54,8 +69,15 @@ export class StepTraps {
 
   /** The commands are applied, but their senders learn no outcome, as when a leader resigns. */
   hideOutcome(step: string | null, count: number): () => void {
-    const unknown = new QuorateError("NO_LEADER", "unknown", "the leader has resigned");
-    return this.#arm(step, count, ({ submit, done }) => submit(() => done(unknown, undefined as never)));
+    return this.#arm(step, count, (arrival) => arrival.submit(() => answerUnknown(arrival)));
+  }
+
+  /** Sends a reply only after its receiver has given up, or at `disarm`. */
+  withhold(clock: Clock, reply: () => void): void {
+    const release = (): void => void (this.#withheld.delete(soon) && reply());
+    const soon = (): void => void clock.after(0, release);
+    this.#withheld.add(soon);
+    clock.after(WITHHELD_MS, release);
   }
 
   beforeNext(step: string, act: () => void): void {
@@ -67,26 +89,37 @@ export class StepTraps {
 
   disarm(): void {
     this.#traps.clear();
+    for (const release of this.#withheld) release();
   }
 
   /** Returns what must happen to a command instead of its submission; undefined if no trap waits for it. */
-  take(step: string): Trap["hit"] | undefined {
+  take(command: Command): Trap["hit"] | undefined {
+    if (command.session !== 0) this.latest.set(command.step, command).set("", command);
     for (const trap of this.#traps) {
-      if ((trap.step ?? step) !== step) continue;
+      if (!trap.matches(command)) continue;
       if (--trap.left === 0) this.#traps.delete(trap);
       return trap.hit;
     }
     return undefined;
   }
 
-  #arm(step: string | null, left: number, hit: Trap["hit"]): () => void {
-    const trap = { step, left, hit };
+  /** Lets `hit` handle the next `left` commands that match. */
+  intercept(matches: Trap["matches"], left: number, hit: Trap["hit"]): () => void {
+    const trap = { matches, left, hit };
     this.#traps.add(trap);
     return () => void this.#traps.delete(trap);
+  }
+
+  #arm(step: string | null, count: number, hit: Trap["hit"]): () => void {
+    return this.intercept((command) => step === null || step === command.step, count, hit);
   }
 
   #later(clock: Clock, ms: number, run: () => void): void {
     this.endMs = Math.max(this.endMs, this.#time.nowMs + ms);
     clock.after(ms, run);
   }
+}
+
+export function answerUnknown({ done }: Arrival): void {
+  done(new QuorateError("NO_LEADER", "unknown", "the leader has resigned"), undefined as never);
 }

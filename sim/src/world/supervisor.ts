@@ -3,7 +3,7 @@ import type { MemoryDisk, ReplicaState } from "@quorate/log";
 import { DiskCondition } from "./disk-condition.ts";
 import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "./disk-copy.ts";
 import type { Process } from "./process.ts";
-import type { VirtualNode } from "./virtual-node.ts";
+import type { NodeView } from "./surroundings.ts";
 
 /** Interval between two reads of a node's status, in simulated milliseconds. */
 const CHECK_MS = 50;
@@ -23,7 +23,7 @@ export class Supervisor {
   keepsDown = false;
   /** Called when the node has started with an empty disk. Somebody must then make it a member again. */
   onRejoined: () => void = () => undefined;
-  readonly #node: VirtualNode;
+  readonly #node: NodeView;
   /** What faults have done to the disk. */
   readonly #condition = new DiskCondition();
   #hasRejoined = false;
@@ -37,7 +37,7 @@ export class Supervisor {
   /** The copy of the disk that a fault may put back later. */
   #copy: DiskCopy | null = null;
 
-  constructor(node: VirtualNode) {
+  constructor(node: NodeView) {
     this.#node = node;
   }
 

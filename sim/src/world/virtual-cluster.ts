@@ -12,13 +12,14 @@ import { SegmentReader } from "../ghost/disk-reader.ts";
 import { checkFinalName } from "../invariants/final-names.ts";
 import { DataLossGuard } from "./data-loss-guard.ts";
 import type { SimulatedNetwork } from "./network.ts";
-import { ELECTION_TIMEOUT_MS, type NodeOptions, type NodeOptionsSource } from "./node-options.ts";
+import { ELECTION_TIMEOUT_MS, type NodeOptions, type NodeOptionsSource, withLowLimits } from "./node-options.ts";
 import { createObjectLinks } from "./object-links.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import type { RunningTime } from "./running-time.ts";
 import { SimulatedGroup } from "./simulated-group.ts";
 import { StepTraps } from "./step-traps.ts";
 import { StrayFrames } from "./stray-frames.ts";
+import type { TokensFile } from "./tokens-file.ts";
 import { Trigger } from "./trigger.ts";
 import { VirtualNode } from "./virtual-node.ts";
 import type { ClientMachine, VirtualClient, VirtualWorld, WorldOptions } from "./virtual-world.ts";
@@ -81,6 +82,8 @@ export class VirtualCluster {
   readonly segments: SegmentReader | null;
   readonly strayFrames: StrayFrames = new StrayFrames();
   readonly stepTraps: StepTraps;
+  /** By node. Empty if the run uses no tokens. */
+  readonly tokensFiles: Map<number, TokensFile> = new Map();
   /** The links between the nodes, unless they use sockets. */
   readonly peers: MemoryNetwork;
   /** Decides which disks the faults may destroy. */
@@ -117,6 +120,7 @@ export class VirtualCluster {
     this.#host = setup.host ?? cluster;
     this.#addressBase = world.addCluster(this.observer);
     this.#sources = [
+      withLowLimits(world.lowLimits),
       { initialNodes: Array.from({ length: nodes }, (_, index) => index + 1), groups: 2, ...all },
       perNode,
     ];
@@ -301,8 +305,9 @@ export class VirtualCluster {
   /** Waits until a node reaches a named moment. */
   whenReached(awaited: string, run: (node: VirtualNode) => void): () => void {
     const reportHit = this.#hitReporter();
-    return this.world.moments.arm(({ node, moment }) => {
-      if (moment !== awaited || node.cluster !== this) return false;
+    return this.world.moments.arm(({ node: at, moment }) => {
+      const node = moment === awaited ? this.nodes.find((each) => each === at) : undefined;
+      if (node === undefined) return false;
       reportHit(node);
       run(node);
       return true;
@@ -372,6 +377,9 @@ function observedRunOf(cluster: VirtualCluster): ObservedRun {
     machinesOf: (group) => cluster.machinesOf(group),
     get nowMs() {
       return time.nowMs;
+    },
+    get skippedMs() {
+      return time.skippedMs;
     },
     clockMs: (id) => node(id).clocks.nowMs(),
     clockRate: (id) => node(id).clocks.rate,

@@ -12,11 +12,11 @@ import { Process } from "./process.ts";
 import type { ListeningSide } from "./socket-pair.ts";
 import { Supervisor } from "./supervisor.ts";
 import type { End } from "./traffic.ts";
-import type { VirtualCluster } from "./virtual-cluster.ts";
+import type { ClusterView } from "./surroundings.ts";
 
 /** A machine whose disk and clocks outlive the node processes that run on it. */
 export class VirtualNode implements End {
-  readonly cluster: VirtualCluster;
+  readonly cluster: ClusterView;
   readonly id: number;
   readonly address: number;
   readonly endpoint: string;
@@ -48,7 +48,7 @@ export class VirtualNode implements End {
   release = 0;
   readonly #sources: NodeOptionsSource[];
 
-  constructor(cluster: VirtualCluster, id: number, sources: readonly NodeOptionsSource[]) {
+  constructor(cluster: ClusterView, id: number, sources: readonly NodeOptionsSource[]) {
     this.cluster = cluster;
     this.#sources = [...sources];
     this.id = id;

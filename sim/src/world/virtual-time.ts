@@ -1,20 +1,24 @@
 const INITIAL_CAPACITY = 256;
 /** Maximum number of steps at one moment. A correct run takes far fewer. */
 const STEPS_AT_ONCE_MAX = 1_000_000;
+/** Shrinks the remaining time of overdue timers to almost nothing, but keeps their order. */
+const OVERDUE_FACTOR = 1e-6;
 
 /**
  * The true time of a run, and the queue of its events. Events run in order of time; events of the
  * same time run in the order in which they were added.
  */
 export class VirtualTime {
-  /** Milliseconds since the start of the run. */
+  /** Milliseconds since the start of the run, without those that were skipped. */
   nowMs = 0;
+  /** See {@link skip}. */
+  skippedMs = 0;
   #seq = 0;
   /** Number of events in the heap. */
   #count = 0;
   /**
    * A binary heap in parallel arrays: the due time, the sequence number and the callback of each
-   * event.
+   * event. The sequence numbers of timers end in a half.
    */
   #atMs = new Float64Array(INITIAL_CAPACITY);
   #seqs = new Float64Array(INITIAL_CAPACITY);
@@ -29,6 +33,11 @@ export class VirtualTime {
   #dueNowCount = 0;
   /** Number of events from `#dueNow` that have run at the current time. */
   #stepsAtThisTime = 0;
+
+  /** The time that clocks measure. */
+  get trueMs(): number {
+    return this.nowMs + this.skippedMs;
+  }
 
   /** The number of events that have run. */
   get eventsRun(): number {
@@ -45,15 +54,33 @@ export class VirtualTime {
     this.at(this.nowMs + ms, run);
   }
 
-  /** Runs `run` at the given time, or at the current time if that has passed. */
-  at(atMs: number, run: () => void): void {
+  /**
+   * Runs `run` at the given time, or at the current time if that has passed.
+   *
+   * @param isTimer - whether it waits for a clock, so that skipped time counts.
+   */
+  at(atMs: number, run: () => void, isTimer = false): void {
     if (atMs <= this.nowMs) {
       this.#dueNowSeqs[this.#dueNowCount] = this.#seq++;
       this.#dueNow[this.#dueNowCount++] = run;
       return;
     }
     if (this.#count === this.#atMs.length) this.#grow();
-    this.#siftUp(this.#count++, atMs, this.#seq++, run);
+    this.#siftUp(this.#count++, atMs, this.#seq++ + (isTimer ? 0.5 : 0), run);
+  }
+
+  /**
+   * Lets `ms` pass on all clocks at once, as if every process, disk and link had stalled. Overdue timers then fire in
+   * their order. `nowMs` and all other events stay, so the deadlines of scripts and the ends of faults are not affected.
+   */
+  skip(ms: number): void {
+    this.skippedMs += ms;
+    for (let index = 0; index < this.#count; index++) {
+      const [atMs, seq] = [this.#atMs[index]!, this.#seqs[index]!];
+      const leftMs = atMs - this.nowMs;
+      if (Number.isInteger(seq)) continue;
+      this.#siftUp(index, this.nowMs + Math.max(leftMs - ms, leftMs * OVERDUE_FACTOR), seq, this.#callbacks[index]!);
+    }
   }
 
   /**

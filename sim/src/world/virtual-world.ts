@@ -4,16 +4,16 @@ import { connectFrom, type ConnectOptions, type Quorate } from "@quorate/sdk";
 import type { Report, Violation } from "../facts/catalogue.ts";
 import { Coverage } from "../facts/coverage.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
+import { limitsOfPart, type LowLimits } from "../facts/low-limits.ts";
 import type { Observer } from "../facts/observer.ts";
 import { MachineClocks } from "./machine-clocks.ts";
 import { SimulatedNetwork } from "./network.ts";
 import { Process } from "./process.ts";
 import { RollingHash } from "./rolling-hash.ts";
 import { RunningTime, TimeLimitError } from "./running-time.ts";
-import { createClientOpener } from "./sockets.ts";
+import { type ListeningNode, createClientOpener } from "./sockets.ts";
 import { type End, type Interception, type Packet, Traffic } from "./traffic.ts";
 import { Trigger } from "./trigger.ts";
-import type { VirtualNode } from "./virtual-node.ts";
 
 /** The addresses of clients lie above this one, and those of nodes below. */
 export const CLIENT_ADDRESS_BASE = 1024;
@@ -38,6 +38,8 @@ export interface ClientMachine extends DiallingEnd {
   readonly process: Process;
   /** Kills the client abruptly, and starts another one in its place. Without it, no fault kills the client. */
   replace?: () => void;
+  /** Aborts the signals of its calls, or closes it and starts another one. */
+  giveUp?: (how: "abort" | "close") => void;
 }
 
 /** A client on a machine of its own. */
@@ -58,10 +60,9 @@ export class VirtualWorld {
   readonly hash: RollingHash = new RollingHash();
   readonly coverage: Coverage = new Coverage();
   /** The nodes of all clusters, by endpoint. */
-  readonly nodes: Map<string, VirtualNode> = new Map();
+  readonly nodes: Map<string, ListeningNode & End & { readonly failures: Error[] }> = new Map();
   /** Fires when a node reaches a named moment. `group` is 0 if it is not known. */
-  readonly moments: Trigger<{ readonly node: VirtualNode; readonly moment: string; readonly group: number }> =
-    new Trigger();
+  readonly moments: Trigger<{ readonly node: End; readonly moment: string; readonly group: number }> = new Trigger();
   violation: Violation | null = null;
   onViolation: () => void = () => undefined;
   /** Records a violation. Only the first one counts; the run ends after the current step. */
@@ -81,6 +82,8 @@ export class VirtualWorld {
    * do clients that hold locks.
    */
   areClocksWithinDrift = true;
+  /** For the nodes and clients that are added later. The options of a cluster override them. */
+  lowLimits: LowLimits = {};
   readonly #clients: End[] = [];
   /** Those of each cluster. */
   readonly #observers: Observer[] = [];
@@ -185,10 +188,11 @@ export class VirtualWorld {
     const quorate = connectFrom(
       {
         clock: process.clock,
-        createDial: ({ cluster }) => this.createDial(end, process, cluster),
+        createDial: ({ cluster, token }) => this.createDial(end, process, cluster, token),
         seed: keyedSeed(this.seed, Purpose.clientSeed, address, 0),
         owner: `client ${address - CLIENT_ADDRESS_BASE}`,
         staysAtOneNode: false,
+        limits: limitsOfPart("client", this.lowLimits),
       },
       options,
     );
@@ -198,8 +202,9 @@ export class VirtualWorld {
   }
 
   /** Returns a dialler by which a process on the machine `from` reaches the client port of any node. */
-  createDial(from: DiallingEnd, process: Process, cluster = ""): Dial {
-    const dial = dialOver({ clock: process.clock, cluster, openSocket: this.createSocketOpener(from, process) });
+  createDial(from: DiallingEnd, process: Process, cluster = "", credential = ""): Dial {
+    const openSocket = this.createSocketOpener(from, process);
+    const dial = dialOver({ clock: process.clock, cluster, credential, openSocket });
     return this.traffic.wrapDial(dial, from, process, (endpoint) => this.nodes.get(endpoint));
   }
 

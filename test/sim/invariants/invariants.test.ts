@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { INVARIANTS } from "@quorate/sim";
-import { LOG_INVARIANTS } from "../../../sim/src/facts/catalogue.ts";
 import { CASES } from "./cases.ts";
 import { GROUP_CASES } from "./group-cases.ts";
 import { Scene } from "./scene.ts";
@@ -55,5 +54,7 @@ for (const { id, before, broken, witness, machines, others = [] } of ALL_CASES) 
 
 test("every invariant of the log has a case in which it is broken", () => {
   const covered = [...new Set([...ALL_CASES.map(({ id }) => id as string), ...ELSEWHERE])].sort();
-  assert.deepEqual(covered, Object.keys(LOG_INVARIANTS).sort());
+  const ids = Object.keys(INVARIANTS);
+  // Those from E6 on belong to scenarios.
+  assert.deepEqual(covered, ids.slice(0, ids.indexOf("E6")).sort());
 });

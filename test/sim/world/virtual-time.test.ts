@@ -18,3 +18,23 @@ test("many steps are no matter while time goes on", () => {
   for (let steps = 0; steps < 2_100_000; steps++) time.step();
   assert.ok(time.nowMs > 1_000_000);
 });
+
+test("skipped time counts for timers, which keep their order, and not for other events", () => {
+  const time = new VirtualTime();
+  const fired = [];
+  for (const [atMs, isTimer] of [
+    [5, false],
+    [900, true],
+    [600, true],
+    [1_010, true],
+  ])
+    time.at(atMs, () => fired.push([atMs, Math.round(time.trueMs)]), isTimer);
+  time.skip(1_000);
+  for (let count = 0; count < 4; count++) time.step();
+  assert.deepEqual(fired, [
+    [600, 1_000],
+    [900, 1_000],
+    [5, 1_005],
+    [1_010, 1_010],
+  ]);
+});

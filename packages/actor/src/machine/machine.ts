@@ -71,7 +71,7 @@ function acquire(stored: StoredActor, command: Acquire, at: At): readonly [Store
 
 function dueMsOf({ owner, results }: StoredActor): number {
   if (owner !== null) return owner.session === 0 ? owner.leaseEndMs : Infinity;
-  return (results.kept.at(-1)?.savedAtMs ?? Infinity) + RESULT_LIFETIME_MS;
+  return (results.kept.at(-1)?.savedAtMs ?? Infinity) + RESULT_LIFETIME_MS.value;
 }
 
 /** An actor that has ever saved stays, because its `forgottenTo` bars late copies of calls. */

@@ -6,6 +6,7 @@
  * has reached its stamp (Liskov, Shrira and Wroclawski, 1991). Stamps come from clocks, but a wrong clock can only
  * cause refusals.
  */
+import { Knob } from "@quorate/base";
 
 /** Identifies a call. */
 export interface CallId {
@@ -31,8 +32,8 @@ export interface Results {
 
 export const NO_RESULTS: Results = { kept: [], forgottenTo: 0 };
 /** These limits are part of the machine: a change needs a new version. */
-export const RESULT_LIFETIME_MS = 600_000;
-const RESULTS_MAX = 1_000;
+export const RESULT_LIFETIME_MS: Knob = new Knob("actors.resultLifetimeMs", 600_000);
+const RESULTS_MAX = new Knob("actors.resultsMax", 1_000);
 const RESULTS_BYTES_MAX = 1 << 20;
 
 /** Returns the result of a call, `new` if it has certainly not been saved, or `forgotten`. */
@@ -63,10 +64,10 @@ export function addResult(results: Results, call: CallId, result: Uint8Array, no
 export function dropOldResults(results: Results, nowMs: number): Results {
   const { kept } = results;
   let from = kept.length;
-  for (let bytes = 0; from > 0 && kept.length - from < RESULTS_MAX; from--) {
+  for (let bytes = 0; from > 0 && kept.length - from < RESULTS_MAX.value; from--) {
     const { result, savedAtMs } = kept[from - 1]!;
     bytes += result.length;
-    if (bytes > RESULTS_BYTES_MAX || savedAtMs + RESULT_LIFETIME_MS <= nowMs) break;
+    if (bytes > RESULTS_BYTES_MAX || savedAtMs + RESULT_LIFETIME_MS.value <= nowMs) break;
   }
   if (from === 0) return results;
   const forgottenTo = Math.max(results.forgottenTo, ...kept.slice(0, from).map(({ stampMs }) => stampMs));

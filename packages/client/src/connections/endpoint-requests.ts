@@ -1,4 +1,4 @@
-import { type Clock, type Code, crc32c, type Outcome, QuorateError } from "@quorate/base";
+import { type Clock, type Code, crc32c, type Detail, type Outcome, QuorateError } from "@quorate/base";
 import type { CallOptions } from "@quorate/machine";
 import { type ClientFrame, DIRECT_ROUTE, type MemberChange, type ServerFrame, type SnapshotPartFrame } from "./dial.ts";
 import type { Endpoints } from "./endpoints.ts";
@@ -75,7 +75,7 @@ interface EndpointRequest extends ResponseHandler {
   readonly mayChange: boolean;
   readonly createFrame: (id: number) => ClientFrame;
   state: "waiting" | "dialled" | "sent";
-  fail(code: Code, why: string): void;
+  fail(code: Code, why: string, detail?: Detail): void;
 }
 
 /**
@@ -189,11 +189,11 @@ export class EndpointRequests {
     const { timeoutMs = limits.timeoutMs, signal } = options;
     return new Promise((resolve, reject) => {
       const name = endpoint ?? "A node";
-      const fail = (code: Code, outcome: Outcome, words: string): void => {
+      const fail = (code: Code, outcome: Outcome, words: string, detail: Detail = {}): void => {
         end();
         // If any replica may answer, let another one answer the next request.
         if (endpoint === null && request.link !== null) this.#replicas.avoid(request.link, words);
-        reject(new QuorateError(code, outcome, `${name} ${words}`, endpoint === null ? {} : { endpoint }));
+        reject(new QuorateError(code, outcome, `${name} ${words}`, endpoint === null ? detail : { endpoint }));
       };
       const request: EndpointRequest = {
         link: endpoint === null ? null : endpoints.linkToEndpoint(endpoint),
@@ -219,9 +219,9 @@ export class EndpointRequests {
           } else request.fail("NO_REPLICA", `it answered with a ${received.kind}`);
         },
         lost: (why) => request.fail("NO_REPLICA", why),
-        fail: (code, why) => {
+        fail: (code, why, detail) => {
           const outcome = mayChange && request.state === "sent" ? "unknown" : "not-applied";
-          fail(code, outcome, `could not be asked for ${what}: ${why}.`);
+          fail(code, outcome, `could not be asked for ${what}: ${why}.`, detail);
         },
       };
       const end = (): void => {
@@ -281,7 +281,8 @@ export class EndpointRequests {
   failWaiting(): void {
     const { code, words, detail } = this.#options.endpoints.report(this.#refusals);
     const why = "refused" in detail || code !== "WRONG_CLUSTER" ? "every node refuses this client" : words.slice(0, -1);
-    for (const request of [...this.#openRequests]) if (request.link === null) request.fail(code ?? "NO_REPLICA", why);
+    for (const request of [...this.#openRequests])
+      if (request.link === null) request.fail(code ?? "NO_REPLICA", why, detail);
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-import { argument, LeaseClock, type RequestId } from "@quorate/base";
+import { argument, Knob, LeaseClock, type RequestId } from "@quorate/base";
 import type { Caller, CallOptions, Settled } from "@quorate/machine";
 import { ALL_KEYS, routingKeyOfRoom } from "@quorate/ranges";
 import { CALLER_ARGUMENTS, GROUPS_ARGUMENTS } from "../arguments.ts";
@@ -23,7 +23,7 @@ export interface GroupClientsOptions extends Omit<
 }
 
 /** The lifetime of a session that is renewed only by calls, in milliseconds. */
-const CALL_SESSION_TTL_MS = 300_000;
+const CALL_SESSION_TTL_MS = new Knob("sessions.callTtlMs", 300_000);
 
 /**
  * The parts of a client for all groups, each of which is created when it is first used. There may
@@ -182,7 +182,7 @@ export class GroupClients implements GroupCallers {
       // for the same group need different seeds.
       seed: group === 1 ? seed : keyedInteger(seed, number),
       leaseClock: this.#leaseClock,
-      ttlMs: endsWithClient ? sessionTtlMs : CALL_SESSION_TTL_MS,
+      ttlMs: endsWithClient ? sessionTtlMs : CALL_SESSION_TTL_MS.value,
       endsWithClient,
       outcomes: this.#outcomes,
     });

@@ -1,4 +1,4 @@
-import { type Code, decodeCbor, QuorateError } from "@quorate/base";
+import { type Code, decodeCbor, Knob, QuorateError } from "@quorate/base";
 import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
@@ -40,13 +40,13 @@ import { type LongExchanges, slowdownMs } from "./long-exchanges.ts";
 const NO_BACKLOG = { pending: 0, failed: 0 };
 const CALL = { timeoutMs: 5_000 };
 /** One look starts this many fresh channels, and as many failed ones. */
-const LOOK_CHANNELS = 64;
+const LOOK_CHANNELS = new Knob("effects.lookChannels", 64);
 const LATER_MS = 100;
 /** A barrier counts as failed after this many looks, so that it does not keep its place for ever. */
 const BARRIER_POLLS_MAX = 50;
-const FORGET_MS = 2_000;
+const FORGET_MS = new Knob("effects.forgetMs", 2_000);
 /** So many receipts of finished effects are deleted without delay. */
-const PILE_RECEIPTS = 1_000;
+const PILE_RECEIPTS = new Knob("effects.pileReceipts", 1_000);
 /** Errors of the target itself. Any other means that it was not reached. */
 const REFUSALS: ReadonlySet<Code> = new Set<Code>([
   "BAD_COMMAND",
@@ -111,7 +111,7 @@ export class Courier {
 
   async #look(): Promise<number> {
     if (!this.#leads) return IDLE;
-    const query = effectsQueries.encode({ kind: "next", limit: LOOK_CHANNELS, ...this.#lanes.exclusions() });
+    const query = effectsQueries.encode({ kind: "next", limit: LOOK_CHANNELS.value, ...this.#lanes.exclusions() });
     try {
       const { bytes, revision } = await readLocally(this.#replica, EFFECTS_MACHINE, query);
       if (this.#leads && !this.duty.isStopped) this.#begin(effectsAnswers.decode(bytes), revision);
@@ -145,7 +145,7 @@ export class Courier {
       );
     }
     for (const source of sources)
-      this.#spawn(`forget ${source}`, FORGET_MS, (quorate) => this.#forget(quorate, source));
+      this.#spawn(`forget ${source}`, FORGET_MS.value, (quorate) => this.#forget(quorate, source));
   }
 
   /** `work` returns false if it must pause. What it does not finish is still in the log, so the next look finds it. */
@@ -233,7 +233,7 @@ export class Courier {
       const receipts = await queryEffects(quorate, group, { kind: "receipts", group: source }, CALL);
       const { ids, revision } = await queryEffects(quorate, source, { kind: "finished", ids: receipts.ids }, CALL);
       if (ids.length === 0) return true;
-      const isPile = ids.length >= PILE_RECEIPTS;
+      const isPile = ids.length >= PILE_RECEIPTS.value;
       // After a failover, the source could otherwise send them again. But a standby may be down for days.
       if (hasStandby(this.#replica) && !(await this.#context.standbyCheck.isStored([source])) && !isPile) return true;
       const result = await callEffects(quorate, group, { kind: "forget", group: source, asOf: revision, ids }, CALL);

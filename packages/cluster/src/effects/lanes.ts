@@ -1,7 +1,8 @@
+import { Knob } from "@quorate/base";
 import type { NextQuery, TargetSpan } from "@quorate/machine";
 
 /** A lane with this many channels takes no more. */
-const LANE_CHANNELS_MAX = 128;
+const LANE_CHANNELS_MAX = new Knob("effects.laneChannelsMax", 128);
 
 /** What a channel waits for: the rooms of one range, or one of the lanes of `waitingLaneOf`. */
 export type Lane = TargetSpan | string;
@@ -33,7 +34,7 @@ export class Lanes {
       const count = (counts.get(name) ?? 0) + 1;
       counts.set(name, count);
       exclusions.busy.push(first);
-      if (count !== LANE_CHANNELS_MAX) continue;
+      if (count !== LANE_CHANNELS_MAX.value) continue;
       if (typeof lane === "string") exclusions.fullLanes.push(lane);
       else exclusions.fullSpans.push(lane);
     }

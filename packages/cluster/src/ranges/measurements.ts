@@ -1,11 +1,11 @@
-import type { Clock } from "@quorate/base";
+import { type Clock, Knob } from "@quorate/base";
 import type { Replica } from "@quorate/log";
 import type { Segment } from "@quorate/placement";
 import type { Span } from "@quorate/ranges";
 import { queryLocally } from "../runtime/read-locally.ts";
 
 /** One query measures about this many keys, so that it does not delay the calls of the node. */
-const QUERY_KEYS_MIN = 10_000;
+const QUERY_KEYS_MIN = new Knob("moves.measuredKeysMin", 10_000);
 const QUERY_KEYS_MAX = 250_000;
 /** On a busy node, each query waits for a long turn. It then measures this many keys for each millisecond of that. */
 const KEYS_PER_MS = 1_000;
@@ -70,14 +70,14 @@ export class Measurements {
   ): Promise<readonly Page[]> {
     const pages: Page[] = [];
     const query = { kind: "segments", machine, bytesEach: Math.max(1, Math.floor(bytesEach)) } as const;
-    for (let spans = allSpans, keysMax = QUERY_KEYS_MIN; spans.length > 0;) {
+    for (let spans = allSpans, keysMax = QUERY_KEYS_MIN.value; spans.length > 0;) {
       const beganMs = this.#clock.nowMs();
       const { segments } = await queryLocally(replica, { ...query, spans, keysMax });
       for (const { bytes, ...segment } of segments) pages.push({ ...segment, weight: bytes });
       const reached = pages.at(-1)!.end;
       spans = spans.flatMap(({ from, end }) => (end > reached ? { from: from > reached ? from : reached, end } : []));
       const fairKeys = Math.ceil((this.#clock.nowMs() - beganMs) * KEYS_PER_MS);
-      keysMax = Math.min(QUERY_KEYS_MAX, Math.max(QUERY_KEYS_MIN, fairKeys));
+      keysMax = Math.min(QUERY_KEYS_MAX, Math.max(QUERY_KEYS_MIN.value, fairKeys));
     }
     return pages;
   }

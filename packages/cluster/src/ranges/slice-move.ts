@@ -1,4 +1,4 @@
-import { crc32c, QuorateError } from "@quorate/base";
+import { crc32c, Knob, QuorateError } from "@quorate/base";
 import {
   type Abort,
   type Attempt,
@@ -15,10 +15,11 @@ import { abortOf } from "../transactions/attempt-calls.ts";
 import type { AttemptContext } from "../transactions/node-transactions.ts";
 
 export const SLICE_BYTES: number = 256 << 10;
+const SLICE_BYTES_MAX = new Knob("moves.sliceBytesMax", Infinity);
 /** Limits the keys of a slice, as if none were smaller than this. */
 const KEY_BYTES_MIN = 128;
 /** A larger export is uploaded in pieces of this size, or smaller ones if the nodes limit commands. */
-const PIECE_BYTES_MAX = 2 << 20;
+const PIECE_BYTES_MAX = new Knob("moves.pieceBytesMax", 2 << 20);
 const PIECE_BYTES_MIN = 1 << 10;
 /** An attempt gets one more millisecond for this many bytes. */
 const BYTES_PER_MS = 1_000;
@@ -64,7 +65,7 @@ export interface MoveContext extends AttemptContext {
 export class SliceMove {
   readonly #context: MoveContext;
   readonly #request: MoveRequest;
-  #pieceBytes = PIECE_BYTES_MAX;
+  #pieceBytes = PIECE_BYTES_MAX.value;
   readonly #claimant: Claimant;
   #tries = 0;
   #misses: number;
@@ -92,7 +93,8 @@ export class SliceMove {
 
   async #try(claimant: Claimant | null): Promise<MoveResult> {
     const { calls, createId, endsSessions, standby } = this.#context;
-    const { machine, span, from, to, bytesMax = SLICE_BYTES } = this.#request;
+    const { machine, span, from, to } = this.#request;
+    const bytesMax = Math.min(this.#request.bytesMax ?? SLICE_BYTES, SLICE_BYTES_MAX.value);
     const [report, { readAt: beganAt }] = await Promise.all([
       calls.ask(from, { kind: "measure", machine, span, keysMax: Math.ceil(bytesMax / KEY_BYTES_MIN), bytesMax }),
       calls.ask(to, { kind: "status" }),

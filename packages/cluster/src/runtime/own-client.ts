@@ -1,8 +1,8 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, Knob, QuorateError } from "@quorate/base";
 import type { Quorate } from "@quorate/sdk";
 
 /** A session costs a write at each renewal, so an unused client is closed after this many milliseconds. */
-const IDLE_MS = 3_000;
+const IDLE_MS = new Knob("sessions.ownIdleMs", 3_000);
 
 /** The client with which a node calls groups. It exists only while it is needed. */
 export class OwnClient {
@@ -19,7 +19,7 @@ export class OwnClient {
   }
 
   /** @param idleMs - for how long the connection waits for further work. A rare call passes 0, and leaves no session. */
-  async use<T>(work: (quorate: Quorate) => Promise<T>, idleMs: number = IDLE_MS): Promise<T> {
+  async use<T>(work: (quorate: Quorate) => Promise<T>, idleMs: number = IDLE_MS.value): Promise<T> {
     if (this.#isClosed) throw new QuorateError("NO_REPLICA", "not-applied", "the node stops");
     this.#cancelClose();
     this.#users++;

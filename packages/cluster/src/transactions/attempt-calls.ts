@@ -1,4 +1,4 @@
-import { type Clock, type Code, QuorateError } from "@quorate/base";
+import { type Clock, type Code, Knob, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { pause, routerOf } from "@quorate/client";
 import {
@@ -24,7 +24,7 @@ import { OwnClient } from "../runtime/own-client.ts";
 const LIMIT = { timeoutMs: 5_000 };
 const CLAIM_LIMIT = { timeoutMs: 2_000 };
 /** Opening the sessions again would add a round trip to a transaction, so they outlast the usual gaps between two. */
-const IDLE_MS = 60_000;
+const IDLE_MS = new Knob("transactions.idleMs", 60_000);
 /** A paused group is asked again this often, for as long as a pause can last. */
 const PAUSE_POLL_MS = 20;
 const PAUSE_POLLS_MAX = 250;
@@ -52,7 +52,7 @@ export class AttemptCalls {
   }
 
   use<T>(work: (quorate: Quorate) => Promise<T>): Promise<T> {
-    return this.#client.use(work, IDLE_MS);
+    return this.#client.use(work, IDLE_MS.value);
   }
 
   call(group: number, command: RangesCommand, timeoutMs: number = LIMIT.timeoutMs): Promise<AtRevision<RangesResult>> {

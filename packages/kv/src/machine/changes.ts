@@ -1,3 +1,4 @@
+import { Knob } from "@quorate/base";
 import type { ChangeCause } from "./command.ts";
 import { type KeyState, nullIfDeleted, countBytes } from "./key-state.ts";
 
@@ -29,7 +30,7 @@ export interface RevisionRecord {
  * changes are dropped one by one, but their memory is freed only with the whole chunk. So smaller
  * chunks waste less memory.
  */
-const CHUNK_CHANGES_MAX = 256;
+const CHUNK_CHANGES_MAX = new Knob("history.chunkChangesMax", 256);
 const CHUNK_BYTES_MAX = 1 << 20;
 
 /**
@@ -40,14 +41,14 @@ class Chunk {
   readonly states: KeyState[] = [];
   readonly previousStates: (KeyState | null)[] = [];
   readonly causes: ChangeCause[] = [];
-  readonly logTimesMs: Float64Array = new Float64Array(CHUNK_CHANGES_MAX);
+  readonly logTimesMs: Float64Array = new Float64Array(CHUNK_CHANGES_MAX.value);
   /** By the time a change is dropped, reading these sizes from its states would miss the CPU's cache. */
   readonly sizes: number[] = [];
   readonly replacedSizes: number[] = [];
   bytes = 0;
 
   get isFull(): boolean {
-    return this.states.length === CHUNK_CHANGES_MAX || this.bytes >= CHUNK_BYTES_MAX;
+    return this.states.length === CHUNK_CHANGES_MAX.value || this.bytes >= CHUNK_BYTES_MAX;
   }
 
   change(index: number): Change {

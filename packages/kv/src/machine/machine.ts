@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { asKnobs, QuorateError } from "@quorate/base";
 import type {
   At,
   Image,
@@ -64,7 +64,7 @@ export function kvMachine(
   } = {},
 ): MachineDefinition<KvShape> {
   const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
-  const allLimits = { ...KV_LIMITS, progressIntervalRevisions: progressRevisions, ...given };
+  const allLimits = { ...asKnobs("kv", KV_LIMITS), progressIntervalRevisions: progressRevisions, ...given };
   return {
     name: KV_NAME,
     version: KV_VERSION,

@@ -87,6 +87,11 @@ export function compose(definitions: readonly MachineDefinition<Shape>[], option
   return new ComposedMachine(definitions, composeSettings(options), machines, position);
 }
 
+/** Returns the inside of what `compose` has made. The simulator compares states by it, without their encoders. */
+export function machinesOf(composite: Composite): ActiveMachines {
+  return ComposedMachine.machinesOf(composite as ComposedMachine);
+}
+
 class ComposedMachine implements Composite {
   revision: number;
   logTimeMs: number;
@@ -126,6 +131,10 @@ class ComposedMachine implements Composite {
     machines.ranges?.noteRestored(position.revision);
     if (machines.ranges !== null) this.#noteUnfinished(machines.ranges);
     if (machines.all.some(({ definition }) => settings.auditedOften.has(definition.name))) this.auditedChanges = 1;
+  }
+
+  static machinesOf(composite: ComposedMachine): ActiveMachines {
+    return composite.#activeMachines;
   }
 
   get versions(): ReadonlyMap<string, number> {

@@ -1,8 +1,10 @@
+import { Knob } from "@quorate/base";
+
 /**
  * A heap with fewer entries than this is never rebuilt. Entries of ended sessions may stay in it,
  * because they cost little.
  */
-const REBUILD_ENTRIES_MIN = 64;
+const REBUILD_ENTRIES_MIN = new Knob("sessions.rebuildEntriesMin", 64);
 
 /**
  * The expiry times of all sessions, in a binary heap that is updated lazily.
@@ -56,7 +58,7 @@ export class ExpiryQueue {
    * entries.
    */
   rebuildIfSparse(sessionCount: number): void {
-    if (this.#entries.length < REBUILD_ENTRIES_MIN || this.#entries.length < 2 * sessionCount) return;
+    if (this.#entries.length < REBUILD_ENTRIES_MIN.value || this.#entries.length < 2 * sessionCount) return;
     const old = this.#entries;
     this.#entries = [];
     for (const { session } of old) {

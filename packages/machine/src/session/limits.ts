@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { asKnobs, QuorateError } from "@quorate/base";
 
 /**
  * The limits of the session table. They affect the results of commands, so every replica of a group
@@ -84,7 +84,7 @@ export function sessionLimits(
   changed: Partial<SessionLimits> & { readonly resultBytesTotalMax?: number },
 ): SessionLimits {
   const { resultBytesTotalMax = SESSION_LIMITS.unreleasedBytesTotalMax, ...given } = changed;
-  const limits = { ...SESSION_LIMITS, unreleasedBytesTotalMax: resultBytesTotalMax, ...given };
+  const limits = { ...asKnobs("session", SESSION_LIMITS), unreleasedBytesTotalMax: resultBytesTotalMax, ...given };
   for (const [name, value] of Object.entries(limits)) {
     if (!Number.isSafeInteger(value) || value < 1)
       throw badLimit(`${name} is ${String(value)}, not an integer of 1 or more`);

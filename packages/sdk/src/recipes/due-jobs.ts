@@ -1,4 +1,4 @@
-import { warn } from "@quorate/base";
+import { Knob, warn } from "@quorate/base";
 import { compare, type FollowedMap, type KvEntry, operation } from "@quorate/kv";
 import type { Quorate } from "../connection.ts";
 import { readClusterDate } from "./cluster-date.ts";
@@ -12,7 +12,7 @@ const SEARCH_MS = 250;
 /** The date is read at least this often while a job waits, because this machine may have slept. */
 const READ_MS_MAX = 10_000;
 const RETRY_MS = 1_000;
-const RELEASES_MAX = 100;
+const RELEASES_MAX = new Knob("queues.releasesMax", 100);
 
 /** Returns the value of `takenKey` for a job that must not start before a date. */
 export function dueMark(dateMs: number): string {
@@ -73,7 +73,7 @@ export class DueJobs {
     try {
       const dateMs = await readClusterDate(this.#quorate, { timeoutMs: READ_MS_MAX });
       const due = this.#readMarks().filter((mark) => mark.dateMs <= dateMs);
-      await Promise.all(due.slice(0, RELEASES_MAX).map(({ entry }) => this.#deleteMark(entry)));
+      await Promise.all(due.slice(0, RELEASES_MAX.value).map(({ entry }) => this.#deleteMark(entry)));
       nowMs = dateMs;
     } catch (error) {
       if (!isTransient(error) && !this.#isClosed) warn(error as Error);

@@ -1,6 +1,6 @@
 import { argument, QuorateError, warn } from "@quorate/base";
 import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
-import { compare, type Operation, operation } from "@quorate/kv";
+import { compare, type KvEntry, type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import { findParts } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
@@ -155,7 +155,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     const options = callOptionsOf(isOptions(given) ? given : {});
     const { kv } = this.#quorate;
     let count = 0;
-    for await (const record of kv.scan({ prefix: this.#keys.failedJobsPrefix }, options)) {
+    for await (const record of this.#failedRecords(options)) {
       const { key, modRevision } = record;
       const name = this.#keys.nameOf(key);
       const dataKey = this.#keys.failedDataKey(name);
@@ -174,5 +174,16 @@ class KvJobQueue<T> implements JobQueue<T> {
       if (succeeded) count += 1;
     }
     return count;
+  }
+
+  /** Unlike `scan`, reads each page in the present: the writes between two pages may exceed the history. */
+  async *#failedRecords(options: CallOptions): AsyncGenerator<KvEntry> {
+    const range = { prefix: this.#keys.failedJobsPrefix };
+    for (let after = ""; ;) {
+      const page = await this.#quorate.kv.range(range, { ...options, after });
+      yield* page.entries;
+      if (page.next === "") return;
+      after = page.next;
+    }
   }
 }

@@ -1,4 +1,4 @@
-import { describeThrown, forwardAbort, onAbort, QuorateError, warn } from "@quorate/base";
+import { describeThrown, forwardAbort, Knob, onAbort, QuorateError, warn } from "@quorate/base";
 import {
   compare,
   type FollowedMap,
@@ -34,7 +34,7 @@ const EXPIRED = Symbol("expired");
 const RETRY_MS_MAX = 3_600_000;
 
 /** If workers compete for the oldest job, each chooses at random among up to this many jobs. */
-const CANDIDATES_MAX = 64;
+const CANDIDATES_MAX = new Knob("queues.candidatesMax", 64);
 
 /**
  * Processes the jobs of a queue while one session lives. It watches the keys of the queue, so it
@@ -162,7 +162,7 @@ export class JobWorker<T> {
     // competing for the same job.
     this.#candidateCount = succeeded
       ? Math.ceil(this.#candidateCount / 2)
-      : Math.min(this.#candidateCount * 2, CANDIDATES_MAX);
+      : Math.min(this.#candidateCount * 2, CANDIDATES_MAX.value);
     if (!succeeded) return;
     const attemptsResult = results[1]!;
     const attempt = attemptsResult.kind === "increment" ? attemptsResult.value : 1;

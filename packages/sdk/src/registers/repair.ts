@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { Knob, QuorateError } from "@quorate/base";
 import { pause } from "@quorate/client";
 import type { CallOptions } from "@quorate/machine";
 import type { ConnectionParts } from "../connection-parts.ts";
@@ -27,7 +27,7 @@ export interface RepairResult {
 /** A call that has counted a store before it lost its data ends within this time, even on a slow clock. */
 const PAUSE_MS = 1.5 * CALL_MS_MAX;
 /** Small enough for stores with a low `commandBytesMax`. */
-const BATCH_BYTES = 48 * 1024;
+const BATCH_BYTES = new Knob("registers.batchBytes", 48 * 1024);
 /** What the conditions of one write take, besides the key. */
 const WRITE_OVERHEAD_BYTES = 256;
 
@@ -171,7 +171,7 @@ function* batchesOf(records: readonly [string, RegisterRecord][]): Generator<[st
   let batchBytes = 0;
   for (const entry of records) {
     const bytes = WRITE_OVERHEAD_BYTES + 3 * entry[0].length + entry[1].bytes.length;
-    if (batch.length > 0 && batchBytes + bytes > BATCH_BYTES) {
+    if (batch.length > 0 && batchBytes + bytes > BATCH_BYTES.value) {
       yield batch;
       [batch, batchBytes] = [[], 0];
     }

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, Knob, QuorateError } from "@quorate/base";
 import { compare, type Kv, type KvEntry, type Operation, operation, type OperationResult } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { decodeMarker, encodeMarker, type Marker, renewedMarker, voidFromOf } from "./marker.ts";
@@ -21,7 +21,7 @@ export interface StorePage extends Marked {
 /** Returns the options of the next request, with the time that is left. */
 export type TimeLeft = () => CallOptions;
 
-const PAGE_KEYS = 500;
+const PAGE_KEYS = new Knob("registers.pageKeys", 500);
 
 export function keyPrefixOf(name: string): string {
   return `quorate/registers/${name}/keys/`;
@@ -59,7 +59,7 @@ export class Store {
   /** @param after - empty for the first page. */
   async readPage(after: string, left: TimeLeft): Promise<StorePage> {
     const prefix = this.#prefix;
-    const options = { limit: PAGE_KEYS, after: after === "" ? "" : prefix + after };
+    const options = { limit: PAGE_KEYS.value, after: after === "" ? "" : prefix + after };
     const [marked, result] = await this.#run([operation.range({ prefix }, options)], left);
     const { entries, next } = rangeOf(result);
     const records = new Map(entries.map((entry) => [entry.key.slice(prefix.length), recordOf(entry)]));

@@ -1,8 +1,9 @@
+import { Knob } from "@quorate/base";
 import { type Claimant, isOlder, type MachineAccess } from "@quorate/machine";
 import { isOneKey } from "@quorate/ranges";
 
 /** This many transactions of a connection may ask for a turn on one key at once. */
-const ASKERS_MAX = 16;
+const ASKERS_MAX = new Knob("transactions.askersMax", 16);
 
 interface Member {
   readonly claimant: Claimant;
@@ -34,7 +35,7 @@ export class Lobby {
     });
     const leave = (): void => {
       for (const line of lines) line.splice(line.indexOf(member), 1);
-      for (const line of lines) if (line.length >= ASKERS_MAX) admitIfEarly(line[ASKERS_MAX - 1]!);
+      for (const line of lines) if (line.length >= ASKERS_MAX.value) admitIfEarly(line[ASKERS_MAX.value - 1]!);
       for (const name of names) if (this.#lines.get(name)!.length === 0) this.#lines.delete(name);
     };
     return { admitted, leave };
@@ -42,5 +43,5 @@ export class Lobby {
 }
 
 function admitIfEarly(member: Member): void {
-  if (member.lines.every((line) => line.lastIndexOf(member, ASKERS_MAX - 1) >= 0)) member.admit();
+  if (member.lines.every((line) => line.lastIndexOf(member, ASKERS_MAX.value - 1) >= 0)) member.admit();
 }

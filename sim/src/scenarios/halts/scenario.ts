@@ -18,6 +18,7 @@ export const halts: Scenario = {
   steps: [],
   // After a crash, a replica rightly waits for an operator at a step that it may have run.
   excludes: FAULT_KINDS.filter((kind) => !HARMLESS_KINDS.includes(kind)),
+  keeps: ["sessions.callTtlMs"],
   gapMs: 200,
   events: Object.keys(EPISODES),
   async run(run) {

@@ -76,7 +76,14 @@ export const losses: Scenario = {
 /** Repeats the command until a timeline has opened, because faults may interrupt it. */
 async function failOver(sites: TwoSites): Promise<void> {
   for (; !sites.west.some((node) => (sites.timelineOf(node) ?? 0) > 0); await sites.world.sleep(300))
-    await attempt(() => sites.operate((operator) => operator.failOver("west", { acceptsLoss: true }), sites.west));
+    await attempt(() =>
+      sites.operate((operator) => operator.failOver("west", { acceptsLoss: true }), sites.west).catch(unlessPrimary),
+    );
+}
+
+/** An earlier command may succeed while the next one is on its way. */
+function unlessPrimary(error: Error): void {
+  if (!error.message.includes("is the primary already")) throw error;
 }
 
 /** Returns the operations on ranges that may still run. */

@@ -115,7 +115,7 @@ export class Transfers implements Omit<Workload, "verify"> {
     return { rooms, keys };
   }
 
-  #checkHalves(contents: Contents, { halves }: LossReport, isWhole: boolean): void {
+  #checkHalves(contents: Contents, { halves, uncertain }: LossReport, isWhole: boolean): void {
     const run = this.#run;
     for (const { id, rooms, key } of this.#tried) {
       const parts = [
@@ -127,11 +127,13 @@ export class Transfers implements Omit<Workload, "verify"> {
       ];
       const named = halves.find(({ applied, lost }) => names([...applied, ...lost], parts[0]!));
       const isHalf = parts.some(({ isApplied }) => isApplied !== parts[0]!.isApplied);
-      if (!isHalf && named === undefined) continue;
+      // Wider spans name more keys than a transaction has written.
+      if (!isHalf && (named === undefined || run.hasLow("receipts.writesWeightMax"))) continue;
       const witness = `${id} has the parts ${JSON.stringify(parts)}, and the report has ${JSON.stringify(named)}`;
+      if (isWhole) run.fail("Y10", `although the standby lagged only briefly, ${witness}`);
+      if (uncertain.length > 0 && run.hasLow("receipts.countMax")) continue;
       if (named === undefined || !parts.every((part) => names(part.isApplied ? named.applied : named.lost, part)))
         run.fail("Y10", witness);
-      if (isWhole) run.fail("Y10", `although the standby lagged only briefly, ${witness}`);
       run.hit("half transaction named");
     }
   }

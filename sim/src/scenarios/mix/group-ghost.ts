@@ -73,7 +73,8 @@ export class GroupGhost extends IgnoringObserver {
 
   /** Describes a span without an owner; empty if there is none. */
   describeGap(machines: readonly string[]): string {
-    for (const machine of machines) {
+    // Without keyed machines, the groups are created when a keyspace is first used.
+    for (const machine of this.#groups.size === 0 ? [] : machines) {
       const owned = this.#listOwned(machine);
       const gap = ["", ...owned.map(({ span }) => span.end)].find(
         (bound) => bound !== ROUTING_END && !owned.some(({ span }) => span.from === bound),

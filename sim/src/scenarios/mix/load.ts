@@ -1,3 +1,4 @@
+import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -35,31 +36,51 @@ export class Load {
   /** Waits for the last operations, and closes the clients. */
   async end(): Promise<void> {
     this.#isOver = true;
-    for (const client of this.clients) delete client.replace;
+    this.keepClients();
     await Promise.all(this.clients.map((client) => this.#work.get(client)!.then(() => client.close())));
+  }
+
+  /** From now on, no fault replaces a client. */
+  keepClients(): void {
+    for (const client of this.clients) {
+      delete client.replace;
+      delete client.giveUp;
+    }
   }
 
   #startClient(index: number): VirtualClient {
     const { clients } = this.#cluster;
-    const client = this.#cluster.connect({ staysAtOneNode: index === 0, sessionTtlMs: index === 1 ? 1_000 : 4_000 });
-    const workers = Array.from({ length: WORKERS_PER_CLIENT }, (_, worker) => this.#runWorker(client, worker));
-    client.replace = () => {
-      client.process.end();
-      clients[clients.indexOf(client)] = this.#startClient(index);
+    const client = this.#cluster.connect({
+      staysAtOneNode: index === 0,
+      sessionTtlMs: index === 1 ? 1_000 : 4_000,
+      ...limitedRights(this.#cluster),
+    });
+    let calls = new AbortController();
+    const startNext = (): void => void (clients[clients.indexOf(client)] = this.#startClient(index));
+    client.replace = () => (client.process.end(), startNext());
+    client.giveUp = (how) => {
+      const aborted = calls;
+      calls = new AbortController();
+      client.process.enter(() => (how === "abort" ? aborted.abort() : this.#run.spawn(client.close())));
+      if (how === "close") startNext();
     };
     this.clients[index] = client;
+    const workers = Array.from({ length: WORKERS_PER_CLIENT }, (_, worker) =>
+      this.#runWorker(client, worker, () => calls.signal),
+    );
     this.#work.set(client, Promise.all(workers));
     this.#run.spawn(this.#work.get(client)!);
     return client;
   }
 
-  async #runWorker(client: VirtualClient, worker: number): Promise<void> {
+  async #runWorker(client: VirtualClient, worker: number, signal: () => AbortSignal): Promise<void> {
     const { world } = this.#run;
     const random = this.#run.random(`${client.owner} ${worker}`);
-    for (; !this.#isOver && client.process.isAlive; await world.sleep(random.below(this.#pauseMs))) {
+    const isInUse = (): boolean => !this.#isOver && client.process.isAlive && this.clients.includes(client);
+    for (; isInUse(); await world.sleep(random.below(this.#pauseMs))) {
       // The longest limit outlasts a failover.
       const timeoutMs = random.pick(worker === 0 ? [300, 300, 300, 3_000, 15_000] : [70, 150]);
-      await random.pick(this.#workloads).step(client, random, { timeoutMs });
+      await random.pick(this.#workloads).step(client, random, { timeoutMs, signal: signal() });
     }
   }
 }

@@ -1,6 +1,7 @@
 import { catalogMachine, mapOfCatalog, rangesOf } from "@quorate/catalog";
 import type { MachineDefinition, Shape } from "@quorate/machine";
 import { hasKey, hintsOfMap, KEYSPACE_MACHINE } from "@quorate/ranges";
+import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
@@ -10,6 +11,7 @@ import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { WORKLOADS } from "../workloads/index.ts";
 import { eventually, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
 import { GroupGhost } from "./group-ghost.ts";
+import { Handovers } from "./handovers.ts";
 import { Load } from "./load.ts";
 import { createMoveTarget, driveMoves, operate } from "./movers.ts";
 
@@ -23,7 +25,7 @@ const TINY_LIMITS = { splitBytes: 1_500, mergeBytes: 500, mergeAfterMs: 500, mer
 export type Mover = "operator" | "planner" | "drivers" | "none";
 
 /** The steps and events of any run with a mix. */
-export const MIX_STEPS: readonly Step[] = [...STEPS_BY_PROTOCOL.moves, "import", ...STEPS_BY_PROTOCOL.log];
+export const MIX_STEPS: readonly Step[] = [...STEPS_BY_PROTOCOL.moves, "import", "call", ...STEPS_BY_PROTOCOL.log];
 
 /** The workloads of a run, and the moves of their keys. A scenario says when they run, and on which cluster. */
 export class Mix {
@@ -33,6 +35,8 @@ export class Mix {
   readonly loadMs: number;
   readonly ghost: GroupGhost;
   workloads: readonly Workload[] = [];
+  /** Null until `attach`. */
+  handovers: Handovers | null = null;
   readonly #run: ScenarioRun;
   /** Clients that outlive a load. */
   readonly #clients: VirtualClient[] = [];
@@ -65,7 +69,7 @@ export class Mix {
     const run = this.#run;
     return {
       machines: [...this.machines, ...(machines as MachineDefinition<Shape>[])],
-      rangeLimits: RANGE_LIMITS,
+      rangeLimits: { ...RANGE_LIMITS, ...limitsOfPart("ranges", run.config.lowLimits) },
       hooks: {
         onMachineFault: (group, { machine, during, error }) =>
           run.fail("X3", `${machine} in group ${group} fails during ${during}: ${String(error)}`),
@@ -78,6 +82,7 @@ export class Mix {
     const run = this.#run;
     this.#cluster = cluster;
     cluster.observe(this.ghost);
+    this.handovers = new Handovers(run, cluster);
     if (this.mover === "planner")
       for (const node of cluster.nodes)
         node.configure({
@@ -136,9 +141,10 @@ export class Mix {
   /** Ends all clients and checks, because the cluster is about to lose acknowledged writes. */
   abandon(): void {
     for (const { process } of [...this.#clients, ...(this.#load?.clients ?? [])]) process.end();
-    for (const client of this.#load?.clients ?? []) delete client.replace;
+    this.#load?.keepClients();
     this.workloads = [];
     this.ghost.stop();
+    this.handovers?.stop();
   }
 
   readonly #connect: VirtualCluster["connect"] = (options) => {

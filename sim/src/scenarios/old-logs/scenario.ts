@@ -24,7 +24,8 @@ export const oldLogs: Scenario = {
   needsSockets: true,
   steps: STEPS_BY_PROTOCOL.log,
   // A lock lasts for a span of log time.
-  excludes: ["clock-drift"],
+  excludes: ["clock-drift", "time-jump"],
+  keeps: ["sessions.callTtlMs", "kv.page"],
   events: ["old node left behind", "machine missing"],
   async run(run) {
     const random = run.random("operator");

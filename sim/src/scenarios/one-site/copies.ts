@@ -5,6 +5,7 @@ import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
 import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";
+import type { Observer } from "../../facts/observer.ts";
 import type { ClusterOptions, VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "../mix/group-ghost.ts";
@@ -120,12 +121,12 @@ export async function startCopy(
   run: ScenarioRun,
   { bytes }: Saved,
   options: ClusterOptions,
-  ghost: GroupGhost,
+  observers: readonly Observer[],
 ): Promise<VirtualCluster> {
   const { world } = run;
   // The checks of the log need its whole history.
   const copy = run.createCluster({ ...options, nodes: 1, setup: { isChecked: false, wire: true } });
-  copy.observe(ghost);
+  for (const observer of observers) copy.observe(observer);
   const node = copy.node(1);
   const reader = copy.connect();
   const read = await openBackup(bytes, reader.process.clock);

@@ -69,8 +69,8 @@ class OneSiteRun {
     const lists = mix.workloads.find((workload) => workload instanceof Lists);
     if (lists !== undefined) await this.#stageRareOrder(lists);
     await mix.verify();
-    if (mix.mover !== "planner" && run.random("hot").below(12) === 0) await contend(run, cluster, mix.ghost);
-    else if (run.random("calls").below(6) === 0) await outlastCalls(run, cluster);
+    // Without claims, callers just compete.
+    if (!run.hasLow("transactions.")) await this.#contend();
     if (this.#moments.length > 0)
       this.#saved.push(await saveDisks(run, cluster, mix.ghost, this.#moments, mix.machines));
     for (const node of cluster.nodes) node.kill();
@@ -95,6 +95,12 @@ class OneSiteRun {
     ]);
   }
 
+  async #contend(): Promise<void> {
+    const [run, mix, cluster] = [this.#run, this.#mix, this.#cluster];
+    if (mix.mover !== "planner" && run.random("hot").below(6) === 0) await contend(run, cluster, mix.ghost);
+    else if (run.random("calls").below(3) === 0) await outlastCalls(run, cluster);
+  }
+
   async #stageRareOrder(lists: Lists): Promise<void> {
     const run = this.#run;
     const parts = { cluster: this.#cluster, ghost: this.#mix.ghost, lists };
@@ -109,7 +115,10 @@ class OneSiteRun {
   async #verifyCopy(name: string, saved: Saved): Promise<void> {
     const [run, mix] = [this.#run, this.#mix];
     const ghost = new GroupGhost(run);
-    const copy = await startCopy(run, saved, { ...mix.optionsWith(), cluster: name }, ghost);
+    const copy = await startCopy(run, saved, { ...mix.optionsWith(), cluster: name }, [
+      ghost,
+      mix.handovers!.observeCopy(),
+    ]);
     if (run.random(name).below(3) === 0) interruptRepair(run, copy);
     const reader = copy.connect();
     for (const workload of mix.workloads) await workload.verifyCopy?.(reader, saved);

@@ -2,6 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { register } from "@quorate/check";
 import { type Quorums, registers, type Registers } from "@quorate/sdk";
 import type { Backup } from "../../clients/backup-file.ts";
+import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualNode } from "../../world/virtual-node.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
@@ -47,7 +48,7 @@ interface User {
 export const leaderless: Scenario = {
   name: "registers",
   workloadShare: 0,
-  steps: [],
+  steps: ["kv call", "kv call", "session settle"],
   gapMs: 400,
   events: ["call answered", "call with an unknown outcome", "store refilled", "run with R + W ≤ N"],
   async run(run) {
@@ -96,7 +97,7 @@ export const leaderless: Scenario = {
 };
 
 function connect(stores: readonly VirtualCluster[], quorums: Quorums): User {
-  const connections = stores.map((store) => store.connect());
+  const connections = stores.map((store) => store.connect(limitedRights(store)));
   return { connections, registers: registers({ name: NAME, stores: connections, ...quorums }) };
 }
 

@@ -22,8 +22,10 @@ export const service: Scenario = {
   workloadShare: 0,
   needsSockets: true,
   steps: [...STEPS_BY_PROTOCOL.log, "reserve", "decide", "resolve"],
-  // Its jobs set the clocks themselves.
-  excludes: ["wall-jump", "clock-drift"],
+  // Its jobs set the clocks themselves, and its applications need every outcome.
+  excludes: ["wall-jump", "clock-drift", "time-jump", "session-end", "final-error"],
+  // The twins need equal limits.
+  keeps: ["sessions.callTtlMs", "kv.", "keyspace."],
   gapMs: 200,
   events: Object.keys(JOBS),
   async run(run) {

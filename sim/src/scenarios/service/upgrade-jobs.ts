@@ -39,10 +39,12 @@ export const upgrade: Job = async (desk) => {
     const query = encodeCbor({ kind: "outdated", after: "", limit: 100 });
     const outdated = async (): Promise<readonly string[]> =>
       (decodeCbor((await insist(run, () => caller.read(BOXES, query, PATIENT))).bytes) as KeyedOutdatedAnswer).keys;
-    const convert = await outdated();
-    if (convert.length > 0) await insist(run, () => caller.call(BOXES, encodeCbor(["", { convert }]), PATIENT));
-    const [left] = await outdated();
-    if (left !== undefined) return `room ${left} was not converted to version ${version}`;
+    for (let convert = await outdated(); convert.length > 0;) {
+      await insist(run, () => caller.call(BOXES, encodeCbor(["", { convert }]), PATIENT));
+      const left = await outdated();
+      if (left[0] === convert[0]) return `room ${left[0]} was not converted to version ${version}`;
+      convert = left;
+    }
   }
   return undefined;
 };

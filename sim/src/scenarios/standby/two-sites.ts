@@ -133,11 +133,12 @@ export class TwoSites {
   async add(node: VirtualNode): Promise<void> {
     this.superseded.delete(node);
     await node.start({ join: true });
-    await readmit(node);
+    await readmit(this.cluster, node);
     await this.world.until(() => node.replica()?.state().role !== "removed");
   }
 
-  #optionsOf({ id, node, clock, createDial }: StartingProcess, eastCount: number, more: NodeOptions): NodeOptions {
+  #optionsOf({ id, clock, createDial }: StartingProcess, eastCount: number, more: NodeOptions): NodeOptions {
+    const node = this.cluster.node(id);
     const seed = ++this.#startCount * 1_000_000;
     let clientCount = 0;
     return {

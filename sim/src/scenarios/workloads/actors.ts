@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { actor, type ActorDefinition, actorsMachine, type ActorWorker, serveActors } from "@quorate/sdk";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
+import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { CallHistory } from "../history.ts";
@@ -22,7 +23,7 @@ type Message = readonly [kind: CounterMessage, call: number];
 export const actors: WorkloadKind = {
   machines: [actorsMachine()],
   loadMs: 6_000,
-  steps: STEPS_BY_PROTOCOL.sessions,
+  steps: [...STEPS_BY_PROTOCOL.sessions, "actor call", "actor call", "actor call", "kv call"],
   // A worker relies on its lease to answer a read.
   excludes: ["clock-drift"],
   always: ["workload"],
@@ -47,7 +48,7 @@ class Actors implements Workload {
     this.#run = run;
     this.#cluster = cluster;
     this.#workers = new Workers(run, cluster, connect, random.pick([150, 60_000]));
-    this.#callers = [this.#workers.hermit, connect(), connect()];
+    this.#callers = [this.#workers.hermit, connect(), connect(limitedRights(cluster))];
     this.strikes = this.#workers.faults();
     for (const { process } of this.#callers) process.clocks.jumpWallClock(random.pick([0, 0, -3_600_000, 3_600_000]));
     cluster.clients.push(...this.#callers);
@@ -157,7 +158,7 @@ class Workers {
 
   async start(place: number): Promise<void> {
     const url = urlOf(place);
-    const client = this.#connect({ sessionTtlMs: SESSION_MS });
+    const client = this.#connect({ sessionTtlMs: SESSION_MS, ...limitedRights(this.#cluster) });
     const onError = (error: QuorateError): void => {
       if (error.code === "ASSERTION") this.#run.fail("X1", error.message);
     };

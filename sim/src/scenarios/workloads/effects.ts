@@ -58,10 +58,10 @@ class Effects extends IgnoringObserver implements Workload {
     const isAlone = run.plan.scenario === "one-site";
     this.#run = run;
     this.#cluster = cluster;
-    this.#epochMs = cluster.node(1).clocks.wallMs() - run.world.nowMs;
+    this.#epochMs = cluster.node(1).clocks.wallMs() - run.world.time.trueMs;
     this.#isStrict = isAlone && random.below(2) === 0;
-    // Large backlogs make a run slow.
-    this.#backlog = isAlone && random.below(2) === 0 ? random.pick(["late cycle", "cycle", "flood"]) : "none";
+    // Large backlogs make a run slow, most of all under low limits.
+    this.#backlog = isAlone && !run.hasLow("") ? random.pick(["late cycle", "cycle", "flood"]) : "none";
     const wrong = random.pick(cluster.nodes);
     const jump: Strike = (strike) => {
       const ms = strike.pick(this.#isStrict ? [3_000, YEAR_MS] : [3_000, YEAR_MS, -3_000, -YEAR_MS]);
@@ -99,10 +99,10 @@ class Effects extends IgnoringObserver implements Workload {
       if ((await attempt(() => atomic.commit(options))).outcome === "ok") run.hit("transaction with effects");
       return;
     }
-    const sentMs = this.#epochMs + run.world.nowMs;
+    const sentMs = this.#epochMs + run.world.time.trueMs;
     const { value: dateMs } = await attempt(() => one!.call(drawCommand(random), options));
     const lagMsMax = this.#isStrict && !this.#mayLag ? 300 : Infinity;
-    if (dateMs !== undefined && (dateMs > this.#epochMs + run.world.nowMs + 300 || dateMs < sentMs - lagMsMax))
+    if (dateMs !== undefined && (dateMs > this.#epochMs + run.world.time.trueMs + 300 || dateMs < sentMs - lagMsMax))
       run.fail("Q1", `${one!.key} saw a date ${Math.round(dateMs - sentMs)} ms after its command was sent`);
   }
 
@@ -176,7 +176,7 @@ function drawCommand(random: Random): RelayCommand {
 async function checkDateRecovers(run: ScenarioRun, client: VirtualClient, epochMs: number): Promise<void> {
   for (const key of KEYS) {
     for (const endMs = run.world.nowMs + COMPARISON_MS_MAX; ; await run.world.sleep(1_000)) {
-      const sentMs = epochMs + run.world.nowMs;
+      const sentMs = epochMs + run.world.time.trueMs;
       const lagMs = sentMs - (await client.keyed(relays).at(key).call({ kind: "shut", forMs: 0 }, PATIENT));
       if (lagMs < 1_000) break;
       if (run.world.nowMs > endMs) return run.fail("Q1", `the date of ${key} still lags by ${Math.round(lagMs)} ms`);

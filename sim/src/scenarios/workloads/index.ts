@@ -5,7 +5,9 @@ import { accounts, createBank } from "./bank.ts";
 import { lists } from "./cells.ts";
 import { counters } from "./counters.ts";
 import { effects } from "./effects.ts";
+import { jobs } from "./jobs.ts";
 import { Lists } from "./lists.ts";
+import { locks } from "./locks.ts";
 import { createSeats } from "./seats.ts";
 import { createTickets } from "./tickets.ts";
 import { alarms, Timers } from "./timers.ts";
@@ -45,4 +47,6 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   counters,
   effects,
   actors,
+  jobs,
+  locks,
 };

@@ -42,7 +42,8 @@ export function createTickets(run: ScenarioRun): Workload {
       const thinksMs = Array.from({ length: CROWD }, (_, index) => (index === 0 ? 1_200 : random.pick([0, 5])));
       const ended = await Promise.all(thinksMs.map((thinkMs) => draw(client, thinkMs, PATIENT)));
       if (ended.includes(false)) run.fail("R6", "a caller of a hot key does not get its turn");
-      if (runs - runsBefore > RUNS_MAX) run.fail("R6", `${CROWD} callers of a hot key need ${runs - runsBefore} runs`);
+      if (runs - runsBefore > RUNS_MAX && !run.hasLow("transactions."))
+        run.fail("R6", `${CROWD} callers of a hot key need ${runs - runsBefore} runs`);
       const last = Number((await client.keyspace(ORDERS).get(COUNTER, PATIENT))?.text);
       if (last !== Math.max(...drawn))
         run.fail("V2", `the counter is ${last}, but the last ticket ${Math.max(...drawn)}`);

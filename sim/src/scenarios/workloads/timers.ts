@@ -81,7 +81,8 @@ export class Timers implements Workload {
         for (const { kind, key, previous } of event.kind === "changes" ? event.changes : []) {
           if (kind !== "delete") continue;
           run.hit("key expired");
-          if (run.world.nowMs < Number(previous!.text)) run.fail("R3", `${key} expires before ${previous!.text} ms`);
+          if (run.world.time.trueMs < Number(previous!.text))
+            run.fail("R3", `${key} expires before ${previous!.text} ms`);
         }
       }
     };
@@ -96,12 +97,12 @@ export class Timers implements Workload {
       await room.call([0, 0], PATIENT);
       return (await room.read(null, PATIENT)).clocks.at(-1)!;
     };
-    const startMs = run.world.nowMs;
+    const startMs = run.world.time.trueMs;
     const before = await readClock();
     this.#stepTraps.delay("import", 1, SLOW_IMPORT_MS);
     if ((await move(this.targets[0]!)) === null) return;
     const passedMs = (await readClock()) - before;
-    if (passedMs > (run.world.nowMs - startMs) * 1.02 - SLOW_IMPORT_MS * 0.9)
+    if (passedMs > (run.world.time.trueMs - startMs) * 1.02 - SLOW_IMPORT_MS * 0.9)
       run.fail("R3", `the clock of room ${room.key} has run for ${passedMs} ms, also during its move`);
   }
 
@@ -109,7 +110,7 @@ export class Timers implements Workload {
     const drawTime = (choices: readonly number[]): SetAlarm => {
       const afterMs = random.pick(choices);
       // Log time may run 2 % too fast, and is rounded.
-      return [afterMs, Math.floor(this.#run.world.nowMs + afterMs / 1.02 - 2)];
+      return [afterMs, Math.floor(this.#run.world.time.trueMs + afterMs / 1.02 - 2)];
     };
     const rooms = this.#names.map((name) => client.keyed(alarms).at(name));
     const orders = client.keyspace(ORDERS);
@@ -139,7 +140,8 @@ export class Timers implements Workload {
   }
 
   #check(name: string, { clocks, earliestMs }: Alarms): readonly number[] {
-    if (this.#run.world.nowMs < earliestMs) this.#run.fail("R3", `an alarm of ${name} rings before ${earliestMs} ms`);
+    if (this.#run.world.time.trueMs < earliestMs)
+      this.#run.fail("R3", `an alarm of ${name} rings before ${earliestMs} ms`);
     if (clocks.some((clock, index) => clock < (clocks[index - 1] ?? -Infinity)))
       this.#run.fail("R3", `the clock of room ${name} goes back: ${clocks.join()}`);
     return clocks;

@@ -25,20 +25,30 @@ export class KeysWatcher {
     this.#random = random;
   }
 
+  get #mayCompact(): boolean {
+    return this.#run.world.time.skippedMs > 0 || this.#run.hasLow("keyspace.history", "keyspace.retentionMs");
+  }
+
   async follow(keyspace: Keyspace, prefix: string, from = ""): Promise<never> {
     const random = this.#random;
     for (let cursor = from; ; await this.#run.world.sleep(random.pick([1, 50, 300]))) {
       const watch = keyspace.watch({ prefix }, cursor === "" ? {} : { cursor });
-      await attempt(async () => {
+      const { value: isCompacted = false } = await attempt(async () => {
         await watch.started();
         if (cursor === "") this.#lastBeforeStart = this.#history.lastElement;
         else this.#run.hit("watch resumed");
         for await (const event of watch) {
+          if (event.kind === "compacted" && this.#mayCompact) return true;
           this.#check(event);
-          if (from === "" && random.below(8) === 0) return;
+          if (from === "" && random.below(8) === 0) break;
         }
+        return false;
       });
-      ({ cursor } = watch);
+      cursor = isCompacted ? "" : watch.cursor;
+      if (isCompacted) {
+        this.#seen.clear();
+        this.#lastBeforeStart = Infinity;
+      }
       if (from === "" && cursor !== "") this.#addFork(keyspace, prefix, cursor);
     }
   }

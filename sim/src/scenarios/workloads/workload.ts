@@ -78,11 +78,16 @@ export type Tried<T> =
   | { readonly outcome: "ok"; readonly value: T }
   | { readonly outcome: "not-applied" | "unknown"; readonly value?: never };
 
+/** Nodes refuse a whole client only in a run with `client-denied`. Its token always allows each of its requests. */
+export function isClientDenied(error: unknown): boolean {
+  return error instanceof QuorateError && error.code === "DENIED" && error.detail["refused"] === "client";
+}
+
 export async function attempt<T>(call: () => Promise<T>): Promise<Tried<T>> {
   try {
     return { outcome: "ok", value: await call() };
   } catch (error) {
-    if (!(error instanceof QuorateError) || MISTAKES.has(error.code)) throw error;
+    if (!(error instanceof QuorateError) || (MISTAKES.has(error.code) && !isClientDenied(error))) throw error;
     return { outcome: error.outcome === "not-applied" ? "not-applied" : "unknown" };
   }
 }

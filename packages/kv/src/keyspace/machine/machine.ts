@@ -1,3 +1,4 @@
+import { asKnobs } from "@quorate/base";
 import {
   type At,
   type Draft,
@@ -65,7 +66,7 @@ const COMPACTS_SINCE = 4;
 
 /** Returns the machine that stores the keys of all keyspaces in one group, by their routing keys. */
 export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDefinition<KeyspaceShape> {
-  const limits = { ...KEYSPACE_LIMITS, ...given };
+  const limits = { ...asKnobs("keyspace", KEYSPACE_LIMITS), ...given };
   return {
     name: KEYSPACE_MACHINE,
     version: 1,

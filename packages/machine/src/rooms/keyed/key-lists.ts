@@ -1,3 +1,4 @@
+import { Knob } from "@quorate/base";
 import { POSITIONS } from "@quorate/ranges";
 import type { OwnedRanges } from "../../contract/shardable.ts";
 import { readPage } from "./key-pages.ts";
@@ -7,7 +8,7 @@ import { countKeysBelow } from "./upgrade-proofs.ts";
 
 /** These keep one query short, and the command that converts its keys. */
 const SCANNED_KEYS_MAX = 20_000;
-const OUTDATED_BYTES_MAX = 256 << 10;
+const OUTDATED_BYTES_MAX = new Knob("rooms.outdatedBytesMax", 256 << 10);
 
 /** Answers the clients of releases that know no moves. For them, an empty page is the last one. */
 export function listKeys<State>(
@@ -42,7 +43,7 @@ export function listOutdatedKeys<State>(
   let scanned = 0;
   let bytes = 0;
   for (const stored of countKeysBelow(states, version) === 0 ? [] : states.after(after)) {
-    if (keys.length === limit || bytes > OUTDATED_BYTES_MAX || scanned++ === SCANNED_KEYS_MAX)
+    if (keys.length === limit || bytes > OUTDATED_BYTES_MAX.value || scanned++ === SCANNED_KEYS_MAX)
       return { kind: "outdated", version, counts, keys, next };
     next = stored.key;
     if (stored.version === version) continue;

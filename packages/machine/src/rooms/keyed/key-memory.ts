@@ -1,5 +1,7 @@
+import { Knob } from "@quorate/base";
+
 /** A key stays decoded once it is used twice within this time, and until it is unused for this time. */
-const BUSY_SECONDS = 10;
+const BUSY_SECONDS = new Knob("rooms.busySeconds", 10);
 /** The limit for decoded states until the first `sweep`, which only a node calls. */
 const DECODED_BYTES_DEFAULT = 32 << 20;
 /** These limit the pause that one step and one sweep cause. */
@@ -77,7 +79,7 @@ export class BusyKeys implements KeyMemory {
 
   /** Whether a key that was last used in `second` counts as busy. */
   isBusy(second: number): boolean {
-    return this.second - second < BUSY_SECONDS;
+    return this.second - second < BUSY_SECONDS.value;
   }
 
   add(key: BusyKey): void {

@@ -1,4 +1,4 @@
-import { compareKeys } from "@quorate/base";
+import { compareKeys, Knob } from "@quorate/base";
 import { isOneKey, positionOf, roomOfRoutingKey, routingKeyOfRoom, spanOfKey, spanOfPositions } from "@quorate/ranges";
 import type { OwnedRanges } from "../../contract/shardable.ts";
 import type { KeyedPageQuery } from "./definition.ts";
@@ -6,8 +6,8 @@ import type { KeyStates } from "./key-states.ts";
 import type { StoredKey } from "./stored-key.ts";
 
 /** These keep one query short. */
-const SCANNED_KEYS_MAX = 20_000;
-const PAGE_BYTES_MAX = 512 << 10;
+const SCANNED_KEYS_MAX = new Knob("rooms.scannedKeysMax", 20_000);
+const PAGE_BYTES_MAX = new Knob("rooms.pageBytesMax", 512 << 10);
 
 export interface RoomPage<State> {
   readonly rooms: readonly StoredKey<State>[];
@@ -31,7 +31,8 @@ export function readPage<State>(
   for (const stored of prefix > after ? states.cells.from(prefix) : states.after(after)) {
     const { key } = stored;
     if (!key.startsWith(prefix) || (reserved !== undefined && key >= reserved)) break;
-    if (rooms.length === limit || bytes > PAGE_BYTES_MAX || scanned++ === SCANNED_KEYS_MAX) return { rooms, next };
+    if (rooms.length === limit || bytes > PAGE_BYTES_MAX.value || scanned++ === SCANNED_KEYS_MAX.value)
+      return { rooms, next };
     next = key;
     const position = positionOf(key);
     if (!positions.some(([from, end]) => from <= position && position < end)) continue;

@@ -1,4 +1,4 @@
-import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
+import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, Knob, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { DATE_BASE_MS } from "../../system/date/due-dates.ts";
 import type { LogServices } from "../reducer/room.ts";
@@ -46,7 +46,7 @@ import {
  * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
  * before the next command for their key.
  */
-const FIRED_MAX = 1_000;
+const FIRED_MAX = new Knob("rooms.firedMax", 1_000);
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -185,10 +185,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
-    const keys = this.#states.due.readDue(at.logTimeMs, FIRED_MAX, this.#reservedTest());
+    const keys = this.#states.due.readDue(at.logTimeMs, FIRED_MAX.value, this.#reservedTest());
     if (this.#context.date) {
       for (const [dueMs, key] of this.#states.due.from(DATE_BASE_MS, this.#reservedTest())) {
-        if (keys.length === FIRED_MAX || !this.#reducer.isDue(dueMs, at)) break;
+        if (keys.length === FIRED_MAX.value || !this.#reducer.isDue(dueMs, at)) break;
         keys.push(key);
       }
     }

@@ -1,7 +1,8 @@
+import { Knob } from "@quorate/base";
 import { positionOf } from "@quorate/ranges";
 
 /** The index is dropped after this many batches without a use. */
-const IDLE_BATCHES_MAX = 10_000;
+const IDLE_BATCHES_MAX = new Knob("rooms.idleBatchesMax", 10_000);
 
 /** Finds the keys at a position. Only moves need that, so the index exists only for a while after each use. */
 export class PositionIndex {
@@ -40,6 +41,6 @@ export class PositionIndex {
   }
 
   endBatch(): void {
-    if (this.#keys !== null && ++this.#idleBatches > IDLE_BATCHES_MAX) this.#keys = null;
+    if (this.#keys !== null && ++this.#idleBatches > IDLE_BATCHES_MAX.value) this.#keys = null;
   }
 }

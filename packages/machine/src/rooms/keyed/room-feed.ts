@@ -1,4 +1,4 @@
-import { checkInt, checkList, checkText, checkTuple, encodeCbor, expectInt, reasonOf } from "@quorate/base";
+import { checkInt, checkList, checkText, checkTuple, encodeCbor, expectInt, Knob, reasonOf } from "@quorate/base";
 import { overlaps, positionOf, POSITIONS, type Span, spanOfPositions } from "@quorate/ranges";
 import { refusedRequest } from "../../contract/refusals.ts";
 import type { MachineContext, Watcher } from "../../contract/state-machine.ts";
@@ -26,9 +26,9 @@ export type FeedEvent =
   | readonly [tag: number, kind: "complete", revision: number];
 
 /** A replica remembers at least half as many deletions and moves. */
-const DEPARTURES_MAX = 4_096;
+const DEPARTURES_MAX = new Knob("rooms.departuresMax", 4_096);
 /** A slower reader gets all rooms again. */
-const CHANGED_KEYS_MAX = 50_000;
+const CHANGED_KEYS_MAX = new Knob("rooms.changedKeysMax", 50_000);
 const EVENT_OVERHEAD_BYTES = 4 * KEY_LENGTH_MAX;
 /** The first log version in which rooms store a revision. */
 export const REVISIONS_SINCE = 3;
@@ -111,8 +111,8 @@ export class RoomFeed<State> {
   }
 
   #noteDeparture(what: string | Span): void {
-    if (this.#departures.push([revisionOf(this.#source), what]) < DEPARTURES_MAX) return;
-    const [lastDropped] = this.#departures.splice(0, DEPARTURES_MAX / 2).at(-1)!;
+    if (this.#departures.push([revisionOf(this.#source), what]) < DEPARTURES_MAX.value) return;
+    const [lastDropped] = this.#departures.splice(0, DEPARTURES_MAX.value / 2).at(-1)!;
     this.#knownFrom = Math.max(this.#knownFrom, lastDropped);
   }
 }
@@ -159,7 +159,7 @@ class FeedWatcher<State> {
 
   noteChange(key: string): void {
     if (!key.startsWith(this.#prefix) || this.#markOf(key) === undefined) return;
-    if (this.#changed.add(key).size > CHANGED_KEYS_MAX) return this.reset(null);
+    if (this.#changed.add(key).size > CHANGED_KEYS_MAX.value) return this.reset(null);
     this.#isComplete = false;
     this.#wake();
   }

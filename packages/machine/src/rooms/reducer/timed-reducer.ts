@@ -4,6 +4,7 @@ import {
   ignoreRejection,
   ignoreRejectionsIn,
   isResourceFailure,
+  Knob,
   requireSynchronous,
   VALUE_WEIGHT,
   weightOf,
@@ -58,7 +59,7 @@ function copyAt(at: At): At {
 /** The first version of the log that has `SEALED_STATES`, and in which a late timer fires again. */
 const SEALED_SINCE = 3;
 /** A timer that is still due after this many firings continues in the next clock step. */
-const FIRINGS_MAX = 100;
+const FIRINGS_MAX = new Knob("rooms.firingsMax", 100);
 /**
  * A timer may fire this often without moving its due time, and once more for each value of the state,
  * which could be a deadline.
@@ -197,7 +198,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
     let stallsLeft = this.#stallsMax(state);
     for (let firings = 1; this.isDue(current.dueMs, at); firings++) {
       if (current.dueMs > reached.dueMs) {
-        if (firings >= FIRINGS_MAX) break;
+        if (firings >= FIRINGS_MAX.value) break;
         reached = current;
         stallsLeft = this.#stallsMax(current.state);
       } else if (current.state === state || --stallsLeft < 0) {

@@ -1,4 +1,4 @@
-import { checkList, checkNull, checkTuple, messageCodec, tupleCodec } from "@quorate/base";
+import { checkList, checkNull, checkTuple, Knob, messageCodec, tupleCodec } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, type Span } from "@quorate/ranges";
 import type { Settlement } from "../../contract/composite.ts";
 import { checkGroup, checkId, checkMs, checkNatural } from "../transactions/fields.ts";
@@ -54,8 +54,8 @@ export interface EffectsOptions {
   readonly addJob: (queue: string, job: Uint8Array, apply: ApplyCommand) => Settlement;
 }
 
-const ANSWER_BYTES_MAX = 256 << 10;
-const ANSWER_IDS_MAX = 4_000;
+const ANSWER_BYTES_MAX = new Knob("effects.answerBytesMax", 256 << 10);
+const ANSWER_IDS_MAX = new Knob("effects.answerIdsMax", 4_000);
 /**
  * The loads at which timers and deliveries wait. A delivery that causes effects must find space when timers have
  * taken all that they may, or the backlog would never drain.
@@ -65,7 +65,7 @@ const DELIVERY_LOAD = 4;
 /** A delivery waits only for a load this many times that of its own channel, so the fullest channel never waits. */
 const UPHILL_FACTOR = 2;
 /** A delivery that was skipped is turned away for this long, so that its sender learns of it. */
-const SKIPPED_MS = 60_000;
+const SKIPPED_MS = new Knob("effects.skippedMs", 60_000);
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 const DONE = effectsResults.encode("done");
 
@@ -213,7 +213,7 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
   noteSkipped(logTimeMs: number): void {
     if (this.#delivery === null) return;
     for (const [name, untilMs] of this.#skipped) if (untilMs <= logTimeMs) this.#skipped.delete(name);
-    this.#skipped.set(nameOf(this.#delivery), logTimeMs + SKIPPED_MS);
+    this.#skipped.set(nameOf(this.#delivery), logTimeMs + SKIPPED_MS.value);
     this.#delivery = null;
   }
 
@@ -274,7 +274,7 @@ export class EffectsMachine implements StateMachine<EffectsShape>, EffectOutbox 
       case "list":
         return { ...answer, effects: fillAnswer(this.#list(query.after, query.onlyFailed)) };
       case "receipts":
-        return { ...answer, ids: this.#receipts.idsOf(query.group, ANSWER_IDS_MAX) };
+        return { ...answer, ids: this.#receipts.idsOf(query.group, ANSWER_IDS_MAX.value) };
       case "finished": {
         const usedTo = Math.max(outbox.lastId, revision);
         return { ...answer, ids: query.ids.filter((id) => id <= usedTo && outbox.get(id) === undefined) };
@@ -370,7 +370,7 @@ function fillAnswer(effects: Iterable<PendingEffect>): PendingEffect[] {
   for (const effect of effects) {
     page.push(effect);
     bytes += effect.bytes.length + effect.channel.length + effect.reason.length;
-    if (bytes >= ANSWER_BYTES_MAX) break;
+    if (bytes >= ANSWER_BYTES_MAX.value) break;
   }
   return page;
 }

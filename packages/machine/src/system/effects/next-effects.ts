@@ -1,16 +1,17 @@
 /** Chooses the effects that the leader sends next (rule 53). The choice is not replicated. */
+import { Knob } from "@quorate/base";
 import { hasKey } from "@quorate/ranges";
 import type { Channel } from "./channel.ts";
 import type { NextQuery, PendingEffect } from "./messages.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** The effects of one channel that are sent together. */
-const RUN_EFFECTS_MAX = 32;
+const RUN_EFFECTS_MAX = new Knob("effects.runMax", 32);
 /** From this many hops on, an exchange is slowed. */
-const LONG_HOPS = 100;
+const LONG_HOPS = new Knob("effects.longHops", 100);
 
 export function isInLongExchange({ exchange }: PendingEffect): boolean {
-  return exchange !== undefined && exchange.hops >= LONG_HOPS;
+  return exchange !== undefined && exchange.hops >= LONG_HOPS.value;
 }
 
 /** The lane in which a channel waits before `first` is sent; null if it need not wait. */
@@ -30,7 +31,7 @@ export function* nextEffects(outbox: Outbox, query: NextQuery): Generator<Pendin
   const fresh = chooseFairly(outbox.fresh, isReady, limit);
   const retrying = chooseFairly(outbox.retrying, isReady, limit);
   for (let index = 0; index < Math.max(fresh.length, retrying.length); index++) {
-    const ids = [retrying[index]?.ids.slice(0, 1) ?? [], fresh[index]?.ids.slice(0, RUN_EFFECTS_MAX) ?? []];
+    const ids = [retrying[index]?.ids.slice(0, 1) ?? [], fresh[index]?.ids.slice(0, RUN_EFFECTS_MAX.value) ?? []];
     for (const id of ids.flat()) yield outbox.get(id)!;
   }
 }

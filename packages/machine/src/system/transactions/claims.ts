@@ -1,10 +1,11 @@
+import { Knob } from "@quorate/base";
 import type { Claimant } from "./commands.ts";
 import { type MachineAccess, SpanIndex } from "./span-index.ts";
 
-const CLAIM_MS = 1_000;
+const CLAIM_MS = new Knob("transactions.claimMs", 1_000);
 /** Beyond these limits, requests just compete without a claim. */
-const CLAIMS_MAX = 4_096;
-const CLAIMED_SPANS_MAX = 2_000;
+const CLAIMS_MAX = new Knob("transactions.claimsMax", 4_096);
+const CLAIMED_SPANS_MAX = new Knob("transactions.claimedSpansMax", 2_000);
 /** Begins the id of a plain call's claim, which so ranks behind transactions of the same age. */
 export const CALL_MARK = "~";
 
@@ -33,13 +34,13 @@ export class Claims {
   /** Adds spans to the claim of `claimant`, and renews it. */
   add({ id, sinceMs }: Claimant, added: readonly MachineAccess[], logTimeMs: number): void {
     const known = this.#index.get(id);
-    if (known === undefined && this.size >= CLAIMS_MAX) return;
+    if (known === undefined && this.size >= CLAIMS_MAX.value) return;
     const all = [...added, ...(known?.accesses ?? [])];
     const distinct = new Map(
       all.map((each) => [JSON.stringify([each.machine, each.span.from, each.span.end, each.writes]), each]),
     );
-    const accesses = [...distinct.values()].slice(0, CLAIMED_SPANS_MAX);
-    this.#index.set(id, { id, sinceMs, accesses, untilMs: logTimeMs + CLAIM_MS });
+    const accesses = [...distinct.values()].slice(0, CLAIMED_SPANS_MAX.value);
+    this.#index.set(id, { id, sinceMs, accesses, untilMs: logTimeMs + CLAIM_MS.value });
   }
 
   delete(id: string): void {

@@ -1,4 +1,4 @@
-import { concatenate, reasonOf, type RequestId } from "@quorate/base";
+import { concatenate, Knob, reasonOf, type RequestId } from "@quorate/base";
 import { intersect, overlaps } from "@quorate/ranges";
 import type { Settlement } from "../../contract/composite.ts";
 import { CallFailure, type MachineCall, skippedCall } from "../../contract/machine-calls.ts";
@@ -23,7 +23,7 @@ import { Aborted, findObstacle, findShardable, SkippedPart, Staging, type StepHo
 type Command<K extends RangesCommand["kind"]> = Extract<RangesCommand, { kind: K }>;
 
 /** An upload is deleted if its next piece takes longer. */
-const UPLOAD_MS = 8_000;
+const UPLOAD_MS = new Knob("moves.uploadMs", 8_000);
 const DONE: RangesResult = { kind: "done" };
 const DECLINED: RangesResult = { kind: "declined" };
 
@@ -198,7 +198,10 @@ export class RangesStep {
   #upload({ id, offset, bytes }: Command<"upload">): RangesResult {
     const pieces = this.#state.uploads.get(id)?.pieces ?? [];
     if (pieces.reduce((sum, piece) => sum + piece.length, 0) !== offset) return DECLINED;
-    this.#state.uploads.set(id, { pieces: [...pieces, bytes], untilMs: this.#host.position.logTimeMs + UPLOAD_MS });
+    this.#state.uploads.set(id, {
+      pieces: [...pieces, bytes],
+      untilMs: this.#host.position.logTimeMs + UPLOAD_MS.value,
+    });
     return DONE;
   }
 

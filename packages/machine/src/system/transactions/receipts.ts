@@ -1,15 +1,16 @@
 /** What a group keeps of commits and moves until the standby has them (standby rules 13 and 14). */
+import { Knob } from "@quorate/base";
 import { spanOfPrefix } from "@quorate/ranges";
 import type { GroupWrites, HalfTransaction, MachineSpan } from "./commands.ts";
 import type { Receipt, ReceiptMark, Releasable } from "./queries.ts";
 
 /** These limits decide the state, so other values need a new version of the machine. */
-const RECEIPTS_MAX = 100_000;
+const RECEIPTS_MAX = new Knob("receipts.countMax", 100_000);
 const WEIGHT_MAX = 64 << 20;
-const WRITES_WEIGHT_MAX = 128 << 10;
+const WRITES_WEIGHT_MAX = new Knob("receipts.writesWeightMax", 128 << 10);
 const BOUND_LENGTH_MAX = 100;
 const SPAN_WEIGHT = 16;
-const PAGE_WEIGHT = 128 << 10;
+const PAGE_WEIGHT = new Knob("receipts.pageWeight", 128 << 10);
 
 /** The commits over several groups that this group has applied, and of which the standby may lack a part. */
 export class CommitReceipts {
@@ -32,10 +33,10 @@ export class CommitReceipts {
   add(receipt: Receipt): void {
     this.#receipts.set(receipt.id, receipt);
     this.#weight += weighWrites(receipt.writes);
-    if (this.size <= RECEIPTS_MAX && this.#weight <= WEIGHT_MAX) return;
+    if (this.size <= RECEIPTS_MAX.value && this.#weight <= WEIGHT_MAX) return;
     // A tenth goes at once, because an iterator is slow to pass the deleted entries of a map.
     for (const oldest of this.#receipts.values()) {
-      if (this.size <= 0.9 * RECEIPTS_MAX && this.#weight <= 0.9 * WEIGHT_MAX) return;
+      if (this.size <= 0.9 * RECEIPTS_MAX.value && this.#weight <= 0.9 * WEIGHT_MAX) return;
       this.#delete(oldest);
       this.#raise(oldest.coordinator, "droppedTo", oldest.committedAt);
     }
@@ -73,7 +74,8 @@ export class CommitReceipts {
 /** Returns as many items from `offset` on as one message should have. */
 export function pageOf<T>(items: readonly T[], offset: number, writesOf: (item: T) => readonly GroupWrites[]): T[] {
   let end = offset;
-  for (let weight = 0; end < items.length && weight < PAGE_WEIGHT; end++) weight += weighWrites(writesOf(items[end]!));
+  for (let weight = 0; end < items.length && weight < PAGE_WEIGHT.value; end++)
+    weight += weighWrites(writesOf(items[end]!));
   return items.slice(offset, end);
 }
 
@@ -96,7 +98,7 @@ function weighSpans(spans: readonly MachineSpan[]): number {
 /** Returns `writes` if they fit into `weightMax`. Otherwise, one span covers the keys of a group in each machine. */
 export function fitWrites(
   writes: readonly GroupWrites[],
-  weightMax: number = WRITES_WEIGHT_MAX,
+  weightMax: number = WRITES_WEIGHT_MAX.value,
 ): readonly GroupWrites[] {
   if (weighWrites(writes) <= weightMax) return writes;
   return writes.map(({ group, spans }) => {

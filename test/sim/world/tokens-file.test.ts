@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { TokensFile } from "../../../sim/src/model/tokens-file.ts";
+import { TokensFile } from "../../../sim/src/world/tokens-file.ts";
 
 test("T1 ignores a stranger's invalid hello that reaches the port, but not a reply to it", () => {
   const violations = [];

@@ -4,6 +4,7 @@ import { decodeClientHello } from "@quorate/net/codec";
 import { ClientAccess, hashOf, type StoredToken } from "@quorate/server/portable";
 import type { Report } from "../facts/catalogue.ts";
 import { CLUSTER, type RunConfig } from "../facts/config.ts";
+import type { NodeOptions, StartingProcess } from "./node-options.ts";
 
 /** Creates the socket of an accepted connection. */
 type MakeSocket = (events: SocketEvents) => Socket;
@@ -14,6 +15,22 @@ export type Token = "admin" | "limited";
 /** Whether the nodes of a run admit only clients with tokens. */
 export function usesTokens({ kinds }: Pick<RunConfig, "kinds">): boolean {
   return kinds.includes("client-denied");
+}
+
+/** Returns the options of a scenario's client whose rights faults may withdraw. */
+export function limitedRights({ faultKinds }: { readonly faultKinds: RunConfig["kinds"] }): { readonly token?: Token } {
+  return usesTokens({ kinds: faultKinds }) ? { token: "limited" } : {};
+}
+
+/** Returns the options by which a node of a scenario checks rights. */
+export function guardOptionsOf(
+  cluster: TokensWorld & { readonly tokensFiles: Map<number, TokensFile> },
+  { id, clock }: StartingProcess,
+  machines: readonly string[],
+): NodeOptions {
+  const file = cluster.tokensFiles.get(id) ?? new TokensFile(cluster, id, machines);
+  cluster.tokensFiles.set(id, file);
+  return { guard: (make) => file.guard(make, clock, true) };
 }
 
 /** The parts of the simulated world that {@link TokensFile} uses. */
@@ -49,15 +66,22 @@ export class TokensFile {
     return () => change(-1);
   }
 
-  /** Wraps the connection of a client in the production guard. Nothing may pass it without a token (T1). */
-  guard(open: MakeSocket, clock: Clock): MakeSocket {
+  /**
+   * Wraps the connection of a client in the production guard. Nothing may pass it without a token (T1).
+   *
+   * @param hasCertificate - whether a client that sends no token is an operator, whom no tokens file concerns.
+   */
+  guard(open: MakeSocket, clock: Clock, hasCertificate: boolean = false): MakeSocket {
+    let credential: string | null = null;
     const check = (what: string): void => {
-      if (this.#denials > 0) this.#world.report("T1", `node ${this.#node} ${what} a client whose token it lacks`);
+      if (this.#denials > 0 && !(hasCertificate && !credential))
+        this.#world.report("T1", `node ${this.#node} ${what} a client whose token it lacks`);
     };
     const openChecked: MakeSocket = (events) => {
       const socket = open({
         ...events,
         message: (bytes) => {
+          credential ??= readCredential(bytes);
           isReceiving = true;
           events.message(bytes);
           isReceiving = false;
@@ -78,11 +102,9 @@ export class TokensFile {
     };
     // The guard may delay a call. If it arrived before the token was removed, it may still pass.
     let isReceiving = false;
-    // The guard passes on a first message that is no hello, so that the port refuses it with a reason.
-    let hasHello = false;
     const guarded = guardClient(openChecked, {
       access: this.#access,
-      owner: null,
+      owner: hasCertificate ? { cluster: CLUSTER, node: 0 } : null,
       counters: { add: () => undefined, read: () => ({}) },
       limits: NET_LIMITS,
       endOfTurn: (run) => clock.endOfTurn(run),
@@ -91,25 +113,32 @@ export class TokensFile {
       guarded({
         ...events,
         message: (bytes) => {
-          hasHello ||= isHello(bytes);
-          if (isReceiving && hasHello) check("accepts a request of");
+          // The guard passes on a first message that is no hello, so that the port refuses it with a reason.
+          if (isReceiving && credential !== null) check("accepts a request of");
           events.message(bytes);
         },
       });
   }
 
   #read(): readonly StoredToken[] {
-    const grants = { read: [""], write: [""], lock: [""], machines: this.#machines, metrics: false };
+    const grants = {
+      read: [""],
+      write: [""],
+      writeKeyspace: [""],
+      lock: [""],
+      machines: this.#machines,
+      metrics: false,
+    };
     const tokens: readonly Token[] = this.#denials > 0 ? [] : ["admin", "limited"];
     return tokens.map((name) => ({ ...grants, name, sha256: hashOf(name), admin: name === "admin" }));
   }
 }
 
-function isHello(bytes: Uint8Array): boolean {
+/** Returns null unless the message is a hello. */
+function readCredential(bytes: Uint8Array): string | null {
   try {
-    decodeClientHello(bytes);
-    return true;
+    return decodeClientHello(bytes).credential;
   } catch {
-    return false;
+    return null;
   }
 }

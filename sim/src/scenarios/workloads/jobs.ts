@@ -1,0 +1,166 @@
+import { QuorateError } from "@quorate/base";
+import { type Operation, operation } from "@quorate/kv";
+import type { CallOptions } from "@quorate/machine";
+import { type Job, jobQueue } from "@quorate/sdk";
+import { limitedRights } from "../../world/tokens-file.ts";
+import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import type { VirtualClient } from "../../world/virtual-world.ts";
+import type { Random } from "../random.ts";
+import type { ScenarioRun, Strikes } from "../scenario.ts";
+import {
+  attempt,
+  eventually,
+  isClientDenied,
+  keyTarget,
+  PATIENT,
+  type Target,
+  type Workload,
+  type WorkloadKind,
+} from "./workload.ts";
+
+const QUEUE = "q";
+const WORK = { concurrency: 3, visibilityTimeoutMs: 1_000, attemptsMax: 3, retryMs: 40, onFailed: () => undefined };
+const DRAIN_MS = 30_000;
+/** Log time may be faster than true time by the bound on drift. */
+const DRIFT = 0.95;
+
+/** A job's data is its index in a list of these. */
+interface Added {
+  readonly earliestMs: number;
+  /** So many attempts throw. */
+  failures: number;
+  /** How often it may have been added. */
+  counts: readonly number[];
+  /** By attempt. */
+  readonly startsMs: Map<number, number>;
+}
+
+/** Clients add jobs, and two workers process them, while these die and pause. */
+export const jobs: WorkloadKind = {
+  machines: [],
+  loadMs: 1_500,
+  steps: ["kv call", "kv call", "kv call", "lock call", "session settle"],
+  // Delays count log time.
+  excludes: ["clock-drift"],
+  always: ["workload"],
+  events: ["job tried again", "job with an unknown outcome", "failed job put back"],
+  create: (run, cluster, connect) =>
+    new Jobs(run, cluster, () => connect({ sessionTtlMs: 1_000, ...limitedRights(cluster) })),
+};
+
+class Jobs implements Workload {
+  readonly targets: readonly Target[] = [keyTarget("jobs")];
+  readonly #run: ScenarioRun;
+  readonly #cluster: VirtualCluster;
+  readonly #connect: () => VirtualClient;
+  readonly #jobs: Added[] = [];
+  readonly #workers: VirtualClient[] = [];
+
+  readonly strikes: Strikes = {
+    "job-worker-kill": (random) => {
+      const place = random.below(2);
+      const { process } = this.#workers[place]!;
+      if (!process.isAlive) return null;
+      process.end();
+      this.#startWorker(place);
+      return { target: `worker ${place}` };
+    },
+    "job-worker-pause": (random) => {
+      const { process, owner } = random.pick(this.#workers);
+      process.stop();
+      return { target: owner, end: () => process.resume() };
+    },
+  };
+
+  constructor(run: ScenarioRun, cluster: VirtualCluster, connect: () => VirtualClient) {
+    this.#run = run;
+    this.#cluster = cluster;
+    this.#connect = connect;
+  }
+
+  async prepare(): Promise<void> {
+    for (const place of [0, 1]) this.#startWorker(place);
+  }
+
+  async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
+    if (random.below(2) === 0)
+      await this.#add(client, random.pick([0, 0, 30, 400]), random.pick([0, 0, 0, 0, 1, 3]), options);
+  }
+
+  async verify(client: VirtualClient): Promise<void> {
+    const run = this.#run;
+    await this.#drain(client);
+    // A claim that ends with its session has no backoff, so only a calm cluster shows it.
+    const { startsMs } = await this.#add(client, 0, Infinity, PATIENT);
+    await this.#drain(client);
+    const [first = NaN, second = NaN, third = NaN] = startsMs.values();
+    if (!(second - first >= DRIFT * WORK.retryMs && third - second >= 2 * DRIFT * WORK.retryMs))
+      run.fail("Q6", `a job that always fails starts at ${[...startsMs.values()].join(", ")} ms`);
+    for (const job of this.#jobs) Object.assign(job, { failures: 0, startsMs: new Map() });
+    if ((await jobQueue(client, QUEUE).retryFailed(PATIENT)) > 1) run.hit("failed job put back");
+    await this.#drain(client);
+    const counts = new Map<string, number>();
+    for await (const { key, text } of client.kv.scan({ prefix: "jobs/" }, PATIENT)) counts.set(key, Number(text));
+    for (const [index, job] of this.#jobs.entries()) {
+      const [added, done] = ["added", "done"].map((what) => counts.get(`jobs/${index}/${what}`) ?? 0);
+      if (!job.counts.includes(added!) || done !== added)
+        run.fail("Q5", `job ${index} was added ${added} times and done ${done} times, not ${job.counts.join(" or ")}`);
+    }
+  }
+
+  async #add(client: VirtualClient, delayMs: number, failures: number, options: CallOptions): Promise<Added> {
+    const earliestMs = this.#run.world.time.trueMs + DRIFT * delayMs;
+    const job: Added = { earliestMs, failures, counts: [0, 1], startsMs: new Map() };
+    const index = this.#jobs.push(job) - 1;
+    const operations = [operation.increment(`jobs/${index}/added`)];
+    const { outcome } = await attempt(() =>
+      jobQueue(client, QUEUE)
+        .add(index, { ...options, delayMs, operations })
+        .catch(async (error: unknown) => {
+          if (!(error instanceof QuorateError) || error.outcome !== "unknown") throw error;
+          this.#run.hit("job with an unknown outcome");
+          const { value: settled } = await attempt(() => client.client.settle(error.request!, options));
+          if (settled?.outcome === "not-applied") job.counts = [0];
+          if (settled?.outcome !== "applied") throw error;
+        }),
+    );
+    if (outcome !== "unknown") job.counts = [outcome === "ok" ? 1 : 0];
+    return job;
+  }
+
+  #drain({ kv }: VirtualClient): Promise<void> {
+    return eventually(this.#run, "Q5", DRAIN_MS, async () => {
+      const { entries } = await kv.range({ prefix: `quorate/queues/${QUEUE}/jobs/` }, PATIENT);
+      return entries.length === 0 ? "" : `the jobs ${entries.map(({ text }) => text).join(", ")} still wait`;
+    });
+  }
+
+  #startWorker(place: number): void {
+    const [run, client] = [this.#run, this.#connect()];
+    const { clients } = this.#cluster;
+    const random = run.random(`jobs of ${client.owner}`);
+    const sleep = (ms: number): Promise<void> => new Promise((resolve) => client.process.clock.after(ms, resolve));
+    let wasServed = false;
+    const handle = async ({ data, attempt: number }: Job<number>): Promise<Operation> => {
+      const { earliestMs, failures, startsMs } = this.#jobs[data]!;
+      wasServed = true;
+      if (startsMs.has(number) || number > WORK.attemptsMax || run.world.time.trueMs < earliestMs)
+        run.fail("Q6", `attempt ${number} of job ${data}, due at ${earliestMs}, follows [${[...startsMs].join("; ")}]`);
+      startsMs.set(number, run.world.time.trueMs);
+      if (number > 1) run.hit("job tried again");
+      await sleep(run.world.areFaultsActive && random.below(40) === 0 ? 1_100 : random.below(10));
+      if (number <= failures) throw new Error("on purpose");
+      return operation.increment(`jobs/${data}/done`);
+    };
+    const work = (): Promise<void> =>
+      jobQueue<number>(client, QUEUE)
+        .work(handle, WORK)
+        .catch((error: unknown) => {
+          if (wasServed || !isClientDenied(error)) throw error;
+          return sleep(200).then(work);
+        });
+    const index = clients.indexOf(this.#workers[place]!);
+    clients[index < 0 ? clients.length : index] = this.#workers[place] = client;
+    run.spawn(work());
+  }
+}
