@@ -23,7 +23,7 @@ import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
 import { AIMS, MOMENTS } from "./faults/aims.ts";
 import { readRepro, ReproError } from "./report/read-repro.ts";
 import { replayRepro } from "./report/replay-repro.ts";
-import type { Repro } from "./report/repro.ts";
+import { NOT_STRUCK, type Repro } from "./report/repro.ts";
 import { writeFailure } from "./report/write-failure.ts";
 import { type PlantedBug, PLANTED_BUGS } from "./facts/config.ts";
 import { SCENARIO_NAMES } from "./scenarios/draw.ts";
@@ -129,8 +129,8 @@ function showProgress(line: string): void {
 }
 
 function showRepro({ invariant, sentence, witness, seed, faultList, config }: Repro): string {
-  const faults =
-    faultList.length === 0 ? "  (the failure needs no fault)" : faultList.map((line) => `  ${line}`).join("\n");
+  const struck = faultList.filter((line) => !line.endsWith(NOT_STRUCK));
+  const faults = struck.length === 0 ? "  (the failure needs no fault)" : struck.map((line) => `  ${line}`).join("\n");
   const rare = [
     ...(config.plan === undefined
       ? []

@@ -35,3 +35,22 @@ for (const [what, records, earlier, expected] of [
     assert.deepEqual({ lost, commits, uncertain: report.uncertain }, expected);
   });
 }
+
+for (const [what, forwardedAt, expected] of [
+  ["has passed it on", 30, []],
+  ["had it only earlier", 10, [[2, 4]]],
+] as const) {
+  test(`rule 44: a repair counts the owners of a leaving span whose target ${what}`, () => {
+    const span = { from: "", end: "0001/" };
+    const groups = [
+      { group: 2, lastRevision: 40, place: { state: "owned", group: 2, revision: 30 } },
+      { group: 3, lastRevision: 40, place: { state: "forwarded", group: 2, revision: forwardedAt } },
+      { group: 4, lastRevision: 25, place: { state: "leaving", group: 3, revision: 20 } },
+    ].map(({ place, ...group }) => ({ ...group, ...EMPTY, places: new Map([["m", [{ span, ...place }]]]) }));
+    const { spans } = planRepair(groups, 3, null).report;
+    assert.deepEqual(
+      spans.filter(({ from }) => from === "").map(({ owners }) => owners),
+      expected,
+    );
+  });
+}

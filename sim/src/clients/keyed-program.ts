@@ -63,7 +63,11 @@ export const keyedProgram: Program = async (world, client, number) => {
     if (choice < 10) await watch(world, client, owner, key);
     else if (choice < 30) await ask(world, client, owner, key);
     else {
-      const group = choice < 35 ? MAIN_GROUP + 1 + (randomBits(count, 4) % (world.config.groups - 1)) : owner;
+      // Once the cluster is calm, no call may fail.
+      const group =
+        choice < 35 && world.areFaultsActive
+          ? MAIN_GROUP + 1 + (randomBits(count, 4) % (world.config.groups - 1))
+          : owner;
       await call(world, client, group, key, commandOf(choice, randomBits(count, 5)));
     }
   }

@@ -18,6 +18,7 @@ function closeSession({ groups, observer, stepTraps, time }: VirtualCluster, { g
   leader.process!.clock.after(0, () => {
     const close = sessionCommands.encodeClose();
     stepTraps.sessionClosedMs = time.trueMs;
+    stepTraps.closedSessions.add(`${group}/${session}`);
     observer.requestSent(leader.id, session, CLOSE_NUMBER, SESSION_MACHINE, close, group);
     leader.replicaOf(group)?.submit({ session, number: CLOSE_NUMBER }, 0, SESSION_MACHINE, close, () => undefined);
   });

@@ -105,7 +105,8 @@ export class SessionChecker extends Checker {
     const { request, settlement, isNew } = settled;
     const id = requestKeyOf(request);
     if (request.session === 0) {
-      if (!isNew || settlement.error !== "") return;
+      // The leader also sets the date without a session.
+      if (!isNew || settlement.error !== "" || command.machine !== SESSION_MACHINE) return;
       const { session, ttlMs } = sessionResults.decodeOpened(settlement.bytes);
       return this.sessions.add(session, ttlMs, logTimeMs);
     }

@@ -57,12 +57,14 @@ export function reproOf(
   return { format: 2, machines: machineNames(systemUnderTest), ...description, seed, config, schedule };
 }
 
+export const NOT_STRUCK = "has not struck";
+
 /** In a scenario, only the run knows when each fault has struck, and what it has hit. */
 export function withFaultLines<R extends Repro>(repro: R, { faultLines }: Pick<RunResult, "faultLines">): R {
   if (faultLines === undefined) return repro;
   return {
     ...repro,
-    faultList: repro.schedule.map(({ kind }, index) => faultLines.get(index) ?? `${kind} has not struck`),
+    faultList: repro.schedule.map(({ kind }, index) => faultLines.get(index) ?? `${kind} ${NOT_STRUCK}`),
   };
 }
 

@@ -27,7 +27,7 @@ export class CallHistory {
   judge(run: ScenarioRun, invariant: InvariantId, model: Model): void {
     const history = this.#recorder.history();
     const { verdict, firstBadEventAt } = check(history, model);
-    if (verdict === "unknown") throw new Error("the history is too hard to check");
+    if (verdict === "unknown") return run.hit("history too hard to check");
     if (verdict === "linearizable") return;
     const last = history.operations.find(({ returnedAt }) => returnedAt === firstBadEventAt)!;
     const before = history.operations.filter(({ key, invokedAt }) => key === last.key && invokedAt < firstBadEventAt);

@@ -14,6 +14,7 @@ export class MachineClocks {
   #wallBaseMs: number;
   #uptimeBaseMs = 0;
   #aheadMs = 0;
+  #lastMs = -Infinity;
   #readingDelayMsMax = 0;
   #readings = 0;
   #baseTrueMs = 0;
@@ -58,7 +59,9 @@ export class MachineClocks {
 
   nowMs(): number {
     const trueMs = this.#activeSleeps > 0 ? this.#asleepFromMs : this.#time.trueMs;
-    return this.#baseMs + (trueMs - this.#baseTrueMs - this.#uncountedSleepMs) * this.#rate + this.#aheadMs;
+    const ms = this.#baseMs + (trueMs - this.#baseTrueMs - this.#uncountedSleepMs) * this.#rate + this.#aheadMs;
+    // Catching up with slow readings may lose a rounding error.
+    return (this.#lastMs = Math.max(this.#lastMs, ms));
   }
 
   wallMs(): number {

@@ -40,6 +40,8 @@ export class StepTraps {
   endMs = 0;
   /** When a fault last closed a session. Its client could not know that, so it may have relied on it for too long. */
   sessionClosedMs: number = -Infinity;
+  /** The sessions that faults have closed, as `group/session`. */
+  readonly closedSessions: Set<string> = new Set();
   /** The latest command with a session, by step. That of any step is under the empty name. */
   readonly latest: Map<string, Command> = new Map();
   readonly #withheld = new Set<() => void>();

@@ -56,9 +56,12 @@ export function planRepair(
         const isRight = claim?.state === (holder === group ? "owned" : "forwarded") && claim.group === group;
         if (!isRight) append(assignments.get(holder)!, { ...span, group });
       }
-      // The source of a move that has committed is no second owner.
+      // The source of a move that has committed is no second owner, even if the target has passed the span on.
+      const hasArrived = ({ group: target, revision }: Claim): boolean =>
+        target === group ||
+        claims.some((claim) => claim.holder === target && claim.state !== "owned" && claim.revision > revision);
       const owners = copies.filter(
-        (copy) => copy.state === "owned" || copy.holder === group || (copy.state === "leaving" && copy.group !== group),
+        (copy) => copy.state === "owned" || copy.holder === group || (copy.state === "leaving" && !hasArrived(copy)),
       );
       if (owners.length !== 1)
         append(spans, { ...span, group, owners: owners.map(({ holder }) => holder).sort((a, b) => a - b) });

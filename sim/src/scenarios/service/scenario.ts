@@ -24,8 +24,8 @@ export const service: Scenario = {
   steps: [...STEPS_BY_PROTOCOL.log, "reserve", "decide", "resolve"],
   // Its jobs set the clocks themselves, and its applications need every outcome.
   excludes: ["wall-jump", "clock-drift", "time-jump", "session-end", "final-error"],
-  // The twins need equal limits.
-  keeps: ["sessions.callTtlMs", "kv.", "keyspace."],
+  // The twins need equal limits, and a release that drops an old version needs the last checkpoint of the one before.
+  keeps: ["log.closeMsMax", "sessions.callTtlMs", "kv.", "keyspace."],
   gapMs: 200,
   events: Object.keys(JOBS),
   async run(run) {

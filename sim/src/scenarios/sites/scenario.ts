@@ -25,6 +25,7 @@ const PLACED_MS_MAX = 40_000;
 const LOSS_MS = 8000;
 /** Within this time after a loss, a step that was planned before it may still arrive. */
 const PLANNED_BEFORE_MS = 1000;
+const NOTICE_MS = 5000;
 const LIMIT = { timeoutMs: 20_000 };
 
 /** Two to four distant sites get their settings, suffer faults, and then lose one site. */
@@ -45,6 +46,11 @@ export const sites: Scenario = {
     await Promise.all([mix.load(FAULTS_MS), run.disturb({ ms: FAULTS_MS, ...faults })]);
     await mix.verify();
     await awaitRecovery(world.cluster);
+    // The controllers give such a node nothing to lead, and ask for an empty folder.
+    for (const node of world.cluster.nodes.filter(({ hasLostPromises }) => hasLostPromises)) {
+      node.supervisor.rejoin();
+      await awaitRecovery(world.cluster);
+    }
     await world.loseSite(await world.untilPlaced());
   },
 };
@@ -122,7 +128,10 @@ class SiteWorld {
     // Like the command, use a new client. An old one may still have a dead connection to a node that lost power.
     const operator = this.cluster.connect();
     const catalog = await operator.machine(catalogMachine).read(null, LIMIT);
-    return readSiteStatus(catalog, createAskNode(operator.client));
+    const read = (): Promise<SiteStatus> => readSiteStatus(catalog, createAskNode(operator.client));
+    // So may the nodes. They report such a link as cut, until they have noticed.
+    const first = await read();
+    return first.now.spareNodes > 0 ? first : world.sleep(NOTICE_MS).then(read);
   }
 
   async loseSite({ sites: states }: SiteStatus): Promise<void> {

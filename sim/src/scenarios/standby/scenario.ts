@@ -22,6 +22,7 @@ const YIELD_MS_MAX = 25_000;
 /** The workloads begin this long before the climax, and their last operations outlast it. */
 const LEAD_MS = 400;
 const DISTURBED_MS = 3_000;
+const WITNESS_TTL_MS = 300_000;
 const LIMIT = { timeoutMs: 40_000 };
 
 /** A primary with a standby is disturbed. Then it loses one link, or a site dies or is cut off, and returns. */
@@ -102,8 +103,9 @@ class StandbyRun {
     const [run, sites, plan] = [this.#run, this.#sites, this.#plan];
     await sites.start();
     run.spawn(this.#ghost.tryFailovers(sites));
-    const [client, witness] = [sites.connect(), sites.connect(sites.cluster.nodes, 300_000)];
+    const [client, witness] = [sites.connect(), sites.connect(sites.cluster.nodes, WITNESS_TTL_MS)];
     const held = await witness.lock.acquire("held");
+    const { id: session } = await witness.client.session();
     const followed = await witness.kv.follow("ledger/");
     // A site that is only cut off goes on serving its own clients.
     await this.#ledger.run(client, 200).run(sites.connect(this.#losers), 200).untilWritten(2);
@@ -136,10 +138,19 @@ class StandbyRun {
     await witness.kv.put("witness", "", LIMIT).catch(unlessBug);
     const { count } = await reader.kv.count({ prefix: "ledger/" }, LIMIT);
     const isLossy = timeline.takeover!.start.isLossy;
-    if (!this.#ghost.mayLose && (held.signal.aborted || (await reader.lock.tryAcquire("held", LIMIT)) !== null))
+    const mayHaveEnded =
+      run.world.time.skippedMs > WITNESS_TTL_MS / 2 ||
+      sites.cluster.stepTraps.closedSessions.has(`${MAIN_GROUP}/${session}`);
+    if (
+      !this.#ghost.mayLose &&
+      !mayHaveEnded &&
+      (held.signal.aborted || (await reader.lock.tryAcquire("held", LIMIT)) !== null)
+    )
       run.fail("Y1", "a lock is lost");
+    // A map ends with an error if it cannot load its keys within the history.
+    const isCurrent = (): boolean => followed.size === count || (followed.ended.aborted && run.hasLow("kv.history"));
     await run.world
-      .until(() => (!isLossy || held.signal.aborted) && followed.size === count, LIMIT.timeoutMs)
+      .until(() => (!isLossy || held.signal.aborted) && isCurrent(), LIMIT.timeoutMs)
       .catch(() => run.fail("Y5", `lock lost: ${held.signal.aborted}; the map has ${followed.size} of ${count} keys`));
     for (const fault of lasting) fault.end();
     heal();

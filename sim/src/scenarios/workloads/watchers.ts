@@ -26,7 +26,9 @@ export class KeysWatcher {
   }
 
   get #mayCompact(): boolean {
-    return this.#run.world.time.skippedMs > 0 || this.#run.hasLow("keyspace.history", "keyspace.retentionMs");
+    return (
+      this.#run.world.time.skippedMs > 0 || this.#run.hasLow("keyspace.history", "keyspace.retention", "keyspace.heavy")
+    );
   }
 
   async follow(keyspace: Keyspace, prefix: string, from = ""): Promise<never> {
