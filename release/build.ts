@@ -5,6 +5,7 @@
  *   holds everywhere, and test runners that know no ES modules work.
  * - One ES module for browsers, with everything in it.
  * - The live page of a node, as one HTML file.
+ * - The module that becomes a part of each deployed application.
  * - The type declarations that `tsc -b` made, for every module that an entry needs. Imports between
  *   packages become relative paths.
  *
@@ -24,6 +25,7 @@ import {
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type BuildOptions, transform } from "esbuild";
+import { buildAppRuntime } from "./app-runtime.ts";
 import { buildBrowserModule } from "./browser-module.ts";
 import { linkChunks } from "./link-chunks.ts";
 import { buildPage } from "./page.ts";
@@ -35,6 +37,7 @@ const dist = join(root, "dist");
 interface Manifest {
   readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
   readonly dependencies?: Readonly<Record<string, string>>;
+  readonly peerDependencies?: Readonly<Record<string, string>>;
 }
 
 function manifestOf(folder: string): Manifest {
@@ -92,7 +95,7 @@ async function buildForNode(): Promise<void> {
     chunkNames: "chunks/[name]-[hash]",
     platform: "node",
     target: "node20",
-    external: Object.keys(product.dependencies ?? {}),
+    external: Object.keys({ ...product.dependencies, ...product.peerDependencies }),
     inject: [join(root, "release/real-timers.ts")],
   });
   for (const { path, text } of outputFiles) {
@@ -150,6 +153,7 @@ const startedMs = Date.now();
 await buildForNode();
 await buildBrowserModule();
 await buildPage();
+write(join(dist, "app-runtime.js"), await buildAppRuntime());
 for (const [name, source] of entries) {
   const entry = join(dist, `${name}.d.ts`);
   write(entry, `export * from "${specifierOf(entry, copyDeclarations(declarationsOf(source)))}";\n`);

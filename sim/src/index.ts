@@ -28,6 +28,7 @@ export {
   type ApplicationFailure,
   type ApplicationFault,
   type ApplicationOptions,
+  type DeployedOptions,
   type ApplicationResult,
   type ApplicationRun,
 } from "./application/options.ts";

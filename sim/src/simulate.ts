@@ -1,6 +1,6 @@
 import { argument, QuorateError } from "@quorate/base";
 import type { Caller, MachineDefinition, Shape } from "@quorate/machine";
-import type { ApplicationOptions, ApplicationResult } from "./application/options.ts";
+import type { ApplicationOptions, ApplicationResult, DeployedOptions } from "./application/options.ts";
 import { simulateApplication } from "./application/simulate-application.ts";
 import { type ClientTools, createClientTools } from "./clients/client-tools.ts";
 import { FAULT_KINDS, type FaultKind } from "./facts/fault.ts";
@@ -96,7 +96,7 @@ const ARGUMENTS = {
  * Simulates a whole application under faults. Its clients and invariants get what `connect` returns, so they can use
  * rooms, transactions, keyspaces and jobs. A failure is shrunk to few calls and faults.
  */
-export function simulate(options: ApplicationOptions): Promise<ApplicationResult>;
+export function simulate(options: ApplicationOptions | DeployedOptions): Promise<ApplicationResult>;
 /**
  * Simulates your own state machine on the production replicated log, with your clients, under
  * faults. Each seed gives a different run.
@@ -113,9 +113,9 @@ export function simulate(options: ApplicationOptions): Promise<ApplicationResult
  */
 export function simulate<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult>;
 export async function simulate<S extends Shape>(
-  options: ApplicationOptions | SimulateOptions<S>,
+  options: ApplicationOptions | DeployedOptions | SimulateOptions<S>,
 ): Promise<ApplicationResult | SimulateResult> {
-  return "machines" in options ? simulateApplication(options) : simulateMachine(options);
+  return "machines" in options || "app" in options ? simulateApplication(options) : simulateMachine(options);
 }
 
 async function simulateMachine<S extends Shape>(options: SimulateOptions<S>): Promise<SimulateResult> {

@@ -57,6 +57,12 @@ export const rooms: Readonly<Record<string, Room>> = {
   },
   client: { folder: "packages/client", arrows: ["@quorate/base", "@quorate/machine", "@quorate/ranges"], ...pure },
   actor: { folder: "packages/actor", arrows: ["@quorate/base", "@quorate/client", "@quorate/machine"], ...pure },
+  app: {
+    folder: "packages/app",
+    arrows: ["@quorate/base", "@quorate/machine"],
+    libraries: { immer: "runtime/" },
+    nodePlaces: [],
+  },
   log: {
     folder: "packages/log",
     arrows: ["@quorate/base", "@quorate/paxos", "@quorate/machine"],
@@ -79,6 +85,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   sim: {
     folder: "sim",
     arrows: [
+      "@quorate/app",
       "@quorate/base",
       "@quorate/paxos",
       "@quorate/ranges",
@@ -110,6 +117,7 @@ export const rooms: Readonly<Record<string, Room>> = {
     folder: "packages/sdk",
     arrows: [
       "@quorate/actor",
+      "@quorate/app",
       "@quorate/base",
       "@quorate/client",
       "@quorate/kv",
@@ -124,6 +132,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   cluster: {
     folder: "packages/cluster",
     arrows: [
+      "@quorate/app",
       "@quorate/base",
       "@quorate/catalog",
       "@quorate/client",
@@ -142,6 +151,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   server: {
     folder: "packages/server",
     arrows: [
+      "@quorate/app",
       "@quorate/base",
       "@quorate/catalog",
       "@quorate/client",
@@ -162,12 +172,13 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/ranges",
       "@quorate/sdk",
     ],
-    libraries: { pino: "observe/" },
+    libraries: { pino: "observe/", acorn: "app/", "acorn-walk": "app/", esbuild: "app/" },
     nodePlaces: [""],
   },
   cli: {
     folder: "packages/cli",
     arrows: [
+      "@quorate/app",
       "@quorate/base",
       "@quorate/catalog",
       "@quorate/check",
@@ -225,7 +236,7 @@ function layers(...folders: readonly string[]): Record<string, readonly string[]
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   machine: layers("contract", "session", "system", "rooms", "compose", "suite"),
-  cluster: layers("runtime", "groups", "standby", "dates", "effects", "transactions", "ranges", "admin", ""),
+  cluster: layers("runtime", "groups", "standby", "dates", "deploys", "effects", "transactions", "ranges", "admin", ""),
   log: {
     "": [],
     disk: [""],

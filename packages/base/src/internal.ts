@@ -64,7 +64,7 @@ export { nearMissesOf } from "./near-miss.ts";
 export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";
 export { RELEASE } from "./release.ts";
-export { isResourceFailure, outOfResources } from "./resource-failure.ts";
+export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";
 export { sameBytes } from "./same-bytes.ts";
 export { type DueKey, DueKeys } from "./sorted/due-keys.ts";
 export { compareKeys, createSortedMap, type SortedMap } from "./sorted/sorted-map.ts";

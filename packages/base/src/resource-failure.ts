@@ -40,3 +40,8 @@ export function outOfResources(machine: string, cause: unknown): QuorateError {
   const words = `Machine "${machine}" ran out of memory or stack while it read a snapshot. Start the node again with more of it.`;
   return new QuorateError("OUT_OF_RESOURCES", "not-applied", words, { machine }, null, cause);
 }
+
+/** Returns an error that a replica handles like a lack of stack, because another one may not meet it. */
+export function resourceFailure(what: string, cause?: unknown): RangeError {
+  return new RangeError(`${what}. This counts as an exhausted call stack`, { cause });
+}

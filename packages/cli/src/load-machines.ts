@@ -25,6 +25,10 @@ export function actorsOption(): Option {
   return new Option("--actors", "add the keyed state machine that stores actors").default(false);
 }
 
+export function allowDeployOption(description: string = "let quorate deploy run code on the nodes"): Option {
+  return new Option("--allow-deploy", description).default(false);
+}
+
 /** Returns the option `--groups <count>`. */
 export function groupsOption(): Option {
   const description = "number of keyed groups that a new cluster begins with (default: one per voter)";

@@ -17,6 +17,11 @@ interface CommandEntry {
 /** All commands. Help, shell completion and `docs/commands.md` are generated from this list. */
 const COMMANDS: readonly CommandEntry[] = [
   {
+    name: "init",
+    summary: "write a small application with a test",
+    load: async () => (await import("./init.ts")).addInit,
+  },
+  {
     name: "up",
     summary: "start a cluster of three nodes on this machine",
     load: async () => (await import("./up.ts")).addUp,
@@ -26,6 +31,11 @@ const COMMANDS: readonly CommandEntry[] = [
     name: "status",
     summary: "show role, progress and log size of each node",
     load: async () => (await import("./status.ts")).addStatus,
+  },
+  {
+    name: "deploy",
+    summary: "put an application into the running cluster, and show which one is in force",
+    load: async () => (await import("./deploy.ts")).addDeploy,
   },
   {
     name: "upgrade",
@@ -78,6 +88,11 @@ const COMMANDS: readonly CommandEntry[] = [
     name: "room",
     summary: "list, read, call, watch, export and import rooms",
     load: async () => (await import("./room.ts")).addRoom,
+  },
+  {
+    name: "queue",
+    summary: "show queues, and retry or delete their jobs",
+    load: async () => (await import("./queue.ts")).addQueue,
   },
   {
     name: "register",

@@ -2,10 +2,12 @@ import { inspect } from "node:util";
 
 import type { Command } from "commander";
 
+import { APP_MACHINE } from "@quorate/app";
 import { encodeCbor, QuorateError, reasonOf } from "@quorate/base";
 import { readInput, shellWord } from "@quorate/io";
-import { UntypedRooms } from "@quorate/sdk";
+import { withId } from "@quorate/sdk";
 import { findKeyedMachines } from "./key-versions.ts";
+import { findRooms, listDeployedRooms, type NamedRooms } from "./named-rooms.ts";
 import { type CommonOptions, parsePath, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printRow } from "./output.ts";
 import { exportRooms, importRooms, readRooms } from "./room-files.ts";
@@ -22,9 +24,13 @@ interface WatchOptions extends CommonOptions {
   readonly cursor?: string;
 }
 
+const HELP = `
+MACHINE is a keyed machine, or the name of a deployed room. For the latter, a command or query names the function with
+its argument: quorate room call accounts ann '{"deposit":500}'`;
+
 /** Adds the commands of `quorate room`. */
 export function addRoom(program: Command, withCommon: (command: Command) => Command): void {
-  const group = program.command("room");
+  const group = program.command("room").addHelpText("after", HELP);
   const add = (usage: string, description: string): Command =>
     withCommon(group.command(usage).description(description));
   add("list [machine] [prefix]", "list the rooms of a keyed machine, or the keyed machines")
@@ -49,25 +55,29 @@ export function addRoom(program: Command, withCommon: (command: Command) => Comm
     .action(importFrom);
 }
 
-function withRooms<T>(machine: string, options: CommonOptions, work: (rooms: UntypedRooms) => Promise<T>): Promise<T> {
-  return withCluster(options, ({ client }) => work(new UntypedRooms(client, machine)));
+function withRooms<T>(machine: string, options: CommonOptions, work: (rooms: NamedRooms) => Promise<T>): Promise<T> {
+  return withCluster(options, async (quorate) => work(await findRooms(quorate, machine, timeoutOf(options))));
 }
 
 async function list(machine: string | undefined, prefix: string | undefined, options: ListOptions): Promise<void> {
   if (machine === undefined) {
     if (options.states || options.after !== "" || options.limit !== undefined)
       throw new QuorateError("BAD_OPTION", "not-applied", "--after, --limit and --states need a machine");
-    const names = await withCluster(options, (quorate) => findKeyedMachines(quorate, timeoutOf(options)));
+    const names = await withCluster(options, async (quorate) => [
+      ...(await findKeyedMachines(quorate, timeoutOf(options))).filter((name) => name !== APP_MACHINE),
+      ...(await listDeployedRooms(quorate, timeoutOf(options))),
+    ]);
     for (const name of names) print(options.json ? JSON.stringify({ machine: name }) : name);
     return;
   }
-  await withRooms(machine, options, async ({ rooms }) => {
-    const part = { ...timeoutOf(options), prefix: prefix ?? "", after: options.after };
+  await withRooms(machine, options, async ({ all: { rooms }, start }) => {
+    const part = { ...timeoutOf(options), prefix: start + (prefix ?? ""), after: start + options.after };
     let count = 0;
     for await (const item of options.states ? rooms.entries(part) : rooms.keys(part)) {
-      if (typeof item === "string") print(options.json ? JSON.stringify({ key: item }) : item);
-      else if (options.json) printJson({ key: item[0], ...asJson("state", item[1]) });
-      else printRow(item[0], show(item[1]));
+      const key = (typeof item === "string" ? item : item[0]).slice(start.length);
+      if (typeof item === "string") print(options.json ? JSON.stringify({ key }) : key);
+      else if (options.json) printJson({ key, ...asJson("state", item[1]) });
+      else printRow(key, show(item[1]));
       if (++count === options.limit) return;
     }
   });
@@ -76,10 +86,10 @@ async function list(machine: string | undefined, prefix: string | undefined, opt
 async function get(machine: string, key: string, options: CommonOptions & { readonly query?: string }): Promise<void> {
   if (options.query !== undefined) {
     const query = parseArgument("query", options.query);
-    const answer = await withRooms(machine, options, ({ rooms }) => rooms.at(key).read(query, timeoutOf(options)));
+    const answer = await withRooms(machine, options, (rooms) => rooms.ask(key, query));
     return printValue(key, "answer", answer, options);
   }
-  const room = await withRooms(machine, options, (rooms) => rooms.get(key, timeoutOf(options)));
+  const room = await withRooms(machine, options, ({ all, start }) => all.get(start + key, timeoutOf(options)));
   if (room !== null) return printValue(key, "state", room.state, options);
   process.exitCode = 1;
   if (options.json) printJson({ key });
@@ -88,7 +98,7 @@ async function get(machine: string, key: string, options: CommonOptions & { read
 
 async function call(machine: string, key: string, text: string, options: CommonOptions): Promise<void> {
   const command = parseArgument("command", text === "-" ? await readInput("-") : text);
-  const result = await withRooms(machine, options, ({ rooms }) => rooms.at(key).call(command, timeoutOf(options)));
+  const result = await withRooms(machine, options, (rooms) => rooms.call(key, command));
   printValue(key, "result", result, options);
 }
 
@@ -97,14 +107,15 @@ async function watch(machine: string, prefix: string | undefined, options: Watch
   if (exact && prefix === undefined) throw new QuorateError("BAD_OPTION", "not-applied", "--exact needs a key");
   const stop = new AbortController();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stop.abort());
-  await withRooms(machine, options, async ({ rooms }) => {
+  await withRooms(machine, options, async ({ all: { rooms }, start }) => {
     const events = rooms.watchAll({
-      prefix: prefix ?? "",
+      prefix: start + (prefix ?? ""),
       signal: stop.signal,
       ...(cursor === undefined ? {} : { cursor }),
     });
     try {
-      for await (const event of events) {
+      for await (const found of events) {
+        const event = withId(start, found);
         const type = event.kind;
         if (event.kind === "reset" && exact && !event.includes(prefix!)) continue;
         if (!("key" in event)) {
@@ -132,8 +143,10 @@ async function watch(machine: string, prefix: string | undefined, options: Watch
 }
 
 async function remove(machine: string, key: string, options: CommonOptions): Promise<void> {
-  const edit = { replaceRoom: key, record: null, overwrites: true };
-  const deleted = (await withRooms(machine, options, (rooms) => rooms.edit(edit, timeoutOf(options)))) === "done";
+  const result = await withRooms(machine, options, ({ all, start }) =>
+    all.edit({ replaceRoom: start + key, record: null, overwrites: true }, timeoutOf(options)),
+  );
+  const deleted = result === "done";
   if (options.json) printJson({ key, deleted });
   else print(deleted ? "deleted" : `no room "${key}"`);
 }
@@ -143,8 +156,8 @@ async function exportTo(
   file: string,
   options: CommonOptions & { readonly prefix: string },
 ): Promise<void> {
-  const exported = await withRooms(machine, options, (rooms) =>
-    exportRooms(rooms, options.prefix, parsePath(file), timeoutOf(options)),
+  const exported = await withRooms(machine, options, ({ all, start }) =>
+    exportRooms(all, start + options.prefix, parsePath(file), timeoutOf(options)),
   );
   if (file === "-") printMessage(`exported ${exported} rooms`);
   else print(options.json ? JSON.stringify({ exported }) : `exported ${exported} rooms`);
@@ -156,7 +169,12 @@ async function importFrom(
   options: CommonOptions & { readonly overwrite: boolean },
 ): Promise<void> {
   const edits = await readRooms(parsePath(file), options.overwrite);
-  const result = await withRooms(machine, options, (rooms) => importRooms(rooms, edits, timeoutOf(options)));
+  const result = await withRooms(machine, options, ({ all, start }) => {
+    const other = edits.find(({ replaceRoom }) => !replaceRoom.startsWith(start));
+    if (other === undefined) return importRooms(all, edits, timeoutOf(options));
+    const message = `the key "${other.replaceRoom}" does not begin with "${start}", as in an export of this room. Nothing was imported`;
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  });
   const { imported, skipped } = result;
   print(options.json ? JSON.stringify(result) : `imported ${imported} rooms`);
   if (skipped.length === 0) return;

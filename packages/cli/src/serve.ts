@@ -11,7 +11,7 @@ import {
   type NodeOptions,
   type QuorateNode,
 } from "@quorate/server";
-import { actorsOption, groupsOption, loadMachines, machineOption } from "./load-machines.ts";
+import { actorsOption, allowDeployOption, groupsOption, loadMachines, machineOption } from "./load-machines.ts";
 import { durationWithWarning, parseDurationMs, parsePath, readToken, splitList, wholeNumber } from "./options.ts";
 import { print, printError, printJson } from "./output.ts";
 import { completeOptions, SETTINGS_HELP } from "./settings.ts";
@@ -40,6 +40,7 @@ interface ServeOptions {
   readonly limit: Readonly<Record<string, number>>;
   readonly machine: readonly string[];
   readonly actors: boolean;
+  readonly allowDeploy: boolean;
   readonly groups?: number;
   readonly zone?: string;
   readonly site?: string;
@@ -154,6 +155,7 @@ export function addServe(program: Command): void {
     .option("--limit <name=number>", "change a limit, for example checkpointEntries=10000", parseLimits, {})
     .addOption(machineOption())
     .addOption(actorsOption())
+    .addOption(allowDeployOption())
     .addOption(groupsOption())
     .addOption(skipStepOption("give up this step of a state machine, at which a group is halted or blocked"))
     .option(
@@ -278,6 +280,7 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     upgrades: manualUpgrades ? "manual" : "automatic",
     limits: limit,
     actors: options.actors,
+    allowDeploy: options.allowDeploy,
     skippedSteps: options.skipStep ?? [],
     trustedGroups: options.trustState ?? [],
     ...(listen === undefined ? {} : { listen }),

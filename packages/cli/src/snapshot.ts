@@ -2,6 +2,7 @@ import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
+import { APP_MACHINE, CODE_MACHINE } from "@quorate/app";
 import type { SavedSnapshot } from "@quorate/log";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { ACTORS_MACHINE } from "@quorate/sdk";
@@ -15,7 +16,7 @@ import {
   saveSnapshot,
   toSavedCluster,
 } from "@quorate/server";
-import { actorsOption, loadMachines, machineOption } from "./load-machines.ts";
+import { actorsOption, allowDeployOption, loadMachines, machineOption } from "./load-machines.ts";
 import { type CommonOptions, parsePath, splitList, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
@@ -24,6 +25,7 @@ interface SaveOptions extends CommonOptions {
   readonly data?: readonly string[];
   readonly machine: readonly string[];
   readonly actors: boolean;
+  readonly allowDeploy: boolean;
   readonly skipStep?: SkippedSteps;
 }
 
@@ -51,6 +53,7 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
       )
       .addOption(machineOption().env("QUORATE_MACHINE"))
       .addOption(actorsOption())
+      .addOption(allowDeployOption("with --data: run the deployed code that the folders have"))
       .addOption(skipStepOption("with --data: leave out this step of a state machine, because it never ends")),
   ).action(save);
 
@@ -97,6 +100,7 @@ async function save(file: string, options: SaveOptions): Promise<void> {
     file,
     machines: await loadMachines(machine),
     actors: options.actors,
+    allowDeploy: options.allowDeploy,
     skippedSteps: skipStep,
   });
   const { incompleteGroups, missingGroups, failedSteps } = saved;
@@ -137,11 +141,13 @@ async function restore(file: string, options: RestoreOptions): Promise<void> {
 
 /** Returns the commands that start and check a restored cluster. */
 function describeStart({ cluster, nodes, machines }: RestoredCluster): readonly string[] {
-  const own = machines.filter(({ name }) => name !== ACTORS_MACHINE);
+  const own = machines.filter(({ name }) => ![ACTORS_MACHINE, APP_MACHINE, CODE_MACHINE].includes(name));
+  const has = (machine: string): boolean => machines.some(({ name }) => name === machine);
   const flags = [
     `--peers ${nodes.map(({ node }) => `${node}=HOST:PORT`).join(",")}`,
     ...(own.length > 0 ? ["--machine FILE"] : []),
-    ...(own.length < machines.length ? ["--actors"] : []),
+    ...(has(ACTORS_MACHINE) ? ["--actors"] : []),
+    ...(has(CODE_MACHINE) ? ["--allow-deploy"] : []),
   ].join(" ");
   const names = own.map(({ name, version }) => `${JSON.stringify(name)} in version ${version}`).join(", ");
   return [

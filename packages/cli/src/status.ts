@@ -98,10 +98,11 @@ function rangeProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
 }
 
 function backgroundProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
-  return answers.flatMap(({ node, standbyProblem = "", transactionProblem = "", effectProblem = "", bug = "" }) =>
-    [...new Set([standbyProblem, transactionProblem, effectProblem, bug])]
-      .filter((problem) => problem !== "")
-      .map((problem) => `node ${node}: ${problem}`),
+  return answers.flatMap(
+    ({ node, standbyProblem = "", transactionProblem = "", effectProblem = "", deployProblem = "", bug = "" }) =>
+      [...new Set([standbyProblem, transactionProblem, effectProblem, deployProblem, bug])]
+        .filter((problem) => problem !== "")
+        .map((problem) => `node ${node}: ${problem}`),
   );
 }
 

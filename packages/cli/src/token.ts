@@ -2,6 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant, type StoredToken } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";
+import type { AppGrants } from "./app-grants.ts";
 import { parsePath } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
@@ -21,6 +22,8 @@ interface AddOptions extends FileOptions {
   readonly machine: readonly string[];
   readonly metrics: boolean;
   readonly admin: boolean;
+  readonly deploy: boolean;
+  readonly app?: string;
 }
 
 const ADD_HELP = `
@@ -42,7 +45,9 @@ export function addToken(program: Command): void {
     .option("--lock <prefix>", "allow taking the locks with this prefix", collect, [])
     .option("--machine <name>", "allow using this state machine of your own", collect, [])
     .option("--metrics", "allow reading the metrics of the nodes (/metrics)", false)
-    .option("--admin", "allow everything", false)
+    .option("--app <file>", "allow using the rooms, tables and queues of this application, and schedules", parsePath)
+    .option("--admin", "allow everything but a deploy", false)
+    .option("--deploy", "allow quorate deploy, and so running any code on the nodes", false)
     .addHelpText("after", ADD_HELP)
     .action((name: string, options: AddOptions) => add(name, options));
   withFile(group.command("list"))
@@ -75,8 +80,15 @@ function collectRooms(value: string, earlierValues: readonly string[]): readonly
 }
 
 async function add(name: string, options: AddOptions): Promise<void> {
-  const { tokens: file, json, read, write, readKeyspace, writeKeyspace, readRoom, writeRoom } = options;
-  const { lock, machine, metrics, admin } = options;
+  const { tokens: file, json, read, readKeyspace, readRoom, machine, metrics, admin, deploy, app } = options;
+  const ofApp = app === undefined ? undefined : await (await import("./app-grants.ts")).grantsOfApp(app);
+  const withApp = (kind: keyof AppGrants): readonly string[] => [...options[kind], ...(ofApp?.[kind] ?? [])];
+  const [write, writeKeyspace, writeRoom, lock] = [
+    withApp("write"),
+    withApp("writeKeyspace"),
+    withApp("writeRoom"),
+    withApp("lock"),
+  ];
   if (name === "") throw tokensError("the name is empty");
   const grants: Grants = {
     read,
@@ -89,10 +101,11 @@ async function add(name: string, options: AddOptions): Promise<void> {
     ...(writeKeyspace.length === 0 ? {} : { writeKeyspace }),
     ...(readRoom.length === 0 ? {} : { readRoom }),
     ...(writeRoom.length === 0 ? {} : { writeRoom }),
+    ...(deploy ? { deploy } : {}),
   };
   if (!metrics && !allowsRequests(grants)) {
     throw tokensError(
-      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-room, --write-room, --lock, --machine, --metrics or --admin`,
+      `token "${name}" would allow nothing: add --read, --write, --read-keyspace, --write-keyspace, --read-room, --write-room, --lock, --machine, --app, --metrics, --admin or --deploy`,
     );
   }
   const token = newToken();
@@ -125,7 +138,8 @@ async function remove(name: string, { tokens: file, json }: FileOptions): Promis
 
 function describeGrants(token: StoredToken): string {
   const { read, write, readKeyspace = [], writeKeyspace = [], lock, machines, metrics, admin } = token;
-  if (admin) return "everything";
+  const deploy = token.deploy === true ? ["deploy"] : [];
+  if (admin) return ["everything", ...deploy].join(", ");
   const words = Object.entries({
     read,
     write,
@@ -136,7 +150,7 @@ function describeGrants(token: StoredToken): string {
     lock,
     machine: machines,
   }).flatMap(([permission, names]) => names.map((name) => `${permission} ${JSON.stringify(name)}`));
-  return [...words, ...(metrics ? ["metrics"] : [])].join(", ");
+  return [...words, ...(metrics ? ["metrics"] : []), ...deploy].join(", ");
 }
 
 function tokensError(why: string): QuorateError {

@@ -9,7 +9,7 @@ import { type LoadedIdentity, loadIdentity } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { connect } from "@quorate/server/connect";
 import { CONTROL_URL_VARIABLE, originOf, promiseOf } from "@quorate/server";
-import { actorsOption, groupsOption, machineOption } from "./load-machines.ts";
+import { actorsOption, allowDeployOption, groupsOption, machineOption } from "./load-machines.ts";
 import { parsePath, splitList, wholeNumber } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 import { LOCAL_CLUSTER, UpCluster } from "./up-cluster.ts";
@@ -31,6 +31,8 @@ interface UpOptions extends LayoutOptions, UpSiteOptions {
   readonly without?: number;
   readonly machine: readonly string[];
   readonly actors: boolean;
+  readonly app?: string;
+  readonly allowDeploy: boolean;
   readonly groups?: number;
   readonly origins?: readonly string[];
   readonly json: boolean;
@@ -49,6 +51,8 @@ export function addUp(program: Command): void {
       "do not start this node, for example because its folder is lost",
       wholeNumber(1, UP_NODES_MAX),
     )
+    .option("--app <file>", "deploy this application, and again whenever it is saved", parseApp)
+    .addOption(allowDeployOption())
     .addOption(machineOption())
     .addOption(actorsOption())
     .addOption(groupsOption())
@@ -65,6 +69,11 @@ export function addUp(program: Command): void {
   addSiteOptions(command)
     .option("--json", "print JSON", false)
     .action((options: UpOptions) => up(options));
+}
+
+function parseApp(text: string): string {
+  if (existsSync(parsePath(text))) return parsePath(text);
+  throw new QuorateError("BAD_OPTION", "not-applied", `--app ${text} does not exist. To write one, run: quorate init`);
 }
 
 function parseZones(text: string): string[] {
@@ -137,6 +146,7 @@ async function up(options: UpOptions): Promise<void> {
     args: [
       ...options.machine.flatMap((file) => ["--machine", file]),
       ...(options.actors ? ["--actors"] : []),
+      ...(options.allowDeploy || options.app !== undefined ? ["--allow-deploy"] : []),
       ...(options.groups === undefined ? [] : ["--groups", `${options.groups}`]),
       ...(sites === undefined ? [] : SITE_ARGUMENTS),
       ...originArguments(options, layout),
@@ -152,6 +162,8 @@ async function up(options: UpOptions): Promise<void> {
   try {
     await untilAllReady(cluster.processes, data);
     await announce(cluster, options, startedMs);
+    if (options.app !== undefined)
+      await (await import("./up-app.ts")).deployOnSave(options.app, cluster.endpoints, options.json);
   } catch (error) {
     if (!stopping) printMessage(error instanceof Error ? error.message : String(error));
     await stop(1);

@@ -6,6 +6,7 @@ import { startStep } from "@quorate/placement";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { connectFrom, type Quorate } from "@quorate/sdk";
 import { NodeDates } from "./dates/node-dates.ts";
+import { NodeDeploys } from "./deploys/node-deploys.ts";
 import { NodeEffects } from "./effects/node-effects.ts";
 import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
@@ -100,9 +101,11 @@ export class AssembledNode {
     });
     this.effects = new NodeEffects(context, standbyCheck);
     this.dates = new NodeDates(context);
+    const deploys = new NodeDeploys(context);
     this.machines = new GroupMachines({
       ...options,
       onEffects: (group) => this.effects.wake(group),
+      onDeploy: () => deploys.wake(),
       onUnfinished: (group) => this.transactions.noteUnfinished(group),
       onFault: (group, fault) => {
         hooks.onMachineFault?.(group, fault);
@@ -125,6 +128,7 @@ export class AssembledNode {
       this.placement,
       this.standby,
       standbyCheck,
+      deploys,
     ];
     this.clients = this.#createClientPort();
   }

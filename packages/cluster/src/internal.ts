@@ -36,3 +36,13 @@ export {
 export { StandbyOperator } from "./admin/standby-operations.ts";
 export { resetDates } from "./admin/reset-dates.ts";
 export { hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";
+export {
+  applyDeploy,
+  type Bundle,
+  type DeployOptions,
+  type DeployPlan,
+  type GroupDeploy,
+  planDeploy,
+  readDeploys,
+} from "./admin/deploy.ts";
+export { type About, aboutOf, callCode, queryCode } from "./deploys/code-calls.ts";

@@ -38,7 +38,7 @@ export {
 export type { KeyMemory } from "./rooms/keyed/key-memory.ts";
 export { CALL_OPTIONS, callOptionsOf, READ_OPTIONS, readOptionsOf } from "./contract/call-options.ts";
 export type { WatchCallOptions } from "./contract/caller.ts";
-export { readWholeImage } from "./contract/record-image.ts";
+export { corruptImage, readWholeImage } from "./contract/record-image.ts";
 export {
   type Abort,
   type AbortCause,
@@ -82,7 +82,14 @@ export {
   type Releasable,
 } from "./system/transactions/queries.ts";
 export { fitWrites, pageOfHalves } from "./system/transactions/receipts.ts";
-export { clipReason, findRefusal, reasonInMessage, refusedError } from "./contract/refuse.ts";
+export {
+  clipReason,
+  findRefusal,
+  findUnreadiness,
+  notReady,
+  reasonInMessage,
+  refusedError,
+} from "./contract/refuse.ts";
 export { machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./system/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
@@ -132,3 +139,5 @@ export { jobCodec, needsOf } from "./rooms/reducer/room.ts";
 export { decodeSealed } from "./rooms/state/state-codec.ts";
 export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
 export { isRoomUpload, type RoomUpload, type RoomUploadResult } from "./rooms/keyed/room-uploads.ts";
+export { hookedKeyed } from "./rooms/keyed/keyed.ts";
+export { decodeSealed as decodeState } from "./rooms/state/state-codec.ts";

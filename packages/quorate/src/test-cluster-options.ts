@@ -30,6 +30,10 @@ export interface TestClusterOptions {
    * them too. The default is none.
    */
   readonly machines?: readonly (string | URL)[];
+  /** The file of an application, which is deployed before the cluster is returned. It needs esbuild. */
+  readonly app?: string | URL;
+  /** Whether the nodes take deploys. The default is true if there is an `app`. */
+  readonly allowDeploy?: boolean;
   /** Whether the cluster stores actors. The default is false. */
   readonly actors?: boolean;
   /**
@@ -39,6 +43,9 @@ export interface TestClusterOptions {
   readonly groups?: number;
 }
 
+const fileRule: argument.ArgumentRule = (value) =>
+  typeof value === "string" || value instanceof URL ? "" : "the path or URL of a file";
+
 const testClusterRules: Rules<TestClusterOptions> = {
   nodes: wholeNumber(1, 31),
   folder: text(1),
@@ -47,6 +54,9 @@ const testClusterRules: Rules<TestClusterOptions> = {
   limits: fields({}),
   actors: argument.flag,
   groups: wholeNumber(1, GROUPS_MAX),
-  machines: listOf((value) => (typeof value === "string" || value instanceof URL ? "" : "the path or URL of a file")),
+  machines: listOf(fileRule),
+  app: fileRule,
+  allowDeploy: argument.flag,
 };
 export const START_TEST_CLUSTER_ARGUMENTS: Signature = { options: argument.options(testClusterRules) };
+export const DEPLOY_ARGUMENTS: Signature = { app: fileRule, options: argument.options({ force: argument.flag }) };

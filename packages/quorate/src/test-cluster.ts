@@ -3,10 +3,13 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 
 import { argument, type AsyncClosable } from "@quorate/base";
+import { bundleApp, deployBundle } from "@quorate/server";
+import { connect } from "@quorate/server/connect";
 import { NodeProcess } from "./node-process.ts";
-import { START_TEST_CLUSTER_ARGUMENTS, type TestClusterOptions } from "./test-cluster-options.ts";
+import { DEPLOY_ARGUMENTS, START_TEST_CLUSTER_ARGUMENTS, type TestClusterOptions } from "./test-cluster-options.ts";
 
 /**
  * A cluster on this machine for tests and benchmarks, with one process per node. `await using`
@@ -17,6 +20,8 @@ export interface TestCluster extends AsyncClosable {
   readonly endpoints: readonly string[];
   readonly folder: string;
   readonly nodes: readonly number[];
+  /** Deploys the file of an application, as `quorate deploy` does, for instance to test a migration. */
+  deploy(app: string | URL, options?: { readonly force?: boolean }): Promise<void>;
   /** Kills a node with SIGKILL, as in a crash. Resolves when the process has ended. */
   kill(node: number): Promise<void>;
   /** Restarts a killed node. Resolves once it serves. */
@@ -44,6 +49,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     ...Object.entries(limits).flatMap(([limit, value]) => ["--limit", `${limit}=${value}`]),
     ...["--groups", String(groups)],
     ...(options.actors === true ? ["--actors"] : []),
+    ...((options.allowDeploy ?? options.app !== undefined) ? ["--allow-deploy"] : []),
   ];
   const processes = new Map<number, NodeProcess>();
 
@@ -68,6 +74,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     folder,
     nodes,
     start,
+    deploy: (app, deployOptions) => deploy(cluster.endpoints, app, deployOptions),
     kill: (node) => end(node, (running) => running.kill()),
     pid: (node) => processes.get(node)?.pid ?? 0,
     stop,
@@ -75,12 +82,29 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
   };
   try {
     await Promise.all(nodes.map(start));
+    if (options.app !== undefined) await cluster.deploy(options.app);
   } catch (error) {
     for (const node of nodes) await cluster.kill(node);
     await removeTemporaryFolder();
     throw error;
   }
   return cluster;
+}
+
+/** A busy test machine may need long to create the groups. */
+const DEPLOY_MS_MAX = 60_000;
+
+async function deploy(
+  endpoints: readonly string[],
+  app: string | URL,
+  options: { readonly force?: boolean } = {},
+): Promise<void> {
+  argument.checkArguments("deploy", DEPLOY_ARGUMENTS, [app, options]);
+  const bundle = await bundleApp(app instanceof URL ? fileURLToPath(app) : app);
+  const quorate = connect(endpoints);
+  await deployBundle(quorate, bundle, { force: options.force ?? false, timeoutMs: DEPLOY_MS_MAX }).finally(
+    quorate.close,
+  );
 }
 
 /**

@@ -1,7 +1,8 @@
 import { type Clock, createAfter, QuorateError } from "@quorate/base";
 import { browserSocket, dialOver } from "@quorate/net";
 import type { ConnectOptions } from "./connect-options.ts";
-import { connectFrom, type Platform, type Quorate } from "./connection.ts";
+import { connectFrom, type Platform } from "./connect-from.ts";
+import type { Quorate } from "./connection.ts";
 
 export * from "./client-exports.ts";
 

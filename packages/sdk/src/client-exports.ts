@@ -15,7 +15,24 @@ export {
 } from "./keyed-client.ts";
 export type { RoomEvent, RoomsWatch, WatchAllOptions } from "./rooms-watch.ts";
 export type { Atomic, AtomicResult } from "./transactions/atomic.ts";
-export type { Transaction } from "./transactions/transact.ts";
+export {
+  type DeferredQueue,
+  type QueryContext,
+  queue,
+  type QueueAddOptions,
+  type QueueDefinition,
+  room,
+  type RoomContext,
+  type RoomDefinition,
+  type Schema,
+  table,
+  type TableDefinition,
+  typed,
+} from "@quorate/app";
+export type { Queue, QueueJob } from "./app/queue-types.ts";
+export type { DeferredRoom, RoomHandle, Rooms } from "./app/rooms.ts";
+export type { Table, TableHandle, TablePage, TablePageOptions } from "./app/table-types.ts";
+export type { Transaction, TransactOptions } from "./app/transaction.ts";
 export {
   type MachineClient,
   machineClient,

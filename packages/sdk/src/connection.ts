@@ -1,22 +1,19 @@
 import type { ActorDefinition } from "@quorate/actor";
-import { argument, type AsyncClosable, type Clock } from "@quorate/base";
-import { type Client, type ClientLimits, createClient, type Dial, keyedInteger, routerOf } from "@quorate/client";
-import { type Keyspace, keyspaceClient, type Kv, kv, type Tenants, tenantsClient } from "@quorate/kv";
-import { lock, type LockClient } from "@quorate/lock";
+import type { QueueDefinition, RoomDefinition, TableDefinition } from "@quorate/app";
+import type { AsyncClosable } from "@quorate/base";
+import type { Client } from "@quorate/client";
+import type { Keyspace, Kv, Tenants } from "@quorate/kv";
+import type { LockClient } from "@quorate/lock";
 import type { CallOptions, KeyedMachineDefinition, MachineDefinition, Shape } from "@quorate/machine";
-import { type ActorClient, actorClient, type ActorClientOptions } from "./actors/actor-client.ts";
-import { CONNECT_ARGUMENTS } from "./arguments.ts";
-import type { ConnectOptions } from "./connect-options.ts";
-import { attachParts } from "./connection-parts.ts";
-import { clientEndpointOf } from "./endpoint.ts";
-import { keyedClient, type KeyedClientOf } from "./keyed-client.ts";
-import { listKeyspaces } from "./keyspace-names.ts";
-import { keyspaceRouter } from "./keyspace-router.ts";
-import { machineClient, type MachineClientOf } from "./machine-client.ts";
-import { createProvingDial } from "./proving-dial.ts";
-import { type Atomic, createAtomic } from "./transactions/atomic.ts";
-import { Lobby } from "./transactions/lobby.ts";
-import { transact, type Transaction } from "./transactions/transact.ts";
+import type { ActorClient, ActorClientOptions } from "./actors/actor-client.ts";
+import type { Queue } from "./app/queue-types.ts";
+import type { Rooms } from "./app/rooms.ts";
+import type { Table } from "./app/table-types.ts";
+import type { Transaction, TransactOptions } from "./app/transaction.ts";
+import type { KeyedClientOf } from "./keyed-client.ts";
+import type { MachineClientOf } from "./machine-client.ts";
+import type { ScheduleOptions } from "./recipes/calendar-types.ts";
+import type { Atomic } from "./transactions/atomic.ts";
 
 /**
  * A connection to a cluster: its key-value store, its locks, and the application's own state
@@ -28,6 +25,36 @@ export interface Quorate extends AsyncClosable {
   readonly client: Client;
   /** Name of this client in lock listings: `host:pid`, or `browser:` and random digits. */
   readonly owner: string;
+  /**
+   * Returns the rooms that `room` describes. The application must be deployed.
+   *
+   * @example
+   * const balance = await q.room(accounts).at("ann").add(500);
+   */
+  room<State, Calls, Reads>(room: RoomDefinition<State, Calls, Reads>): Rooms<State, Calls, Reads>;
+  /**
+   * Returns the records that `table` describes.
+   *
+   * @example
+   * const { records, next } = await q.table(invoices).at("acme").find("status", "open");
+   */
+  table<Row, Key, Indexed>(table: TableDefinition<Row, Key, Indexed>): Table<Row, Key, Indexed>;
+  /**
+   * Returns the jobs that `queue` describes.
+   *
+   * @example
+   * await q.queue(mails).work(({ data }) => send(data.to));
+   */
+  queue<Data>(queue: QueueDefinition<Data>): Queue<Data>;
+  /**
+   * Calls `run` at each time of a calendar, in one of the processes that call this with the same name. Times that
+   * were missed cause one run. Resolves when `options.signal` aborts.
+   *
+   * @param run - should end when its signal aborts, because another process may then run it.
+   * @example
+   * void q.schedule("report", { cron: "0 3 * * *", timeZone: "Europe/Berlin" }, writeReport);
+   */
+  schedule(name: string, options: ScheduleOptions, run: (signal: AbortSignal) => unknown): Promise<void>;
   /**
    * Returns a key-value store that is spread over many groups, in the order of its keys.
    *
@@ -65,86 +92,10 @@ export interface Quorate extends AsyncClosable {
    *   tx.in(accounts.at("ann")).call({ add: -balance });
    * });
    */
-  transact<T>(run: (transaction: Transaction) => T | Promise<T>, options?: CallOptions): Promise<T>;
+  transact<T>(run: (transaction: Transaction) => T | Promise<T>, options?: TransactOptions): Promise<T>;
   /**
    * Ends the session, then closes the connections. Ephemeral keys are deleted immediately. Locks
    * that were not released become free after their lock delay, a second by default.
    */
   close(): Promise<void>;
-}
-
-/** What a client needs from its environment, Node or a browser. */
-export interface Platform {
-  readonly clock: Clock;
-  /** Returns a function that opens connections to replicas. */
-  readonly createDial: (options: Pick<ConnectOptions, "cluster" | "token" | "tls">) => Dial;
-  /**
-   * A random number below 2^48, new for each client. The client derives its other random numbers
-   * from it.
-   */
-  readonly seed: number;
-  /** Another such number, for ids that other clients see: they must not learn `seed`. Simulations leave it out. */
-  readonly idSeed?: number;
-  /** Name of this client in lock listings. */
-  readonly owner: string;
-  /** Default of `ConnectOptions.staysAtOneNode`. */
-  readonly staysAtOneNode: boolean;
-  /** Default of `ConnectOptions.onWarning`. */
-  readonly onWarning?: (message: string) => void;
-  /** Only the simulator sets them. */
-  readonly limits?: Partial<ClientLimits>;
-}
-
-/** Creates the client that `connect` returns, both in Node and in browsers. */
-export function connectFrom(platform: Platform, options: ConnectOptions | readonly string[] | string): Quorate {
-  argument.checkArguments("connect", CONNECT_ARGUMENTS, [options]);
-  const connectOptions = optionsOf(options);
-  const { staysAtEndpoints = false, onWarning = platform.onWarning } = connectOptions;
-  const { clock, createDial, seed, owner } = platform;
-  const client = createClient({
-    endpoints: connectOptions.endpoints.map((address) => clientEndpointOf(address, connectOptions)),
-    dial:
-      connectOptions.token === undefined ? createDial(connectOptions) : createProvingDial(createDial(connectOptions)),
-    clock,
-    seed,
-    staysAtOneNode: connectOptions.staysAtOneNode ?? (staysAtEndpoints || platform.staysAtOneNode),
-    staysAtEndpoints,
-    limits: platform.limits ?? {},
-    ...(onWarning === undefined ? {} : { onWarning }),
-    ...(connectOptions.sessionTtlMs === undefined ? {} : { sessionTtlMs: connectOptions.sessionTtlMs }),
-  });
-  attachParts(client, clock, platform.idSeed ?? seed);
-  const store = kv(client);
-  let transactionCount = 0;
-  const transactions = {
-    connection: client.groups,
-    router: routerOf(client),
-    clock,
-    lobby: new Lobby(),
-    draw: () => keyedInteger(platform.idSeed ?? seed, -1, ++transactionCount),
-  };
-  const keyspaces = keyspaceRouter(client, transactions);
-  return {
-    kv: store,
-    lock: lock(client, clock, { owner }),
-    client,
-    owner,
-    keyspace: (name) => keyspaceClient(keyspaces, name),
-    tenants: (name) => tenantsClient(keyspaces, name),
-    keyspaces: (callOptions) => listKeyspaces(client, clock, callOptions),
-    machine: (definition) => machineClient(client, definition),
-    keyed: (definition) => keyedClient(client, definition),
-    actor: (definition, actorOptions) => actorClient({ client, kv: store }, definition, actorOptions),
-    atomic: () => createAtomic(transactions),
-    transact: (run, callOptions) => transact(transactions, run, callOptions),
-    close: () => client.close(),
-    [Symbol.asyncDispose]: () => client.close(),
-  };
-}
-
-function optionsOf(options: ConnectOptions | readonly string[] | string): ConnectOptions {
-  if (typeof options === "string") return { endpoints: options.replace(/,\s*$/, "").split(",") };
-  if (!("endpoints" in options)) return { endpoints: options };
-  // A token that was read from a file ends with a line break.
-  return options.token === undefined ? options : { ...options, token: options.token.trim() };
 }

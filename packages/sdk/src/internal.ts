@@ -1,12 +1,14 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export { clusterNameRule, endpointRule, type Rules } from "./arguments.ts";
 export { type ConnectOptions, LOCAL_ENDPOINTS } from "./connect-options.ts";
-export { connectFrom, type Platform, type Quorate } from "./connection.ts";
+export { connectFrom, type Platform } from "./connect-from.ts";
+export type { Quorate } from "./connection.ts";
 export { clientEndpointOf, endpointOf, isLoopback, isWildcard, parseHostAndPort } from "./endpoint.ts";
 export { keyspaceRoutes } from "./keyspace-router.ts";
 export { joinNodeIds, parseNodeIds } from "./node-ids.ts";
 export { isTransient, pauseAfter } from "./recipes/holding.ts";
-export { checkPeriod, PERIOD_MS_MIN } from "./recipes/period.ts";
+export { checkPeriod, PERIOD_MS_MIN, RUNS_PREFIX } from "./recipes/period.ts";
+export { SCHEDULE_LOCKS } from "./recipes/schedule.ts";
 export {
   LIVE_PATH,
   type LiveClaim,
@@ -26,9 +28,16 @@ export { voidFromOf } from "./registers/marker.ts";
 export { type Quorums, registers, type Registers } from "./registers/registers.ts";
 export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
 export type { Atomic } from "./transactions/atomic.ts";
-export type { Transaction } from "./transactions/transact.ts";
+export type { Transaction } from "./app/transaction.ts";
+export { ONCE_KEYSPACE } from "./app/once.ts";
+export { ENDINGS_KEYSPACE } from "./app/queues.ts";
+export type { QueueJob } from "./app/queue-types.ts";
+export type { TableHandle } from "./app/table-types.ts";
+export { withId } from "./app/rooms.ts";
+export { TABLE_KEYSPACES } from "./app/table-layout.ts";
+export { deleteJob, type ListedJob, listJobs, listQueues, type QueueCounts, retryJob } from "./recipes/queue-admin.ts";
 export { UntypedRooms } from "./untyped-rooms.ts";
 export { DATE_TOPIC, dateCodec } from "./recipes/cluster-date.ts";
 export { dueMark } from "./recipes/due-jobs.ts";
-export { JobKeys, jobName } from "./recipes/job-keys.ts";
+export { JobKeys, jobName, QUEUES_PREFIX } from "./recipes/job-keys.ts";
 export { type Job, jobQueue } from "./recipes/index.ts";

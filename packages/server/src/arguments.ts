@@ -27,6 +27,7 @@ const nodeRules: Rules<NodeOptions> = {
   listen: optional(text(1)),
   machines: machinesRule,
   actors: optional(flag),
+  allowDeploy: optional(flag),
   groups: optional(wholeNumber(1, GROUPS_MAX)),
   zone: optional(text(0, ZONE_LENGTH_MAX)),
   site: optional((value) => (isSiteName(value) ? "" : `a name of ${SITE_NAME_RULE}`)),
@@ -67,6 +68,7 @@ const saveFoldersRules: Rules<SaveFoldersOptions> = {
   skippedSteps: stepsRule,
   machines: machinesRule,
   actors: optional(flag),
+  allowDeploy: optional(flag),
 };
 export const SAVE_FOLDERS_ARGUMENTS: Signature = { options: knownFields(saveFoldersRules) };
 

@@ -8,7 +8,7 @@ import type { NodeOptions } from "./node-options.ts";
 import { NodeParts } from "./node-parts.ts";
 import { nodeSettings } from "./node-settings.ts";
 import { tokenSource } from "./security/node-security.ts";
-import { machinesWithActors } from "./with-actors.ts";
+import { machinesOfNode } from "./node-machines.ts";
 
 /**
  * A node that runs in this process, and a client of its cluster: `node.kv`, `node.lock` and
@@ -51,7 +51,7 @@ export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   const { cluster, id, tls } = options;
   const settings = nodeSettings(options);
   const parts = new NodeParts(
-    { ...options, machines: machinesWithActors(options) },
+    { ...options, machines: machinesOfNode(options) },
     settings,
     await tokenSource(options.tokens),
   );

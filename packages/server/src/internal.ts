@@ -21,3 +21,5 @@ export type { MemoryUse } from "./memory-meter.ts";
 export type { MemoryLimits } from "./node-limits.ts";
 export type { RangeLimits } from "@quorate/placement";
 export { parseRoomGrant } from "./security/room-permissions.ts";
+export { type BuiltBundle, bundleApp } from "./app/bundle-app.ts";
+export { deployBundle } from "./app/deploy-bundle.ts";

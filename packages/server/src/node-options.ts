@@ -40,6 +40,12 @@ export interface NodeOptions {
   /** Adds the keyed machine that stores actors. Must be the same on every node. The default is false. */
   readonly actors?: boolean;
   /**
+   * Lets `quorate deploy` put an application into the cluster. **Its code runs on this node, without a sandbox.** With
+   * `tokens` or `tls`, a deploy needs a token with that right. Without `tls`, all addresses must be on loopback.
+   * Must be the same on every node, and cannot be turned off again. The default is false.
+   */
+  readonly allowDeploy?: boolean;
+  /**
    * Number of groups that keyspaces and machines made by `keyed` begin with, 1 … 2,000. The default is
    * one per voter. Once the groups exist, this option has no effect: they split and merge by themselves.
    */

@@ -28,6 +28,7 @@ import type { MetricSources } from "./observe/metrics.ts";
 import { Observation } from "./observe/observation.ts";
 import { printLine, printNodeError } from "./print-error.ts";
 import { randomSeed } from "./random-seed.ts";
+import { accessOfPages } from "./security/deploy-rights.ts";
 import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
 import { AddressesFile } from "./saved-addresses.ts";
 import { watchSteps } from "./step-watchdog.ts";
@@ -283,6 +284,7 @@ export class NodeParts {
       limits: connectionLimits(this.#options, this.#settings),
       ...(tls === undefined ? {} : { tls: tls() }),
       ...(access === undefined ? {} : { access }),
+      ...(this.#options.allowDeploy === true ? { pageAccess: accessOfPages(access) } : {}),
       ...(insecure === undefined ? {} : { insecure }),
       origins,
     };

@@ -43,6 +43,22 @@ export class CallLog {
         const rooms = quorate.keyed(definition);
         return { ...rooms, at: (key) => logCalls(rooms.at(key), `${definition.name}.at(${showData(key)})`) };
       },
+      room(room) {
+        const rooms = quorate.room(room);
+        const at: typeof rooms.at = (id, options) => {
+          const handle = rooms.at(id, options);
+          const methods = { ...handle } as Record<string, Method>;
+          for (const name of Object.keys(room.methods)) {
+            const logged: Method = (...values) =>
+              send(`${room.name}.at(${showData(id)}).${name}(${showAll(values)})`, async () =>
+                methods[name]!(...values),
+              );
+            Object.assign(handle, { [name]: logged });
+          }
+          return handle;
+        };
+        return { ...rooms, at };
+      },
       atomic: () => {
         const atomic: Atomic = quorate.atomic();
         const { commit } = atomic;
@@ -66,13 +82,31 @@ export class CallLog {
   }
 
   #logSteps(transaction: Transaction, steps: string[]): Transaction {
+    const noteCalls = <View extends object>(view: View, name: string, methods: readonly string[]): View => {
+      for (const method of methods)
+        spy(view, method, (...values) => steps.push(`${name}.${method}(${showAll(values)})`));
+      return view;
+    };
     return {
+      room: (room) => ({
+        at: (id) =>
+          noteCalls(transaction.room(room).at(id), `${room.name}.at(${showData(id)})`, [
+            "read",
+            ...Object.keys(room.methods),
+          ]),
+      }),
+      table: (table) => ({
+        at: (tenant) =>
+          noteCalls(transaction.table(table).at(tenant), `${table.name}.at(${showData(tenant)})`, [
+            "get",
+            "put",
+            "delete",
+          ]),
+      }),
+      queue: (queue) => noteCalls(transaction.queue(queue), queue.name, ["add"]),
       in: (target) => {
         const view = transaction.in(target);
-        for (const method of this.#names.has(target) ? ["read", "call"] : [])
-          spy(view as object, method, (...values) =>
-            steps.push(`${this.#nameOf(target)}.${method}(${showAll(values)})`),
-          );
+        if (this.#names.has(target)) noteCalls(view as object, this.#nameOf(target), ["read", "call"]);
         return view;
       },
     };

@@ -39,8 +39,24 @@ export const APPLICATION_FAULTS = [
 export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];
 
 /** Options of `simulate` for a whole application: keyed and other machines, and clients that use all of Quorate. */
-export interface ApplicationOptions {
+export interface ApplicationOptions extends RunOptions {
   readonly machines: readonly MachineDefinition<Shape>[];
+}
+
+/** Options of `simulate` for an application that is deployed. */
+export interface DeployedOptions extends RunOptions {
+  /** The exports of its file, as from `import * as app`. It is deployed before `begin`. */
+  readonly app: object;
+  /** Later releases. In each run, they are deployed in this order, at random times under load. */
+  readonly deploys?: readonly object[];
+  /** Machines that the nodes run besides it. The default is none. */
+  readonly machines?: readonly MachineDefinition<Shape>[];
+}
+
+/** Either kind of options. */
+export type AnyOptions = Omit<DeployedOptions, "app"> & { readonly app?: object };
+
+interface RunOptions {
   /** All machines of the next release. In each run, the nodes restart with them, one at a time, under load. */
   readonly next?: readonly MachineDefinition<Shape>[];
   /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */
@@ -78,7 +94,7 @@ export interface ApplicationFailure {
   /** U1 for an invariant of the application. */
   readonly invariant: string;
   readonly witness: string;
-  /** The calls and faults that remain after shrinking, one line each. Upgrades count as faults. */
+  /** The calls and faults that remain after shrinking, one line each. Upgrades and deploys count as faults. */
   readonly calls: readonly string[];
   readonly faults: readonly string[];
   /** All of this, for a terminal. */

@@ -13,7 +13,8 @@ import type { RunResult } from "../world/run-result.ts";
 import type { VirtualCluster } from "../world/virtual-cluster.ts";
 import type { VirtualClient } from "../world/virtual-world.ts";
 import { CallLog, type LoggedCall } from "./call-log.ts";
-import { APPLICATION_FAULTS, type ApplicationFault, type ApplicationOptions, type ApplicationRun } from "./options.ts";
+import { Deploys } from "./deploys.ts";
+import { APPLICATION_FAULTS, type ApplicationFault, type AnyOptions, type ApplicationRun } from "./options.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
 
 /** A client must return within this time after the load. */
@@ -36,7 +37,7 @@ export interface RunOutcome extends Omit<RunResult, "calls"> {
 }
 
 export async function runApplication(
-  options: ApplicationOptions,
+  options: AnyOptions,
   { seed, faults, calls }: ApplicationRun,
 ): Promise<RunOutcome> {
   let application: Application | undefined;
@@ -57,27 +58,32 @@ export async function runApplication(
   };
   const { faultLines, ...result } = await runScenario({ run }, config, seed, keepFaults(drawn, numbers));
   const struck = [...faultLines!].map(([index, description]) => ({ number: numbers[index]!, description }));
-  const { log, upgrade, lastInvariant } = application!;
-  return { ...result, faults: struck, calls: log.calls, upgrades: upgrade?.lines ?? [], lastInvariant };
+  const { log, upgrade, deploys, lastInvariant } = application!;
+  const upgrades = [...(upgrade?.lines ?? []), ...(deploys?.lines ?? [])];
+  return { ...result, faults: struck, calls: log.calls, upgrades, lastInvariant };
 }
 
 class Application {
   readonly log: CallLog;
   readonly upgrade: RollingUpgrade | null;
+  readonly deploys: Deploys | null;
   lastInvariant = -1;
   readonly #run: ScenarioRun;
-  readonly #options: ApplicationOptions;
+  readonly #options: AnyOptions;
   readonly #cluster: VirtualCluster;
   readonly #keyedNames: readonly string[];
   readonly #running = new Set<VirtualClient>();
   #loadEndMs = 0;
 
-  constructor(run: ScenarioRun, options: ApplicationOptions, keptCalls: readonly string[] | null) {
-    const { machines, next, nodes = 3 } = options;
+  constructor(run: ScenarioRun, options: AnyOptions, keptCalls: readonly string[] | null) {
+    const { app, deploys = [], next, nodes = 3 } = options;
+    this.deploys = app === undefined ? null : new Deploys(run, [app, ...deploys]);
+    const ofApp = this.deploys?.machines ?? [];
+    const machines = [...(options.machines ?? []), ...ofApp];
     this.#run = run;
     this.#options = options;
     this.log = new CallLog(keptCalls, () => run.world.nowMs);
-    this.upgrade = next === undefined ? null : new RollingUpgrade(run, next);
+    this.upgrade = next === undefined ? null : new RollingUpgrade(run, [...next, ...ofApp]);
     this.#keyedNames = machines.filter(({ positions }) => positions !== undefined).map(({ name }) => name);
     this.#cluster = run.createCluster({
       nodes,
@@ -97,13 +103,16 @@ class Application {
     const { world } = this.#run;
     const first = (await this.#cluster.start()).connect();
     for (const name of this.#keyedNames) await first.client.groups.locate(name, "a");
+    await this.deploys?.deploy(this.#cluster, 0);
     await begin?.(first, this.#toolsOf(first, 0));
     await first.close();
     this.#loadEndMs = world.nowMs + 1000 * seconds;
     for (const index of clients.keys()) this.#startClient(index, index + 1);
     const rolled = this.upgrade?.roll(this.#cluster, 1000 * seconds * UPGRADE_FRACTION);
+    const deployed = this.deploys?.roll(this.#cluster, 1000 * seconds);
+    if (deployed !== undefined) this.#run.spawn(deployed);
     await this.#run.disturb({ ms: 1000 * seconds, clusters: [this.#cluster], workload: { move: this.#move } });
-    await rolled;
+    await Promise.all([rolled, deployed]);
     await awaitRecovery(this.#cluster);
     for (; this.#running.size > 0; await world.sleep(100)) {
       if (world.nowMs > this.#loadEndMs + RETURN_MS_MAX)

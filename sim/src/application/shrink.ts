@@ -1,4 +1,4 @@
-import type { ApplicationOptions, ApplicationRun } from "./options.ts";
+import type { AnyOptions, ApplicationRun } from "./options.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 
 const RUNS_MAX = 200;
@@ -9,7 +9,7 @@ export interface FailedRun {
 }
 
 /** Leaves out ever smaller groups of faults and of calls, as long as the same check fails. */
-export async function shrinkApplication(options: ApplicationOptions, failed: FailedRun): Promise<FailedRun> {
+export async function shrinkApplication(options: AnyOptions, failed: FailedRun): Promise<FailedRun> {
   let best = failed;
   let runs = 0;
   const adopt = async (replay: ApplicationRun): Promise<boolean> => {

@@ -1,10 +1,6 @@
+import { loadApp } from "@quorate/app";
 import { argument, QuorateError } from "@quorate/base";
-import {
-  APPLICATION_FAULTS,
-  type ApplicationFailure,
-  type ApplicationOptions,
-  type ApplicationResult,
-} from "./options.ts";
+import { APPLICATION_FAULTS, type ApplicationFailure, type AnyOptions, type ApplicationResult } from "./options.ts";
 import { runApplication, type RunOutcome } from "./run.ts";
 import { type FailedRun, shrinkApplication } from "./shrink.ts";
 
@@ -17,8 +13,10 @@ const seconds: argument.ArgumentRule = (value) =>
 const ARGUMENTS = {
   options: argument.options({
     machines,
-    machine: () => "absent, because machines is given",
+    machine: () => "absent, because machines or app is given",
     next: machines,
+    app: argument.fields({}),
+    deploys: argument.listOf(argument.fields({})),
     begin: argument.callback,
     clients: argument.listOf(argument.callback),
     invariants: argument.listOf(argument.callback),
@@ -33,13 +31,17 @@ const ARGUMENTS = {
   }),
 };
 
-/** Implements `simulate` with the option `machines`. */
-export async function simulateApplication(options: ApplicationOptions): Promise<ApplicationResult> {
+/** Implements `simulate` with the option `machines` or `app`. */
+export async function simulateApplication(options: AnyOptions): Promise<ApplicationResult> {
   argument.checkArguments("simulate", ARGUMENTS, [options]);
   if (options.clients === undefined)
     throw new QuorateError("BAD_OPTION", "not-applied", "simulate: clients is missing.");
-  const { next = options.machines } = options;
-  const dropped = options.machines.find(({ name }) => !next.some((machine) => machine.name === name));
+  if (options.deploys !== undefined && options.app === undefined)
+    throw new QuorateError("BAD_OPTION", "not-applied", "simulate: deploys needs app, the first release.");
+  // A mistake in a release is the caller's, and no finding of a run.
+  for (const module of options.app === undefined ? [] : [options.app, ...(options.deploys ?? [])]) loadApp(module);
+  const { machines: first = [], next = first } = options;
+  const dropped = first.find(({ name }) => !next.some((machine) => machine.name === name));
   if (dropped !== undefined) {
     const message = `simulate: next lacks the machine "${dropped.name}". List all machines, also those that do not change.`;
     throw new QuorateError("BAD_OPTION", "not-applied", message);

@@ -132,6 +132,7 @@ export const KNOBS: Values = {
   registers: { pageKeys: [1, 2], batchBytes: [1] },
   queues: { candidatesMax: [1, 2], releasesMax: [1] },
   history: { chunkChangesMax: [1, 3] },
+  tables: { buildRecords: [1, 3] },
 };
 
 /** Limits by their full names, such as `log.readsMax`. */

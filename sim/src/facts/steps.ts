@@ -1,4 +1,5 @@
 /** The steps of the protocols, at which faults aim, and whose meetings with faults a campaign counts. */
+import { CODE_MACHINE, codeCodecs } from "@quorate/app";
 import { LOCK_MACHINE } from "@quorate/lock";
 import {
   EFFECTS_MACHINE,
@@ -20,6 +21,7 @@ export const STEPS_BY_PROTOCOL = {
   moves: ["reserve-slice", "upload", "import"],
   backups: ["pause", "resume"],
   effects: ["effects deliver", "effects settle", "effects forget"],
+  deploys: ["deploy", "install"],
   standby: ["marks-stored", "release", "timeline-entered", "timeline-opened", "close", "repair"],
 } as const;
 
@@ -44,6 +46,7 @@ export function nameCommand(address: string, command: Uint8Array): string {
   const machine = machineNameOf(address);
   if (machine === SESSION_MACHINE) return `session ${sessionCommands.decode(command).kind}`;
   if (machine === EFFECTS_MACHINE) return `effects ${effectsCommands.decode(command).kind}`;
+  if (machine === CODE_MACHINE) return codeCodecs.command.decode(command).kind;
   if (machine !== RANGES_MACHINE) return CALLS.get(machine) ?? "call";
   const decoded = rangesCommands.decode(command);
   // A transaction within one group has no other steps.

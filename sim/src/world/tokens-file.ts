@@ -130,7 +130,13 @@ export class TokensFile {
       metrics: false,
     };
     const tokens: readonly Token[] = this.#denials > 0 ? [] : ["admin", "limited"];
-    return tokens.map((name) => ({ ...grants, name, sha256: hashOf(name), admin: name === "admin" }));
+    return tokens.map((name) => ({
+      ...grants,
+      name,
+      sha256: hashOf(name),
+      admin: name === "admin",
+      deploy: name === "admin",
+    }));
   }
 }
 

@@ -6,7 +6,7 @@ import { COMMIT_ADDRESS, commitRequests, rangesResults, turnRequests, WEAK_MARK 
 import { routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
 import { allows } from "../../../packages/server/src/security/client-access.ts";
 import { framePermissions } from "../../../packages/server/src/security/frame-permissions.ts";
-import { connectFrom } from "../../../packages/sdk/src/connection.ts";
+import { connectFrom } from "../../../packages/sdk/src/connect-from.ts";
 import type { VirtualClient } from "../virtual-cluster.ts";
 import { accounts, startBank, stepOf } from "./accounts.ts";
 

@@ -95,6 +95,10 @@ export interface ReplicaReport {
   /** Why this node cannot deliver effects, or cannot finish a transaction whose driver has stopped. */
   readonly effectProblem?: string;
   readonly transactionProblem?: string;
+  /** The id of the latest deploy that this node knows; 0 before the first. Missing without `allowDeploy`. */
+  readonly deploy?: number;
+  /** Why a group that this node leads has another one. */
+  readonly deployProblem?: string;
   /** How many bugs of Quorate the process has survived, and the last of them. Both are missing if there was none. */
   readonly bugs?: number;
   readonly bug?: string;

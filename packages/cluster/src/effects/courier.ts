@@ -1,3 +1,4 @@
+import { APP_MACHINE, LACKS_DEPLOY } from "@quorate/app";
 import { type Code, decodeCbor, Knob, QuorateError } from "@quorate/base";
 import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
@@ -65,6 +66,8 @@ const SKIPPED: Omit<Failure, "id"> = {
   reason: "its step was skipped. Correct the target and retry it, after a minute at the earliest, or drop it",
   pauseMs: 100 * 365 * 86_400_000,
 };
+/** A deploy may correct the target at any time. The target turns the effect away for a minute. */
+const SKIPPED_IN_APP: Omit<Failure, "id"> = { reason: "its step was skipped. Deploy a correction", pauseMs: 61_000 };
 
 export interface CourierContext extends NodeContext {
   readonly standbyCheck: StandbyCheck;
@@ -188,7 +191,7 @@ export class Courier {
     if ((await callEffects(quorate, group, { kind: "settle", doneTo, failure }, CALL)) !== "done") return false;
     if (failure === null) return true;
     const failed = run[doneCount]!;
-    if (!lacksSpace(outcomes[doneCount]!) || failed.failures >= QUIET_FAILURES)
+    if (!mustWait(outcomes[doneCount]!) || failed.failures >= QUIET_FAILURES)
       this.#context.onFailure(group, failed, failure.reason);
     return true;
   }
@@ -266,15 +269,25 @@ function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8
   }
 }
 
-function lacksSpace(outcome: Outcome): boolean {
-  return outcome instanceof QuorateError && outcome.code === "REFUSED" && outcome.message.includes(BACKLOG_FULL);
+/** Whether the target lacks space, or the deploy of the sender. */
+function mustWait(outcome: Outcome): boolean {
+  if (!(outcome instanceof QuorateError)) return false;
+  return (
+    outcome.message.includes(outcome.code === "NOT_ACTIVE" ? LACKS_DEPLOY : BACKLOG_FULL) &&
+    ["NOT_ACTIVE", "REFUSED"].includes(outcome.code)
+  );
 }
 
 /** Returns null if the effect can simply be sent again. */
-function failureOf({ id, failures, backlog }: Run[number], outcome: Outcome, failedCount: number): Failure | null {
-  if (!(outcome instanceof QuorateError)) return outcome === "skipped" ? { id, ...SKIPPED } : null;
+function failureOf(
+  { id, channel, failures, backlog }: Run[number],
+  outcome: Outcome,
+  failedCount: number,
+): Failure | null {
+  if (outcome === "skipped") return { id, ...(routeOf(channel)[2] === APP_MACHINE ? SKIPPED_IN_APP : SKIPPED) };
+  if (!(outcome instanceof QuorateError)) return null;
   const reason = clipReason(`${outcome.code}: ${outcome.message}`);
-  if (lacksSpace(outcome)) {
+  if (mustWait(outcome)) {
     // An exchange that is stuck in many channels makes only about one attempt per millisecond.
     const crowdMs = Math.min(failedCount, Math.ceil(backlog?.exchangeSize ?? 0));
     return { id, reason, pauseMs: Math.max(crowdMs, Math.min(UNREACHED_PAUSE_MS_MAX, LATER_MS * 2 ** failures)) };

@@ -1,3 +1,4 @@
+import { CODE_MACHINE, type CodeMachineDefinition } from "@quorate/app";
 import type { RequestId } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { KEYSPACE_MACHINE, keyspaceMachine, kvMachine } from "@quorate/kv";
@@ -39,6 +40,8 @@ export interface GroupMachinesOptions {
   readonly onUnfinished?: (group: number) => void;
   /** See `EffectsOptions.onWork`. */
   readonly onEffects?: (group: number) => void;
+  /** See `CodeMachineDefinition.forNode`. */
+  readonly onDeploy?: () => void;
 }
 
 /** Creates the state machines of each group. */
@@ -66,7 +69,10 @@ export class GroupMachines {
       ...(needs.some(({ dates }) => dates) ? [] : [DATE_MACHINE]),
       ...(needs.some(({ effects }) => effects) ? [] : [EFFECTS_MACHINE]),
     ];
-    this.definitions = [...(ownMachines as MachineDefinition<Shape>[]), ...options.machines];
+    const given = options.machines.map((machine) =>
+      machine.name === CODE_MACHINE ? (machine as CodeMachineDefinition).forNode(() => options.onDeploy?.()) : machine,
+    );
+    this.definitions = [...ownMachines, ...given] as MachineDefinition<Shape>[];
     this.keyedNames = this.definitions
       .filter(isKeyed)
       .map(({ name }) => name)
@@ -120,7 +126,7 @@ export function isBuiltInMachine(name: string): boolean {
 }
 
 function isInKeyedGroups(machine: MachineDefinition<Shape>): boolean {
-  return isKeyed(machine) || [KEYSPACE_MACHINE, DATE_MACHINE, EFFECTS_MACHINE].includes(machine.name);
+  return isKeyed(machine) || [KEYSPACE_MACHINE, DATE_MACHINE, EFFECTS_MACHINE, CODE_MACHINE].includes(machine.name);
 }
 
 /** Returns whether a machine was made by `keyed`. */

@@ -27,20 +27,23 @@ export interface FreezeOptions {
   readonly timeoutMs: number;
   /** The number of earlier tries that have failed. Each doubles the time that the pause may last. */
   readonly misses: number;
+  /** Needed if the cluster has effects (rule 50). */
+  readonly pausesMain: boolean;
 }
 
 /**
- * Freezes the states of all keyed groups so that they have each transaction fully or not at all (rule 43).
- * If the cluster has effects, `groups` must include the main group (rule 50).
+ * Freezes the states of all groups so that they have each transaction fully or not at all (rule 43). The main group
+ * comes first, also in the result.
  *
  * @throws QuorateError `TOO_STALE` if a pause has expired; the error of a group that does not answer.
  */
 export async function freezeGroups(
   quorate: Quorate,
-  groups: readonly number[],
+  keyedGroups: readonly number[],
   options: FreezeOptions,
 ): Promise<readonly FrozenGroup[]> {
-  const { clock, id, timeoutMs, misses } = options;
+  const { clock, id, timeoutMs, misses, pausesMain } = options;
+  const groups = pausesMain ? [...keyedGroups, MAIN_GROUP] : keyedGroups;
   const beganMs = clock.nowMs();
   // This changes nothing, but finds each leader and opens a session while no transaction waits for that.
   await Promise.all(groups.map((group) => send(quorate, group, { kind: "resume", id }, timeoutMs)));
@@ -50,7 +53,7 @@ export async function freezeGroups(
   const resume = (group: number): Promise<boolean> => send(quorate, group, { kind: "resume", id }, ttlMs);
   const freezeAndResume = async (group: number): Promise<FrozenGroup> => {
     const frozen = await freeze(quorate, group, ttlMs, options);
-    if (await resume(group)) return frozen;
+    if ((group === MAIN_GROUP && !pausesMain) || (await resume(group))) return frozen;
     throw new QuorateError(
       "TOO_STALE",
       "not-applied",
@@ -60,7 +63,9 @@ export async function freezeGroups(
   try {
     // No group may be frozen before all are paused.
     await Promise.all(groups.map(pause));
-    return await Promise.all(groups.map(freezeAndResume));
+    // A job leaves the main group after its completion. In the other order, a backup could lack both.
+    const main = await freezeAndResume(MAIN_GROUP);
+    return [main, ...(await Promise.all(keyedGroups.map(freezeAndResume)))];
   } catch (error) {
     // A pause that this does not reach expires.
     await Promise.allSettled(groups.map(resume));

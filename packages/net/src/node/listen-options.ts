@@ -42,6 +42,8 @@ export interface ListenOptions {
    * everything.
    */
   readonly access?: Access;
+  /** Replaces `access` for web pages, that is, for connections with the header `Origin`. */
+  readonly pageAccess?: Access;
   /**
    * Handles every HTTP request that does not open a WebSocket. By default, the node replies
    * with 404.

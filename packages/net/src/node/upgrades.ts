@@ -84,7 +84,7 @@ export class WebSocketUpgrades {
     } else {
       this.#clientSocketServer.handleUpgrade(request, stream, head, (socket) => {
         const open = (events: SocketEvents): Socket => wrapNodeSocket(socket, events);
-        this.#options.clients!.accept(this.#guard(open, owner ?? null), toCountedAddress(request.socket));
+        this.#options.clients!.accept(this.#guard(open, request, owner ?? null), toCountedAddress(request.socket));
       });
     }
   }
@@ -141,8 +141,12 @@ export class WebSocketUpgrades {
     return { status: "404 Not Found", counter: "refused-path", reason };
   }
 
-  #guard(open: (events: SocketEvents) => Socket, owner: CertificateOwner | null): (events: SocketEvents) => Socket {
-    const { access } = this.#options;
+  #guard(
+    open: (events: SocketEvents) => Socket,
+    { headers }: IncomingMessage,
+    owner: CertificateOwner | null,
+  ): (events: SocketEvents) => Socket {
+    const access = (headers.origin === undefined ? undefined : this.#options.pageAccess) ?? this.#options.access;
     if (access === undefined) return open;
     return guardClient(open, {
       access,

@@ -3,16 +3,9 @@ import type { HeldLock } from "@quorate/lock";
 import type { CallOptions } from "@quorate/machine";
 import { Cron } from "croner";
 import type { Quorate } from "../connection.ts";
+import type { Calendar } from "./calendar-types.ts";
 import { readClusterDate } from "./cluster-date.ts";
 import { type FollowedCalendar, type LastRun, type PeriodCheck, recordRun, runKey } from "./period.ts";
-
-/** When a job is due. */
-export interface Calendar {
-  /** Minute, hour, day of the month, month and day of the week: `0 20 * * FRI`. */
-  readonly cron: string;
-  /** A name such as `Europe/Berlin` or `UTC`. There is no default, because machines may differ. */
-  readonly timeZone: string;
-}
 
 const CALENDARS_MAX = 8;
 
@@ -20,7 +13,7 @@ const CALENDARS_MAX = 8;
 type NextTime = (afterMs: number) => number;
 
 /** @throws QuorateError `BAD_OPTION` for an invalid expression or time zone, and for a calendar without any time. */
-export function parseCalendar({ cron, timeZone }: Calendar): NextTime {
+export function parseCalendar({ cron, timeZone }: Calendar, caller: string = "oncePer"): NextTime {
   try {
     // Croner would take a text with a colon for a single date.
     if (cron.includes(":")) throw new TypeError("it is not a cron expression");
@@ -32,7 +25,7 @@ export function parseCalendar({ cron, timeZone }: Calendar): NextTime {
     return nextTime;
   } catch (cause) {
     const what = `${JSON.stringify(cron)} in time zone ${JSON.stringify(timeZone)}`;
-    const message = `oncePer: the calendar ${what} is invalid: ${(cause as Error).message}`;
+    const message = `${caller}: the calendar ${what} is invalid: ${(cause as Error).message}`;
     throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
   }
 }

@@ -6,7 +6,7 @@ import { isTransient } from "./holding.ts";
 import type { JobKeys } from "./job-keys.ts";
 import { toolsOf } from "./tools.ts";
 
-const MARK = "due at ";
+export const DUE_MARK = "due at ";
 /** A busy queue is searched for marks at most this often. */
 const SEARCH_MS = 250;
 /** The date is read at least this often while a job waits, because this machine may have slept. */
@@ -16,7 +16,7 @@ const RELEASES_MAX = new Knob("queues.releasesMax", 100);
 
 /** Returns the value of `takenKey` for a job that must not start before a date. */
 export function dueMark(dateMs: number): string {
-  return `${MARK}${dateMs}`;
+  return `${DUE_MARK}${dateMs}`;
 }
 
 /** Deletes the marks of the jobs whose date has come. Each worker does so, and has a timer only if there are marks. */
@@ -54,8 +54,8 @@ export class DueJobs {
   /** Returns the marks, earliest first. */
   #readMarks(): { readonly entry: KvEntry; readonly dateMs: number }[] {
     return [...this.#queue.values()]
-      .filter((entry) => entry.key.startsWith(this.#takenPrefix) && entry.text.startsWith(MARK))
-      .map((entry) => ({ entry, dateMs: Number(entry.text.slice(MARK.length)) || 0 }))
+      .filter((entry) => entry.key.startsWith(this.#takenPrefix) && entry.text.startsWith(DUE_MARK))
+      .map((entry) => ({ entry, dateMs: Number(entry.text.slice(DUE_MARK.length)) || 0 }))
       .sort((one, other) => one.dateMs - other.dateMs);
   }
 

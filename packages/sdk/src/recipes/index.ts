@@ -1,6 +1,6 @@
 /** Recipes: solutions of common tasks, built on keys, locks and sessions. */
 export { whileLeader, type WhileLeaderOptions } from "./while-leader.ts";
-export type { Calendar } from "./calendar.ts";
+export type { Calendar, ScheduleOptions } from "./calendar-types.ts";
 export { oncePer } from "./once-per.ts";
 export { type RateLimit, type RateLimiter, rateLimiter } from "./rate-limiter.ts";
 export { announce, type Announcement, discover, type DiscoveredService } from "./discovery.ts";

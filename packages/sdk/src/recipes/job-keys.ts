@@ -3,6 +3,8 @@
  */
 const NUMBER_DIGITS = 16;
 
+export const QUEUES_PREFIX = "quorate/queues/";
+
 /** The keys that store a job queue. All keys of one job end with its name: its padded number. */
 export class JobKeys {
   /** Key with the number of the last job. Each new job gets the next number. */
@@ -16,7 +18,7 @@ export class JobKeys {
   readonly #prefix: string;
 
   constructor(queue: string) {
-    this.#prefix = `quorate/queues/${queue}/`;
+    this.#prefix = `${QUEUES_PREFIX}${queue}/`;
     this.counter = `${this.#prefix}last`;
     this.jobsPrefix = `${this.#prefix}jobs/`;
     this.workerLocksPrefix = `${this.#prefix}workers/`;

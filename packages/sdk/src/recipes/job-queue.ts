@@ -1,6 +1,6 @@
 import { argument, QuorateError, warn } from "@quorate/base";
 import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
-import { compare, type KvEntry, type Operation, operation } from "@quorate/kv";
+import { type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import { findParts } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
@@ -8,9 +8,9 @@ import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
 import type { AnyJobHandler, WorkOptions } from "./job.ts";
 import { JobKeys, jobName } from "./job-keys.ts";
-import { JobWorker } from "./job-worker.ts";
+import { type JobRunner, JobWorker } from "./job-worker.ts";
 import { NAME_RULE } from "./name-rule.ts";
-import { dataOfFailure } from "./stored-job.ts";
+import { retryRecord, scanPresent } from "./queue-admin.ts";
 import { toolsOf } from "./tools.ts";
 
 /** Options of `JobQueue.add`. */
@@ -57,7 +57,7 @@ export interface JobQueue<T> {
  */
 export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
   argument.checkArguments("jobQueue", { name: NAME_RULE }, [name]);
-  return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, new JobKeys(name)) as JobQueue<T>, {
+  return argument.withCheckedArguments("jobQueue", new KvJobQueue<T>(quorate, name) as JobQueue<T>, {
     add: {
       data: (value) => (JSON.stringify(value) === undefined ? "a value that JSON can represent" : ""),
       options: argument.options({
@@ -67,21 +67,19 @@ export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {
         operations: argument.listOf(argument.fields({})),
       }),
     },
-    work: {
-      handle: argument.callback,
-      options: argument.options({
-        concurrency: argument.wholeNumber(1, 10_000),
-        visibilityTimeoutMs: argument.wholeNumber(1_000, 86_400_000),
-        attemptsMax: argument.wholeNumber(1),
-        retryMs: argument.wholeNumber(1, 86_400_000),
-        signal: argument.abortSignal,
-        onFailed: argument.callback,
-      }),
-    },
+    work: { handle: argument.callback, options: argument.anything },
     retryFailed: { options: (value) => (isOptions(value) ? RETRY_OPTIONS(value) : "") },
   });
 }
 
+const WORK_OPTIONS = argument.options({
+  concurrency: argument.wholeNumber(1, 10_000),
+  visibilityTimeoutMs: argument.wholeNumber(1_000, 86_400_000),
+  attemptsMax: argument.wholeNumber(1),
+  retryMs: argument.wholeNumber(1, 86_400_000),
+  signal: argument.abortSignal,
+  onFailed: argument.callback,
+});
 const RETRY_OPTIONS = argument.options(CALL_OPTIONS);
 
 function isOptions(value: unknown): value is CallOptions {
@@ -90,11 +88,13 @@ function isOptions(value: unknown): value is CallOptions {
 
 class KvJobQueue<T> implements JobQueue<T> {
   readonly #quorate: Quorate;
+  readonly #name: string;
   readonly #keys: JobKeys;
 
-  constructor(quorate: Quorate, keys: JobKeys) {
+  constructor(quorate: Quorate, name: string) {
     this.#quorate = quorate;
-    this.#keys = keys;
+    this.#name = name;
+    this.#keys = new JobKeys(name);
   }
 
   async add(data: T, options: AddJobOptions = {}): Promise<number> {
@@ -131,59 +131,47 @@ class KvJobQueue<T> implements JobQueue<T> {
     }
   }
 
-  async work(handle: AnyJobHandler<T>, options: WorkOptions = {}): Promise<void> {
-    // Destructuring also applies the defaults to options that are set to undefined. A spread does not.
-    const {
-      concurrency = 1,
-      visibilityTimeoutMs = 60_000,
-      attemptsMax = 5,
-      retryMs = 1_000,
-      signal = new AbortController().signal,
-      onFailed = warn,
-    } = options;
-    const allOptions = { concurrency, visibilityTimeoutMs, attemptsMax, retryMs, signal, onFailed };
-    // When the session of this process ends, other workers can take the jobs of this worker. So the
-    // worker must stop before that. For this purpose, it holds a lock that belongs to the same
-    // session and that nobody else uses. `whileHolding` aborts `lost` before this lock can be lost.
-    const name = `${this.#keys.workerLocksPrefix}${toolsOf(this.#quorate).newId()}`;
-    await whileHolding(this.#quorate, name, signal, (lost, held) =>
-      new JobWorker(this.#quorate, this.#keys, handle, allOptions, lost, held).run(),
-    );
+  work(handle: AnyJobHandler<T>, options: WorkOptions = {}): Promise<void> {
+    return runWorker<T>(this.#quorate, this.#name, { run: (job, signal) => handle(job, signal) }, options);
   }
 
   async retryFailed(given?: unknown): Promise<number> {
     const options = callOptionsOf(isOptions(given) ? given : {});
     const { kv } = this.#quorate;
     let count = 0;
-    for await (const record of this.#failedRecords(options)) {
-      const { key, modRevision } = record;
-      const name = this.#keys.nameOf(key);
-      const dataKey = this.#keys.failedDataKey(name);
-      const data = dataOfFailure(record) ?? (await kv.get(dataKey, options))?.value;
-      if (data === undefined) {
-        // Another process may have put the job back meanwhile.
-        if ((await kv.get(key, options))?.modRevision === modRevision)
-          warn(new Error(`${key} holds no job, and was left as it is`));
-        continue;
-      }
-      const { succeeded } = await kv
-        .transaction()
-        .when(compare.modRevision(key, "=", modRevision))
-        .do(operation.delete(key), operation.delete(dataKey), operation.put(this.#keys.jobKey(name), data))
-        .commit(options);
-      if (succeeded) count += 1;
+    for await (const record of scanPresent(kv, this.#keys.failedJobsPrefix, options)) {
+      const result = await retryRecord(kv, this.#keys, record, options);
+      if (result === "done") count += 1;
+      if (result === "no job") warn(new Error(`${record.key} holds no job, and was left as it is`));
     }
     return count;
   }
+}
 
-  /** Unlike `scan`, reads each page in the present: the writes between two pages may exceed the history. */
-  async *#failedRecords(options: CallOptions): AsyncGenerator<KvEntry> {
-    const range = { prefix: this.#keys.failedJobsPrefix };
-    for (let after = ""; ;) {
-      const page = await this.#quorate.kv.range(range, { ...options, after });
-      yield* page.entries;
-      if (page.next === "") return;
-      after = page.next;
-    }
-  }
+/** Runs the jobs of a queue until `options.signal` aborts. */
+export async function runWorker<T>(
+  quorate: Quorate,
+  queue: string,
+  runner: JobRunner<T>,
+  options: WorkOptions = {},
+): Promise<void> {
+  argument.checkArguments("jobQueue.work", { options: WORK_OPTIONS }, [options]);
+  // Destructuring also applies the defaults to options that are set to undefined. A spread does not.
+  const {
+    concurrency = 1,
+    visibilityTimeoutMs = 60_000,
+    attemptsMax = 5,
+    retryMs = 1_000,
+    signal = new AbortController().signal,
+    onFailed = warn,
+  } = options;
+  const allOptions = { concurrency, visibilityTimeoutMs, attemptsMax, retryMs, signal, onFailed };
+  const keys = new JobKeys(queue);
+  // When the session of this process ends, other workers can take the jobs of this worker. So the
+  // worker must stop before that. For this purpose, it holds a lock that belongs to the same
+  // session and that nobody else uses. `whileHolding` aborts `lost` before this lock can be lost.
+  const name = `${keys.workerLocksPrefix}${toolsOf(quorate).newId()}`;
+  await whileHolding(quorate, name, signal, (lost, held) =>
+    new JobWorker(quorate, keys, runner, allOptions, lost, held).run(),
+  );
 }

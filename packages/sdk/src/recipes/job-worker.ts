@@ -12,10 +12,20 @@ import { LocalLease } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { DueJobs } from "./due-jobs.ts";
 import { isTransient, pauseAfter, retryWhileDiskFull } from "./holding.ts";
-import type { AnyJobHandler, Job, WorkOptions } from "./job.ts";
+import type { Job, WorkOptions } from "./job.ts";
 import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
+
+/** What a worker does with its jobs. `revision` is the one that created the job; numbers repeat after a restore. */
+export interface JobRunner<T> {
+  /** Returns what a `JobHandler` may. */
+  run(job: Job<T>, signal: AbortSignal, revision: number): unknown;
+  /** Called before a job fails for good. Returns false if it has succeeded after all. */
+  giveUp?(revision: number): Promise<boolean>;
+  /** Called once the job has left the queue. Never rejects. */
+  forget?(revision: number): Promise<void>;
+}
 
 /** A job that this worker has taken. */
 interface Claim {
@@ -48,7 +58,7 @@ export class JobWorker<T> {
   readonly #quorate: Quorate;
   readonly #tools: RecipeTools;
   readonly #keys: JobKeys;
-  readonly #handle: AnyJobHandler<T>;
+  readonly #runner: JobRunner<T>;
   readonly #options: Required<WorkOptions>;
   readonly #lockLost: AbortSignal;
   readonly #held: HeldLock;
@@ -63,7 +73,7 @@ export class JobWorker<T> {
   constructor(
     quorate: Quorate,
     keys: JobKeys,
-    handle: AnyJobHandler<T>,
+    runner: JobRunner<T>,
     options: Required<WorkOptions>,
     lost: AbortSignal,
     held: HeldLock,
@@ -71,7 +81,7 @@ export class JobWorker<T> {
     this.#quorate = quorate;
     this.#tools = toolsOf(quorate);
     this.#keys = keys;
-    this.#handle = handle;
+    this.#runner = runner;
     this.#options = options;
     this.#lockLost = lost;
     this.#held = held;
@@ -192,7 +202,7 @@ export class JobWorker<T> {
     try {
       if (parsed instanceof Error) throw parsed;
       if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
-      const returned = await Promise.race([this.#handle(job, limit.signal), limit.expired]);
+      const returned = await Promise.race([this.#runner.run(job, limit.signal, entry.createRevision), limit.expired]);
       if (returned === EXPIRED || !(await this.#finish(claim, operationsIn(returned)))) throw tooLateError(job.id);
     } catch (thrown) {
       const error = toError(thrown);
@@ -206,8 +216,10 @@ export class JobWorker<T> {
   async #recordFailure(claim: Claim, error: Error, isFinal: boolean): Promise<void> {
     const ttlMs = Math.min(this.#options.retryMs * 2 ** (claim.attempt - 1), RETRY_MS_MAX);
     try {
-      if (isFinal) await this.#finish(claim, storeFailure(this.#keys, claim.entry, error));
-      else await this.#commit(claim, [operation.put(this.#keys.takenKey(claim.name), "failed", { ttlMs })]);
+      if (isFinal) {
+        const hasFailed = (await this.#runner.giveUp?.(claim.entry.createRevision)) ?? true;
+        await this.#finish(claim, hasFailed ? storeFailure(this.#keys, claim.entry, error) : []);
+      } else await this.#commit(claim, [operation.put(this.#keys.takenKey(claim.name), "failed", { ttlMs })]);
     } catch (thrown) {
       // The claim expires, and the job is then tried again.
       if (!isTransient(thrown)) warn(toError(thrown));
@@ -227,10 +239,12 @@ export class JobWorker<T> {
   /**
    * Removes a job, and applies `operations` in the same step. Returns false if the claim has ended.
    */
-  #finish(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
+  async #finish(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
     const { name } = claim;
     const removed = [this.#keys.jobKey(name), this.#keys.takenKey(name), this.#keys.attemptsKey(name)];
-    return this.#commit(claim, [...removed.map((key) => operation.delete(key)), ...operations]);
+    if (!(await this.#commit(claim, [...removed.map((key) => operation.delete(key)), ...operations]))) return false;
+    await this.#runner.forget?.(claim.entry.createRevision);
+    return true;
   }
 
   /** Applies `operations` if the claim still exists; otherwise returns false. */

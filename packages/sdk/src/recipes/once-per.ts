@@ -2,7 +2,8 @@ import { argument, QuorateError } from "@quorate/base";
 import type { AcquireOptions, HeldLock } from "@quorate/lock";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
-import { type Calendar, checkCalendar, parseCalendar } from "./calendar.ts";
+import { checkCalendar, parseCalendar } from "./calendar.ts";
+import type { Calendar } from "./calendar-types.ts";
 import { HoldingGuard } from "./holding.ts";
 import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
 

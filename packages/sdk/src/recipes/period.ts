@@ -85,8 +85,10 @@ export async function checkPeriod(
   return { isDue: true, record: () => recordRun(quorate, held, run) };
 }
 
+export const RUNS_PREFIX = "quorate/runs/";
+
 export function runKey({ names }: HeldLock): string {
-  return `quorate/runs/${names[0]}`;
+  return RUNS_PREFIX + names[0];
 }
 
 /** Returns false if the lock was lost. */

@@ -2,7 +2,7 @@ import { argument, QuorateError, type Signature } from "@quorate/base";
 import { PARTICIPANT, type Participant, type Transactional } from "@quorate/machine";
 import type { TransactionContext } from "./contest.ts";
 
-const { abortSignal, callback, duration, options } = argument;
+const { abortSignal, duration, options } = argument;
 const callOptions = options({ timeoutMs: duration, signal: abortSignal });
 
 function primitive(value: unknown): string {
@@ -11,7 +11,6 @@ function primitive(value: unknown): string {
 
 export const CALL_ARGUMENTS: Signature = { options: options({ expect: primitive }) };
 export const COMMIT_ARGUMENTS: Signature = { options: callOptions };
-export const TRANSACT_ARGUMENTS: Signature = { run: callback, options: callOptions };
 
 export function participantOf<Command, Result, View, Condition>(
   { connection }: Pick<TransactionContext, "connection">,

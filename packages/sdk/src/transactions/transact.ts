@@ -1,4 +1,4 @@
-import { argument, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import {
   type CallOptions,
   type MachineAccess,
@@ -13,7 +13,7 @@ import {
   type TransactionScope,
 } from "@quorate/machine";
 import { isOneKey, overlaps } from "@quorate/ranges";
-import { misuse, participantOf, TRANSACT_ARGUMENTS } from "./arguments.ts";
+import { misuse, participantOf } from "./arguments.ts";
 import { Contest, type TransactionContext } from "./contest.ts";
 import { abortError, throwNotApplied, type TryAbort } from "./errors.ts";
 import { accessOf, requireFewParts, tryCommit } from "./try-commit.ts";
@@ -22,10 +22,27 @@ const MISSING_AWAIT =
   "transact: its function returned while a read was still open, so its writes may be incomplete. Await every read. " +
   "forEach does not wait for an async callback: use for…of or Promise.all.";
 
-/** The argument of the function of `transact`. */
-export interface Transaction {
+interface Targets {
   /** Returns a room or a keyspace whose reads are checked at the commit, and whose writes wait for it. */
-  in<View>(target: Transactional<never, unknown, View>): View;
+  readonly in: <View>(target: Transactional<never, unknown, View>) => View;
+}
+
+/** One run of the function of a transaction. */
+export interface TransactionRun extends Targets {
+  /**
+   * Returns what this run keeps under `name`, and creates it if need be. After the function has returned, `flush` may
+   * still read and write through its own `Targets`.
+   */
+  buffer<T>(name: string, create: () => T, flush: (buffered: T, last: Targets) => Promise<void>): T;
+  /** Must be called at each use of a buffer, so that a missing `await` is noticed. */
+  noteUse(): void;
+}
+
+export type Transact = <T>(run: (transaction: TransactionRun) => T | Promise<T>, options: CallOptions) => Promise<T>;
+
+interface Buffer {
+  readonly content: unknown;
+  flush(last: Targets): Promise<void>;
 }
 
 interface Read {
@@ -33,18 +50,17 @@ interface Read {
   readonly check: ReadCheck;
 }
 
-/** Implements `Quorate.transact`. */
+/** Runs `run` until its reads hold at the commit. */
 export async function transact<T>(
   context: TransactionContext,
-  run: (transaction: Transaction) => T | Promise<T>,
-  options: CallOptions = {},
+  run: (transaction: TransactionRun) => T | Promise<T>,
+  options: CallOptions,
 ): Promise<T> {
-  argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
   const contest = new Contest(context, options);
   return contest.run(async () => {
     for (let claimed: readonly MachineAccess[] | null = null; ;) {
-      const scope: Scope = new Scope(contest, claimed);
-      const ended = await scope.run(() => run({ in: (target) => participantOf(context, "tx.in", target).view(scope) }));
+      const scope: Scope = new Scope(context, contest, claimed);
+      const ended = await scope.run(() => run(scope));
       const abort = ended.status === "fulfilled" ? await scope.commit() : await scope.explain(ended.reason);
       if (abort === null && ended.status === "fulfilled") return ended.value;
       if (abort === null) throw (ended as PromiseRejectedResult).reason;
@@ -55,11 +71,13 @@ export async function transact<T>(
   });
 }
 
-/** One run of the function. */
-class Scope implements TransactionScope {
+class Scope implements TransactionRun {
   /** The spans that the function has tried to read or write. */
   readonly accesses: MachineAccess[] = [];
+  readonly in: Targets["in"];
+  readonly #context: TransactionContext;
   readonly #contest: Contest;
+  readonly #buffers = new Map<string, Buffer>();
   /** The spans that were claimed for this run; null before the first conflict. */
   readonly #claimed: readonly MachineAccess[] | null;
   readonly #reads: Read[] = [];
@@ -72,7 +90,9 @@ class Scope implements TransactionScope {
    */
   #state: "open" | "returned" | "left-behind" | "closed" = "open";
 
-  constructor(contest: Contest, claimed: readonly MachineAccess[] | null) {
+  constructor(context: TransactionContext, contest: Contest, claimed: readonly MachineAccess[] | null) {
+    this.#context = context;
+    this.in = this.#createTargets(() => this.noteUse()).in;
     this.#contest = contest;
     this.#claimed = claimed;
   }
@@ -83,9 +103,11 @@ class Scope implements TransactionScope {
       const value = await this.#contest.runFunction(run);
       this.#state = this.#openReads.size > 0 ? "left-behind" : "returned";
       // A callback whose read has ended in this turn may not have continued yet.
-      if (this.#reads.length > 0) await new Promise<void>((resolve) => this.#contest.clock.endOfTurn(resolve));
+      if (this.#reads.length + this.#buffers.size > 0)
+        await new Promise<void>((resolve) => this.#contest.clock.endOfTurn(resolve));
       if (this.#state === "returned") {
         this.#state = "closed";
+        if (this.#buffers.size > 0) await this.#contest.runFunction(() => this.#flush());
         return { status: "fulfilled", value };
       }
     } catch (reason) {
@@ -99,13 +121,44 @@ class Scope implements TransactionScope {
     throw misuse(MISSING_AWAIT);
   }
 
-  read<T>(
+  buffer<T>(name: string, create: () => T, flush: (buffered: T, last: Targets) => Promise<void>): T {
+    if (!this.#buffers.has(name)) {
+      const content = create();
+      this.#buffers.set(name, { content, flush: (last) => flush(content, last) });
+    }
+    return this.#buffers.get(name)!.content as T;
+  }
+
+  noteUse(): void {
+    if (this.#state === "closed")
+      throw misuse(
+        "transact: this run of its function has ended, so tx cannot be used any more. Await all that uses tx.",
+      );
+    if (this.#state === "returned") this.#state = "left-behind";
+  }
+
+  #createTargets(noteUse: () => void): Targets {
+    const scope: TransactionScope = {
+      read: (machine, span, run) => this.#read(noteUse, machine, span, run),
+      write: (command) => (noteUse(), this.#write(command)),
+    };
+    return { in: (target) => participantOf(this.#context, "tx.in", target).view(scope) };
+  }
+
+  async #flush(): Promise<void> {
+    const last = this.#createTargets(() => undefined);
+    await Promise.all([...this.#buffers.values()].map((buffer) => buffer.flush(last)));
+  }
+
+  #read<T>(
+    noteUse: () => void,
     machine: string,
     span: Span,
     run: (options: ReadOptions) => Promise<{ readonly value: T; readonly checks: readonly ReadCheck[] }>,
   ): Promise<T> {
     const reading = (async (): Promise<T> => {
-      this.#noteUse({ machine, span, writes: false });
+      noteUse();
+      this.accesses.push({ machine, span, writes: false });
       if (this.#writes.some((write) => machineNameOf(write.address) === machine && overlaps(write.span, span)))
         throw misuse(
           "transact: the transaction reads a key that it has written, and would not see that write. Read first.",
@@ -121,8 +174,8 @@ class Scope implements TransactionScope {
     return reading;
   }
 
-  write(command: PlannedCommand<unknown>): void {
-    this.#noteUse(accessOf(command));
+  #write(command: PlannedCommand<unknown>): void {
+    this.accesses.push(accessOf(command));
     this.#writes.push(command);
     requireFewParts(this.#reads.length + this.#writes.length);
   }
@@ -178,14 +231,5 @@ class Scope implements TransactionScope {
     if (this.#keysRead <= READ_KEYS_MAX) return;
     const message = `The transaction has read more than ${READ_KEYS_MAX} keys, so it was not sent. Split it.`;
     throw new QuorateError("TOO_LARGE", "not-applied", message, { keys: this.#keysRead, keysMax: READ_KEYS_MAX });
-  }
-
-  #noteUse(access: MachineAccess): void {
-    if (this.#state === "closed")
-      throw misuse(
-        "transact: this run of its function has ended, so tx cannot be used any more. Await all that uses tx.",
-      );
-    if (this.#state === "returned") this.#state = "left-behind";
-    this.accesses.push(access);
   }
 }

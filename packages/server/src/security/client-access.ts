@@ -1,4 +1,6 @@
+import { APP_MACHINE } from "@quorate/app";
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
+import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
 import { coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
 import type { NameSet, Permission } from "./permission.ts";
@@ -6,11 +8,11 @@ import { allowsRooms } from "./room-permissions.ts";
 import { SessionQuota } from "./session-quota.ts";
 import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.ts";
 
-const ALL_RIGHTS: Rights = { isAdmin: true, isCurrent: () => true, findRefusal: () => "", countSession: () => true };
+const OPERATOR_RIGHTS = withoutDeploys(ALL_RIGHTS, "a certificate allows no deploy: use a token with --deploy");
 
 /**
- * Admits clients by their token or certificate. A certificate of this cluster allows everything. A
- * client with a token gets the rights of the token alone, even if it also has a certificate.
+ * Admits clients by their token or certificate. A certificate of this cluster allows everything but a
+ * deploy. A client with a token gets the rights of the token alone, even if it also has a certificate.
  */
 export class ClientAccess implements Access {
   readonly #cluster: string;
@@ -52,7 +54,7 @@ export class ClientAccess implements Access {
   }
 
   admit(credential: string, owner: CertificateOwner | null): Rights | string {
-    if (credential === "") return this.#isOperator(owner) ? ALL_RIGHTS : "a token or a certificate is needed here";
+    if (credential === "") return this.#isOperator(owner) ? OPERATOR_RIGHTS : "a token or a certificate is needed here";
     const hash = hashOf(credential);
     const token = this.#tokens.get(hash);
     if (token === undefined) return "this token is not known here";
@@ -65,6 +67,8 @@ export class ClientAccess implements Access {
       isAdmin: token.admin,
       isCurrent: () => this.#tokens.get(hash) === token,
       findRefusal: (frame) => {
+        if (token.deploy !== true && isDeployFrame(frame))
+          return `token "${token.name}" does not allow a deploy (--deploy)`;
         if (token.admin) return "";
         const missingPermission = framePermissions(frame).find((permission) => !allows(token, permission));
         return missingPermission === undefined
@@ -98,6 +102,8 @@ export function allows(grants: Grants, permission: Permission): boolean {
   switch (permission.role) {
     case "admin":
       return false;
+    case "plan-deploy":
+      return grants.deploy === true;
     case "metrics":
       return grants.metrics;
     case "machine":
@@ -133,11 +139,13 @@ function covers(prefix: string, names: NameSet): boolean {
 function describe(permission: Permission): string {
   switch (permission.role) {
     case "admin":
+    case "plan-deploy":
       return "this: it needs the role admin";
     case "machine": {
       const use = permission.rooms();
       const machine = `the state machine "${permission.name}"`;
       if (use === null || use.role === "locate") return machine;
+      if (permission.name === APP_MACHINE) return `the rooms ${JSON.stringify(use.prefix)} (--${use.role}-room)`;
       const rooms = JSON.stringify(`${permission.name}/${use.prefix}`);
       return `${machine}, nor ${use.role === "read" ? "reading" : "writing"} ${rooms} (--${use.role}-room)`;
     }

@@ -1,3 +1,4 @@
+import { APP_MACHINE, CODE_MACHINE, codeCodecs } from "@quorate/app";
 import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
 import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
@@ -41,6 +42,10 @@ const { codecs: lockCodecs } = lockMachine;
 /** The permissions for machines that only nodes and operators may use. */
 const ADMIN_ONLY: MachinePermissions = { command: () => ADMIN, query: () => ADMIN, watch: () => ADMIN };
 
+const PLANS_DEPLOY: readonly Permission[] = [{ role: "plan-deploy" }];
+/** Whoever may use any room may learn which ones are deployed. */
+const USES_APP: readonly Permission[] = [{ role: "machine", name: APP_MACHINE, rooms: () => ({ role: "locate" }) }];
+
 const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<string, MachinePermissions>([
   [
     KV_NAME,
@@ -70,7 +75,16 @@ const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<
   // clients.
   [SESSION_MACHINE, { command: () => NO_PERMISSIONS, query: () => ADMIN, watch: () => ADMIN }],
   // The catalog decides which nodes keep data. Clients get the map of the groups from the nodes.
-  [catalogMachine.name, ADMIN_ONLY],
+  [catalogMachine.name, { ...ADMIN_ONLY, query: () => PLANS_DEPLOY }],
+  // Frames that bring code also need the right `deploy`, which `ClientAccess` checks first.
+  [
+    CODE_MACHINE,
+    {
+      ...ADMIN_ONLY,
+      command: () => PLANS_DEPLOY,
+      query: (bytes) => (codeCodecs.query.decode(bytes).kind === "about" ? USES_APP : PLANS_DEPLOY),
+    },
+  ],
   [RANGES_MACHINE, ADMIN_ONLY],
   [DATE_MACHINE, ADMIN_ONLY],
   [EFFECTS_MACHINE, ADMIN_ONLY],

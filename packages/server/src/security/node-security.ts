@@ -18,6 +18,7 @@ export interface SecurityOptions {
   readonly tls?: string;
   readonly tokens?: string;
   readonly insecure?: boolean;
+  readonly allowDeploy?: boolean;
 }
 
 /**
@@ -27,15 +28,20 @@ export interface SecurityOptions {
  * @param addresses - where this node listens, and the addresses of all nodes.
  * @throws QuorateError `BAD_OPTION`. Its message explains how to create certificates.
  */
-export function checkAddresses({ cluster, tls, insecure }: SecurityOptions, addresses: readonly string[]): void {
+export function checkAddresses(
+  { cluster, tls, insecure, allowDeploy }: SecurityOptions,
+  addresses: readonly string[],
+): void {
   const exposed = addresses.find((address) => !isLoopback(address));
-  if (exposed === undefined || tls !== undefined || insecure === true) return;
+  if (exposed === undefined || tls !== undefined || (insecure === true && allowDeploy !== true)) return;
   throw new QuorateError(
     "BAD_OPTION",
     "not-applied",
     `${exposed} can be reached from other machines, and without TLS everybody there could read and change everything. ` +
       `Make certificates with "quorate certs --cluster ${shellWord(cluster)} --peers ID=HOST:PORT,…", and start each node with --tls FOLDER (tls: "FOLDER"). ` +
-      `If you trust everybody in that network, set --insecure (insecure: true)`,
+      (allowDeploy === true
+        ? "With --allow-deploy, they could also run code on this machine, so --insecure is not enough"
+        : "If you trust everybody in that network, set --insecure (insecure: true)"),
     { address: exposed },
   );
 }

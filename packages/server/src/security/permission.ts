@@ -26,6 +26,8 @@ export type Permission =
   | { readonly role: "any-lock" }
   /** To read the metrics of a node. */
   | { readonly role: "metrics" }
+  /** To read what the checks of a deploy need. Admins may, too. */
+  | { readonly role: "plan-deploy" }
   | { readonly role: "admin" };
 
 /** Required by requests that concern the whole cluster. */

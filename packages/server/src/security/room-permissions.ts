@@ -1,3 +1,4 @@
+import { APP_MACHINE } from "@quorate/app";
 import { decodeCbor } from "@quorate/base";
 import { isRoomEdit, isRoomUpload, type Span } from "@quorate/machine";
 import { isOneKey, roomOfRoutingKey, routingKeyOfRoom } from "@quorate/ranges";
@@ -49,9 +50,14 @@ export function parseRoomGrant(grant: string): { readonly machine: string; reado
   return end < 1 ? null : { machine: grant.slice(0, end), prefix: grant.slice(end + 1) };
 }
 
-export function allowsRooms({ readRoom = [], writeRoom = [] }: Grants, machine: string, use: RoomUse | null): boolean {
+export function allowsRooms(grants: Grants, machine: string, use: RoomUse | null): boolean {
+  const { readRoom = [], writeRoom = [], deploy = false } = grants;
   if (use === null) return false;
+  // A deploy tries its migrations on copies of the rooms.
+  if (deploy && machine === APP_MACHINE && use.role !== "write") return true;
   const covers = (grant: string): boolean => {
+    // The keys of deployed rooms have the form of a grant: NAME/ID.
+    if (machine === APP_MACHINE && (use.role === "locate" || use.prefix.startsWith(grant))) return true;
     const granted = parseRoomGrant(grant);
     return granted?.machine === machine && (use.role === "locate" || use.prefix.startsWith(granted.prefix));
   };

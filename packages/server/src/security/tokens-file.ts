@@ -34,6 +34,7 @@ const TOKEN_FIELDS = {
   machines: names,
   metrics: nullish(flag, false),
   admin: nullish(flag, false),
+  deploy: optional(flag),
 };
 
 /**

@@ -24,8 +24,10 @@ export interface Grants {
   readonly machines: readonly string[];
   /** Whether the metrics of the nodes may be read. */
   readonly metrics: boolean;
-  /** Whether everything is allowed. */
+  /** Whether everything but a deploy is allowed. */
   readonly admin: boolean;
+  /** Whether code may be put on the nodes. Absent if false, as above. */
+  readonly deploy?: boolean | undefined;
 }
 
 /** A token as stored in the tokens file. */
@@ -47,6 +49,7 @@ export function allowsRequests(grants: Grants): boolean {
   const { admin, read, write, lock, machines, readKeyspace, writeKeyspace, readRoom, writeRoom } = grants;
   return (
     admin ||
+    grants.deploy === true ||
     [read, write, lock, machines, readKeyspace, writeKeyspace, readRoom, writeRoom].some(
       (names = []) => names.length > 0,
     )

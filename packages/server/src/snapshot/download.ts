@@ -87,11 +87,11 @@ async function planDownloads(
   history.needsPause ||= await isAnyEntangled(quorate, keyedGroups, timeoutMs || TIMEOUT_MS);
   const { needsPause, misses } = history;
   const pausesMain = needsPause && (await hasEffects(quorate, MAIN_GROUP, { timeoutMs }));
-  const paused = pausesMain ? [...keyedGroups, MAIN_GROUP] : keyedGroups;
-  const frozen = needsPause ? await freezeGroups(quorate, paused, { clock, id, sources, timeoutMs, misses }) : [];
+  const freezing = { clock, id, sources, timeoutMs, misses, pausesMain };
+  const frozen = needsPause ? await freezeGroups(quorate, keyedGroups, freezing) : [];
   const download = createDownload(quorate, clock, options, sources, timeoutMs);
   const save: Download = async (group, minRevision, writer) => {
-    const place = frozen[paused.indexOf(group)];
+    const place = frozen[group - MAIN_GROUP];
     if (place === undefined) return download(group, minRevision, writer);
     try {
       await downloadFrom(quorate, clock, place, { group, minRevision: 0, timeoutMs }, writer);

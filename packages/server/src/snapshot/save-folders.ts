@@ -4,7 +4,7 @@ import { createReadOnlyNodeDisk } from "@quorate/log/node";
 import { MAIN_GROUP } from "@quorate/ranges";
 
 import { SAVE_FOLDERS_ARGUMENTS } from "../arguments.ts";
-import { machinesWithActors } from "../with-actors.ts";
+import { machinesOfNode } from "../node-machines.ts";
 import { planSalvage } from "./salvage-cluster.ts";
 import { writeSavedFile } from "./saved-file.ts";
 import { promiseOf } from "./saved-snapshots.ts";
@@ -42,7 +42,7 @@ export interface SavedFolders extends SavedCluster {
 export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFolders> {
   argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);
   const { data, file, skippedSteps = [] } = options;
-  const machines = machinesWithActors(options);
+  const machines = machinesOfNode(options);
   const plan = await planSalvage(await openFolders(data), {
     machines,
     skippedSteps,

@@ -27,6 +27,8 @@ export interface SaveFoldersOptions {
   readonly machines?: readonly MachineDefinition<Shape>[];
   /** Whether the nodes ran with the option `actors`. The default is false. */
   readonly actors?: boolean;
+  /** Whether they ran with `allowDeploy`. The deployed code then runs in this process. The default is false. */
+  readonly allowDeploy?: boolean;
   /** Steps to leave out because they never end (see `NodeOptions`). The default is none. */
   readonly skippedSteps?: readonly { readonly group: number; readonly slot: number; readonly index: number }[];
 }

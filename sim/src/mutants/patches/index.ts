@@ -76,6 +76,7 @@ import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
 import { lossBugs } from "./190-losses.ts";
 import { effectBugs } from "./200-effects.ts";
+import { deployBugs } from "./220-deploys.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -160,4 +161,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...rangeBugs,
   ...lossBugs,
   ...effectBugs,
+  ...deployBugs,
 ];

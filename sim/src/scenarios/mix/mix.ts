@@ -8,6 +8,7 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import { awaitRecovery } from "../recovery.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
+import { ON_PURPOSE } from "../workloads/deployed-app.ts";
 import { WORKLOADS } from "../workloads/index.ts";
 import { eventually, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
 import { GroupGhost } from "./group-ghost.ts";
@@ -71,8 +72,10 @@ export class Mix {
       machines: [...this.machines, ...(machines as MachineDefinition<Shape>[])],
       rangeLimits: { ...RANGE_LIMITS, ...limitsOfPart("ranges", run.config.lowLimits) },
       hooks: {
-        onMachineFault: (group, { machine, during, error }) =>
-          run.fail("X3", `${machine} in group ${group} fails during ${during}: ${String(error)}`),
+        onMachineFault(group, { machine, during, error }) {
+          if (!String(error).includes(ON_PURPOSE))
+            run.fail("X3", `${machine} in group ${group} fails during ${during}: ${String(error)}`);
+        },
       },
     };
   }
@@ -123,7 +126,7 @@ export class Mix {
   async settle(cluster: VirtualCluster = this.#cluster!, ghost: GroupGhost = this.ghost): Promise<void> {
     await awaitRecovery(cluster);
     if (this.workloads.length === 0) return;
-    const machines = [KEYSPACE_MACHINE, ...this.machines.map(({ name }) => name)];
+    const machines = [KEYSPACE_MACHINE, ...this.machines.filter(({ sharding }) => sharding).map(({ name }) => name)];
     await eventually(this.#run, "V4", CLEAN_UP_MS, () => ghost.describeLeftovers());
     await eventually(this.#run, "R1", CLEAN_UP_MS, () => ghost.describeGap(machines));
   }

@@ -4,11 +4,13 @@ import { createBallast } from "./ballast.ts";
 import { accounts, createBank } from "./bank.ts";
 import { lists } from "./cells.ts";
 import { counters } from "./counters.ts";
+import { deploys } from "./deploys.ts";
 import { effects } from "./effects.ts";
 import { jobs } from "./jobs.ts";
 import { Lists } from "./lists.ts";
 import { locks } from "./locks.ts";
 import { createSeats } from "./seats.ts";
+import { tables } from "./tables.ts";
 import { createTickets } from "./tickets.ts";
 import { alarms, Timers } from "./timers.ts";
 import { createVisits, visited } from "./visits.ts";
@@ -49,4 +51,6 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   actors,
   jobs,
   locks,
+  tables,
+  deploys,
 };

@@ -131,6 +131,20 @@ export interface KeyedOptions {
   readonly endsSessionsOnMove?: boolean;
 }
 
+/** What the rooms of one log do differently if their code is state of that log, and so can change at any step. */
+export interface RoomHooks<State, Command, Result, Query, Answer> {
+  /** Replaces the reducer of the definition. */
+  readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
+  /** A timer that throws or is skipped fires again after this time. */
+  readonly timerRetryMs: number;
+  /** Returns what watches and lists show in place of a state. */
+  present(state: State, key: string): unknown;
+  /** Identifies the code in force. It moves with the rooms. */
+  codeId(): number;
+  /** Calls `notReady` unless this log may import rooms that come from code `id`. */
+  requireCodeId(id: number): void;
+}
+
 /** Many small state machines of one kind, one for each key. Made by `keyed`. */
 export interface KeyedMachineDefinition<State, Command, Result, Query = null, Answer = State> extends MachineDefinition<
   KeyedShape<State, Command, Result, Query, Answer>

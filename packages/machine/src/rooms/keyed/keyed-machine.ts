@@ -14,7 +14,13 @@ import type {
   Watcher,
 } from "../../contract/state-machine.ts";
 import { AnswerPieces } from "./answer-pieces.ts";
-import type { KeyedConvertCommand, FullKeyedDefinition, KeyedPageQuery, FullKeyedShape } from "./definition.ts";
+import type {
+  KeyedConvertCommand,
+  FullKeyedDefinition,
+  KeyedPageQuery,
+  FullKeyedShape,
+  RoomHooks,
+} from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
 import type { KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
@@ -56,6 +62,7 @@ export interface KeyedMachineParts<State, Command, Result, Query, Answer> {
   readonly definition: FullKeyedDefinition<State, Command, Result, Query, Answer>;
   readonly context: MachineContext;
   readonly reducer: TimedReducer<State, Command, Result, Query, Answer>;
+  readonly hooks: RoomHooks<State, Command, Result, Query, Answer> | null;
   readonly states: KeyStates<State>;
   readonly warn: (what: string) => void;
 }
@@ -76,6 +83,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   readonly #context: MachineContext & LogServices;
   readonly #group: number;
   readonly #reducer: TimedReducer<State, Command, Result, Query, Answer>;
+  readonly #hooks: RoomHooks<State, Command, Result, Query, Answer> | null;
   readonly #states: KeyStates<State>;
   /** The state of every key that is not in `#states`, in the format of `#version`. */
   #initial: State;
@@ -100,6 +108,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#context = parts.context;
     this.#group = parts.context.group ?? 1;
     this.#reducer = parts.reducer;
+    this.#hooks = parts.hooks;
     this.#states = parts.states;
     this.#initialBytes = head.initial;
     this.#initial = parts.reducer.decode(head.initial);
@@ -107,7 +116,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#version = version;
     this.#pieces = new AnswerPieces(parts.definition.name, parts.context.resultBytesMax);
     this.#uploads = new RoomUploads(head.uploads);
-    this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek: (stored) => this.#peek(stored) });
+    const peek = (stored: StoredKey<State>): State => this.#present(this.#peek(stored), stored.key);
+    this.#feed = new RoomFeed({ ...parts, name: parts.definition.name, peek });
     parts.states.cells.isWatched = (key) => this.#watches.size > 0 && this.#watches.has(key);
     requireUpgrades(this.#upgrader(), head.proofs);
     const warning = findUnprovenKeys(this.#upgrader(), head.proofs);
@@ -225,6 +235,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       group: this.#group,
       machine: this.#definition.name,
       log: this.#context,
+      hooks: this.#hooks,
       stateOf: (stored) => this.#stateOf(stored, this.#read(stored)),
       apply: (state, command, ...rest) => this.#reducer.apply(state, command as Command, ...rest),
       proofs: () => neededProofs(this.#proofs, this.#states),
@@ -261,6 +272,12 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     this.#addProofs(proofs);
     this.#version = version;
     for (const watches of this.#watches.values()) watches.wake();
+    this.#feed.noteUnknownChanges();
+  }
+
+  /** Must be called when `RoomHooks.present` may give other results. */
+  noteNewCode(): void {
+    for (const watches of this.#watches.values()) watches.repeat();
     this.#feed.noteUnknownChanges();
   }
 
@@ -310,7 +327,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       return this.#currentState(key);
     }, wake);
     return {
-      pull,
+      pull: (bytesMax) => pull(bytesMax).map((state) => this.#present(state, key)),
       close: () => {
         close();
         if (watches.size === 0 && this.#watches.get(key) === watches) this.#watches.delete(key);
@@ -338,6 +355,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   #currentState(key: string): State {
     const stored = this.#states.get(key);
     return this.#stateOf(stored, this.#read(stored));
+  }
+
+  #present(state: State, key: string): State {
+    return this.#hooks === null ? state : (this.#hooks.present(state, key) as State);
   }
 
   /** For scans, which must not make all rooms busy. */
@@ -466,13 +487,14 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
     const before = this.#states.read(this.#states.get(key)!);
     // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
-    // next command or the end of a session.
-    this.#set(key, this.#states.get(key), before, { ...before, dueMs: Infinity });
+    // next command, the end of a session, or `timerRetryMs`.
+    const roomAt = atInRoom(at, this.#group, before.extras);
+    const retryMs = roomAt.logTimeMs + (this.#hooks?.timerRetryMs ?? Infinity);
+    this.#set(key, this.#states.get(key), before, { ...before, dueMs: retryMs });
     enter?.(key);
     postponing(postpone, () => {
       const stored = this.#states.get(key)!;
       const current = this.#convert(stored, before);
-      const roomAt = atInRoom(at, this.#group, before.extras);
       // The conversion to a newer version may have moved the due time.
       const next = this.#reducer.isDue(current.dueMs, roomAt)
         ? this.#reducer.fire(current.state, roomAt, key)
@@ -508,7 +530,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       const state = this.#peek(stored);
       if (content === "records")
         return recordOfRoom(encodeCopy(this.#reducer, state), stored, this.#group, at) as Answer;
-      return typeof content === "string" ? state : this.#reducer.query(state, content.query, stored.key);
+      if (typeof content === "string") return this.#present(state, stored.key);
+      return this.#reducer.query(state, content.query, stored.key);
     });
     return { kind: "page", keys: rooms.map(({ key }) => key), values, next };
   }

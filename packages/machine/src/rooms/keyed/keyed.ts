@@ -25,6 +25,7 @@ import {
   type KeyedMachineDefinition,
   type KeyedOptions,
   type FullKeyedShape,
+  type RoomHooks,
 } from "./definition.ts";
 import { restoreKeyStates } from "./image.ts";
 import { BusyKeys } from "./key-memory.ts";
@@ -98,19 +99,23 @@ export function keyed<State, Command, Result, Query, Answer>(
 ): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
   const options = typeof given === "number" || typeof given === "string" ? {} : given;
   argument.checkArguments("keyed", OPTIONS, [options]);
+  return hookedKeyed(machine, options, () => null);
+}
+
+/** Like `keyed`. `hooksOf` is called for each log. */
+export function hookedKeyed<State, Command, Result, Query, Answer>(
+  machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,
+  options: KeyedOptions,
+  hooksOf: (context: MachineContext) => RoomHooks<State, Command, Result, Query, Answer> | null,
+): KeyedMachineDefinition<State, Command, Result, Query, Answer> {
   const { name, version, versionMin, reducer: definition, codecs } = machine;
   const checkCommand = createCommandCheck(definition);
   const busyKeys = new BusyKeys();
   const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
-    const reducer = new TimedReducer(definition, context);
-    const codec: StateCodec<State> = {
-      encode: (state) => reducer.encode(state),
-      decode: (bytes) => reducer.decode(bytes),
-      weigh: (state) => reducer.weigh(state),
-      isLossless: () => (context.logVersion ?? LOSSLESS_SINCE) >= LOSSLESS_SINCE,
-    };
-    const states = new KeyStates(new StateCells(codec, busyKeys, context.resultBytesMax));
-    return { definition: keyedDefinition, context, reducer, states, warn: (what) => busyKeys.warn(what) };
+    const hooks = hooksOf(context);
+    const reducer = new TimedReducer(hooks?.reducer ?? definition, context);
+    const states = new KeyStates(new StateCells(stateCodecOf(reducer, context), busyKeys, context.resultBytesMax));
+    return { definition: keyedDefinition, context, reducer, hooks, states, warn: (what) => busyKeys.warn(what) };
   };
   const keyedDefinition: FullKeyedDefinition<State, Command, Result, Query, Answer> = {
     name,
@@ -161,6 +166,15 @@ export function keyed<State, Command, Result, Query, Answer>(
     },
   };
   return keyedDefinition as KeyedMachineDefinition<State, Command, Result, Query, Answer>;
+}
+
+function stateCodecOf<State>(reducer: Omit<StateCodec<State>, "isLossless">, log: MachineContext): StateCodec<State> {
+  return {
+    encode: (state) => reducer.encode(state),
+    decode: (bytes) => reducer.decode(bytes),
+    weigh: (state) => reducer.weigh(state),
+    isLossless: () => (log.logVersion ?? LOSSLESS_SINCE) >= LOSSLESS_SINCE,
+  };
 }
 
 /** The public types know only the watch of one room. */

@@ -25,7 +25,7 @@ import type { Draft, Measured, Shardable } from "../../contract/shardable.ts";
 import type { LogServices } from "../reducer/room.ts";
 import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
-import { KEY_LENGTH_MAX } from "./definition.ts";
+import { KEY_LENGTH_MAX, type RoomHooks } from "./definition.ts";
 import type { KeyStates } from "./key-states.ts";
 import { atInRoom, checkClockOffset, checkEnded, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
@@ -61,12 +61,16 @@ const checkExport = checkTuple(
   checkNullable(checkBytes(Infinity)),
 );
 
+/** Rooms with hooks put the id of their code before the export. */
+const checkHookedExport = checkTuple(checkNatural, checkBytes(Infinity));
+
 /** What {@link RoomShards} needs from its keyed machine. */
 export interface Rooms<State> {
   readonly states: KeyStates<State>;
   readonly group: number;
   readonly machine: string;
   readonly log: LogServices;
+  readonly hooks: Pick<RoomHooks<State, never, unknown, never, unknown>, "codeId" | "requireCodeId"> | null;
   /** Returns the state in the version in force; the initial one for undefined. */
   stateOf(stored: StoredKey<State> | undefined): State;
   apply(state: State, command: unknown, at: At, key: string, dueMs?: number): readonly [TimedState<State>, unknown];
@@ -204,12 +208,21 @@ export class RoomShards<State> implements Shardable<Shape> {
         this.#states.cells.copyBytes(stored),
       ];
     });
-    const { machine, log } = this.#rooms;
+    const { machine, log, hooks } = this.#rooms;
     const luggage = log.outbox?.pack(machine, span) ?? null;
-    return encodeTuple([logTimeMs, this.#rooms.proofs(), rooms, log.date?.nowMs ?? null, luggage]);
+    const exported = encodeTuple([logTimeMs, this.#rooms.proofs(), rooms, log.date?.nowMs ?? null, luggage]);
+    return hooks === null ? exported : encodeTuple([hooks.codeId(), exported]);
   }
 
-  importSpan(_span: Span, exported: Uint8Array, at: At): void {
+  importSpan(_span: Span, bytes: Uint8Array, at: At): void {
+    const { hooks } = this.#rooms;
+    if (hooks === null) return this.#import(bytes, at);
+    const [codeId, exported] = checkHookedExport(decodeTuple(bytes));
+    hooks.requireCodeId(codeId);
+    this.#import(exported, at);
+  }
+
+  #import(exported: Uint8Array, at: At): void {
     const [leftMs, proofs, rooms, dateMs, luggage] = checkExport(decodeTuple(exported));
     const { date, outbox } = this.#rooms.log;
     if ((dateMs !== null && !date) || (luggage !== null && !outbox))

@@ -7,6 +7,7 @@ import type { Watcher } from "../../contract/state-machine.ts";
  */
 export class StateWatches<State> {
   readonly #wakeCallbacks = new Set<() => void>();
+  #repeats = 0;
 
   get size(): number {
     return this.#wakeCallbacks.size;
@@ -16,16 +17,22 @@ export class StateWatches<State> {
     // A new function for each watcher, since a Set would merge two watchers with the same callback.
     const wakeThis = (): void => wake();
     this.#wakeCallbacks.add(wakeThis);
-    let lastReported: { readonly state: State } | null = null;
+    let lastReported: { readonly state: State; readonly repeats: number } | null = null;
     return {
       pull: () => {
         const state = read();
-        if (lastReported !== null && lastReported.state === state) return [];
-        lastReported = { state };
+        if (lastReported !== null && lastReported.state === state && lastReported.repeats === this.#repeats) return [];
+        lastReported = { state, repeats: this.#repeats };
         return [state];
       },
       close: () => void this.#wakeCallbacks.delete(wakeThis),
     };
+  }
+
+  /** Lets all watches report the state again. */
+  repeat(): void {
+    this.#repeats++;
+    this.wake();
   }
 
   wake(): void {

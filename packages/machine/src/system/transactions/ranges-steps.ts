@@ -1,4 +1,5 @@
 import { concatenate, Knob, reasonOf, type RequestId } from "@quorate/base";
+import { findUnreadiness } from "../../contract/refuse.ts";
 import { intersect, overlaps } from "@quorate/ranges";
 import type { Settlement } from "../../contract/composite.ts";
 import { CallFailure, type MachineCall, skippedCall } from "../../contract/machine-calls.ts";
@@ -235,6 +236,8 @@ export class RangesStep {
       active.shardable!.importSpan(span, exported, this.#host.at(active));
     } catch (error) {
       calls.refuseResourceFailure(error);
+      const lack = findUnreadiness(error);
+      if (lack !== null) throw new Aborted({ ...abortFor("blocked"), reason: lack });
       this.#host.reportFault(calls.current, this.#request, error);
       throw new Aborted({ ...abortFor("MACHINE_FAULT"), thrown: reasonOf(error) });
     }

@@ -1,0 +1,22 @@
+/** Bundles contain this file, so it uses little of the other packages. */
+import { QuorateError } from "@quorate/base";
+
+const NAME = /^[A-Za-z][\w-]{0,47}$/u;
+
+/** Checks the name of a definition, and that it has no field but `known`. Returns a function that refuses it. */
+export function checkDefinition(kind: string, given: unknown, known: readonly string[]): (why: string) => never {
+  const { name } = (given ?? {}) as { readonly name?: unknown };
+  const fail = (why: string): never => {
+    const subject = typeof name === "string" ? `${kind} ${JSON.stringify(name)}` : kind;
+    throw new QuorateError("BAD_OPTION", "not-applied", `${subject}: ${why}.`);
+  };
+  if (typeof name !== "string" || !NAME.test(name))
+    fail("the name must have 1 to 48 letters, digits, hyphens and underscores, and begin with a letter");
+  const unknown = Object.keys(given as object).find((field) => !known.includes(field));
+  if (unknown !== undefined) fail(`there is no field ${JSON.stringify(unknown)}. Known are ${known.join(", ")}`);
+  return fail;
+}
+
+export function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
+}

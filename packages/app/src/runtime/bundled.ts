@@ -1,0 +1,7 @@
+/** What `import … from "quorate"` gives to a deployed file. Its bundle contains this code, and never the node's. */
+export { refuse } from "@quorate/machine";
+export { queue } from "../definitions/queue.ts";
+export { room } from "../definitions/room.ts";
+export { typed } from "../definitions/schema.ts";
+export { table } from "../definitions/table.ts";
+export { loadApp } from "./load-app.ts";

@@ -1,0 +1,62 @@
+/**
+ * What a node and a bundle exchange. Logs keep bundles of all releases, so a change here needs a new version of
+ * `quorate.app`.
+ */
+import type { QueueAddOptions } from "../definitions/queue.ts";
+
+/** The rooms without a state through which transactions add jobs. Their ids are `QUEUE/RANDOM`. */
+export const JOB_ROOMS = "quorate.jobs";
+
+export interface StoredRoom {
+  readonly state: unknown;
+  /** The last migration that the state has passed; empty if there was none. */
+  readonly migration: string;
+  /** The fields that a new room had when this one was written, with commas. Later ones get their initial value. */
+  readonly fields: string;
+  readonly timerMs: number | null;
+}
+
+/** What a node offers during one call. */
+export interface RoomHost {
+  readonly key: string;
+  readonly dateMs: number;
+  send(key: string, method: string, input: unknown): void;
+  addJob(queue: string, data: unknown, options?: QueueAddOptions): void;
+}
+
+/** A loaded bundle. Null stands for a room that is not stored, and undefined deletes one. */
+export interface AppCode {
+  readonly manifest: Manifest;
+  /** @param method - null runs the timer. */
+  call(
+    stored: StoredRoom | null,
+    method: string | null,
+    input: unknown,
+    host: RoomHost,
+  ): readonly [next: StoredRoom | null | undefined, result: unknown];
+  /** @param name - null reads the state. */
+  query(
+    stored: StoredRoom | null,
+    name: string | null,
+    input: unknown,
+    host: Pick<RoomHost, "key" | "dateMs">,
+  ): unknown;
+  /** Returns the state after all migrations. */
+  present(stored: StoredRoom | null, key: string): unknown;
+}
+
+export interface Manifest {
+  readonly rooms: readonly RoomManifest[];
+  readonly tables: readonly { readonly name: string; readonly indexes: readonly string[] }[];
+  readonly queues: readonly string[];
+}
+
+export interface RoomManifest {
+  readonly name: string;
+  readonly methods: readonly string[];
+  readonly queries: readonly string[];
+  readonly hasTimer: boolean;
+  readonly migrations: readonly { readonly name: string; readonly checksum: number }[];
+  /** The type of each field of a new room. A state without fields has its own type under the empty name. */
+  readonly types: Readonly<Record<string, string>>;
+}

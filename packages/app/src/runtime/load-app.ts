@@ -1,0 +1,176 @@
+import { QuorateError } from "@quorate/base";
+import { refuse } from "@quorate/machine";
+import type { QueueAddOptions, QueueDefinition } from "../definitions/queue.ts";
+import { addCalls, keyOfRoom, splitRoomKey } from "../definitions/room.ts";
+import type { AnyRoom, RoomContext, RoomFunction } from "../definitions/room-types.ts";
+import { validate } from "../definitions/schema.ts";
+import type { TableDefinition } from "../definitions/table.ts";
+import { type AppCode, JOB_ROOMS, type Manifest, type RoomHost, type StoredRoom } from "./contract.ts";
+import { draftOf, snapshotOf } from "./drafts.ts";
+import { RoomStates } from "./room-states.ts";
+
+type Definition = AnyRoom | QueueDefinition<unknown> | TableDefinition<unknown, unknown, unknown>;
+
+/**
+ * Returns the code of an application.
+ *
+ * @param module - the exports of its file. Those that are no definitions are left out.
+ * @throws QuorateError `BAD_OPTION` if it has no definitions, or two with one name.
+ */
+export function loadApp(module: object): AppCode {
+  const definitions = [...new Set(Object.values(module) as (Definition | null | undefined)[])];
+  const byName = <Kind extends Definition["kind"]>(kind: Kind): Map<string, Extract<Definition, { kind: Kind }>> => {
+    const all = definitions.filter((each): each is Extract<Definition, { kind: Kind }> => each?.kind === kind);
+    const twice = all.find(({ name }, place) => all.findIndex((other) => other.name === name) < place);
+    if (twice !== undefined) throw badApp(`exports two ${kind}s with the name "${twice.name}"`);
+    return new Map(all.map((each) => [each.name, each]));
+  };
+  const [rooms, tables, queues] = [byName("room"), byName("table"), byName("queue")];
+  if (rooms.size + tables.size + queues.size === 0) throw badApp("exports no room, table or queue");
+  return new App([...rooms.values()], [...tables.values()], queues);
+}
+
+function badApp(what: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `The application ${what}.`);
+}
+
+class App implements AppCode {
+  readonly manifest: Manifest;
+  readonly #rooms: ReadonlyMap<string, RoomStates>;
+  readonly #queues: ReadonlyMap<string, QueueDefinition<unknown>>;
+
+  constructor(
+    rooms: readonly AnyRoom[],
+    tables: readonly TableDefinition<unknown, unknown, unknown>[],
+    queues: ReadonlyMap<string, QueueDefinition<unknown>>,
+  ) {
+    this.#rooms = new Map(rooms.map((each) => [each.name, new RoomStates(each)]));
+    this.#queues = queues;
+    this.manifest = {
+      rooms: [...this.#rooms.values()].map((each) => each.describe()),
+      tables: tables.map(({ name, indexes }) => ({ name, indexes: indexes.map((fields) => fields.join(", ")) })),
+      queues: [...queues.keys()],
+    };
+  }
+
+  call(stored: StoredRoom | null, method: string | null, input: unknown, host: RoomHost): ReturnType<AppCode["call"]> {
+    const [name, id] = splitRoomKey(host.key);
+    if (name === JOB_ROOMS) {
+      const queue = splitRoomKey(id)[0];
+      const [data, options] = input as readonly [unknown, QueueAddOptions];
+      this.#addJob(this.#queues.get(queue) ?? refuse(`no queue "${queue}" is deployed`), data, options, host);
+      return [stored, undefined];
+    }
+    const states = this.#statesOf(name);
+    const { definition } = states;
+    const run = method === null ? definition.timer : findFunction(definition, "methods", method);
+    if (run === undefined) throw new TypeError(`room "${name}" has no timer any more`);
+    const checked = method === null ? undefined : checkInput(definition, method, input);
+    const before = states.read(stored);
+    const timerBeforeMs = stored?.timerMs ?? null;
+    const changes = { timerMs: method === null ? null : timerBeforeMs, isDeleted: false };
+    const context = this.#createContext(definition, id, draftOf(before), changes, host);
+    const result = snapshotOf(run(context, checked));
+    if (changes.isDeleted) return [undefined, result];
+    const state = snapshotOf(context.state);
+    if (state === undefined) throw new TypeError("c.state cannot be undefined. To delete the room, call c.delete()");
+    const isSame = Object.is(state, before) && changes.timerMs === timerBeforeMs;
+    return [isSame ? stored : states.write(state, changes.timerMs), result];
+  }
+
+  query(...[stored, query, input, host]: Parameters<AppCode["query"]>): unknown {
+    const [name, id] = splitRoomKey(host.key);
+    const states = this.#statesOf(name);
+    if (query === null) return states.read(stored);
+    const run = findFunction(states.definition, "queries", query);
+    const context = {
+      state: states.read(stored),
+      id,
+      get dateMs() {
+        return host.dateMs;
+      },
+    };
+    return run(context, checkInput(states.definition, query, input));
+  }
+
+  /** Operators can still see the rooms of a kind that a deploy has removed. */
+  present(stored: StoredRoom | null, key: string): unknown {
+    const states = this.#rooms.get(splitRoomKey(key)[0]);
+    return states === undefined ? (stored?.state ?? null) : states.read(stored);
+  }
+
+  #statesOf(name: string): RoomStates {
+    return this.#rooms.get(name) ?? refuse(`no room "${name}" is deployed`);
+  }
+
+  #createContext(
+    { name, timer }: AnyRoom,
+    id: string,
+    state: unknown,
+    changes: { timerMs: number | null; isDeleted: boolean },
+    host: RoomHost,
+  ): RoomContext<unknown> {
+    return new Context(state, id, host, {
+      setTimer(dateMs) {
+        if (timer === undefined && dateMs !== null) throw new TypeError(`c.setTimer: room "${name}" has no "timer"`);
+        if (dateMs !== null && !Number.isFinite(dateMs))
+          throw new TypeError(`c.setTimer needs milliseconds since 1970, or null, and got ${String(dateMs)}`);
+        changes.timerMs = dateMs;
+      },
+      delete: () => void (changes.isDeleted = true),
+      room: (target) => {
+        const { methods } = (this.#rooms.get(target.name) ?? notExported(target)).definition;
+        const send = (key: string): never =>
+          addCalls({}, methods, (method, input) => host.send(key, method, snapshotOf(input))) as never;
+        return { at: (targetId) => send(keyOfRoom(target.name, targetId)) };
+      },
+      queue: (target) => {
+        const queue = this.#queues.get(target.name) ?? notExported(target);
+        return { add: (data, options) => this.#addJob(queue, snapshotOf(data), options, host) };
+      },
+    });
+  }
+
+  #addJob(queue: QueueDefinition<unknown>, data: unknown, options: QueueAddOptions | undefined, host: RoomHost): void {
+    const checked = validate(queue.job, data, (why) => refuse(`the job for queue "${queue.name}" is invalid: ${why}`));
+    host.addJob(queue.name, checked, options);
+  }
+}
+
+type Actions = Omit<RoomContext<unknown>, "state" | "id" | "dateMs">;
+
+/** A class, because an object literal with a getter is slow to create. */
+class Context implements RoomContext<unknown> {
+  state: unknown;
+  readonly id: string;
+  readonly setTimer: Actions["setTimer"];
+  readonly delete: Actions["delete"];
+  readonly room: Actions["room"];
+  readonly queue: Actions["queue"];
+  readonly #host: RoomHost;
+
+  constructor(state: unknown, id: string, host: RoomHost, actions: Actions) {
+    this.state = state;
+    this.id = id;
+    this.#host = host;
+    ({ setTimer: this.setTimer, delete: this.delete, room: this.room, queue: this.queue } = actions);
+  }
+
+  get dateMs(): number {
+    return this.#host.dateMs;
+  }
+}
+
+function findFunction(room: AnyRoom, kind: "methods" | "queries", name: string): RoomFunction {
+  if (Object.hasOwn(room[kind], name)) return room[kind][name]!;
+  return refuse(`the deployed room "${room.name}" has no ${kind === "methods" ? "method" : "query"} "${name}"`);
+}
+
+function checkInput({ input: schemas }: AnyRoom, name: string, input: unknown): unknown {
+  if (!Object.hasOwn(schemas, name)) return input;
+  return validate(schemas[name]!, input, (why) => refuse(`the argument of "${name}" is invalid: ${why}`));
+}
+
+function notExported({ kind, name }: Definition): never {
+  throw new TypeError(`the application must export the ${kind} "${name}"`);
+}

@@ -1,0 +1,83 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+
+import type { Command } from "commander";
+
+import { QuorateError, reasonOf } from "@quorate/base";
+import { readTextFile, shellWord } from "@quorate/io";
+import { packageFile } from "@quorate/server/package-file";
+import { parsePath } from "./options.ts";
+import { print } from "./output.ts";
+
+type Names = Readonly<Record<string, string>>;
+
+interface PackageJson {
+  readonly scripts?: Names;
+  readonly dependencies?: Names;
+  readonly devDependencies?: Names;
+}
+
+const SCRIPTS: Names = { dev: "quorate up --app app.ts", start: "tsx main.ts", test: "tsc && tsx --test app.test.ts" };
+const TOOLS = ["@types/node", "esbuild", "tsx", "typescript"];
+
+/** Adds the command `quorate init`. */
+export function addInit(program: Command): void {
+  program.command("init").argument("[folder]", "where to write it", parsePath, ".").action(init);
+}
+
+function init(folder: string): void {
+  const template = packageFile("template");
+  const files = readdirSync(template).sort();
+  const existing = files.filter((file) => existsSync(join(folder, file)));
+  if (existing.length > 0) throw refusal(`${resolve(folder)} has ${existing.join(", ")} already. Name another folder`);
+  const manifest = completeManifest(join(folder, "package.json"));
+  mkdirSync(folder, { recursive: true });
+  for (const file of files) writeFileSync(join(folder, file), readFileSync(join(template, file)));
+  writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
+  if (!existsSync(join(folder, ".gitignore"))) writeFileSync(join(folder, ".gitignore"), "node_modules\n.quorate\n");
+  for (const line of [
+    `Wrote ${files.join(", ")} and package.json. Next:`,
+    ...(folder === "." ? [] : [`  cd ${shellWord(folder)}`]),
+    "  npm install",
+    "  npm run dev    # three nodes, which get app.ts whenever you save it",
+    "  npm start      # in another terminal",
+    "  npm test",
+  ])
+    print(line);
+}
+
+/** Keeps all that the folder's manifest has, such as the way in which it installs Quorate. */
+function completeManifest(file: string): object {
+  const given = existsSync(file) ? readManifest(file) : {};
+  const tools = readManifest(packageFile("package.json")).devDependencies!;
+  const has = (name: string): boolean => name in { ...given.dependencies, ...given.devDependencies };
+  // Another type of modules could break the files that a project has already.
+  const isNew = Object.keys(given).every((field) => field === "dependencies");
+  // `npm init` writes a test script that only fails.
+  const ownScripts = Object.entries(given.scripts ?? {}).filter(([, script]) => !script.includes("no test specified"));
+  return {
+    ...(isNew ? { private: true, type: "module" } : {}),
+    ...given,
+    scripts: { ...SCRIPTS, ...Object.fromEntries(ownScripts) },
+    dependencies: { ...given.dependencies, ...(has("quorate") ? {} : { quorate: `file:${packageFile(".")}` }) },
+    devDependencies: {
+      ...Object.fromEntries(TOOLS.filter((name) => !has(name)).map((name) => [name, tools[name]])),
+      ...given.devDependencies,
+    },
+  };
+}
+
+function readManifest(file: string): PackageJson {
+  const text = readTextFile(file);
+  try {
+    const manifest: unknown = JSON.parse(text);
+    if (typeof manifest === "object" && manifest !== null && !Array.isArray(manifest)) return manifest;
+    throw new TypeError("it is no object");
+  } catch (error) {
+    throw refusal(`${file} is invalid: ${reasonOf(error)}`);
+  }
+}
+
+function refusal(why: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `nothing was written: ${why}`);
+}

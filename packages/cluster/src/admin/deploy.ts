@@ -1,0 +1,227 @@
+/** Checks an application against the cluster, and brings it into force. */
+import {
+  APP_MACHINE,
+  type AppChanges,
+  type AppCode,
+  CODE_BYTES_MAX,
+  compareApps,
+  type Deploy,
+  DOES_NOT_LOAD,
+  EMPTY_MANIFEST,
+  splitRoomKey,
+  type StoredRoom,
+} from "@quorate/app";
+import { type Clock, encodeCbor, QuorateError, reasonOf } from "@quorate/base";
+import { catalogMachine } from "@quorate/catalog";
+import { pause } from "@quorate/client";
+import { type CallOptions, decodeState } from "@quorate/machine";
+import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { isTransient, type Quorate, UntypedRooms } from "@quorate/sdk";
+import { type About, aboutOf, callCode, queryCode } from "../deploys/code-calls.ts";
+
+export interface Bundle {
+  /** Names the source for operators. */
+  readonly file: string;
+  readonly code: string;
+  /** What loading `code` in this process has given. */
+  readonly app: AppCode;
+}
+
+export interface DeployOptions {
+  /** Allows removing what clients may still call. */
+  readonly force: boolean;
+  /** The limit for each request, and for the groups to switch. */
+  readonly timeoutMs: number;
+  /** Gets each stage, and then its progress. */
+  readonly onProgress?: (stage: string, done: number, total?: number) => void;
+}
+
+export interface DeployPlan extends AppChanges {
+  /** The id of the deploy against which the bundle was checked. */
+  readonly after: number;
+  readonly isSame: boolean;
+  readonly checkedRooms: number;
+  /** What could not be checked. */
+  readonly notes: readonly string[];
+}
+
+/** `deploy` is null if the group has not answered, and `problem` then says why. */
+export interface GroupDeploy {
+  readonly group: number;
+  readonly deploy: Deploy | null;
+  readonly problem: string;
+}
+
+/** Rooms are only sampled if their migrations have not changed. The functions that these call may have. */
+const SAMPLED_ROOMS = 100;
+const ASK_MS_MAX = 2_000;
+const POLL_MS = 20;
+
+/**
+ * Returns what a deploy would change. Changes nothing.
+ *
+ * @throws QuorateError `BAD_OPTION` if the bundle does not load on a node, or does not fit the stored rooms.
+ */
+export async function planDeploy(
+  quorate: Quorate,
+  clock: Clock,
+  bundle: Bundle,
+  options: DeployOptions,
+): Promise<DeployPlan> {
+  const { timeoutMs } = options;
+  if (byteLength(bundle.code) > CODE_BYTES_MAX) {
+    const message = `${bundle.file} has ${byteLength(bundle.code)} bytes with its imports, and ${CODE_BYTES_MAX} are allowed. Move what only clients need to another file`;
+    throw new QuorateError("TOO_LARGE", "not-applied", message);
+  }
+  const current = await readSettled(quorate, clock, timeoutMs);
+  const changes = compareApps(aboutOf(current)?.manifest ?? EMPTY_MANIFEST, bundle.app.manifest);
+  const plan = { ...changes, after: current.id, isSame: current.code === bundle.code, checkedRooms: 0, notes: [] };
+  if (plan.isSame) return plan;
+  if (changes.refusals.length > 0) throw refusal(changes.refusals.join(". Also, "));
+  if (changes.removed.length > 0 && !options.force)
+    throw refusal(
+      `it removes what clients, timers or waiting calls may need: ${changes.removed.join(", ")}. If they do not, add --force`,
+    );
+  const notes = await loadOnNodes(quorate, bundle, options);
+  return { ...plan, ...(await migrateRooms(quorate, bundle, changes, options, notes)) };
+}
+
+/** Orders the deploy, and waits for the groups. Those that are `behind` switch when they are back. */
+export async function applyDeploy(
+  quorate: Quorate,
+  clock: Clock,
+  { file, code, app }: Bundle,
+  plan: DeployPlan,
+  { timeoutMs, onProgress }: DeployOptions,
+): Promise<{ readonly id: number; readonly behind: readonly GroupDeploy[] }> {
+  const about: About = {
+    file,
+    by: quorate.owner,
+    dateMs: clock.wallMs(),
+    bytes: byteLength(code),
+    manifest: app.manifest,
+  };
+  const command = { kind: "deploy", id: plan.after, code, about: JSON.stringify(about) } as const;
+  const id = plan.isSame ? plan.after : await callCode(quorate, MAIN_GROUP, command, { timeoutMs });
+  for (const endMs = clock.nowMs() + (timeoutMs || Infinity); ; await pause(clock, POLL_MS)) {
+    const groups = await readDeploys(quorate, { timeoutMs });
+    const behind = groups.filter(({ deploy }) => (deploy?.id ?? 0) < id);
+    onProgress?.("groups switched", groups.length - behind.length, groups.length);
+    if (behind.length === 0 || clock.nowMs() >= endMs) return { id, behind };
+  }
+}
+
+/** Returns the deploy in force in each group, beginning with the main group. */
+export async function readDeploys(
+  quorate: Quorate,
+  options: Required<Pick<CallOptions, "timeoutMs">>,
+): Promise<readonly GroupDeploy[]> {
+  const main = await queryCode(quorate, MAIN_GROUP, { kind: "about" }, options).catch(explainMissingFlag);
+  const { groups } = await quorate.machine(catalogMachine).read(null, options);
+  const timeoutMs = Math.min(ASK_MS_MAX, options.timeoutMs || Infinity);
+  const keyed = groups.map(async (_, index): Promise<GroupDeploy> => {
+    const group = FIRST_KEYED_GROUP + index;
+    try {
+      return { group, deploy: await queryCode(quorate, group, { kind: "about" }, { timeoutMs }), problem: "" };
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      return { group, deploy: null, problem: error.message };
+    }
+  });
+  return [{ group: MAIN_GROUP, deploy: main, problem: "" }, ...(await Promise.all(keyed))];
+}
+
+/** Returns the deploy of the main group, once the keyed groups exist, and none that answers has a later one. */
+async function readSettled(quorate: Quorate, clock: Clock, timeoutMs: number): Promise<Deploy> {
+  for (const endMs = clock.nowMs() + (timeoutMs || Infinity); ; await pause(clock, POLL_MS)) {
+    const groups = await readDeploys(quorate, { timeoutMs });
+    const whole = await queryCode(quorate, MAIN_GROUP, { kind: "whole" }, { timeoutMs });
+    const ahead = groups.find(({ deploy }) => (deploy?.id ?? 0) > whole.id);
+    if (groups.length > 1 && ahead === undefined) return whole;
+    if (clock.nowMs() < endMs) continue;
+    const why =
+      ahead === undefined
+        ? "the cluster has not created its groups yet"
+        : `group ${ahead.group} has a later deploy than the main group`;
+    throw new QuorateError("DEADLINE", "not-applied", `Nothing was deployed: ${why}. See: quorate status`);
+  }
+}
+
+/** A node may run another version of Node than this process. Returns notes on those that do not answer. */
+async function loadOnNodes(
+  quorate: Quorate,
+  { code }: Bundle,
+  { timeoutMs, onProgress }: DeployOptions,
+): Promise<string[]> {
+  const { nodes: all } = await quorate.machine(catalogMachine).read("without-groups", { timeoutMs });
+  const nodes = all.filter(({ state }) => state !== "removed").map(({ node }) => node);
+  const notes: string[] = [];
+  let done = 0;
+  const load = async (node: number): Promise<void> => {
+    const options = { timeoutMs: Math.min(ASK_MS_MAX, timeoutMs || Infinity), level: "stale", at: node } as const;
+    await queryCode(quorate, MAIN_GROUP, { kind: "load", code }, options).catch((error: unknown) => {
+      if (!(error instanceof QuorateError) || (error.code === "DENIED" && error.detail["refused"] !== "client"))
+        throw error;
+      if (error.message.includes(DOES_NOT_LOAD))
+        throw refusal(`on node ${node}, ${error.message.slice(error.message.indexOf(DOES_NOT_LOAD))}`);
+      notes.push(`node ${node} has not tried to load it (${error.code})`);
+    });
+    onProgress?.("nodes have loaded it", ++done, nodes.length);
+  };
+  await Promise.all(nodes.map(load));
+  return notes.sort();
+}
+
+/** Migrates copies of the stored rooms in this process. */
+async function migrateRooms(
+  { client }: Quorate,
+  { app }: Bundle,
+  { migrating }: AppChanges,
+  { timeoutMs, onProgress }: DeployOptions,
+  earlierNotes: readonly string[],
+): Promise<Pick<DeployPlan, "checkedRooms" | "notes">> {
+  const rooms = new UntypedRooms(client, APP_MACHINE);
+  const notes = [...earlierNotes];
+  let checkedRooms = 0;
+  for (const { name, migrations } of app.manifest.rooms) {
+    const isSample = !migrating.includes(name);
+    if (isSample && migrations.length === 0) continue;
+    let left = isSample ? SAMPLED_ROOMS : Infinity;
+    try {
+      for await (const [key, [bytes]] of rooms.records(`${name}/`, { timeoutMs })) {
+        migrateRoom(app, key, bytes);
+        onProgress?.("stored rooms checked", ++checkedRooms);
+        if (--left === 0) break;
+      }
+    } catch (error) {
+      // A group that is down must not keep a correction from the others.
+      if (!isSample || !isTransient(error)) throw error;
+      notes.push(`the stored rooms of ${name} were not all checked: ${reasonOf(error)}`);
+    }
+  }
+  return { checkedRooms, notes };
+}
+
+function migrateRoom(app: AppCode, key: string, bytes: Uint8Array): void {
+  try {
+    encodeCbor(app.present(decodeState(bytes) as StoredRoom, key));
+  } catch (error) {
+    const [name, id] = splitRoomKey(key);
+    throw refusal(`room ${name} ${JSON.stringify(id)} cannot be migrated: ${reasonOf(error)}`);
+  }
+}
+
+function refusal(why: string): QuorateError {
+  return new QuorateError("BAD_OPTION", "not-applied", `Nothing was deployed: ${why}.`);
+}
+
+function explainMissingFlag(error: unknown): never {
+  if (!(error instanceof QuorateError) || error.code !== "UNKNOWN_MACHINE") throw error;
+  const message =
+    "This cluster takes no deploys. Start every node with --allow-deploy; quorate upgrade status names those that lack it.";
+  throw new QuorateError(error.code, "not-applied", message, error.detail, null, error);
+}
+
+function byteLength(text: string): number {
+  return new TextEncoder().encode(text).length;
+}

@@ -1,0 +1,40 @@
+import { CODE_MACHINE, codeCodecs, type CodeCommand, type CodeQuery, type Deploy, type Manifest } from "@quorate/app";
+import { routerOf } from "@quorate/client";
+import type { CallOptions, ReadOptions } from "@quorate/machine";
+import type { Connection } from "../runtime/group-calls.ts";
+
+/** What `Deploy.about` has. */
+export interface About {
+  readonly file: string;
+  /** The process that has deployed it, and when by its clock. */
+  readonly by: string;
+  readonly dateMs: number;
+  readonly bytes: number;
+  readonly manifest: Manifest;
+}
+
+/** Returns null before the first deploy. */
+export function aboutOf({ id, about }: Deploy): About | null {
+  return id === 0 ? null : (JSON.parse(about) as About);
+}
+
+export async function queryCode(
+  { client }: Connection,
+  group: number,
+  query: CodeQuery,
+  options: ReadOptions,
+): Promise<Deploy> {
+  const reply = await routerOf(client).callerOf(group).read(CODE_MACHINE, codeCodecs.query.encode(query), options);
+  return codeCodecs.answer.decode(reply.bytes);
+}
+
+/** Returns the id of the deploy that is then in force in `group`. */
+export async function callCode(
+  { client }: Connection,
+  group: number,
+  command: CodeCommand,
+  options: CallOptions,
+): Promise<number> {
+  const reply = await routerOf(client).callerOf(group).call(CODE_MACHINE, codeCodecs.command.encode(command), options);
+  return codeCodecs.result.decode(reply.bytes);
+}

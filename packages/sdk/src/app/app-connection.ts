@@ -1,0 +1,70 @@
+/** The methods of a connection for the definitions of an application. */
+import { keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
+import { argument } from "@quorate/base";
+import { CALL_OPTIONS, callOptionsOf } from "@quorate/machine";
+import type { Quorate } from "../connection.ts";
+import { partsOf } from "../connection-parts.ts";
+import { schedule } from "../recipes/schedule.ts";
+import { misuse } from "../transactions/arguments.ts";
+import type { Transact, TransactionRun } from "../transactions/transact.ts";
+import { ONCE_KEYSPACE, runOnce } from "./once.ts";
+import { deferredQueue, queueClient } from "./queues.ts";
+import { type AllRooms, connectRooms, deferredRoom, explainRoomError, roomsClient } from "./rooms.ts";
+import { TABLE_KEYSPACES } from "./table-layout.ts";
+import { deferredTable, tableClient } from "./tables.ts";
+import type { Transaction } from "./transaction.ts";
+
+type Definition =
+  RoomDefinition<unknown, unknown, unknown> | TableDefinition<unknown, unknown, unknown> | QueueDefinition<unknown>;
+
+const TRANSACT_ARGUMENTS = {
+  run: argument.callback,
+  options: argument.options({ ...CALL_OPTIONS, idempotencyKey: argument.text(1, 200) }),
+};
+
+export function appMethods(
+  connection: () => Quorate,
+  transact: Transact,
+): Pick<Quorate, "room" | "table" | "queue" | "schedule" | "transact"> {
+  let allRooms: AllRooms | undefined;
+  const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
+  const transactionOf = (run: TransactionRun): Transaction => ({
+    in: run.in,
+    room(room) {
+      requireKind("room", room);
+      const view = (key: string): never => deferredRoom(room, key, run.in(rooms().at(key))) as never;
+      return { at: (id) => view(keyOfRoom(room.name, id)) };
+    },
+    table(table) {
+      const tenants = connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
+      return { at: (tenant) => deferredTable(table, tenants.at(tenant), run) as never };
+    },
+    queue: (queue) =>
+      deferredQueue(requireKind("queue", queue), partsOf(connection()).newId, (key, command) =>
+        run.in(rooms().at(key)).call(command),
+      ),
+  });
+  return {
+    room: (room) => roomsClient(rooms(), requireKind("room", room)) as never,
+    table(table) {
+      const tenants = connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
+      return tableClient(table, tenants, transact) as never;
+    },
+    queue: (queue) => queueClient(connection(), requireKind("queue", queue)),
+    schedule: (name, options, run) => schedule(connection(), name, options, run),
+    async transact(run, options = {}) {
+      argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
+      const { idempotencyKey: key } = options;
+      const runAll = (each: TransactionRun): ReturnType<typeof run> => {
+        if (key === undefined) return run(transactionOf(each));
+        return runOnce(each.in(connection().keyspace(ONCE_KEYSPACE)), key, () => run(transactionOf(each)));
+      };
+      return transact(runAll, callOptionsOf(options)).catch(explainRoomError);
+    },
+  };
+}
+
+function requireKind<Given extends Definition>(kind: Given["kind"], given: Given): Given {
+  if ((given as Given | undefined)?.kind === kind) return given;
+  throw misuse(`${kind}: the argument must be what ${kind}({ name, … }) has returned.`);
+}

@@ -1,0 +1,25 @@
+import type { QueueAddOptions } from "@quorate/app";
+import type { CallOptions } from "@quorate/machine";
+import type { Job, WorkOptions } from "../recipes/job.ts";
+import type { Transaction } from "./transaction.ts";
+
+/** A job as its worker gets it. */
+export interface QueueJob<Data> extends Job<Data> {
+  /**
+   * Commits `run` at most once for this job, whichever workers run it. Once that has happened, the job is done: no
+   * handler is called for it again, even if this one throws.
+   */
+  readonly complete: (run: (tx: Transaction) => unknown) => Promise<void>;
+}
+
+export interface Queue<Data> {
+  /** Resolves once a majority of the nodes has the job on disk. */
+  add(data: Data, options?: QueueAddOptions & CallOptions): Promise<void>;
+  /**
+   * Runs jobs, oldest first, until `options.signal` aborts. Each job runs at least once, and again later if `handle`
+   * throws. Its signal aborts when another worker may take the job.
+   */
+  work(handle: (job: QueueJob<Data>, signal: AbortSignal) => unknown, options?: WorkOptions): Promise<void>;
+  /** Puts the jobs that have failed too often back into the queue, and returns their number. */
+  retryFailed(options?: CallOptions): Promise<number>;
+}

@@ -1,0 +1,112 @@
+/** The clients of an application's queues. The jobs are those of `jobQueue`; this adds completions in transactions. */
+import { type AppCall, type DeferredQueue, JOB_ROOMS, type QueueDefinition, validate } from "@quorate/app";
+import { argument, QuorateError, warn } from "@quorate/base";
+import { type Keyspace, KvError } from "@quorate/kv";
+import type { Quorate } from "../connection.ts";
+import { isTransient } from "../recipes/holding.ts";
+import type { Job } from "../recipes/job.ts";
+import { jobQueue, runWorker } from "../recipes/job-queue.ts";
+import type { JobRunner } from "../recipes/job-worker.ts";
+import { misuse } from "../transactions/arguments.ts";
+import { ONCE_TTL_MS } from "./once.ts";
+import type { Queue, QueueJob } from "./queue-types.ts";
+import type { Transaction } from "./transaction.ts";
+
+/** Has a tenant for each queue, and in it the ending of each job, by the revision that created the job. */
+export const ENDINGS_KEYSPACE = "quorate.jobs";
+const COMPLETED = "completed";
+const FAILED = "failed";
+const JOB_LENGTH_MAX = 32 << 10;
+const ADD_ARGUMENTS = { options: argument.options({ dueDateMs: argument.wholeNumber(0) }) };
+
+export function queueClient<Data>(quorate: Quorate, queue: QueueDefinition<Data>): Queue<Data> {
+  const jobs = jobQueue<Data>(quorate, queue.name);
+  return {
+    add: async (data, options) => void (await jobs.add(checkJob(queue, data), options)),
+    work: async (handle, options) => {
+      argument.checkArguments("queue.work", { handle: argument.callback }, [handle]);
+      const endings = quorate.tenants(ENDINGS_KEYSPACE).at(queue.name);
+      return runWorker(quorate, queue.name, new CompletingRunner(quorate, endings, handle), options);
+    },
+    retryFailed: (options) => jobs.retryFailed(options),
+  };
+}
+
+/** A transaction cannot write to `kv`, which has the queues. So it calls a room, whose effect adds the job. */
+export function deferredQueue<Data>(
+  queue: QueueDefinition<Data>,
+  newId: () => string,
+  call: (key: string, command: AppCall) => void,
+): DeferredQueue<Data> {
+  return {
+    add(data, options = {}) {
+      argument.checkArguments("queue.add", ADD_ARGUMENTS, [options]);
+      if (!(JSON.stringify(checkJob(queue, data))?.length <= JOB_LENGTH_MAX))
+        throw misuse(`queue "${queue.name}": in a transaction, a job must be at most 32 KiB of JSON.`);
+      const { dueDateMs } = options;
+      call(`${JOB_ROOMS}/${queue.name}/${newId()}`, ["add", [data, dueDateMs === undefined ? {} : { dueDateMs }], 0]);
+    },
+  };
+}
+
+function checkJob<Data>({ name, job }: QueueDefinition<Data>, data: unknown): Data {
+  return validate(job, data, (why) => {
+    throw misuse(`queue "${name}": the job is invalid: ${why}.`);
+  });
+}
+
+/** The ending of a job is stored with its changes. It begins to expire only when the job is gone. */
+class CompletingRunner<Data> implements JobRunner<Data> {
+  readonly #quorate: Quorate;
+  readonly #endings: Keyspace;
+  readonly #handle: (job: QueueJob<Data>, signal: AbortSignal) => unknown;
+
+  constructor(quorate: Quorate, endings: Keyspace, handle: (job: QueueJob<Data>, signal: AbortSignal) => unknown) {
+    this.#quorate = quorate;
+    this.#endings = endings;
+    this.#handle = handle;
+  }
+
+  async run(job: Job<Data>, signal: AbortSignal, revision: number): Promise<void> {
+    const key = String(revision);
+    if (job.attempt > 1 && (await this.#endings.get(key, { signal }))?.text === COMPLETED) return;
+    let completion: Promise<void> | undefined;
+    const complete: QueueJob<Data>["complete"] = (run) => {
+      if (completion !== undefined) throw misuse("complete: it may be called only once for a job.");
+      completion = this.#complete(key, run, signal);
+      // The handler may not await it. The job must not end before it, and fails with it.
+      completion.catch(() => undefined);
+      return completion;
+    };
+    await this.#handle({ ...job, complete }, signal);
+    await completion;
+    completion ??= Promise.resolve();
+  }
+
+  /** Keeps a slow worker from completing a job that an operator sees as failed, and may start again. */
+  async giveUp(revision: number): Promise<boolean> {
+    const { found, swapped } = await this.#endings.compareAndSet(String(revision), null, FAILED);
+    return swapped || found?.text !== COMPLETED;
+  }
+
+  async forget(revision: number): Promise<void> {
+    try {
+      await this.#endings.touch(String(revision), { ttlMs: ONCE_TTL_MS });
+    } catch (error) {
+      // A job that has ended without `complete` has no key. One that stays only takes a few bytes.
+      const isAbsent = error instanceof KvError && error.refusal === "KEY_ABSENT";
+      if (!isAbsent && !isTransient(error)) warn(error as Error);
+    }
+  }
+
+  #complete(key: string, run: (tx: Transaction) => unknown, signal: AbortSignal): Promise<void> {
+    const once = async (tx: Transaction): Promise<void> => {
+      const ending = (await tx.in(this.#endings).get(key))?.text;
+      if (ending === COMPLETED) return;
+      if (ending === FAILED) throw new QuorateError("REFUSED", "not-applied", "The job has failed for good meanwhile.");
+      await run(tx);
+      tx.in(this.#endings).put(key, COMPLETED);
+    };
+    return this.#quorate.transact(once, { signal });
+  }
+}

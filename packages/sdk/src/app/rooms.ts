@@ -1,0 +1,149 @@
+/** The clients of deployed rooms. They only name the room and the method; `keyedClient` does the rest. */
+import {
+  addCalls,
+  type AnyRoom,
+  type AppAnswer,
+  type AppCall,
+  appMachine,
+  type AppQuery,
+  type Deferred,
+  keyOfRoom,
+  splitRoomKey,
+} from "@quorate/app";
+import { argument, QuorateError } from "@quorate/base";
+import type { Client } from "@quorate/client";
+import {
+  CALL_OPTIONS,
+  type CallOptions,
+  callOptionsOf,
+  READ_OPTIONS,
+  type ReadOptions,
+  refusedError,
+} from "@quorate/machine";
+import { type KeyedClient, keyedClient, type KeysOptions, type RoomInTransaction } from "../keyed-client.ts";
+import type { RoomEvent, RoomsWatch, WatchAllOptions } from "../rooms-watch.ts";
+
+type Awaitable<Calls> = {
+  [Name in keyof Calls]: Calls[Name] extends (...input: infer Input) => infer Result
+    ? (...input: Input) => Promise<Result>
+    : never;
+};
+
+/** One room. Each method is applied exactly once, and resolves to its result. */
+export type RoomHandle<State, Calls, Reads> = Awaitable<Calls> &
+  Awaitable<Reads> & {
+    readonly id: string;
+    read(): Promise<State>;
+    /** Yields the state, and then the newest one after each change. It continues through outages and deploys. */
+    watch(): AsyncIterable<State>;
+  };
+
+/** One room within `transact`. Its methods run at the commit; if one refuses, `transact` throws `REFUSED`. */
+export type DeferredRoom<State, Calls, Reads> = Deferred<Calls> & Awaitable<Reads> & { read(): Promise<State> };
+
+/** All rooms of one name. A room is listed once a method has changed it. */
+export interface Rooms<State, Calls, Reads> {
+  /**
+   * Returns one room. You need not create it first, and this call sends nothing.
+   *
+   * @param options - for all calls of the result. `level` and `at` apply only to reads.
+   */
+  at(id: string, options?: ReadOptions): RoomHandle<State, Calls, Reads>;
+  /** Yields the ids in order. The time limit applies to each page. */
+  keys(options?: KeysOptions): AsyncIterable<string>;
+  entries(options?: KeysOptions): AsyncIterable<[id: string, state: State]>;
+  /** Yields all rooms, and then each room that changes. The `key` of an event is the id. A deploy causes a `reset`. */
+  watchAll(options?: WatchAllOptions): RoomsWatch<State>;
+}
+
+/** The rooms of all names. Watches and lists yield the states that users know, so the state has no type here. */
+export type AllRooms = KeyedClient<unknown, AppCall, unknown, AppQuery, AppAnswer>;
+
+const AT_ARGUMENTS = { options: argument.options(READ_OPTIONS) };
+const keyStart = argument.text();
+const LIST_ARGUMENTS = { options: argument.options({ ...READ_OPTIONS, prefix: keyStart, after: keyStart }) };
+const WATCH_ARGUMENTS = { options: argument.options({ ...CALL_OPTIONS, prefix: keyStart, cursor: keyStart }) };
+
+export function connectRooms(client: Client): AllRooms {
+  return keyedClient(client, appMachine()) as AllRooms;
+}
+
+export function roomsClient(all: AllRooms, room: AnyRoom): Rooms<unknown, unknown, unknown> {
+  const start = `${room.name}/`;
+  const listOptions = (method: string, options: KeysOptions = {}): KeysOptions => {
+    argument.checkArguments(method, LIST_ARGUMENTS, [options]);
+    return { ...options, prefix: start + (options.prefix ?? ""), after: start + (options.after ?? "") };
+  };
+  return {
+    at(id, options) {
+      if (options !== undefined) argument.checkArguments("room.at", AT_ARGUMENTS, [options]);
+      return roomHandle(all, room, id, options);
+    },
+    async *keys(options) {
+      for await (const key of all.keys(listOptions("keys", options))) yield key.slice(start.length);
+    },
+    async *entries(options) {
+      for await (const [key, state] of all.entries(listOptions("entries", options)))
+        yield [key.slice(start.length), state];
+    },
+    watchAll(options = {}) {
+      argument.checkArguments("watchAll", WATCH_ARGUMENTS, [options]);
+      const watch = all.watchAll({ ...options, prefix: start + (options.prefix ?? "") });
+      return {
+        get cursor() {
+          return watch.cursor;
+        },
+        async *[Symbol.asyncIterator]() {
+          for await (const event of watch) yield withId(start, event);
+        },
+      };
+    },
+  };
+}
+
+/** Takes `start` off the key of an event. */
+export function withId(start: string, event: RoomEvent<unknown>): RoomEvent<unknown> {
+  if (event.kind === "reset") return { kind: "reset", includes: (id) => event.includes(start + id) };
+  return event.kind === "synced" ? event : { ...event, key: event.key.slice(start.length) };
+}
+
+function roomHandle(
+  all: AllRooms,
+  room: AnyRoom,
+  id: string,
+  options?: ReadOptions,
+): RoomHandle<unknown, unknown, unknown> {
+  const client = all.at(keyOfRoom(room.name, id));
+  const callOptions: CallOptions | undefined = options && callOptionsOf(options);
+  const ask = (query: AppQuery): Promise<unknown> =>
+    client.read(query, options).then((answer) => valueOf(client.key, answer), explainRoomError);
+  const handle = { id, read: () => ask(null), watch: () => client.watch(callOptions) };
+  addCalls(handle, room.queries, (name, input) => ask([name, input]));
+  return addCalls(handle, room.methods, (name, input) =>
+    client.call([name, input, 0], callOptions).catch(explainRoomError),
+  );
+}
+
+export function deferredRoom(
+  room: AnyRoom,
+  key: string,
+  view: RoomInTransaction<AppCall, AppQuery, AppAnswer>,
+): DeferredRoom<unknown, unknown, unknown> {
+  const ask = (query: AppQuery): Promise<unknown> => view.read(query).then((answer) => valueOf(key, answer));
+  const handle = addCalls({ read: () => ask(null) }, room.queries, (name, input) => ask([name, input]));
+  return addCalls(handle, room.methods, (name, input) => view.call([name, input, 0]));
+}
+
+function valueOf(key: string, answer: AppAnswer): unknown {
+  if ("value" in answer) return answer.value;
+  const [name, id] = splitRoomKey(key);
+  throw refusedError(answer.refusal, `The query of room ${name} ${JSON.stringify(id)}`, "not-applied", {});
+}
+
+/** Users do not know the machine that a node without the flag lacks. */
+export function explainRoomError(error: unknown): never {
+  if (!(error instanceof QuorateError) || error.code !== "UNKNOWN_MACHINE" || !error.message.includes('"quorate.app"'))
+    throw error;
+  const message = "The cluster has no application. Start all nodes with --allow-deploy, and run: quorate deploy FILE";
+  throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
+}

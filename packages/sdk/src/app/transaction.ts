@@ -1,0 +1,31 @@
+import type { DeferredQueue, QueueDefinition, RoomDefinition, TableDefinition } from "@quorate/app";
+import type { CallOptions, Transactional } from "@quorate/machine";
+import type { DeferredRoom } from "./rooms.ts";
+import type { TableHandle } from "./table-types.ts";
+
+/** The argument of the function of `transact`. Its reads are checked at the commit, and its writes wait for it. */
+export interface Transaction {
+  /** Returns a room of a keyed machine, or a keyspace. */
+  in<View>(target: Transactional<never, unknown, View>): View;
+  room<State, Calls, Reads>(
+    room: RoomDefinition<State, Calls, Reads>,
+  ): {
+    at(id: string): DeferredRoom<State, Calls, Reads>;
+  };
+  table<Row, Key, Indexed>(
+    table: TableDefinition<Row, Key, Indexed>,
+  ): {
+    at(tenant: string): TableHandle<Row, Key, Indexed, void>;
+  };
+  /** The queue must be deployed. */
+  queue<Data>(queue: QueueDefinition<Data>): DeferredQueue<Data>;
+}
+
+/** Options of `transact`. */
+export interface TransactOptions extends CallOptions {
+  /**
+   * 1 to 200 characters. The result is stored with the transaction for 24 hours. A transaction with the same key
+   * returns that result, and runs nothing. An error is not stored.
+   */
+  readonly idempotencyKey?: string | undefined;
+}

@@ -1,0 +1,65 @@
+import { argument, describeThrown, QuorateError, warn } from "@quorate/base";
+import type { Quorate } from "../connection.ts";
+import { parseCalendar } from "./calendar.ts";
+import type { ScheduleOptions } from "./calendar-types.ts";
+import { readClusterDate } from "./cluster-date.ts";
+import { isTransient, sleep } from "./holding.ts";
+import { oncePer } from "./once-per.ts";
+import { toolsOf } from "./tools.ts";
+
+/** The locks of all schedules have this prefix, so that one right covers them. */
+export const SCHEDULE_LOCKS = "quorate/schedules/";
+/** A run may have failed or died elsewhere, and a machine that has slept must notice the time. */
+const CHECK_MS = 60_000;
+const RETRY_MS = 1_000;
+/** The date of the cluster is a lower bound, so a check right at the time might come too early. */
+const LATE_MS = 50;
+
+const { abortSignal, callback, knownFields, optional, text } = argument;
+const ARGUMENTS = {
+  name: text(1, 128),
+  options: knownFields({
+    cron: text(1, 256),
+    timeZone: text(1, 256),
+    signal: optional(abortSignal),
+    onFailed: optional(callback),
+  }),
+  run: callback,
+};
+
+/** Implements `Quorate.schedule`. */
+export async function schedule(
+  quorate: Quorate,
+  name: string,
+  options: ScheduleOptions,
+  run: (signal: AbortSignal) => unknown,
+): Promise<void> {
+  argument.checkArguments("schedule", ARGUMENTS, [name, options, run]);
+  const { cron, timeZone, signal = new AbortController().signal } = options;
+  const nextTime = parseCalendar(options, "schedule");
+  while (!signal.aborted) {
+    let [pauseMs, hasBegun] = [CHECK_MS, false];
+    const begin = async (lost: AbortSignal): Promise<void> => {
+      hasBegun = true;
+      await run(lost);
+    };
+    try {
+      const beforeMs = await readClusterDate(quorate, { signal });
+      await oncePer(quorate, SCHEDULE_LOCKS + name, { cron, timeZone }, begin, { signal });
+      hasBegun = false;
+      pauseMs = Math.min(CHECK_MS, nextTime(beforeMs) + LATE_MS - (await readClusterDate(quorate, { signal })));
+    } catch (error) {
+      if (hasBegun) reportFailure(name, options, error);
+      else if (signal.aborted) return;
+      else if (isTransient(error)) pauseMs = RETRY_MS;
+      else throw error;
+    }
+    await sleep(toolsOf(quorate), Math.max(0, pauseMs), signal);
+  }
+}
+
+function reportFailure(name: string, { onFailed }: ScheduleOptions, error: unknown): void {
+  if (onFailed !== undefined) return onFailed(error);
+  const message = `the schedule "${name}" has failed, and runs again within a minute: ${describeThrown(error)}`;
+  warn(error instanceof QuorateError ? error : new Error(message, { cause: error }));
+}

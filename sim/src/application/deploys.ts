@@ -1,0 +1,58 @@
+import { type AppCode, appMachine, codeMachine, loadApp } from "@quorate/app";
+import { QuorateError } from "@quorate/base";
+import { applyDeploy, planDeploy } from "@quorate/cluster";
+import type { MachineDefinition, Shape } from "@quorate/machine";
+import type { ScenarioRun } from "../scenarios/scenario.ts";
+import type { VirtualCluster } from "../world/virtual-cluster.ts";
+
+const TRY_MS = 2_000;
+/** A deploy must be in force this long after its first try. */
+const DEPLOY_MS_MAX = 120_000;
+
+/** Deploys the releases of an application in one run. Its modules run as they are: a release's number is its code. */
+export class Deploys {
+  /** One line for each deploy after the first. */
+  readonly lines: string[] = [];
+  readonly machines: readonly MachineDefinition<Shape>[];
+  readonly #run: ScenarioRun;
+  readonly #apps: readonly AppCode[];
+
+  constructor(run: ScenarioRun, modules: readonly object[]) {
+    const apps = modules.map(loadApp);
+    this.#run = run;
+    this.#apps = apps;
+    this.machines = [codeMachine((code) => apps[Number(code)]!), appMachine()] as MachineDefinition<Shape>[];
+  }
+
+  /** Deploys the later releases in their order, each in its own share of `ms`. Faults may strike meanwhile. */
+  async roll(cluster: VirtualCluster, ms: number): Promise<void> {
+    const { world } = this.#run;
+    const random = this.#run.random("deploys");
+    const [beganMs, shareMs] = [world.nowMs, ms / (this.#apps.length - 1)];
+    for (let release = 1; release < this.#apps.length; release++) {
+      await world.sleep(Math.max(0, beganMs + (release - 1 + random.fraction()) * shareMs - world.nowMs));
+      this.lines.push(`${(world.nowMs / 1000).toFixed(3)} s: deploy of deploys[${release - 1}]`);
+      await this.deploy(cluster, release);
+    }
+  }
+
+  /** Repeats the command until all groups have switched, as an operator would. */
+  async deploy(cluster: VirtualCluster, release: number): Promise<void> {
+    const { world } = this.#run;
+    const operator = cluster.connect();
+    const { clock } = operator.process;
+    const bundle = { file: "app", code: String(release), app: this.#apps[release]! };
+    const options = { force: true, timeoutMs: TRY_MS };
+    for (const endMs = world.nowMs + DEPLOY_MS_MAX; ; await world.sleep(100)) {
+      try {
+        const plan = await planDeploy(operator, clock, bundle, options);
+        if ((await applyDeploy(operator, clock, bundle, plan, options)).behind.length === 0)
+          return await operator.close();
+      } catch (error) {
+        if (!(error instanceof QuorateError)) throw error;
+        if (error.code === "BAD_OPTION") this.#run.fail("U1", `deploys[${release - 1}] is refused. ${error.message}`);
+      }
+      if (world.nowMs > endMs) this.#run.fail("U3", `release ${release} is not in force after ${DEPLOY_MS_MAX} ms`);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+import { appMachine, codeMachine, loadApp } from "@quorate/app";
+import { applyDeploy, planDeploy } from "@quorate/cluster";
+import { loadCode } from "../../../packages/server/src/app/load-code.ts";
+import { startCluster } from "../virtual-cluster.ts";
+
+/** Starts a cluster in virtual time that takes deploys: real bundles, or the exports of a module as they are. */
+export async function startApp(t, module, options = {}) {
+  const apps = [];
+  const load = (code) => (/^\d+$/.test(code) ? apps[Number(code)] : loadCode(code));
+  const faults = [];
+  const cluster = await startCluster(t, {
+    groups: 2,
+    machines: [codeMachine(load), appMachine()],
+    hooks: { onMachineFault: (_, { error }) => faults.push(String(error)), onError() {} },
+    ...options,
+  });
+  const q = cluster.connect();
+  const deploy = async (next, { force = false, timeoutMs = 10_000 } = {}) => {
+    const app = next.app ?? loadApp(next);
+    const bundle = { file: "app.ts", code: next.code ?? String(apps.push(app) - 1), app };
+    const { clock } = q.process;
+    const plan = await planDeploy(q, clock, bundle, { force, timeoutMs });
+    return { plan, ...(await applyDeploy(q, clock, bundle, plan, { force, timeoutMs })) };
+  };
+  if (module !== null) await deploy(module);
+  return { cluster, world: cluster.world, q, deploy, faults };
+}
+
+export async function collect(items) {
+  const all = [];
+  for await (const item of items) all.push(item);
+  return all;
+}

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { room } from "@quorate/app";
+import { applyDeploy, planDeploy, readDeploys } from "@quorate/cluster";
+import { bundleSource } from "../../server/app/bundle-source.ts";
+import { collect, startApp } from "./app-cluster.ts";
+
+const counter = (fields = {}) =>
+  room({ name: "counter", state: { n: 0 }, methods: { add: (c, by) => (c.state.n += by) }, ...fields });
+const inCents = { cents: (old) => ({ n: old.n * 100 }) };
+
+test("a migration runs once for each stored room, for calls, reads, lists and open watches", async (t) => {
+  const { q, deploy } = await startApp(t, { counter: counter() });
+  const rooms = q.room(counter());
+  await Promise.all(["a", "b"].map((id) => rooms.at(id).add(1)));
+  const watch = rooms.at("b").watch()[Symbol.asyncIterator]();
+  assert.deepEqual((await watch.next()).value, { n: 1 });
+  await deploy({ counter: counter({ migrations: inCents }) });
+  assert.deepEqual((await watch.next()).value, { n: 100 });
+  assert.deepEqual(
+    [await rooms.at("a").add(1), await rooms.at("a").add(1), await rooms.at("new").add(1)],
+    [101, 102, 1],
+  );
+  assert.deepEqual(Object.fromEntries(await collect(rooms.entries())), { a: { n: 102 }, b: { n: 100 }, new: { n: 1 } });
+});
+
+test("a new field gets its initial value, and a field that a method has deleted stays away", async (t) => {
+  const methods = { drop: (c) => delete c.state.n };
+  const { q, deploy } = await startApp(t, { counter: counter({ methods }) });
+  const a = q.room(counter({ methods })).at("a");
+  await a.drop();
+  await deploy({ counter: counter({ methods, state: { n: 0, tags: ["new"] } }) });
+  assert.deepEqual(await a.read(), { tags: ["new"] });
+});
+
+test("a deploy is refused if its migration fails on any stored room, or it removes a method without force", async (t) => {
+  const { q, deploy } = await startApp(t, { counter: counter() });
+  await Promise.all(
+    Array.from({ length: 250 }, (_, n) =>
+      q
+        .room(counter())
+        .at(`${1000 + n}`)
+        .add(n + 1),
+    ),
+  );
+  const before = await readDeploys(q, { timeoutMs: 5_000 });
+  const picky = counter({ migrations: { picky: (old) => (old.n === 250 ? old.missing.field : old) } });
+  await assert.rejects(deploy({ picky }), { code: "BAD_OPTION", message: /room counter "1249" cannot be migrated/ });
+  const forgetful = counter({ migrations: { forgetful: (old) => void old.n++ } });
+  await assert.rejects(deploy({ forgetful }), { message: /"forgetful" of room "counter" must return the state/ });
+  await assert.rejects(deploy({ counter: counter({ methods: {} }) }), { message: /method counter.add.*--force/ });
+  assert.deepEqual(await readDeploys(q, { timeoutMs: 5_000 }), before);
+  await deploy({ counter: counter({ methods: {} }) }, { force: true });
+  await assert.rejects(q.room(counter()).at("1000").add(1), { code: "REFUSED" });
+});
+
+test("a deploy fails if another has come since its checks", async (t) => {
+  const { q, deploy } = await startApp(t, { counter: counter() });
+  const [{ clock }, options] = [q.process, { force: false, timeoutMs: 5_000 }];
+  const stale = { file: "app.ts", code: "0", app: { manifest: { rooms: [], tables: [], queues: [] } } };
+  await deploy({ counter: counter() });
+  const plan = await planDeploy(q, clock, stale, { ...options, force: true });
+  const { id } = await deploy({ counter: counter({ migrations: inCents }) });
+  await assert.rejects(applyDeploy(q, clock, stale, plan, options), {
+    code: "REFUSED",
+    message: new RegExp(`^deploy ${id} has come between`),
+  });
+});
+
+test("a group that does not take a deploy is named, also in the status, and switches when it can", async (t) => {
+  const { q, cluster, world, deploy } = await startApp(t, { counter: counter() });
+  const mend = cluster.stepTraps.intercept(
+    ({ step, group }) => step === "install" && group === 3,
+    Infinity,
+    () => {},
+  );
+  const { id, behind } = await deploy({ counter: counter({ migrations: inCents }) }, { timeoutMs: 1_000 });
+  assert.deepEqual(
+    behind.map(({ group }) => group),
+    [3],
+  );
+  const problems = () => cluster.nodes.flatMap((node) => node.assembled.status().deployProblem ?? []);
+  await world.until(() => problems().length > 0);
+  assert.match(problems().join(), /not in force in group 3/);
+  mend();
+  await world.until(async () => (await readDeploys(q, { timeoutMs: 5_000 })).every((each) => each.deploy?.id === id));
+  await world.until(() => problems().length === 0);
+});
+
+test("the next deploy cures a method, a timer and a call between rooms that loop for ever", async (t) => {
+  const source = (condition) => `import { room } from "quorate";
+    const spin = () => { while (${condition}); };
+    export const counter = room({ name: "counter", state: { n: 0 }, timer(c) { spin(); c.state.n += 10; }, methods: {
+      add(c, by) { spin(); return (c.state.n += by); },
+      start(c) { c.setTimer(c.dateMs + 100); c.room(counter).at("other").add(5); },
+    } });`;
+  const [endless, cured] = [await bundleSource(t, source(true)), await bundleSource(t, source(false))];
+  const { q, world, deploy } = await startApp(t, endless, { nodes: 1, groups: 1 });
+  const rooms = q.room(counter({ methods: { add() {}, start() {} } }));
+  await assert.rejects(rooms.at("a").add(1), { code: "MACHINE_FAULT" });
+  await rooms.at("a").start();
+  await world.sleep(5_000);
+  assert.deepEqual(await collect(rooms.entries()), [["a", { n: 0 }]]);
+  await deploy(cured);
+  assert.equal(await rooms.at("b").add(1), 1);
+  await world.sleep(70_000);
+  assert.deepEqual(Object.fromEntries(await collect(rooms.entries())), { a: { n: 10 }, b: { n: 1 }, other: { n: 5 } });
+});
