@@ -7,8 +7,9 @@ import type { Program } from "./program.ts";
 
 /** Maximum duration of most watches, on the client's clock. */
 const WATCH_MS_MAX = 3000;
-/** Fraction of the watches that last until the end of the load phase. */
-const LONG_WATCHES_FRACTION = 0.25;
+/** Fraction of the watches that last until the end of the load phase. Only they show that a watch has fallen silent. */
+const LONG_WATCHES_FRACTION = 0.4;
+const LATE_WATCH_MS = 1000;
 /** The possible options of a client's watch. Half of the clients watch every change. */
 const WATCH_CHOICES: readonly WatchSelection[] = [
   {},
@@ -28,6 +29,7 @@ export const watchProgram: Program = async (world, client, number) => {
   const watchName = `the watch of client ${number}`;
   const selection = WATCH_CHOICES[keyedBits(world.seed, Purpose.program, number, 0, 32) % WATCH_CHOICES.length]!;
   let checker: WatchChecker | null = null;
+  const lateWatches = watchOldestRevisions(world, client, number);
   world.whenLoadEnds(() => {
     if (client.process.isAlive && checker !== null) world.checks?.store.checkContinued(checker);
   });
@@ -69,5 +71,27 @@ export const watchProgram: Program = async (world, client, number) => {
       .catch((error: QuorateError) => world.failed(client, error, watchName));
     // During a pause, the oldest revision would be compacted again, and the client might never catch up.
     if (!isCompacted) await client.sleep(world.thinkMs);
+  }
+  await lateWatches;
+};
+
+/** Checks the first event of watches that begin just before and just after the end of the compacted history. */
+const watchOldestRevisions: Program = async (world, client) => {
+  const store = kv(client.caller);
+  for (let count = 0; world.isLoaded; count++) {
+    try {
+      const after = (await store.status({ level: "stale" })).compactedTo - (count % 2);
+      const checker = world.checks?.store.createWatchChecker(`a late watch of client ${client.id}`, after);
+      const abort = new AbortController();
+      client.process.clock.after(LATE_WATCH_MS, () => abort.abort());
+      if (after > 0)
+        for await (const event of store.watch({ prefix: "" }, { fromRevision: after + 1, signal: abort.signal })) {
+          checker?.checkEvent(event);
+          break;
+        }
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+    }
+    await client.sleep(LATE_WATCH_MS);
   }
 };

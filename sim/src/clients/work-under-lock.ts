@@ -28,6 +28,7 @@ export async function workUnderLock(
       checker.checkConsistency();
       held.assertHeld();
       world.lockClaims.holderActs(held);
+      if (world.world.areClocksWithinDrift) world.checks?.locks.checkReliance(`client ${client.id}`, held);
       await act(held);
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;

@@ -7,7 +7,9 @@ export const BEFORE_COMMANDS: number = -1;
 /** A living session, as computed from the log. */
 interface GhostSession {
   readonly ttlMs: number;
-  renewedMs: number;
+  readonly renewedMs: number;
+  /** The true time at which the first node applied the last renewal. */
+  readonly renewedAtMs: number;
 }
 
 /**
@@ -50,13 +52,23 @@ export class GhostSessions {
     return this.isAlive(id) || this.#endedNow.some((ended) => ended.id === id && ended.command >= command);
   }
 
-  add(id: number, ttlMs: number, logTimeMs: number): void {
-    if (!this.#endReasons.has(id) && !this.#living.has(id)) this.#living.set(id, { ttlMs, renewedMs: logTimeMs });
+  add(id: number, ttlMs: number, logTimeMs: number, trueMs: number): void {
+    if (!this.#endReasons.has(id) && !this.#living.has(id))
+      this.#living.set(id, { ttlMs, renewedMs: logTimeMs, renewedAtMs: trueMs });
   }
 
-  renew(id: number, logTimeMs: number): void {
+  renew(id: number, logTimeMs: number, trueMs: number): void {
     const session = this.#living.get(id);
-    if (session !== undefined) session.renewedMs = logTimeMs;
+    if (session !== undefined) this.#living.set(id, { ...session, renewedMs: logTimeMs, renewedAtMs: trueMs });
+  }
+
+  /**
+   * Returns the true time until which a client may rely on an answer that the log gave to this session at
+   * `answeredAtMs`; Infinity if the session is not alive.
+   */
+  reliableUntilMs(id: number, answeredAtMs: number): number {
+    const session = this.#living.get(id);
+    return session === undefined ? Infinity : Math.min(session.renewedAtMs, answeredAtMs) + session.ttlMs;
   }
 
   end(id: number, why: string): void {

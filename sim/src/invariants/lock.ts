@@ -1,5 +1,5 @@
 import { commandsOf } from "../ghost/value.ts";
-import { type DescribedClaim, type DescribedLock, LOCK_MACHINE, lockMachine } from "@quorate/lock";
+import { type DescribedClaim, type DescribedLock, type HeldLock, LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import { type Composite, type Reply, SESSION_MACHINE } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
 import { LockHistory } from "../ghost/lock-past.ts";
@@ -11,6 +11,12 @@ import { ElectionChecker } from "./election.ts";
 const { command: commandCodec, query: queryCodec, answer: answerCodec } = lockMachine.codecs;
 const LOCKS_MAX = 100;
 const LIST_QUERY = queryCodec.encode({ kind: "list", prefix: "", after: "", limit: LOCKS_MAX });
+
+interface Grant {
+  readonly lock: string;
+  readonly token: number;
+  readonly session: number;
+}
 
 /**
  * Checks the locks in the log after each step (I1 to I5, I7): who holds each lock, who waits, and in
@@ -29,7 +35,9 @@ export class LockChecker extends Checker {
    * The grants of all locks after the last checked step. Each key names a lock, a claim and a
    * token.
    */
-  #grants = new Map<string, { readonly lock: string; readonly token: number }>();
+  #grants = new Map<string, Grant>();
+  /** By session: the true time at which its last lock command was applied. */
+  readonly #answeredAtMs = new Map<number, number>();
   /** The highest tokens so far of each lock: in any mode, and in exclusive mode. */
   readonly #highestTokens = new Map<string, { any: number; exclusive: number }>();
   /** Called with each grant that the log has ended. */
@@ -52,13 +60,13 @@ export class LockChecker extends Checker {
     if (answer.kind !== "list") return;
     const { locks } = answer;
     this.#history.addStep(composite.revision, locks);
-    const grants = new Map<string, { readonly lock: string; readonly token: number }>();
+    const grants = new Map<string, Grant>();
     for (const lock of locks) {
       const where = `after slot ${entry.slot}, at node ${node}, ${lock.name}`;
       this.#checkHoldersAreCompatible(where, lock);
       for (const holder of lock.occupants) {
         const grantKey = `${lock.name} ${nameOf(holder)} ${holder.token}`;
-        grants.set(grantKey, { lock: lock.name, token: holder.token });
+        grants.set(grantKey, { lock: lock.name, token: holder.token, session: holder.session });
         if (!this.#grants.has(grantKey)) this.#checkGrant(where, lock, holder);
       }
       this.#checkWaitersLive(where, lock);
@@ -74,6 +82,7 @@ export class LockChecker extends Checker {
       const { settlement, isNew } = step[index]!;
       if (machine !== LOCK_MACHINE || !isNew || settlement.error !== "") continue;
       const { bytes, revision } = settlement;
+      this.#answeredAtMs.set(request.session, this.ghost.trueMs);
       this.#history.addCommand(commandCodec.decode(command), request.session, bytes, revision, logTimeMs);
     }
   }
@@ -86,6 +95,23 @@ export class LockChecker extends Checker {
     if (expected === null || sameBytes(answerCodec.encode(expected), bytes)) return;
     const comparison = `${show(answerCodec.decode(bytes))} at revision ${revision}, but ${show(expected)} is correct`;
     this.report("J7", `${who} queried ${show(queryCodec.decode(query))} and received ${comparison}`);
+  }
+
+  /**
+   * Checks I1 before any harm is done: a holder relies on its lock for at most one lifetime after the log last renewed
+   * its session, and after the log last answered it about locks.
+   */
+  checkReliance(who: string, held: HeldLock): void {
+    const untilMs = this.ghost.trueMs + held.remainingMs();
+    const limits = [...this.#grants.values()]
+      .filter(({ lock, token }) => token === held.token && held.names.includes(lock))
+      .map(({ session }) => this.#sessions.reliableUntilMs(session, this.#answeredAtMs.get(session)!));
+    const excessMs = untilMs - Math.max(...limits);
+    if (limits.length > 0 && held.state === "held" && excessMs > 0)
+      this.report(
+        "I1",
+        `${who} relies on ${held.names.join(" and ")} for ${excessMs.toFixed(0)} ms longer than the log promised`,
+      );
   }
 
   /** Creates the checker of a new election observer. */

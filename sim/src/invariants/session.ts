@@ -108,7 +108,7 @@ export class SessionChecker extends Checker {
       // The leader also sets the date without a session.
       if (!isNew || settlement.error !== "" || command.machine !== SESSION_MACHINE) return;
       const { session, ttlMs } = sessionResults.decodeOpened(settlement.bytes);
-      return this.sessions.add(session, ttlMs, logTimeMs);
+      return this.sessions.add(session, ttlMs, logTimeMs, this.ghost.trueMs);
     }
     const effect = this.#effects.get(id);
     if (effect !== undefined && isNew) effect.origin = origin;
@@ -138,7 +138,7 @@ export class SessionChecker extends Checker {
 
   #applySessionCommand(session: number, { command }: BatchCommand, logTimeMs: number): void {
     const { kind } = sessionCommands.decode(command);
-    if (kind === "renew") this.sessions.renew(session, logTimeMs);
+    if (kind === "renew") this.sessions.renew(session, logTimeMs, this.ghost.trueMs);
     if (kind === "close") this.sessions.end(session, "it was closed");
   }
 

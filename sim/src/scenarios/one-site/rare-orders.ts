@@ -33,11 +33,16 @@ export async function arriveTooLate(run: ScenarioRun, { cluster, ghost, lists }:
   await client.close();
 }
 
-/** Lets a transaction commit while its driver does not know it. */
-export async function hideCommit({ cluster, lists }: Parts): Promise<void> {
+/** Lets a transaction and a move commit while their drivers do not know it. */
+export async function hideCommits(run: ScenarioRun, { cluster, ghost, lists }: Parts): Promise<void> {
+  const random = run.random("hidden commits");
   const client = cluster.connect();
   cluster.stepTraps.hideOutcome("decide", 1);
   await lists.appendToAll(client);
+  const move = drawMove(ghost, random.pick(lists.targets), random);
+  const disarm = cluster.stepTraps.hideOutcome("import", random.pick([1, Infinity]));
+  if (move !== null) await cluster.node(1).moveSlice(move);
+  disarm();
   await awaitRecovery(cluster);
   await client.close();
 }

@@ -9,7 +9,7 @@ import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup } fr
 import {
   arriveTooLate,
   cutDuringMove,
-  hideCommit,
+  hideCommits,
   interruptRepair,
   saveWithSilentNode,
   staggerBackups,
@@ -18,7 +18,14 @@ import {
 
 /** What a run restores. The first ones are made under load, and the others need the workload `lists`. */
 const LOAD_COPIES = ["backup", "backup", "disks", "cut logs", "none"] as const;
-const STAGED_COPIES = ["slow backups", "cut move", "cut commit", "silent node"] as const;
+const STAGED_COPIES = [
+  "slow backups",
+  "slow backups",
+  "slow backups",
+  "cut move",
+  "cut commit",
+  "silent node",
+] as const;
 
 /** Workloads run in one site while ranges move, and backups are saved. These are then restored. */
 export const oneSite: Scenario = {
@@ -104,12 +111,11 @@ class OneSiteRun {
   async #stageRareOrder(lists: Lists): Promise<void> {
     const run = this.#run;
     const parts = { cluster: this.#cluster, ghost: this.#mix.ghost, lists };
+    await (run.random("late").below(2) === 0 ? arriveTooLate : hideCommits)(run, parts);
     if (this.#copies === "slow backups") this.#saved.push(...(await staggerBackups(run, parts)));
     else if (this.#copies === "silent node") this.#saved.push(...(await saveWithSilentNode(run, parts)));
     else if (this.#copies === "cut move") this.#moments.push(...(await cutDuringMove(run, parts)));
     else if (this.#copies === "cut commit") this.#moments.push(...(await stopBeforeResolve(run, parts)));
-    else if (run.random("late").below(3) > 0) await arriveTooLate(run, parts);
-    else await hideCommit(parts);
   }
 
   async #verifyCopy(name: string, saved: Saved): Promise<void> {

@@ -15,6 +15,7 @@ const LOAD_MS = 8_000;
 const KEYS = ["a", "b"];
 /** A key that is written once, so that no later write hides its loss. */
 const QUIET_KEY = "quiet";
+const HALF_KEY = "half written";
 const MAJORITIES = { w: 2, r: 2 };
 /**
  * For each user, how long its requests take to the store that may be lost, and to the two others. The first user
@@ -86,6 +87,7 @@ export const leaderless: Scenario = {
       ),
     ]);
     await repair(run, operator);
+    await readDuringWrite(run, history, stores, quorums);
     for (const key of KEYS) {
       const error = await history.record("read", key, null, () => read(operator, key));
       if (error !== null) run.fail("K1", `after healing: ${error.message}`);
@@ -153,6 +155,30 @@ async function useTwoMajorities(
   });
   while (lost!.replica() === undefined || lost!.assembled.incarnation() === incarnation) await world.sleep(50);
   await useWithout(second!, (user) => history.record("read", QUIET_KEY, null, () => read(user, QUIET_KEY)));
+}
+
+/** A write reaches only the first store. Two users then read from different majorities, and their repairs hang. */
+async function readDuringWrite(
+  { world }: ScenarioRun,
+  history: CallHistory,
+  stores: readonly VirtualCluster[],
+  quorums: Quorums,
+): Promise<void> {
+  const [first, , third] = stores.map((store) => store.node(1));
+  const users = [0, 1, 2].map(() => connect(stores, quorums));
+  const [writer, early, late] = users as [User, User, User];
+  world.cut(early.connections, third!);
+  world.cut(late.connections, first!);
+  const held = world.hold(
+    (packet) =>
+      packet.kind === "request" && packet.frame.kind === "call" && packet.frame.machine === "kv" && packet.to !== first,
+  );
+  await history.record("write", HALF_KEY, "", () =>
+    writer.registers.put(HALF_KEY, "", { timeoutMs: 3000 }).then(() => null),
+  );
+  for (const user of [early, late]) await history.record("read", HALF_KEY, null, () => read(user, HALF_KEY));
+  for (const { process } of users.flatMap(({ connections }) => connections)) process.end();
+  held.end();
 }
 
 async function loseStore(

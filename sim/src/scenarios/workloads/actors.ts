@@ -143,7 +143,7 @@ class Workers {
     this.#network = new WorkerNetwork(run.world.time);
     this.hermit = connect();
     const random = run.random("http");
-    const share = random.pick([0, 0.05, 0.15]);
+    const share = random.pick([0, 0.1, 0.3]);
     this.#network.fateOf = () =>
       run.world.nowMs < this.loadEndMs && random.fraction() < share ? badFate(random) : PROMPT;
   }

@@ -38,7 +38,8 @@ export interface Cell {
   addTo(atomic: Atomic, element: number | null, quorate: Quorate): void;
   /** Converts the result of a read of `addTo`. */
   listOf(result: unknown): List;
-  readIn(transaction: Transaction, quorate: Quorate): Promise<List>;
+  /** With `byRange`, a key is read together with its neighbours. */
+  readIn(transaction: Transaction, quorate: Quorate, byRange: boolean): Promise<List>;
   appendIn(transaction: Transaction, element: number, quorate: Quorate): void;
   /** Reads the state of a group that owns the key. */
   peek(composite: Composite): List;
@@ -87,7 +88,12 @@ export function keyCell(keyspace: string, tenant: string, key: string): Cell {
     addTo: (atomic, element, quorate) =>
       void atomic.do(spaceOf(quorate), element === null ? operation.get(key) : operation.append(key, `${element},`)),
     listOf: (result) => listOfEntry((result as Extract<OperationResult, { kind: "range" }>).entries[0]),
-    readIn: async (transaction, quorate) => listOfEntry(await transaction.in(spaceOf(quorate)).get(key)),
+    async readIn(transaction, quorate, byRange) {
+      const space = transaction.in(spaceOf(quorate));
+      if (!byRange) return listOfEntry(await space.get(key));
+      const { entries } = await space.range({ from: key, end: `${key.split("/")[0]!}~` });
+      return listOfEntry(entries.find((entry) => entry.key === key));
+    },
     appendIn: (transaction, element, quorate) => transaction.in(spaceOf(quorate)).append(key, `${element},`),
     peek(composite) {
       const query = keyspaceCodecs.query.encode({ kind: "get", key: target.key, atRevision: 0 });

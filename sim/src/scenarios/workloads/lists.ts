@@ -92,7 +92,7 @@ export class Lists implements Workload {
     const steps = this.#drawSteps(random, kind === "single" ? 1 : random.pick([2, 2, 3]), kind !== "single");
     const outcome = await this.#history.record(steps, () => {
       if (kind === "atomic") return this.#commit(client, steps, random.below(12) === 0, options);
-      if (kind === "transact") return transact(client, steps, options);
+      if (kind === "transact") return transact(client, steps, random.below(3) === 0, options);
       const { cell, element } = steps[0]!;
       if (element !== null) return cell.append(element, options, client).then(() => []);
       return cell.read(options, client).then((list) => [list]);
@@ -208,11 +208,16 @@ export class Lists implements Workload {
   }
 }
 
-function transact(client: VirtualClient, steps: readonly Step[], options: CallOptions): Promise<List[]> {
+function transact(
+  client: VirtualClient,
+  steps: readonly Step[],
+  byRange: boolean,
+  options: CallOptions,
+): Promise<List[]> {
   return client.transact(async (transaction) => {
     const read: List[] = [];
     for (const { cell, element } of steps) {
-      if (element === null) read.push(await cell.readIn(transaction, client));
+      if (element === null) read.push(await cell.readIn(transaction, client, byRange));
       else cell.appendIn(transaction, element, client);
     }
     return read;
