@@ -77,7 +77,7 @@ export async function runKeyedLoad(load: KeyedLoad): Promise<Record<string, stri
  * Returns the processor time that the nodes and the clients have used so far, in microseconds; NaN
  * if the system has no `/proc`.
  */
-function cpuOf(cluster: TestCluster): number {
+export function cpuOf(cluster: TestCluster): number {
   const { user, system } = process.cpuUsage();
   return cluster.nodes.reduce((sum, node) => sum + (cpuMicros(cluster.pid(node)) ?? NaN), user + system);
 }

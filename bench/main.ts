@@ -3,6 +3,7 @@
 // npm run bench -- window [--value-bytes N] [--json]
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
+// npm run bench -- app [--rounds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- rooms|rooms-restart [--data PATH] [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- idle-groups [--groups N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- busy-groups [--groups N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
@@ -23,6 +24,7 @@
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
+import { measureApp } from "./app.ts";
 import { applyCost } from "./apply.ts";
 import { measureBusyGroups } from "./busy-groups.ts";
 import { THIS_CHECKOUT } from "./checkout.ts";
@@ -120,6 +122,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),
   lock: () => runLoad({ name: "lock", ...loadSizes(), oneNode }),
   call: () => runKeyedLoad({ ...loadSizes(), groups, keys: numberOr("keys", 10_000), killsNode: kill }),
+  app: () => measureApp(folder, numberOr("rounds", 5), numberOr("seconds", 3)),
   rooms: () => measureRooms(roomsOptions()),
   "rooms-restart": () => measureRoomsRestart(roomsOptions()),
   "idle-groups": () =>

@@ -83,7 +83,7 @@ test("on full disks, groups can be frozen for a backup, and effects can be dropp
   await fill(cluster);
   const operator = cluster.connect();
   const options = { clock: operator.process.clock, id: "backup", sources: new Map(), timeoutMs: 5_000, misses: 0 };
-  const frozen = await freezeGroups(operator, [3, 4, 1], options);
+  const frozen = await freezeGroups(operator, [3, 4], { ...options, pausesMain: true });
   assert.equal(frozen.length, 3);
   assert.equal(await callEffects(operator, 2, { kind: "drop", id }, {}), "done");
   assert.equal(await callEffects(operator, 2, { kind: "drop-all", pattern: [null, null, null, null] }, {}), 1);

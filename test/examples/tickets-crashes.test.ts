@@ -1,43 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startCluster } from "../cluster/virtual-cluster.ts";
+import * as app from "../../examples/tickets/app.ts";
+import { startApp } from "../cluster/app/app-cluster.ts";
 
-// The example imports the built package, so its machines come from another copy of the code than the nodes.
-const { events, holdSeat, POCKET_MONEY, PRICE, wallets } = await import(
-  new URL("../../examples/tickets/shop.mjs", import.meta.url).href
-);
-
-interface Sale {
-  readonly isOpen: boolean;
-  readonly seats: readonly ({ readonly untilMs: number } | null)[];
-  readonly till: number;
-  readonly expired: number;
-}
-
+const { events, holdSeat, POCKET_MONEY, PRICE, wallets } = app;
 const SEATS = 16;
 const HOLD_MS = 1_500;
 
 test("while nodes are killed, sales close at their date, and each expired hold has one refund and one mail", async (t) => {
-  const cluster = await startCluster(t, { machines: [events, wallets], limitMs: 600_000 });
-  const { world } = cluster;
-  const q = cluster.connect();
+  const { cluster, world, q } = await startApp(t, app, { groups: 3, limitMs: 600_000 });
   const epochMs = cluster.node(1).clocks.wallMs() - world.nowMs;
   const nowMs = () => Math.floor(epochMs + world.nowMs);
-  const read = <State = Sale>(machine: unknown, key: string) =>
-    q
-      .keyed(machine as never)
-      .at(key)
-      .read(null as never, { timeoutMs: 60_000 }) as Promise<State>;
-  const call = (event: string, command: object) =>
-    q
-      .keyed(events)
-      .at(event)
-      .call(command as never, { timeoutMs: 60_000 });
+  const roomOf = (room, id) => q.room(room).at(id, { timeoutMs: 60_000 });
+  const read = (room, id) => roomOf(room, id).read();
   await read(events, "Concert");
   // The concert's sale ends while nodes are killed, and the opera's while all are down.
   const ends: Record<string, number> = { Concert: nowMs() + 7_000, Opera: nowMs() + 40_000 };
   for (const [event, endsMs] of Object.entries(ends))
-    await call(event, { open: { seats: SEATS, endsMs, holdMs: HOLD_MS } });
+    await roomOf(events, event).open({ seats: SEATS, endsMs, holdMs: HOLD_MS });
 
   let kills = 0;
   let isKilling = true;
@@ -57,12 +37,15 @@ test("while nodes are killed, sales close at their date, and each expired hold h
     for (let turn = 0; nowMs() < untilMs; turn++, await world.sleep(150)) {
       const [user, seat, askedMs] = [`${event} ${users.length}`, turn % SEATS, nowMs()];
       users.push(user);
-      const refusal = await holdSeat(q, event, seat, user);
+      const refusal = await holdSeat(q, event, seat, user).then(() => "", reasonOfRefusal);
       if (askedMs > ends[event]! + 50) assert.equal(refusal, "The sale has ended.");
       if (nowMs() < ends[event]!) assert.notEqual(refusal, "The sale has ended.");
       if (refusal !== "") continue;
-      const buy = () => call(event, { buy: seat, user }).then(() => true, ignoreRefusal);
-      holds.push({ user, event, isBought: turn % 5 === 0 && (await buy()) });
+      const buy = () =>
+        roomOf(events, event)
+          .buy({ seat, user })
+          .then(() => "", reasonOfRefusal);
+      holds.push({ user, event, isBought: turn % 5 === 0 && (await buy()) === "" });
     }
   };
 
@@ -75,7 +58,7 @@ test("while nodes are killed, sales close at their date, and each expired hold h
   assert.ok(isOpen && seats.some((seat) => seat !== null && seat.untilMs !== Infinity), "some holds are open");
   for (const node of cluster.nodes) node.losePower();
   await world.sleep(ends["Opera"]! + 1_000 - nowMs());
-  const first = assert.rejects(call("Opera", { hold: SEATS - 1, user: "late" }), /The sale has ended/u);
+  const first = assert.rejects(roomOf(events, "Opera").hold({ seat: SEATS - 1, user: "late" }), /The sale has ended/u);
   await Promise.all(cluster.nodes.map((node) => node.start()));
   killing = killLeaders();
   await first;
@@ -85,7 +68,7 @@ test("while nodes are killed, sales close at their date, and each expired hold h
   await world.sleep(10_000);
 
   const states = await Promise.all(Object.keys(ends).map((event) => read(events, event)));
-  const balances = await Promise.all(users.map((user) => read<number>(wallets, user)));
+  const balances = await Promise.all(users.map((user) => read(wallets, user)));
   const sum = (numbers: readonly number[]) => numbers.reduce((all, each) => all + each, 0);
   const expired = holds.filter(({ isBought }) => !isBought);
   const buyers = holds.filter(({ isBought }) => isBought).map(({ user }) => user);
@@ -106,7 +89,7 @@ test("while nodes are killed, sales close at their date, and each expired hold h
   );
 });
 
-function ignoreRefusal(error: Error & { code?: string }): false {
+function reasonOfRefusal(error) {
   if (error.code !== "REFUSED") throw error;
-  return false;
+  return error.detail.reason;
 }

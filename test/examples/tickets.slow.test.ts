@@ -8,61 +8,69 @@ import { chromium } from "playwright-core";
 import { freePorts } from "quorate";
 import { exampleFolder } from "../docs/run-examples.ts";
 import { browserArguments, browserPath, skipWithoutBrowser as skip } from "../quorate/browser.ts";
-import { finished } from "../quorate/command.ts";
+import { finished, quorate, up } from "../quorate/command.ts";
 import { PrintedLines } from "./chat-servers.ts";
 
 const EXAMPLE = fileURLToPath(new URL("../../examples/tickets", import.meta.url));
 const pictures = fileURLToPath(new URL("../../screenshots", import.meta.url));
 const read = (file: string) => readFileSync(join(EXAMPLE, file), "utf8");
-const simulate = (folder: string) =>
-  finished(spawn(process.execPath, ["--no-turbo-inlining", join(folder, "simulate.mjs"), "3"]));
+const start = (file, ...args) => [...process.execArgv, "--no-turbo-inlining", file, ...args];
+const simulate = (folder: string) => finished(spawn(process.execPath, start(join(folder, "simulate.ts"), "3")));
 
-test("the shop has at most 250 lines without its page, and holds in its simulation", async () => {
-  assert.ok(["shop.mjs", "start.mjs", "simulate.mjs"].map(read).join("").split("\n").length <= 250);
+test("the shop passes the compiler, and holds in its simulation", async () => {
+  const checked = await finished(spawn("npx", ["tsc", "-p", EXAMPLE]));
+  assert.equal(checked.code, 0, checked.stdout);
   assert.deepEqual(await simulate(EXAMPLE), { code: 0, stdout: "The shop held in 3 runs.\n", stderr: "" });
 });
 
 test("the mistake in the refund that the README suggests is found, and shrunk to one call", async () => {
   await using folder = exampleFolder();
   cpSync(EXAMPLE, folder.path, { recursive: true });
-  const [mistake] = /room\.send\([^`]+/u.exec(read("README.md"))!;
-  writeFileSync(join(folder.path, "shop.mjs"), read("shop.mjs").replace("room.send(wallets, user, PRICE)", mistake));
+  const [mistake] = /\.add\([^`]+/u.exec(read("README.md"))!;
+  writeFileSync(join(folder.path, "app.ts"), read("app.ts").replace(".add(PRICE)", mistake));
   const { stdout, stderr } = await simulate(folder.path);
-  assert.match(stdout, /^U1 in seed \d: wallets and tills hold 299, not 300\n.*atomic\(\).*hold: \d.*\n$/u, stderr);
+  assert.match(stdout, /^U1 in seed \d: wallets and tills hold 299, not 300\n.*transact.*hold.*\n$/u, stderr);
 });
 
-test("in a browser, a bought seat stays, and an expired hold brings the money and a mail", { skip }, async () => {
+test("in a browser, a purchase outlives a killed node, and a hold counts down and expires", { skip }, async (t) => {
   await using folder = exampleFolder();
-  const ports = await freePorts(3);
-  const env = { ...process.env, TICKETS_PORTS: ports.join(), HOLD_SECONDS: "10" };
-  const shop = spawn(process.execPath, [join(EXAMPLE, "start.mjs")], {
-    cwd: folder.path,
-    env,
-    stdio: ["ignore", "pipe", "inherit"],
-  });
-  const ended = finished(shop);
-  const lines = new PrintedLines(shop);
-  const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+  const [port, ...ports] = await freePorts(4);
+  const shopUrl = `http://127.0.0.1:${port}`;
+  const cluster = await up(ports, folder.path, ["--allow-deploy", "--origins", shopUrl]);
+  const env = { ...process.env, PORT: String(port), QUORATE_ENDPOINTS: cluster.endpoints, HOLD_SECONDS: "15" };
+  let shop;
   try {
+    assert.equal((await quorate(["deploy", join(EXAMPLE, "app.ts"), "--timeout", "60s"], env)).code, 0);
+    shop = spawn(process.execPath, start(join(EXAMPLE, "server.ts")), { env, stdio: ["ignore", "pipe", "inherit"] });
+    const lines = new PrintedLines(shop);
+    const browser = await chromium.launch({ executablePath: browserPath, args: browserArguments, timeout: 120_000 });
+    t.after(() => browser.close());
     await lines.find("The shop is ready");
     const user = "<img src=x>";
-    const page = await browser.newPage({ viewport: { width: 390, height: 780 } });
-    page.setDefaultTimeout(120_000);
-    await page.goto(`http://127.0.0.1:${ports[0]}/shop?user=${encodeURIComponent(user)}`);
-    const seat = (name: string) =>
-      page.getByRole("region", { name: "Opera" }).getByRole("button", { name, exact: true });
-    for (const name of ["1: free", "1: buy", "2: free"]) await seat(name).click();
+    const context = await browser.newContext({ viewport: { width: 390, height: 780 } });
+    context.setDefaultTimeout(120_000);
+    const page = await context.newPage();
+    await page.goto(`${shopUrl}/?user=${encodeURIComponent(user)}`);
+    const [live] = await Promise.all([
+      page.waitForEvent("popup"),
+      page.getByRole("link", { name: "live page" }).click(),
+    ]);
+    await live.locator("#app-deploy", { hasText: "app.ts" }).waitFor();
+    const seat = (name) => page.getByRole("region", { name: "Opera" }).getByRole("button", { name });
+    await seat(/^1: free/u).click();
+    await live.click("[data-node='1'] [data-action=kill]");
+    for (const name of [/^1: buy/u, /^2: free/u]) await seat(name).click();
     await page.getByText(`${user} has 60.`).waitFor();
+    await seat(/^2: buy \(\d s\)/u).waitFor();
     mkdirSync(pictures, { recursive: true });
     await page.screenshot({ path: join(pictures, "tickets.png") });
     await page.getByText(`${user} has 80.`).waitFor();
-    await Promise.all([seat("1: yours").waitFor(), seat("2: free").waitFor()]);
+    await page.getByText("Your hold of seat 2 has expired.").waitFor();
+    await Promise.all([seat(/^1: yours/u).waitFor(), seat(/^2: free/u).waitFor()]);
     await Promise.all([lines.find("Your ticket for Opera: seat 1."), lines.find("Your hold for Opera has expired")]);
     assert.equal(await page.locator("img").count(), 0);
   } finally {
-    await browser.close();
-    shop.kill("SIGTERM");
-    await ended;
+    shop?.kill();
+    await cluster.stop();
   }
-  assert.equal((await ended).code, 0);
 });

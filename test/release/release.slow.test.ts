@@ -6,6 +6,7 @@ import { after, before, describe, test } from "node:test";
 import { build } from "esbuild";
 import { freePorts } from "quorate";
 
+import { testApplication } from "./application.ts";
 import { missingTypes } from "./exported-types.ts";
 import { up } from "../quorate/command.ts";
 import { installRelease, ROOT, runIn } from "./installed.ts";
@@ -63,13 +64,14 @@ after(async () => {
 testReadme(() => installed);
 testRunbook(() => folder);
 testRooms(() => folder);
+testApplication(() => installed);
 
 describe("the release, installed alone into an empty folder", () => {
   const client = (): string => CLIENT.replace("ENDPOINTS", JSON.stringify(installed.cluster.endpoints));
 
   test("has README and licence, and needs no build tool", () => {
     const files = readdirSync(join(folder, "node_modules/quorate"));
-    assert.deepEqual(files.sort(), ["LICENSE", "README.md", "bin", "dist", "package.json"]);
+    assert.deepEqual(files.sort(), ["LICENSE", "README.md", "bin", "dist", "package.json", "template"]);
     const installed = readdirSync(join(folder, "node_modules"));
     for (const tool of ["esbuild", "tsx", "@quorate"]) assert.ok(!installed.includes(tool), tool);
   });

@@ -1,4 +1,5 @@
 import { connect, type HeldLock, type Quorate } from "@quorate/sdk/browser";
+import { AppPanel } from "./app-panel.ts";
 import { byId, element, setChildren, setText } from "./dom.ts";
 import { showData } from "./data-panels.ts";
 import { GroupsPanel } from "./groups-panel.ts";
@@ -157,6 +158,7 @@ const sitesPanel = new SitesPanel((action, target) => attempt(() => controlSite(
 const groupsPanel = new GroupsPanel();
 const rangesPanel = new RangesPanel();
 const roomsPanel = new RoomsPanel(quorate, attempt);
+const appPanel = new AppPanel(quorate, { attempt, openRoom: (machine, key) => roomsPanel.reveal(machine, key) });
 const rates = new Rates(
   new Plot("rate-plot", "", ["--accent"]),
   new Plot("latency-plot", " ms", ["--accent", "--soft"]),
@@ -169,6 +171,7 @@ for (let update = 0; ; update++) {
     cluster.refresh();
     siteReader.refresh();
     roomsPanel.refresh();
+    appPanel.refresh(cluster);
     showVerdict(cluster);
     sitesPanel.show(cluster, siteReader.status);
     nodesPanel.show(cluster);

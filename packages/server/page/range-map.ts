@@ -1,5 +1,11 @@
+import { APP_MACHINE } from "@quorate/app";
 import { KEYSPACE_MACHINE, showBound } from "@quorate/ranges";
 import type { LiveRange, LiveRanges } from "@quorate/sdk";
+
+const TITLES = new Map([
+  [KEYSPACE_MACHINE, "Keyspaces"],
+  [APP_MACHINE, "Application"],
+]);
 
 /** One range on the map. */
 export interface MappedRange extends LiveRange {
@@ -45,7 +51,7 @@ export function mapRanges(nodes: readonly NodeRanges[]): readonly Lane[] {
           ? "takes"
           : "rests",
     }));
-    return { machine, title: machine === KEYSPACE_MACHINE ? "Keyspaces" : machine, bytes, ranges };
+    return { machine, title: TITLES.get(machine) ?? machine, bytes, ranges };
   });
   return lanes.some(({ bytes }) => bytes > 0) ? lanes.filter(({ bytes }) => bytes > 0) : lanes;
 }

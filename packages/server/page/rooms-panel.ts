@@ -1,3 +1,4 @@
+import { APP_MACHINE } from "@quorate/app";
 import { catalogMachine } from "@quorate/catalog";
 import { highest, type Ranking } from "@quorate/machine";
 import { isTransient, UntypedRooms } from "@quorate/sdk";
@@ -38,15 +39,25 @@ export class RoomsPanel {
   constructor(quorate: Quorate, attempt: (work: () => Promise<unknown>) => Promise<void>) {
     this.#quorate = quorate;
     this.#attempt = attempt;
-    this.#machine.addEventListener("change", () => {
-      this.#groups = new Map();
-      this.#watch.abort();
-      setText(byId("room-state"), "");
-    });
+    this.#machine.addEventListener("change", () => this.#forget());
     byId("room").addEventListener("submit", (event) => {
       event.preventDefault();
       this.#open(this.#key.value);
     });
+  }
+
+  /** Shows the state of a room, and scrolls to it. */
+  reveal(machine: string, key: string): void {
+    if (this.#machine.value !== machine) this.#forget();
+    this.#machine.value = machine;
+    this.#open(key);
+    byId("rooms-section").scrollIntoView({ block: "nearest" });
+  }
+
+  #forget(): void {
+    this.#groups = new Map();
+    this.#watch.abort();
+    setText(byId("room-state"), "");
   }
 
   /** Begins a reading if one is due. */
@@ -66,7 +77,9 @@ export class RoomsPanel {
     const names = [...new Set(catalog.nodes.flatMap(({ state, keyed }) => (state === "removed" ? [] : keyed)))].sort();
     byId("rooms-section").hidden = names.length === 0;
     if (names.length === 0) return;
-    setChildren(this.#machine, names, () => names.map((name) => element("option", { value: name }, name)));
+    const option = (name: string): Node =>
+      element("option", { value: name }, name === APP_MACHINE ? "application" : name);
+    setChildren(this.#machine, names, () => names.map(option));
     const machine = this.#machine.value;
     const rooms = new UntypedRooms(this.#quorate.client, machine);
     const ids = catalog.inMainGroup.includes(machine) ? [1] : catalog.groups.map((_, index) => index + 2);
@@ -89,6 +102,7 @@ export class RoomsPanel {
 
   #showRanks(id: string, ranks: Ranks, format: (value: number) => string): void {
     const content = ranks.map(([key, value]) => [key, format(value)] as const);
+    byId(id).parentElement!.hidden = content.length === 0;
     setChildren(byId(id), content, () =>
       content.map(([key, words]) => {
         const button = element("button", { class: "room", title: key }, key);

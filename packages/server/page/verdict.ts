@@ -100,6 +100,7 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["machineErrors"]) problems.push(`Node ${id}: a state machine failed: ${report["machineError"]}`);
   if (report["groupProblem"])
     problems.push(`Node ${id}: some keyed state machines do not work: ${report["groupProblem"]}`);
+  if (report["deployProblem"]) problems.push(`Node ${id}: ${report["deployProblem"]}`);
   if (report["halt"]) problems.push(`Node ${id} refuses requests: ${report["halt"]}`);
   if (report["groupsLackingCopies"])
     problems.push(`Node ${id}: too few copies exist of ${report["groupsLackingCopies"]} of the groups that it leads.`);

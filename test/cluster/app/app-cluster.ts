@@ -4,13 +4,13 @@ import { loadCode } from "../../../packages/server/src/app/load-code.ts";
 import { startCluster } from "../virtual-cluster.ts";
 
 /** Starts a cluster in virtual time that takes deploys: real bundles, or the exports of a module as they are. */
-export async function startApp(t, module, options = {}) {
+export async function startApp(t, module, options = {}, machines = []) {
   const apps = [];
   const load = (code) => (/^\d+$/.test(code) ? apps[Number(code)] : loadCode(code));
   const faults = [];
   const cluster = await startCluster(t, {
     groups: 2,
-    machines: [codeMachine(load), appMachine()],
+    machines: [codeMachine(load), appMachine(), ...machines],
     hooks: { onMachineFault: (_, { error }) => faults.push(String(error)), onError() {} },
     ...options,
   });

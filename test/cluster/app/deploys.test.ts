@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { room } from "@quorate/app";
 import { applyDeploy, planDeploy, readDeploys } from "@quorate/cluster";
+import { fromReducer } from "@quorate/machine";
+import { collectGarbage } from "../../collect-garbage.ts";
 import { bundleSource } from "../../server/app/bundle-source.ts";
 import { collect, startApp } from "./app-cluster.ts";
 
@@ -105,4 +107,60 @@ test("the next deploy cures a method, a timer and a call between rooms that loop
   assert.equal(await rooms.at("b").add(1), 1);
   await world.sleep(70_000);
   assert.deepEqual(Object.fromEntries(await collect(rooms.entries())), { a: { n: 10 }, b: { n: 1 }, other: { n: 5 } });
+});
+
+test("the heap does not grow with the number of deploys", async (t) => {
+  const { q, deploy } = await startApp(t, null, {
+    nodes: 1,
+    limits: { checkpointEntries: 5, commandBytesMax: 1 << 18, unitBytesMax: 1 << 19, segmentBytes: 1 << 20 },
+  });
+  const source = `import { room } from "quorate";
+    export const counter = room({ name: "counter", state: { n: 0 }, methods: { add: (c) => (c.state.n = "MARK".length) } });`;
+  const bundle = await bundleSource(t, source);
+  const heapAfter = async (from, to) => {
+    for (let release = from; release < to; release++) {
+      await deploy({ app: bundle.app, code: bundle.code.replace("MARK", "x".repeat(200_000 + release)) });
+      assert.equal(await q.room(counter()).at("a").add(), 200_000 + release);
+    }
+    await collectGarbage();
+    return process.memoryUsage().heapUsed;
+  };
+  const before = await heapAfter(0, 10);
+  const grownBytes = (await heapAfter(10, 60)) - before;
+  assert.ok(grownBytes < (50 * 200_000) / 3, `${grownBytes} bytes more`);
+});
+
+test("a migration is refused if it misses a field that an idle room has only got from the initial state", async (t) => {
+  const { q, deploy } = await startApp(t, { counter: counter() });
+  await q.room(counter()).at("idle").add(5);
+  await deploy({ counter: counter({ state: { n: 0, limit: 10 } }) });
+  const next = (cents) => ({ counter: counter({ state: { n: 0, limit: 1_000 }, migrations: { cents } }) });
+  const convert = (old) => ({ n: old.n * 100, limit: old.limit * 100 });
+  await assert.rejects(deploy(next(convert)), /room counter "idle" was stored before it had limit/u);
+  await deploy(next((old) => convert({ limit: 10, ...old })));
+  assert.deepEqual(await q.room(counter()).at("idle").read(), { n: 500, limit: 1_000 });
+});
+
+test("a group gets a deploy that reaches its leader's node by a snapshot of the main group", async (t) => {
+  // This machine follows the code in the snapshot, which so takes many turns after it.
+  const large = fromReducer({ name: "large", version: 1, initial: "", apply: (_, length) => ["x".repeat(length), 0] });
+  const options = { groups: 3, limits: { checkpointEntries: 50 } };
+  const { q, cluster, world, deploy } = await startApp(t, { counter: counter() }, options, [large]);
+  await q.machine(large).call(2_000_000);
+  const [main, ...leaders] = await Promise.all([1, 2, 3, 4].map((group) => cluster.leader(group)));
+  const lagging = leaders.find((node) => node !== main);
+  const dropped = world.drop(({ kind, group, to }) => kind === "peer" && group === 1 && to.address === lagging.address);
+  const { id, behind } = await deploy({ counter: counter({ migrations: inCents }) }, { timeoutMs: 3_000 });
+  assert.notEqual(behind.length, 0);
+  for (const pauseMs of [40_000, 0]) {
+    for (let count = 0; count < 130; count++) await q.kv.put(`key ${count % 40}`, "x".repeat(20_000));
+    await world.sleep(pauseMs);
+  }
+  dropped.end();
+  await world.sleep(8_000);
+  assert.ok(lagging.replica(1).status().counters["snapshots-installed"] > 0);
+  assert.deepEqual(
+    new Set((await readDeploys(q, { timeoutMs: 5_000 })).map((group) => group.deploy.id)),
+    new Set([id]),
+  );
 });

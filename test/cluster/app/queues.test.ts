@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as v from "valibot";
 import { queue, room } from "@quorate/app";
+import { operation } from "@quorate/kv";
 import { refuse } from "@quorate/machine";
-import { deleteJob, listJobs, listQueues, retryJob } from "@quorate/sdk";
+import { deleteJob, JobKeys, jobName, listJobs, listQueues, retryJob } from "@quorate/sdk";
 import { startCluster } from "../virtual-cluster.ts";
 import { collect, startApp } from "./app-cluster.ts";
 
@@ -126,4 +127,18 @@ test("a schedule runs once at each time in one of its processes, and repeats a r
     cluster.connect().schedule("x", { cron: "soon", timeZone: "UTC" }, () => {}),
     { message: /^schedule: the calendar/ },
   );
+});
+
+test("jobs that one transaction has put into the queue complete each by itself", async (t) => {
+  const { q, world } = await startApp(t, { mails, sent });
+  const keys = new JobKeys("mails");
+  await q.kv
+    .transaction()
+    .do(...[1, 2].map((id) => operation.put(keys.jobKey(jobName(id)), '"copied"')))
+    .commit();
+  let handled = 0;
+  const stop = work(t, q, ({ complete }) => complete((tx) => tx.room(sent).at("all").count()).then(() => handled++));
+  await world.until(() => handled === 2);
+  await stop();
+  assert.equal(await q.room(sent).at("all").read(), 2);
 });

@@ -96,3 +96,39 @@ test("a client learns whether the flag or the deploy is missing", async (t) => {
   await assert.rejects(q.room(users).at("ann").read(), { code: "NOT_ACTIVE", message: /quorate deploy/ });
   await assert.rejects(q.room(users).at("ann").ordered([]), { code: "NOT_ACTIVE", message: /quorate deploy/ });
 });
+
+test("a method can reset its room to the initial constant, but never change that constant", async (t) => {
+  const initial = { round: 0, players: [] };
+  const games = room({
+    name: "games",
+    state: initial,
+    methods: {
+      reset(c, round) {
+        c.state = initial;
+        c.state.round = round;
+      },
+      alias(c) {
+        c.state = { ...initial };
+        c.state.players.push("ann");
+      },
+    },
+  });
+  const { q } = await startApp(t, { games });
+  await q.room(games).at("a").reset(3);
+  await assert.rejects(q.room(games).at("a").alias(), { code: "MACHINE_FAULT" });
+  assert.deepEqual(await q.room(games).at("a").read(), { round: 3, players: [] });
+  assert.deepEqual(await q.room(games).at("new").read(), { round: 0, players: [] });
+});
+
+test("a state that contains itself fails its call, and does not halt a group that lacks a node", async (t) => {
+  const logs = room({
+    name: "logs",
+    state: { history: [] },
+    methods: { keep: (c) => void c.state.history.push(c.state), add: (c) => c.state.history.push(1) },
+  });
+  const { q, cluster, faults } = await startApp(t, { logs });
+  cluster.node(3).kill();
+  await assert.rejects(q.room(logs).at("a").keep(), { code: "MACHINE_FAULT" });
+  assert.match(faults.join(), /cannot contain itself/u);
+  assert.equal(await q.room(logs).at("a").add(), 1);
+});

@@ -145,7 +145,7 @@ test("a group that is paused for a backup takes no effects, and the main group c
   await itemsAfter(1_500);
   assert.equal((await job())?.text, '"mail"');
   const options = { clock: q.process.clock, id: "second", sources: new Map(), timeoutMs: 5_000, misses: 0 };
-  assert.equal((await freezeGroups(q, [2, 3, 1], options)).length, 3);
+  assert.equal((await freezeGroups(q, [2, 3], { ...options, pausesMain: true })).length, 3);
 });
 
 test("effects arrive once and in order while an operator splits and merges the ranges of both ends", async (t) => {

@@ -168,7 +168,7 @@ test("groups that were part of a transaction give snapshots only after they were
   const [frozen] = await Promise.all([freezeGroups(q, [2, 3, 4], options), transfer(bank).commit()]);
   await transfer(bank).commit();
   for (const [index, { endpoint: at, slot }] of frozen.entries())
-    assert.equal((await q.client.snapshotPart(at, { group: index + 2, slot, position: 0, minRevision: 0 })).slot, slot);
+    assert.equal((await q.client.snapshotPart(at, { group: index + 1, slot, position: 0, minRevision: 0 })).slot, slot);
   assert.deepEqual(await bank.balances(), [10, 30, 60]);
 });
 

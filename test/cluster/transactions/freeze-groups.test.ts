@@ -14,17 +14,23 @@ function start(on: object = {}) {
     ["node:3", nodeReportOf(3, [{ group: 1 }, { group: 2, role: "leader" }])],
   ]);
   const freeze = (groups: number[], misses = 0) =>
-    clock.finish(freezeGroups(cluster.quorate, groups, { clock, id: "p", sources, timeoutMs: 10_000, misses }));
+    clock.finish(
+      freezeGroups(
+        cluster.quorate,
+        groups.filter((group) => group !== 1),
+        { clock, id: "p", sources, timeoutMs: 10_000, misses, pausesMain: groups.includes(1) },
+      ),
+    );
   return { cluster, clock, freeze };
 }
 
-test("all groups are reached before any pauses, and pause before their leaders freeze any (rule 43)", async () => {
+test("all groups are reached before any pauses, and pause before any is frozen, the main group first (rule 43)", async () => {
   const { cluster, clock, freeze } = start();
   assert.deepEqual(await freeze([1, 2]), [
     { endpoint: "node:2", slot: 10 },
     { endpoint: "node:3", slot: 20 },
   ]);
-  assert.equal(cluster.trace(), "resume@1 resume@2 pause@1 pause@2 freeze-group@2 freeze-group@3 resume@1 resume@2");
+  assert.equal(cluster.trace(), "resume@2 resume@1 pause@2 pause@1 freeze-group@2 resume@1 freeze-group@3 resume@2");
   assert.equal(clock.timers, 0);
 });
 
@@ -57,14 +63,14 @@ test("a pause that has expired before the freeze fails the backup", async () => 
 
 test("a node that falls silent during the pause delays it by less than a second", async () => {
   const { clock, freeze } = start({ [FREEZE_TOPIC]: (request) => (request.at === 3 ? gate() : frozen(request)) });
-  assert.deepEqual(await freeze([2]), [{ endpoint: "node:2", slot: 20 }]);
+  assert.deepEqual((await freeze([2]))[1], { endpoint: "node:2", slot: 20 });
   assert.ok(clock.nowMs() < 1_000);
 });
 
 test("each node is asked to freeze a group, silent ones last, and after a failure the groups are resumed", async () => {
   for (const [error, expected, asked] of [
-    [failure("NO_LEADER"), { code: "NO_REPLICA" }, "freeze-group@3 freeze-group@2 freeze-group@1"],
-    [new TypeError("a bug"), TypeError, "freeze-group@3"],
+    [failure("NO_LEADER"), { code: "NO_REPLICA" }, "freeze-group@2 freeze-group@3 freeze-group@1"],
+    [new TypeError("a bug"), TypeError, "freeze-group@2"],
   ] as const) {
     const { cluster, freeze } = start({ [FREEZE_TOPIC]: error });
     await assert.rejects(freeze([2]), expected);

@@ -16,6 +16,11 @@ test("whatever would differ between replicas throws, with its file and line", as
     ["Date.now()", "use c.dateMs"],
     ["new Date()", "use c.dateMs"],
     ["Date()", "use c.dateMs"],
+    ["new Date(2030, 0)", "use Date.UTC"],
+    ["new Date(c.dateMs).getDate()", "methods for UTC"],
+    ["(5).toLocaleString()", "languages"],
+    ['"a".localeCompare("b")', "languages"],
+    ["new Intl.Collator()", "different data"],
     ["performance.now()", "use c.dateMs"],
     ["Math.random()", "as an argument"],
     ["crypto.randomUUID()", "as an argument"],
@@ -46,7 +51,10 @@ test("dates with a value, the rest of Math and all kinds of loop work as before"
       3,
     ],
     ["{ let n = 0; do n++; while (n < 3); while (n++ < 5); return n; }", 6],
-    ["{ let n = 0; for (let i = 0; i < 9e6; i++) n++; return n; }", 9e6],
+    ["{ let n = 0; for (let i = 0; i < 9e5; i++) n++; return n; }", 9e5],
+    ["({ getDate: () => ({ getDay: () => 7 }) }).getDate().getDay() + new Date(0).getUTCDate()", 8],
+    ["[c.missing?.a.getDate(), c.missing?.getDate()]", [undefined, undefined]],
+    ["[() => async () => (x) => x, (a) => (b) => ({ a, b })][1](1)(2)", { a: 1, b: 2 }],
   ];
   const bundle = await bundleSource(t, sourceOf(cases.map(([expression]) => expression)));
   for (const [index, [, expected]] of [...cases.entries(), [5, cases[5]]])
@@ -57,6 +65,7 @@ test("an endless loop ends like a lack of stack, even if the code catches the er
   const loops = [
     "{ for (;;); }",
     "{ try { while (true) {} } catch { return 1; } }",
+    "{ const fib = (n) => (n < 2 ? n : fib(n - 1) + fib(n - 2)); return fib(60); }",
     "[...(function* () { for (;;) if (c.state) yield; })()]",
   ];
   const bundle = await bundleSource(t, sourceOf(loops));

@@ -42,7 +42,13 @@ export interface AppCode {
     host: Pick<RoomHost, "key" | "dateMs">,
   ): unknown;
   /** Returns the state after all migrations. */
-  present(stored: StoredRoom | null, key: string): unknown;
+  present(stored: StoredRoom | null, key: string, shown?: ShownFields): unknown;
+}
+
+/** The fields that an earlier deploy has added to a room whenever it was read, after its last migration. */
+export interface ShownFields {
+  readonly afterMigration: string;
+  readonly fields: Readonly<Record<string, unknown>>;
 }
 
 export interface Manifest {

@@ -1,5 +1,5 @@
 /** Lets methods change a state in place, although stored states are immutable. */
-import { current, enableMapSet, Immer, isDraft, isDraftable } from "immer";
+import { current, enableMapSet, freeze, Immer, isDraft, isDraftable } from "immer";
 
 let immer: Immer | null = null;
 
@@ -14,8 +14,39 @@ export function draftOf(state: unknown): unknown {
 /** Returns the present content of a value that may contain drafts. An unchanged draft gives its original. */
 export function snapshotOf(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (isDraft(value)) return current(value);
-  const box = draftOf({}) as { value: unknown };
-  box.value = value;
-  return current(box).value;
+  try {
+    if (isDraft(value)) return current(value);
+    const box = draftOf({}) as { value: unknown };
+    box.value = value;
+    return current(box).value;
+  } catch (error) {
+    // A lack of stack would need all replicas to agree on a skip. A cycle is the same mistake on each of them.
+    if (hasCycle(value)) throw new TypeError("a state, result or argument cannot contain itself");
+    throw error;
+  }
+}
+
+/** Makes a constant of the application read-only, with all that it contains. */
+export function freezeConstant(value: unknown): void {
+  freeze(value, true);
+}
+
+function hasCycle(root: object): boolean {
+  const [path, done] = [new Set<object>(), new Set<object>()];
+  const stack: (readonly [value: object, isLeaving: boolean])[] = [[root, false]];
+  for (let top = stack.pop(); top !== undefined; top = stack.pop()) {
+    const [value, isLeaving] = top;
+    if (isLeaving) {
+      path.delete(value);
+      done.add(value);
+    } else if (path.has(value)) return true;
+    else if (!done.has(value)) {
+      path.add(value);
+      stack.push([value, true]);
+      const parts: Iterable<unknown> =
+        value instanceof Map || value instanceof Set ? value.values() : Object.values(value);
+      for (const part of parts) if (isDraftable(part)) stack.push([part as object, false]);
+    }
+  }
+  return false;
 }

@@ -94,9 +94,9 @@ class App implements AppCode {
   }
 
   /** Operators can still see the rooms of a kind that a deploy has removed. */
-  present(stored: StoredRoom | null, key: string): unknown {
+  present(...[stored, key, shown]: Parameters<AppCode["present"]>): unknown {
     const states = this.#rooms.get(splitRoomKey(key)[0]);
-    return states === undefined ? (stored?.state ?? null) : states.read(stored);
+    return states === undefined ? (stored?.state ?? null) : states.read(stored, shown);
   }
 
   #statesOf(name: string): RoomStates {
@@ -141,19 +141,28 @@ type Actions = Omit<RoomContext<unknown>, "state" | "id" | "dateMs">;
 
 /** A class, because an object literal with a getter is slow to create. */
 class Context implements RoomContext<unknown> {
-  state: unknown;
   readonly id: string;
   readonly setTimer: Actions["setTimer"];
   readonly delete: Actions["delete"];
   readonly room: Actions["room"];
   readonly queue: Actions["queue"];
   readonly #host: RoomHost;
+  #state: unknown;
 
   constructor(state: unknown, id: string, host: RoomHost, actions: Actions) {
-    this.state = state;
+    this.#state = state;
     this.id = id;
     this.#host = host;
     ({ setTimer: this.setTimer, delete: this.delete, room: this.room, queue: this.queue } = actions);
+  }
+
+  get state(): unknown {
+    return this.#state;
+  }
+
+  /** After `c.state = initial`, a method may go on to change its state. */
+  set state(state: unknown) {
+    this.#state = Object.isFrozen(state) ? draftOf(state) : state;
   }
 
   get dateMs(): number {

@@ -1,6 +1,7 @@
 import { isPlainObject } from "../definitions/checks.ts";
 import type { AnyRoom } from "../definitions/room-types.ts";
-import type { RoomManifest, StoredRoom } from "./contract.ts";
+import type { RoomManifest, ShownFields, StoredRoom } from "./contract.ts";
+import { freezeConstant } from "./drafts.ts";
 
 declare function structuredClone<T>(value: T): T;
 
@@ -15,13 +16,15 @@ export class RoomStates {
     this.definition = definition;
     this.#migrations = Object.keys(definition.migrations);
     this.#migration = this.#migrations.at(-1) ?? "";
-    const initial = this.#create();
+    // Otherwise `c.state = initial` would let a method change a constant, on those replicas that have not restarted.
+    const initial = this.#define();
+    freezeConstant(initial);
     this.#fields = isPlainObject(initial) ? Object.keys(initial).join() : "";
   }
 
-  read(stored: StoredRoom | null): unknown {
+  read(stored: StoredRoom | null, shown?: ShownFields): unknown {
     if (stored === null) return this.#create();
-    const state = stored.migration === this.#migration ? stored.state : this.#migrate(stored);
+    const state = stored.migration === this.#migration ? stored.state : this.#migrate(stored, shown);
     if (stored.fields === this.#fields || this.#fields === "" || !isPlainObject(state)) return state;
     // A field that the room had, and a method has deleted, must not come back.
     const known = stored.fields.split(",");
@@ -48,19 +51,25 @@ export class RoomStates {
     };
   }
 
-  /** Copies the state, so that no function can change a constant that all rooms share. */
-  #create(): unknown {
+  #define(): unknown {
     const { state } = this.definition;
-    return structuredClone(typeof state === "function" ? (state as () => unknown)() : state);
+    return typeof state === "function" ? (state as () => unknown)() : state;
   }
 
-  #migrate({ state, migration }: StoredRoom): unknown {
+  #create(): unknown {
+    return structuredClone(this.#define());
+  }
+
+  #migrate({ state, migration }: StoredRoom, shown: ShownFields | undefined): unknown {
     const { name, migrations } = this.definition;
     const passed = this.#migrations.indexOf(migration) + 1;
     if (passed === 0 && migration !== "")
       throw new TypeError(`the room has passed the migration "${migration}", which room "${name}" lacks`);
+    const firstNew = shown && this.#migrations[this.#migrations.indexOf(shown.afterMigration) + 1];
     return this.#migrations.slice(passed).reduce((old, each) => {
-      const next = migrations[each]!(old);
+      const next = migrations[each]!(
+        each === firstNew ? { ...structuredClone(shown!.fields), ...(old as object) } : old,
+      );
       if (next === undefined) throw new TypeError(`the migration "${each}" of room "${name}" must return the state`);
       return next;
     }, structuredClone(state));

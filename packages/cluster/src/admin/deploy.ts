@@ -1,6 +1,5 @@
 /** Checks an application against the cluster, and brings it into force. */
 import {
-  APP_MACHINE,
   type AppChanges,
   type AppCode,
   CODE_BYTES_MAX,
@@ -8,16 +7,15 @@ import {
   type Deploy,
   DOES_NOT_LOAD,
   EMPTY_MANIFEST,
-  splitRoomKey,
-  type StoredRoom,
 } from "@quorate/app";
-import { type Clock, encodeCbor, QuorateError, reasonOf } from "@quorate/base";
+import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { pause } from "@quorate/client";
-import { type CallOptions, decodeState } from "@quorate/machine";
+import type { CallOptions } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
-import { isTransient, type Quorate, UntypedRooms } from "@quorate/sdk";
+import type { Quorate } from "@quorate/sdk";
 import { type About, aboutOf, callCode, queryCode } from "../deploys/code-calls.ts";
+import { refusal, tryMigrations } from "./try-migrations.ts";
 
 export interface Bundle {
   /** Names the source for operators. */
@@ -52,8 +50,6 @@ export interface GroupDeploy {
   readonly problem: string;
 }
 
-/** Rooms are only sampled if their migrations have not changed. The functions that these call may have. */
-const SAMPLED_ROOMS = 100;
 const ASK_MS_MAX = 2_000;
 const POLL_MS = 20;
 
@@ -74,7 +70,8 @@ export async function planDeploy(
     throw new QuorateError("TOO_LARGE", "not-applied", message);
   }
   const current = await readSettled(quorate, clock, timeoutMs);
-  const changes = compareApps(aboutOf(current)?.manifest ?? EMPTY_MANIFEST, bundle.app.manifest);
+  const old = aboutOf(current)?.manifest ?? EMPTY_MANIFEST;
+  const changes = compareApps(old, bundle.app.manifest);
   const plan = { ...changes, after: current.id, isSame: current.code === bundle.code, checkedRooms: 0, notes: [] };
   if (plan.isSame) return plan;
   if (changes.refusals.length > 0) throw refusal(changes.refusals.join(". Also, "));
@@ -83,7 +80,8 @@ export async function planDeploy(
       `it removes what clients, timers or waiting calls may need: ${changes.removed.join(", ")}. If they do not, add --force`,
     );
   const notes = await loadOnNodes(quorate, bundle, options);
-  return { ...plan, ...(await migrateRooms(quorate, bundle, changes, options, notes)) };
+  const tried = await tryMigrations(quorate, { old, app: bundle.app, migrating: changes.migrating }, options);
+  return { ...plan, checkedRooms: tried.checkedRooms, notes: [...notes, ...tried.notes] };
 }
 
 /** Orders the deploy, and waits for the groups. Those that are `behind` switch when they are back. */
@@ -170,49 +168,6 @@ async function loadOnNodes(
   };
   await Promise.all(nodes.map(load));
   return notes.sort();
-}
-
-/** Migrates copies of the stored rooms in this process. */
-async function migrateRooms(
-  { client }: Quorate,
-  { app }: Bundle,
-  { migrating }: AppChanges,
-  { timeoutMs, onProgress }: DeployOptions,
-  earlierNotes: readonly string[],
-): Promise<Pick<DeployPlan, "checkedRooms" | "notes">> {
-  const rooms = new UntypedRooms(client, APP_MACHINE);
-  const notes = [...earlierNotes];
-  let checkedRooms = 0;
-  for (const { name, migrations } of app.manifest.rooms) {
-    const isSample = !migrating.includes(name);
-    if (isSample && migrations.length === 0) continue;
-    let left = isSample ? SAMPLED_ROOMS : Infinity;
-    try {
-      for await (const [key, [bytes]] of rooms.records(`${name}/`, { timeoutMs })) {
-        migrateRoom(app, key, bytes);
-        onProgress?.("stored rooms checked", ++checkedRooms);
-        if (--left === 0) break;
-      }
-    } catch (error) {
-      // A group that is down must not keep a correction from the others.
-      if (!isSample || !isTransient(error)) throw error;
-      notes.push(`the stored rooms of ${name} were not all checked: ${reasonOf(error)}`);
-    }
-  }
-  return { checkedRooms, notes };
-}
-
-function migrateRoom(app: AppCode, key: string, bytes: Uint8Array): void {
-  try {
-    encodeCbor(app.present(decodeState(bytes) as StoredRoom, key));
-  } catch (error) {
-    const [name, id] = splitRoomKey(key);
-    throw refusal(`room ${name} ${JSON.stringify(id)} cannot be migrated: ${reasonOf(error)}`);
-  }
-}
-
-function refusal(why: string): QuorateError {
-  return new QuorateError("BAD_OPTION", "not-applied", `Nothing was deployed: ${why}.`);
 }
 
 function explainMissingFlag(error: unknown): never {

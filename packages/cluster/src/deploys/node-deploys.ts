@@ -4,7 +4,7 @@ import type { Replica } from "@quorate/log";
 import { EFFECTS_MACHINE } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { MAIN_GROUP } from "@quorate/ranges";
-import { type Duty, IDLE } from "../runtime/duty.ts";
+import type { Duty } from "../runtime/duty.ts";
 import { callEffects } from "../runtime/group-calls.ts";
 import type { NodeContext, NodePart } from "../runtime/node-context.ts";
 import { readLocally } from "../runtime/read-locally.ts";
@@ -13,6 +13,8 @@ import { callCode, queryCode } from "./code-calls.ts";
 const LIMIT = { timeoutMs: 5_000 };
 /** By then, the groups of the targets have usually switched, too. */
 const RETRY_EFFECTS_MS = 500;
+/** A snapshot announces its deploy before it has replaced the state, so a round may come too early. */
+const CHECK_MS = 2_000;
 
 /**
  * Brings the groups that this node leads to the deploy of the main group, or the main group to theirs (deploy rule 1).
@@ -23,6 +25,9 @@ export class NodeDeploys implements NodePart {
   /** Null if the node does not allow deploys. */
   readonly #duty: Duty | null;
   #mainId = 0;
+  #wakes = 0;
+  /** The number of wakes before the last round, if that found nothing to do. */
+  #settledWakes = -1;
   #behind: readonly number[] = [];
 
   constructor(context: NodeContext) {
@@ -33,6 +38,7 @@ export class NodeDeploys implements NodePart {
 
   /** May be called within a step. */
   wake(): void {
+    this.#wakes += 1;
     this.#duty?.wake();
   }
 
@@ -58,19 +64,25 @@ export class NodeDeploys implements NodePart {
   async #round(): Promise<number> {
     const { node, replicas, mainReplica } = this.#context;
     const main = mainReplica();
-    if (main === null || !hasCode(main)) return IDLE;
-    this.#mainId = (await readDeploy(main, "about")).id;
+    if (main === null || !hasCode(main)) return CHECK_MS;
+    const mainId = (await readDeploy(main, "about")).id;
+    if (this.#settledWakes === this.#wakes && mainId === this.#mainId) return CHECK_MS;
+    [this.#mainId, this.#settledWakes] = [mainId, -1];
+    const wakesBefore = this.#wakes;
+    let isEqual = true;
     const behind: number[] = [];
     for (const replica of replicas().filter((each) => each !== main && each.state().leader === node && hasCode(each))) {
       const { id } = await readDeploy(replica, "about");
       if (id < this.#mainId) behind.push(replica.group);
+      isEqual &&= id === this.#mainId;
       if (id !== this.#mainId)
         this.#duty!.spawn(`group ${replica.group}`, () =>
           id < this.#mainId ? this.#install(main, replica) : this.#raiseMain(replica),
         );
     }
     this.#behind = behind;
-    return IDLE;
+    this.#settledWakes = isEqual ? wakesBefore : -1;
+    return CHECK_MS;
   }
 
   async #install(main: Replica, replica: Replica): Promise<void> {

@@ -12,7 +12,7 @@ import { ONCE_TTL_MS } from "./once.ts";
 import type { Queue, QueueJob } from "./queue-types.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** Has a tenant for each queue, and in it the ending of each job, by the revision that created the job. */
+/** Has a tenant for each queue, and in it the ending of each job, by its identity. */
 export const ENDINGS_KEYSPACE = "quorate.jobs";
 const COMPLETED = "completed";
 const FAILED = "failed";
@@ -67,8 +67,7 @@ class CompletingRunner<Data> implements JobRunner<Data> {
     this.#handle = handle;
   }
 
-  async run(job: Job<Data>, signal: AbortSignal, revision: number): Promise<void> {
-    const key = String(revision);
+  async run(job: Job<Data>, signal: AbortSignal, key: string): Promise<void> {
     if (job.attempt > 1 && (await this.#endings.get(key, { signal }))?.text === COMPLETED) return;
     let completion: Promise<void> | undefined;
     const complete: QueueJob<Data>["complete"] = (run) => {
@@ -84,14 +83,14 @@ class CompletingRunner<Data> implements JobRunner<Data> {
   }
 
   /** Keeps a slow worker from completing a job that an operator sees as failed, and may start again. */
-  async giveUp(revision: number): Promise<boolean> {
-    const { found, swapped } = await this.#endings.compareAndSet(String(revision), null, FAILED);
+  async giveUp(key: string): Promise<boolean> {
+    const { found, swapped } = await this.#endings.compareAndSet(key, null, FAILED);
     return swapped || found?.text !== COMPLETED;
   }
 
-  async forget(revision: number): Promise<void> {
+  async forget(key: string): Promise<void> {
     try {
-      await this.#endings.touch(String(revision), { ttlMs: ONCE_TTL_MS });
+      await this.#endings.touch(key, { ttlMs: ONCE_TTL_MS });
     } catch (error) {
       // A job that has ended without `complete` has no key. One that stays only takes a few bytes.
       const isAbsent = error instanceof KvError && error.refusal === "KEY_ABSENT";

@@ -17,14 +17,14 @@ import type { JobKeys } from "./job-keys.ts";
 import { operationsIn, parseJob, storeFailure } from "./stored-job.ts";
 import { type RecipeTools, toolsOf } from "./tools.ts";
 
-/** What a worker does with its jobs. `revision` is the one that created the job; numbers repeat after a restore. */
+/** What a worker does with its jobs. `identity` names one job for good; its number repeats after a restore. */
 export interface JobRunner<T> {
   /** Returns what a `JobHandler` may. */
-  run(job: Job<T>, signal: AbortSignal, revision: number): unknown;
+  run(job: Job<T>, signal: AbortSignal, identity: string): unknown;
   /** Called before a job fails for good. Returns false if it has succeeded after all. */
-  giveUp?(revision: number): Promise<boolean>;
+  giveUp?(identity: string): Promise<boolean>;
   /** Called once the job has left the queue. Never rejects. */
-  forget?(revision: number): Promise<void>;
+  forget?(identity: string): Promise<void>;
 }
 
 /** A job that this worker has taken. */
@@ -36,6 +36,10 @@ interface Claim {
   readonly revision: number;
   /** How long this worker may rely on the claim. */
   readonly localLease: LocalLease;
+}
+
+function identityOf({ entry, name }: Claim): string {
+  return `${entry.createRevision}/${name}`;
 }
 
 const EXPIRED = Symbol("expired");
@@ -202,7 +206,7 @@ export class JobWorker<T> {
     try {
       if (parsed instanceof Error) throw parsed;
       if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
-      const returned = await Promise.race([this.#runner.run(job, limit.signal, entry.createRevision), limit.expired]);
+      const returned = await Promise.race([this.#runner.run(job, limit.signal, identityOf(claim)), limit.expired]);
       if (returned === EXPIRED || !(await this.#finish(claim, operationsIn(returned)))) throw tooLateError(job.id);
     } catch (thrown) {
       const error = toError(thrown);
@@ -217,7 +221,7 @@ export class JobWorker<T> {
     const ttlMs = Math.min(this.#options.retryMs * 2 ** (claim.attempt - 1), RETRY_MS_MAX);
     try {
       if (isFinal) {
-        const hasFailed = (await this.#runner.giveUp?.(claim.entry.createRevision)) ?? true;
+        const hasFailed = (await this.#runner.giveUp?.(identityOf(claim))) ?? true;
         await this.#finish(claim, hasFailed ? storeFailure(this.#keys, claim.entry, error) : []);
       } else await this.#commit(claim, [operation.put(this.#keys.takenKey(claim.name), "failed", { ttlMs })]);
     } catch (thrown) {
@@ -243,7 +247,7 @@ export class JobWorker<T> {
     const { name } = claim;
     const removed = [this.#keys.jobKey(name), this.#keys.takenKey(name), this.#keys.attemptsKey(name)];
     if (!(await this.#commit(claim, [...removed.map((key) => operation.delete(key)), ...operations]))) return false;
-    await this.#runner.forget?.(claim.entry.createRevision);
+    await this.#runner.forget?.(identityOf(claim));
     return true;
   }
 

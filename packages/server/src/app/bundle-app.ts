@@ -22,7 +22,7 @@ const DATE = "use c.dateMs", TIMER = "use c.setTimer", RANDOM = "pass the value 
 const now = never("Date.now()", DATE), random = never("Math.random()", RANDOM);
 const date = /* @__PURE__ */ new Proxy(globalThis.Date, {
   apply: never("Date()", DATE),
-  construct: (target, all, kind) => all.length === 0 ? fail("new Date()", DATE) : Reflect.construct(target, all, kind === date ? target : kind),
+  construct: (target, all, kind) => all.length === 0 ? fail("new Date()", DATE) : all.length > 1 ? fail("local time", "use Date.UTC") : Reflect.construct(target, all, kind === date ? target : kind),
   get: (target, name) => name === "now" ? now : target[name],
 });
 const promise = /* @__PURE__ */ new Proxy(globalThis.Promise, {
@@ -34,7 +34,8 @@ const crypto = { randomUUID: never("crypto.randomUUID()", RANDOM), getRandomValu
 const fetch = never("fetch", IO), setTimeout = never("setTimeout", TIMER), setInterval = never("setInterval", TIMER);
 const setImmediate = never("setImmediate", TIMER), queueMicrotask = never("queueMicrotask", TIMER);
 const env = /* @__PURE__ */ new Proxy({}, { get: never("process.env", "the nodes may differ, so use a constant") });
-export { date as Date, random as "Math.random", promise as Promise, env as "process.env" };
+const intl = /* @__PURE__ */ new Proxy({}, { get: never("Intl", "the nodes may have different data for it") });
+export { date as Date, intl as Intl, random as "Math.random", promise as Promise, env as "process.env" };
 export { performance, crypto, fetch, setTimeout, setInterval, setImmediate, queueMicrotask };
 `;
 

@@ -4,12 +4,17 @@ import { type AppCode, ASYNC_GUARD } from "@quorate/app";
 import { resourceFailure } from "@quorate/base";
 import { findRefusal, findUnreadiness } from "@quorate/machine";
 
-/** Each loop of a bundle calls this function once per iteration. */
+/** Each loop of a bundle calls this function once per iteration, and each function once per call. */
 export const LOOP_GUARD = "$quorateLoop";
+/** Gets each object whose member may depend on the time zone or language of the node, and the name of that member. */
+export const LOCAL_GUARD = "$quorateLocal";
 /** The last line of a bundle begins with this, and goes on with its `SourceLines` as JSON. */
 export const LINES_MARK = "//# lines=";
-/** A node that hangs could take no corrected deploy, and a time limit of `vm` costs more than a call. */
-const ITERATIONS_MAX = 10_000_000;
+/**
+ * A node that hangs could take no corrected deploy, and a time limit of `vm` costs more than a call. An endless loop
+ * that keeps what it creates must end before the memory does.
+ */
+const ITERATIONS_MAX = 1_000_000;
 const FILE_NAME = "quorate-bundle";
 const FRAME = new RegExp(`${FILE_NAME}:(\\d+):`, "gu");
 
@@ -22,7 +27,7 @@ export function loadCode(code: string): AppCode {
   let tooLong: Error | null = null;
   const countIteration = (): void => {
     if (--left >= 0) return;
-    tooLong ??= resourceFailure(`a call ran more than ${ITERATIONS_MAX} loop iterations`);
+    tooLong ??= resourceFailure(`a call ran more than ${ITERATIONS_MAX} loop iterations and functions`);
     throw tooLong;
   };
   const guard = <T>(run: () => T): T => {
@@ -37,18 +42,25 @@ export function loadCode(code: string): AppCode {
       throw addSourceLine(code, tooLong ?? error);
     }
   };
-  const start = compileFunction(code, [LOOP_GUARD, ASYNC_GUARD], { filename: FILE_NAME });
-  const app = guard(() => start(countIteration, refuseAsync) as AppCode);
+  const start = compileFunction(code, [LOOP_GUARD, ASYNC_GUARD, LOCAL_GUARD], { filename: FILE_NAME });
+  const app = guard(() => start(countIteration, refuseAsync, refuseLocal) as AppCode);
   return {
     manifest: app.manifest,
     call: (stored, method, input, host) => guard(() => app.call(stored, method, input, host)),
     query: (stored, name, input, host) => guard(() => app.query(stored, name, input, host)),
-    present: (stored, key) => guard(() => app.present(stored, key)),
+    present: (stored, key, shown) => guard(() => app.present(stored, key, shown)),
   };
 }
 
 function refuseAsync(): never {
   throw new TypeError("a room cannot call an async function. Add a job for such work");
+}
+
+function refuseLocal(target: unknown, member: string): unknown {
+  if (/locale/iu.test(member))
+    throw new TypeError(`a room cannot use ${member}: the nodes may have different languages`);
+  if (!(target instanceof Date)) return target;
+  throw new TypeError(`a room cannot use ${member}: the nodes may be in different time zones. Use the methods for UTC`);
 }
 
 /** Only messages change, which replicas do not compare. */

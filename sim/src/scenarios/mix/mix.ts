@@ -1,6 +1,7 @@
 import { catalogMachine, mapOfCatalog, rangesOf } from "@quorate/catalog";
-import type { MachineDefinition, Shape } from "@quorate/machine";
-import { hasKey, hintsOfMap, KEYSPACE_MACHINE } from "@quorate/ranges";
+import { routerOf } from "@quorate/client";
+import { type MachineDefinition, RANGES_ADDRESS, rangesCommands, type Shape } from "@quorate/machine";
+import { hasKey, hintsOfMap, KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
 import type { NodeOptions } from "../../world/node-options.ts";
@@ -10,7 +11,7 @@ import { awaitRecovery } from "../recovery.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE } from "../workloads/deployed-app.ts";
 import { WORKLOADS } from "../workloads/index.ts";
-import { eventually, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
+import { attempt, eventually, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
 import { GroupGhost } from "./group-ghost.ts";
 import { Handovers } from "./handovers.ts";
 import { Load } from "./load.ts";
@@ -127,6 +128,7 @@ export class Mix {
     await awaitRecovery(cluster);
     if (this.workloads.length === 0) return;
     const machines = [KEYSPACE_MACHINE, ...this.machines.filter(({ sharding }) => sharding).map(({ name }) => name)];
+    await this.#useUnusedGroups(cluster, ghost);
     await eventually(this.#run, "V4", CLEAN_UP_MS, () => ghost.describeLeftovers());
     await eventually(this.#run, "R1", CLEAN_UP_MS, () => ghost.describeGap(machines));
   }
@@ -155,6 +157,18 @@ export class Mix {
     this.#clients.push(client);
     return client;
   };
+
+  /** The ghost learns what a group owns from its first batch. */
+  async #useUnusedGroups(cluster: VirtualCluster, ghost: GroupGhost): Promise<void> {
+    const known = [MAIN_GROUP, ...ghost.groups];
+    const unused = cluster.groups.filter(({ id }) => !known.includes(id));
+    if (ghost.groups.length === 0 || unused.length === 0) return;
+    const client = cluster.connect();
+    const nothing = rangesCommands.encode({ kind: "resume", id: "none" });
+    for (const { id } of unused)
+      await attempt(() => routerOf(client.client).callerOf(id).call(RANGES_ADDRESS, nothing, { timeoutMs: 2_000 }));
+    await client.close();
+  }
 
   /** Clients of older releases follow no forwards, so they need the root table. */
   async #checkCatalog(client: VirtualClient): Promise<void> {

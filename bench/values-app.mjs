@@ -1,0 +1,3 @@
+import { room } from "quorate";
+
+export const values = room({ name: "values", state: "", methods: { set: (c, next) => void (c.state = next) } });
