@@ -91,7 +91,10 @@ test("a failed lookup is repeated with growing pauses, and ends with its error b
     await clock.pass(pauseMs);
   }
   await answer(errorOf("NO_LEADER"));
-  assert.deepEqual([lookups.map(({ timeoutMs }) => timeoutMs), result.state], [[14, 12, 8], "NO_LEADER not-applied"]);
+  assert.deepEqual(
+    [lookups.map(({ timeoutMs }) => timeoutMs), result.state],
+    [[14, 12, 8, 3_000], "NO_LEADER not-applied"],
+  );
   assert.match(result.error.message, /keys of a keyspace/);
 });
 
@@ -210,4 +213,16 @@ test("the calls, reads, sessions and watches of a room follow it to its new grou
     await answer(hint(3, 1));
     assert.equal(result.value, 3);
   }
+});
+
+test("a call that is too short for a lookup leaves the range to later calls", async () => {
+  const { clock, lookups, answer, locate } = setUp();
+  const hasty = locate("a", { timeoutMs: 1 });
+  await answer(errorOf("DEADLINE"));
+  assert.equal(hasty.error.code, "DEADLINE");
+  assert.ok(lookups.at(-1).timeoutMs > 1_000);
+  await answer(hint(3, 7));
+  const later = locate("a", { timeoutMs: 1 });
+  await clock.settle();
+  assert.deepEqual(later.value, hint(3, 7));
 });

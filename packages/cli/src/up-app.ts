@@ -21,7 +21,7 @@ export async function deployOnSave(file: string, endpoints: readonly string[], j
   const noteChange = (path: string): void => {
     if (!(sources?.includes(path) ?? SOURCE_FILE.test(path))) return;
     clearTimeout(timer);
-    timer = setTimeout(() => (deploying = deploying.then(deployNow)), SETTLE_MS);
+    timer = setTimeout(() => void (deploying = deploying.then(deployNow)), SETTLE_MS);
   };
   // A file that an editor replaces would end its own watch.
   const watchFolder = (folder: string): void => {

@@ -102,9 +102,11 @@ async function deploy(
   argument.checkArguments("deploy", DEPLOY_ARGUMENTS, [app, options]);
   const bundle = await bundleApp(app instanceof URL ? fileURLToPath(app) : app);
   const quorate = connect(endpoints);
-  await deployBundle(quorate, bundle, { force: options.force ?? false, timeoutMs: DEPLOY_MS_MAX }).finally(
-    quorate.close,
-  );
+  try {
+    await deployBundle(quorate, bundle, { force: options.force ?? false, timeoutMs: DEPLOY_MS_MAX });
+  } finally {
+    await quorate.close();
+  }
 }
 
 /**

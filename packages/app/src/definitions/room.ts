@@ -55,7 +55,15 @@ export function room<
   readonly migrations?: Record<string, (old: Untyped) => unknown>;
 }): RoomDefinition<State, WithoutContext<Methods, Inputs>, WithoutContext<Queries, Inputs>> {
   const fail = checkDefinition("room", definition, FIELDS);
-  const { name, state, input = {}, methods, queries = {}, timer, migrations = {} } = definition as unknown as AnyRoom;
+  const {
+    name,
+    state,
+    input = {},
+    methods,
+    queries = {},
+    timer,
+    migrations = {},
+  } = definition as unknown as Partial<AnyRoom> & Pick<AnyRoom, "name" | "methods">;
   const described = { kind: "room", name, state, input, methods, queries, timer, migrations } as const;
   if (state === undefined) fail('"state" must be the state of a new room, or a function that returns it');
   for (const field of ["input", "methods", "queries", "migrations"] as const)

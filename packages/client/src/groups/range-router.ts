@@ -48,6 +48,7 @@ export class RangeRouter {
   readonly #caches = new Map<string, RangeCache>([[KEYSPACE_MACHINE, new RangeCache()]]);
   /** By machine and position: resolves when the running lookup has ended, or is no longer worth the wait. */
   readonly #lookups = new Map<string, Promise<void>>();
+  #isAskingForLater = false;
 
   constructor(options: RangeRouterOptions) {
     this.#options = options;
@@ -200,10 +201,23 @@ export class RangeRouter {
         throw new QuorateError("DEADLINE", "not-applied", "The keys are moving, and the nodes name an earlier owner.");
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
-        if (FINAL.has(error.code) || clock.nowMs() + pauseMsAfter(tries) >= endMs) throw notFound(machine, error);
+        if (FINAL.has(error.code)) throw notFound(machine, error);
+        if (clock.nowMs() + pauseMsAfter(tries) >= endMs) {
+          if (timeoutMs < LOOKUP_TIMEOUT_MS) this.#askForLaterCalls(machine, key);
+          throw notFound(machine, error);
+        }
       }
       await this.#pause(tries, within(Infinity));
     }
+  }
+
+  /** Otherwise, calls whose time limit is shorter than a lookup, as between sites, would never find a range that has moved. */
+  #askForLaterCalls(machine: string, key: string): void {
+    if (this.#isAskingForLater) return;
+    this.#isAskingForLater = true;
+    // The call has failed with its own error, and the next one will ask again.
+    const end = (): void => void (this.#isAskingForLater = false);
+    this.#askNode(machine, key, { timeoutMs: LOOKUP_TIMEOUT_MS }).then(end, end);
   }
 
   async #askNode(machine: string, key: string, options: CallOptions): Promise<void> {
