@@ -184,8 +184,8 @@ test("of the requests at a silent node, only those that any node may answer and 
 });
 
 test("a request to any node fails at once if all refuse the client, and at its deadline if none answers", async () => {
-  for (const [code, state] of [
-    ["DENIED", "DENIED not-applied"],
+  for (const [code, state, refused] of [
+    ["DENIED", "DENIED not-applied", "client"],
     ["", "DEADLINE not-applied"],
   ]) {
     const { clock, client, nodes } = scriptedClient();
@@ -193,6 +193,9 @@ test("a request to any node fails at once if all refuse the client, and at its d
     await clock.settle();
     nodes.at(1).end(code);
     await clock.pass(100);
-    assert.deepEqual([result.state, result.error.detail, nodes.dialled.length], [state, {}, code === "" ? 2 : 1]);
+    assert.deepEqual(
+      [result.state, result.error.detail.refused, nodes.dialled.length],
+      [state, refused, code === "" ? 2 : 1],
+    );
   }
 });

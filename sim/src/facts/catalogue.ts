@@ -93,13 +93,6 @@ export const INVARIANTS = {
   S2: "A node that was restored from a backup opens all its groups, and accepts writes.",
   T1: "A node accepts no request from a client whose token was removed, and sends it nothing.",
   U1: "The user's own invariants hold.",
-  U2: "A room never returns to an earlier deploy.",
-  U3: "All groups of a healed or restored cluster soon have the same deploy, and take the next.",
-  U4: "A deploy that does not load, or whose migration fails, is refused and changes nothing.",
-  U5: "A room passes each later migration once, in order.",
-  U6: "The timer of a deployed room runs, also if an earlier deploy has thrown in it.",
-  U7: "An index that is built agrees with the records, and with the writes of the transaction that reads it.",
-  U8: "A transaction with an idempotency key commits once, and its job is completed once, also after a restore.",
   W1: "The promised ballot on a disk never decreases, not even if the replica leaves its group and returns.",
   W2: "An idle group answers within two election timeouts, also if a link is cut or a node is down.",
   W3: "The log of a node stays within its budget, also if a group is idle.",
@@ -158,6 +151,13 @@ export const INVARIANTS = {
   Z2: "A healed cluster soon has all leaders in the sites that were set.",
   Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",
   Z4: "While a site with keyed replicas on several nodes is silent, no keyed group gets a new replica.",
+  U2: "A room never returns to an earlier deploy.",
+  U3: "All groups of a healed or restored cluster soon have the same deploy, and take the next.",
+  U4: "A deploy that does not load, or whose migration fails, is refused and changes nothing.",
+  U5: "A room passes each later migration once, in order.",
+  U6: "The timer of a deployed room runs, also if an earlier deploy has thrown in it.",
+  U7: "An index that is built agrees with the records, and with the writes of the transaction that reads it.",
+  U8: "A transaction with an idempotency key commits once, and its job is completed once, also after a restore.",
 } as const;
 
 /** The id of one of the {@link INVARIANTS}. */

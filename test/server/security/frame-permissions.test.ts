@@ -7,11 +7,11 @@ import { ADMIN, NO_PERMISSIONS } from "../../../packages/server/src/security/per
 const ROUTE = { id: 1, group: 1, passOn: false };
 const BYTES = new Uint8Array(0);
 
-test("only administrators change or read the catalog, and give orders to nodes", () => {
+test("only administrators change the catalog and give orders to nodes, and deploys may read it too", () => {
   const { name: machine } = catalogMachine;
   const call = { ...ROUTE, kind: "call", session: 1, number: 1, releasedTo: 0, machine, command: BYTES } as const;
   const read = { ...ROUTE, kind: "read", level: "stale", minRevision: 0, machine, query: BYTES } as const;
-  assert.deepEqual([framePermissions(call), framePermissions(read)], [ADMIN, ADMIN]);
+  assert.deepEqual([framePermissions(call), framePermissions(read)], [ADMIN, [{ role: "plan-deploy" }]]);
   const request = { kind: "node-request", id: 1, content: BYTES } as const;
   for (const topic of ["report", "order", "placement", "unknown"])
     assert.deepEqual(framePermissions({ ...request, topic }), ADMIN);
