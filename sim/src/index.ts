@@ -13,7 +13,7 @@ export { replayRepro, type ReplayResult } from "./report/replay-repro.ts";
 export { type Repro, reproOf, writeRepro } from "./report/repro.ts";
 export { type FailingCase, shrink, type ShrinkBudget, type Shrunk } from "./shrink/shrink.ts";
 export { configOf } from "./faults/swarm.ts";
-export type { ConfigOptions, PlantedBug, RunConfig } from "./facts/config.ts";
+export type { ConfigOptions, Plan, PlantedBug, RunConfig } from "./facts/config.ts";
 export { runOnce, type RunResult } from "./run/run.ts";
 export {
   type ClientProgram,
@@ -28,6 +28,7 @@ export {
   type ApplicationFailure,
   type ApplicationFault,
   type ApplicationOptions,
+  type ApplicationRunOptions,
   type DeployedOptions,
   type ApplicationResult,
   type ApplicationRun,

@@ -15,7 +15,8 @@ const MACHINES = fileURLToPath(new URL("./drill-machines.mjs", import.meta.url))
 
 test("a restored cluster starts only as printed, and verify reads all its data, or names the silent groups", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-drill-"));
-  t.after(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  let killNodes = async () => {};
+  t.after(() => killNodes().then(() => rmSync(folder, { recursive: true, force: true })));
   const file = join(folder, "backup.snap");
   const original = await startTestCluster({ nodes: 1, groups: 5, machines: [MACHINES], actors: true });
   t.after(() => original.stop());
@@ -45,7 +46,10 @@ test("a restored cluster starts only as printed, and verify reads all its data, 
 
   const nodes = commands.map((args) => spawn(process.execPath, [BIN, ...args]));
   const ends = nodes.map(finished);
-  t.after(() => nodes.forEach((node) => node.kill("SIGKILL")));
+  killNodes = async () => {
+    for (const node of nodes) node.kill("SIGKILL");
+    await Promise.all(ends);
+  };
   await Promise.all(nodes.map((node) => once(node.stdout, "data")));
   const ask = (...args: string[]) => quorate([...args, "--endpoints", addresses.join(","), "--json"]);
   const verified = await ask("verify", "--timeout", "60s");

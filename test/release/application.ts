@@ -26,6 +26,7 @@ export function testApplication(installed) {
     await succeeds(bin, "init");
     await install();
     await succeeds("npm", "test");
+    await succeeds("npx", "tsc", "--declaration", "--emitDeclarationOnly", "--noEmit", "false", "--outDir", "types");
 
     const ports = await freePorts(4);
     const start = (...args) => {

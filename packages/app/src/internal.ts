@@ -2,7 +2,14 @@
 export { type AppChanges, compareApps, EMPTY_MANIFEST } from "./compare.ts";
 export { type DeferredQueue, queue, type QueueAddOptions, type QueueDefinition } from "./definitions/queue.ts";
 export { addCalls, ASYNC_GUARD, keyOfRoom, room, splitRoomKey } from "./definitions/room.ts";
-export type { AnyRoom, Deferred, QueryContext, RoomContext, RoomDefinition } from "./definitions/room-types.ts";
+export type {
+  AnyRoom,
+  Deferred,
+  QueryContext,
+  RoomCalls,
+  RoomContext,
+  RoomDefinition,
+} from "./definitions/room-types.ts";
 export { type Schema, typed, validate } from "./definitions/schema.ts";
 export { table, type TableDefinition } from "./definitions/table.ts";
 export {

@@ -22,6 +22,7 @@ export {
   type QueueAddOptions,
   type QueueDefinition,
   room,
+  type RoomCalls,
   type RoomContext,
   type RoomDefinition,
   type Schema,

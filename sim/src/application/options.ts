@@ -39,12 +39,12 @@ export const APPLICATION_FAULTS = [
 export type ApplicationFault = (typeof APPLICATION_FAULTS)[number];
 
 /** Options of `simulate` for a whole application: keyed and other machines, and clients that use all of Quorate. */
-export interface ApplicationOptions extends RunOptions {
+export interface ApplicationOptions extends ApplicationRunOptions {
   readonly machines: readonly MachineDefinition<Shape>[];
 }
 
 /** Options of `simulate` for an application that is deployed. */
-export interface DeployedOptions extends RunOptions {
+export interface DeployedOptions extends ApplicationRunOptions {
   /** The exports of its file, as from `import * as app`. It is deployed before `begin`. */
   readonly app: object;
   /** Later releases. In each run, they are deployed in this order, at random times under load. */
@@ -56,7 +56,8 @@ export interface DeployedOptions extends RunOptions {
 /** Either kind of options. */
 export type AnyOptions = Omit<DeployedOptions, "app"> & { readonly app?: object };
 
-interface RunOptions {
+/** The options that both kinds share. */
+export interface ApplicationRunOptions {
   /** All machines of the next release. In each run, the nodes restart with them, one at a time, under load. */
   readonly next?: readonly MachineDefinition<Shape>[];
   /** Runs before the faults and the clients of each run. It must reset the variables that outlive a run. */

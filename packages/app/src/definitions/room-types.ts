@@ -75,7 +75,8 @@ export type Rules<Functions> = {
       : unknown;
 };
 
-export type WithoutContext<Functions, Inputs> = {
+/** The methods or queries of a room as its callers see them: without the context. */
+export type RoomCalls<Functions, Inputs> = {
   [Name in keyof Functions]: Functions[Name] extends (c: Untyped, ...input: infer Input) => infer Result
     ? (...input: Name extends keyof Inputs ? [input: InputOf<Inputs[Name]>] : Input) => Result
     : never;

@@ -8,7 +8,7 @@ import type {
   RoomDefinition,
   Rules,
   Untyped,
-  WithoutContext,
+  RoomCalls,
 } from "./room-types.ts";
 import { isSchema, type Schema } from "./schema.ts";
 
@@ -53,7 +53,7 @@ export function room<
   readonly timer?: (c: RoomContext<State>) => void;
   /** Convert stored states, in the order in which they are written. Add new ones at the end. */
   readonly migrations?: Record<string, (old: Untyped) => unknown>;
-}): RoomDefinition<State, WithoutContext<Methods, Inputs>, WithoutContext<Queries, Inputs>> {
+}): RoomDefinition<State, RoomCalls<Methods, Inputs>, RoomCalls<Queries, Inputs>> {
   const fail = checkDefinition("room", definition, FIELDS);
   const {
     name,

@@ -156,8 +156,10 @@ function addItem(state: RangesState, item: Item): unknown {
       return state.receipts.marks.set(item.mark.coordinator, item.mark);
     case "partner":
       return state.receipts.partners.set(item.group, item.lastAt);
-    case "kept-slice":
-      return state.keptSlices.set(item.id, item);
+    case "kept-slice": {
+      const { kind: _kind, ...copy } = item;
+      return state.keptSlices.set(copy.id, copy);
+    }
     case "half":
       return state.halves.set(item.half.id, item.half);
     case "end": {
