@@ -81,9 +81,9 @@ async function failOver(sites: TwoSites): Promise<void> {
     );
 }
 
-/** An earlier command may succeed while the next one is on its way. */
+/** An earlier command may succeed while the next one is on its way, and nodes need a moment to miss their leaders. */
 function unlessPrimary(error: Error): void {
-  if (!error.message.includes("is the primary already")) throw error;
+  if (!/is the primary already|so the primary works/u.test(error.message)) throw error;
 }
 
 /** Returns the operations on ranges that may still run. */
