@@ -17,7 +17,8 @@ const read = (file: string) => readFileSync(join(EXAMPLE, file), "utf8");
 const start = (file, ...args) => [...process.execArgv, "--no-turbo-inlining", file, ...args];
 const simulate = (folder: string) => finished(spawn(process.execPath, start(join(folder, "simulate.ts"), "3")));
 
-test("the shop passes the compiler, and holds in its simulation", async () => {
+test("the shop has at most 250 lines without its page, compiles, and holds in its simulation", async () => {
+  assert.ok(["app.ts", "server.ts", "simulate.ts"].map(read).join("").split("\n").length <= 250);
   const checked = await finished(spawn("npx", ["tsc", "-p", EXAMPLE]));
   assert.equal(checked.code, 0, checked.stdout);
   assert.deepEqual(await simulate(EXAMPLE), { code: 0, stdout: "The shop held in 3 runs.\n", stderr: "" });
