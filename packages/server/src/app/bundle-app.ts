@@ -6,7 +6,6 @@ import { QuorateError, reasonOf } from "@quorate/base";
 import type { Bundle } from "@quorate/cluster";
 import type { BuildFailure, BuildResult, Message, Plugin } from "esbuild";
 import { packageFile } from "../package-file.ts";
-import { addGuards } from "./add-guards.ts";
 import { LINES_MARK, loadCode, type SourceLines } from "./load-code.ts";
 
 const ENTRY = "quorate:entry";
@@ -56,6 +55,8 @@ export async function bundleApp(file: string): Promise<BuiltBundle> {
   const sources = Object.keys(metafile.inputs).filter(isOwnSource);
   const runtime = await readFile(packageFile("dist/app-runtime.js"), "utf8");
   const lines = mapLines(output!, JSON.parse(map!) as SourceMapPayload, runtime.split("\n").length);
+  // Nodes and clients load this file too, and need no parser.
+  const { addGuards } = await import("./add-guards.ts");
   const code = `${runtime}${addGuards(output!)}${LINES_MARK}${JSON.stringify(lines)}`;
   try {
     return { file: name, code, app: loadCode(code), sources: sources.map((source) => resolve(folder, source)) };
