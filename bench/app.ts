@@ -4,6 +4,7 @@ import { connect, startTestCluster, type TestCluster } from "quorate";
 import { Load, pause } from "../packages/cli/src/load.ts";
 import { cpuOf } from "./keyed-load.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
+import { median } from "./median.ts";
 import { values } from "./values-app.mjs";
 
 const CALLERS = 256;
@@ -56,8 +57,4 @@ async function timeDeploys(cluster: TestCluster, parent: string): Promise<number
     rmSync(folder, { recursive: true });
   }
   return times;
-}
-
-function median(numbers: readonly number[]): number {
-  return numbers.toSorted((one, other) => one - other)[numbers.length >> 1]!;
 }

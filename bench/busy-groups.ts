@@ -1,6 +1,7 @@
 import { connect, type Quorate, startTestCluster } from "quorate";
 import { Load, pause } from "../packages/cli/src/load.ts";
 import { KEYED_VALUES_FILE, keyedValues } from "./keyed-values.ts";
+import { median } from "./median.ts";
 
 /** How much one busy group loses through idle ones, and what many busy groups reach together. */
 export interface BusyGroups {
@@ -78,8 +79,4 @@ async function measureRate(clients: readonly Quorate[], call: Call, seconds: num
   await load.stop();
   if (measured.firstError !== null) throw measured.firstError as Error;
   return measured.count / measured.seconds;
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((one, other) => one - other)[Math.floor(values.length / 2)]!;
 }

@@ -1,7 +1,7 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export { type AppChanges, compareApps, EMPTY_MANIFEST } from "./compare.ts";
 export { type DeferredQueue, queue, type QueueAddOptions, type QueueDefinition } from "./definitions/queue.ts";
-export { addCalls, ASYNC_GUARD, keyOfRoom, room, splitRoomKey } from "./definitions/room.ts";
+export { addCalls, ASYNC_GUARD, keyOfRoom, nameRoom, room, splitRoomKey } from "./definitions/room.ts";
 export type {
   AnyRoom,
   Deferred,

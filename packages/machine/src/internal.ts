@@ -140,4 +140,3 @@ export { decodeSealed } from "./rooms/state/state-codec.ts";
 export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
 export { isRoomUpload, type RoomUpload, type RoomUploadResult } from "./rooms/keyed/room-uploads.ts";
 export { hookedKeyed } from "./rooms/keyed/keyed.ts";
-export { decodeSealed as decodeState } from "./rooms/state/state-codec.ts";

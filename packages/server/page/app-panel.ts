@@ -1,5 +1,4 @@
 import { APP_MACHINE, type Manifest, splitRoomKey } from "@quorate/app";
-import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
 import { aboutOf, listEffects, nameEnds, queryCode } from "@quorate/cluster";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
@@ -70,8 +69,7 @@ export class AppPanel {
         return { name, methods, keys: await take(rooms.keys({ ...LIMIT, prefix: `${name}/` }), ITEMS_MAX + 1) };
       }),
     );
-    const link = (key: string): Node =>
-      button(splitRoomKey(key)[1], "room", () => this.#actions.openRoom(APP_MACHINE, key));
+    const link = (key: string): Node => button(splitRoomKey(key)[1], () => this.#actions.openRoom(APP_MACHINE, key));
     fill("app-rooms", content, ({ name, methods, keys }) => row(name, methods.join(", "), listOf(keys, link)));
   }
 
@@ -99,7 +97,7 @@ export class AppPanel {
     );
     fill("app-failed", failedJobs.flat(), ({ name, id, data, error }) => {
       const retry = (): void => void this.#actions.attempt(() => retryJob(kv, name, id, LIMIT));
-      return row(element("span", {}, `${name} ${id} `, button("Retry", "room", retry)), data, error);
+      return row(element("span", {}, `${name} ${id} `, button("Retry", retry)), data, error);
     });
   }
 
@@ -119,7 +117,7 @@ export class AppPanel {
 
 /** A group without a quorum must not hide the effects that wait for it in other groups. */
 function none(error: unknown): never[] {
-  if (error instanceof QuorateError && isTransient(error)) return [];
+  if (isTransient(error)) return [];
   throw error;
 }
 
@@ -145,8 +143,8 @@ function listOf(names: readonly string[], show: (name: string) => Node | string)
   return names.length === 0 ? element("span", { class: "empty" }, "none yet") : element("span", {}, ...separated);
 }
 
-function button(text: string, className: string, onClick: () => void): Node {
-  const made = element("button", { class: className }, text);
+function button(text: string, onClick: () => void): Node {
+  const made = element("button", { class: "room" }, text);
   made.addEventListener("click", onClick);
   return made;
 }

@@ -1,3 +1,4 @@
+/** The types of `room`: the contexts of its functions, and what is inferred from them. */
 import type { DeferredQueue, QueueDefinition } from "./queue.ts";
 import type { Schema } from "./schema.ts";
 

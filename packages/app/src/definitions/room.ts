@@ -107,6 +107,12 @@ export function splitRoomKey(key: string): readonly [name: string, id: string] {
   return slash < 0 ? [key, ""] : [key.slice(0, slash), key.slice(slash + 1)];
 }
 
+/** Names a room in a message: `room accounts "ann"`. */
+export function nameRoom(key: string): string {
+  const [name, id] = splitRoomKey(key);
+  return `room ${name} ${JSON.stringify(id)}`;
+}
+
 /** Adds a function to `handle` for each of `functions`. It passes its name and its argument to `call`. */
 export function addCalls<Handle extends object>(
   handle: Handle,

@@ -1,3 +1,4 @@
+/** Runs the methods, queries and timers of an application. This code is a part of each bundle (deploy rule 2). */
 import { QuorateError } from "@quorate/base";
 import { refuse } from "@quorate/machine";
 import type { QueueAddOptions, QueueDefinition } from "../definitions/queue.ts";

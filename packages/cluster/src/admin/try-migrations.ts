@@ -1,7 +1,7 @@
 /** Migrates copies of the stored rooms in the process that deploys (deploy rule 8). */
-import { APP_MACHINE, type AppCode, type Manifest, splitRoomKey, type StoredRoom } from "@quorate/app";
+import { APP_MACHINE, type AppCode, type Manifest, nameRoom, type StoredRoom } from "@quorate/app";
 import { encodeCbor, QuorateError, reasonOf, sameBytes } from "@quorate/base";
-import { decodeState } from "@quorate/machine";
+import { decodeSealed } from "@quorate/machine";
 import { isTransient, type Quorate, UntypedRooms } from "@quorate/sdk";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -40,7 +40,7 @@ export async function tryMigrations(
     let left = isSample ? SAMPLED_ROOMS : Infinity;
     try {
       for await (const [key, [bytes]] of all.records(`${name}/`, { timeoutMs })) {
-        const stored = decodeState(bytes) as StoredRoom;
+        const stored = decodeSealed(bytes) as StoredRoom;
         const migrated = migrate(app, key, stored);
         const lacking = oldFields.filter((field) => !stored.fields.split(",").includes(field));
         if (lacking.length > 0) {
@@ -86,11 +86,6 @@ function requireSame(key: string, lacking: readonly string[], migrated: unknown,
   throw refusal(
     `${nameRoom(key)} was stored before it had ${lacking.join(", ")}, so its migration gives a wrong ${wrong || "state"}. Let the migration supply the value that clients have seen, as in { ${lacking[0]!}: VALUE, ...old }`,
   );
-}
-
-function nameRoom(key: string): string {
-  const [name, id] = splitRoomKey(key);
-  return `room ${name} ${JSON.stringify(id)}`;
 }
 
 export function refusal(why: string): QuorateError {

@@ -1,3 +1,4 @@
+/** Calls to `quorate.code` in one group, for nodes and for the command that deploys. */
 import { CODE_MACHINE, codeCodecs, type CodeCommand, type CodeQuery, type Deploy, type Manifest } from "@quorate/app";
 import { routerOf } from "@quorate/client";
 import type { CallOptions, ReadOptions } from "@quorate/machine";

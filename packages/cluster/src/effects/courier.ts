@@ -272,10 +272,8 @@ function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8
 /** Whether the target lacks space, or the deploy of the sender. */
 function mustWait(outcome: Outcome): boolean {
   if (!(outcome instanceof QuorateError)) return false;
-  return (
-    outcome.message.includes(outcome.code === "NOT_ACTIVE" ? LACKS_DEPLOY : BACKLOG_FULL) &&
-    ["NOT_ACTIVE", "REFUSED"].includes(outcome.code)
-  );
+  const { code, message } = outcome;
+  return code === "REFUSED" ? message.includes(BACKLOG_FULL) : code === "NOT_ACTIVE" && message.includes(LACKS_DEPLOY);
 }
 
 /** Returns null if the effect can simply be sent again. */

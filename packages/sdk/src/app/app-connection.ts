@@ -1,6 +1,7 @@
 /** The methods of a connection for the definitions of an application. */
 import { keyOfRoom, type QueueDefinition, type RoomDefinition, type TableDefinition } from "@quorate/app";
 import { argument } from "@quorate/base";
+import type { Tenants } from "@quorate/kv";
 import { CALL_OPTIONS, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
 import { partsOf } from "../connection-parts.ts";
@@ -10,7 +11,7 @@ import type { Transact, TransactionRun } from "../transactions/transact.ts";
 import { ONCE_KEYSPACE, runOnce } from "./once.ts";
 import { deferredQueue, queueClient } from "./queues.ts";
 import { type AllRooms, connectRooms, deferredRoom, explainRoomError, roomsClient } from "./rooms.ts";
-import { TABLE_KEYSPACES } from "./table-layout.ts";
+import { type AnyTable, TABLE_KEYSPACES } from "./table-layout.ts";
 import { deferredTable, tableClient } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -28,6 +29,8 @@ export function appMethods(
 ): Pick<Quorate, "room" | "table" | "queue" | "schedule" | "transact"> {
   let allRooms: AllRooms | undefined;
   const rooms = (): AllRooms => (allRooms ??= connectRooms(connection().client));
+  const tenantsOf = (table: AnyTable): Tenants =>
+    connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
   const transactionOf = (run: TransactionRun): Transaction => ({
     in: run.in,
     room(room) {
@@ -36,7 +39,7 @@ export function appMethods(
       return { at: (id) => view(keyOfRoom(room.name, id)) };
     },
     table(table) {
-      const tenants = connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
+      const tenants = tenantsOf(table);
       return { at: (tenant) => deferredTable(table, tenants.at(tenant), run) as never };
     },
     queue: (queue) =>
@@ -46,10 +49,7 @@ export function appMethods(
   });
   return {
     room: (room) => roomsClient(rooms(), requireKind("room", room)) as never,
-    table(table) {
-      const tenants = connection().tenants(TABLE_KEYSPACES + requireKind("table", table).name);
-      return tableClient(table, tenants, transact) as never;
-    },
+    table: (table) => tableClient(table, tenantsOf(table), transact) as never,
     queue: (queue) => queueClient(connection(), requireKind("queue", queue)),
     schedule: (name, options, run) => schedule(connection(), name, options, run),
     async transact(run, options = {}) {

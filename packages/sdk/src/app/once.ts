@@ -1,3 +1,4 @@
+/** Implements the option `idempotencyKey` of `transact`. */
 import { decodeCbor, encodeCbor, reasonOf } from "@quorate/base";
 import type { KeyspaceInTransaction } from "@quorate/kv";
 import { misuse } from "../transactions/arguments.ts";

@@ -1,3 +1,4 @@
+/** What `q.queue` returns. */
 import type { QueueAddOptions } from "@quorate/app";
 import type { CallOptions } from "@quorate/machine";
 import type { Job, WorkOptions } from "../recipes/job.ts";

@@ -8,7 +8,7 @@ import {
   type AppQuery,
   type Deferred,
   keyOfRoom,
-  splitRoomKey,
+  nameRoom,
 } from "@quorate/app";
 import { argument, QuorateError } from "@quorate/base";
 import type { Client } from "@quorate/client";
@@ -136,8 +136,7 @@ export function deferredRoom(
 
 function valueOf(key: string, answer: AppAnswer): unknown {
   if ("value" in answer) return answer.value;
-  const [name, id] = splitRoomKey(key);
-  throw refusedError(answer.refusal, `The query of room ${name} ${JSON.stringify(id)}`, "not-applied", {});
+  throw refusedError(answer.refusal, `The query of ${nameRoom(key)}`, "not-applied", {});
 }
 
 /** Users do not know the machine that a node without the flag lacks. */

@@ -1,3 +1,4 @@
+/** What `q.table` and `tx.table` return. */
 import type { CallOptions } from "@quorate/machine";
 
 export interface TablePageOptions {

@@ -4,7 +4,6 @@ import {
   type Composite,
   type Delivery,
   effectsCommands,
-  machineNameOf,
   rangesCommands,
   readWholeImage,
 } from "@quorate/machine";
@@ -77,7 +76,7 @@ export class Handovers extends IgnoringObserver {
     if (timelineOf(bytes) > 0 && twin.dueMs() > twin.logTimeMs)
       this.#compare("E8", `the takeover in ${place}`, twin, live, CHANGED_BY_TAKEOVER);
     const commands = commandsOf(bytes);
-    const steps = commands.map(({ machine, command }) => nameCommand(machine, command) || machineNameOf(machine));
+    const steps = commands.map(({ machine, command }) => nameCommand(machine, command));
     let index = 0;
     twin.step(bytes, () => this.#followCommand(twin, steps[index]!, commands[index++]!), { slot, skipped: [] });
     const hasDiverged = twin.digest !== live.digest || twin.dueMs() !== live.dueMs();

@@ -2,11 +2,11 @@ import { QuorateError } from "@quorate/base";
 import { type Operation, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import { type Job, jobQueue } from "@quorate/sdk";
-import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
+import { WorkerPair } from "./worker-pair.ts";
 import {
   attempt,
   eventually,
@@ -44,42 +44,31 @@ export const jobs: WorkloadKind = {
   excludes: ["clock-drift"],
   always: ["workload"],
   events: ["job tried again", "job with an unknown outcome", "failed job put back"],
-  create: (run, cluster, connect) =>
-    new Jobs(run, cluster, () => connect({ sessionTtlMs: 1_000, ...limitedRights(cluster) })),
+  create: (run, cluster, connect) => new Jobs(run, cluster, connect),
 };
 
 class Jobs implements Workload {
   readonly targets: readonly Target[] = [keyTarget("jobs")];
   readonly #run: ScenarioRun;
-  readonly #cluster: VirtualCluster;
-  readonly #connect: () => VirtualClient;
   readonly #jobs: Added[] = [];
-  readonly #workers: VirtualClient[] = [];
+  readonly #workers: WorkerPair;
+  readonly strikes: Strikes;
 
-  readonly strikes: Strikes = {
-    "job-worker-kill": (random) => {
-      const place = random.below(2);
-      const { process } = this.#workers[place]!;
-      if (!process.isAlive) return null;
-      process.end();
-      this.#startWorker(place);
-      return { target: `worker ${place}` };
-    },
-    "job-worker-pause": (random) => {
-      const { process, owner } = random.pick(this.#workers);
-      process.stop();
-      return { target: owner, end: () => process.resume() };
-    },
-  };
-
-  constructor(run: ScenarioRun, cluster: VirtualCluster, connect: () => VirtualClient) {
+  constructor(run: ScenarioRun, cluster: VirtualCluster, connect: VirtualCluster["connect"]) {
     this.#run = run;
-    this.#cluster = cluster;
-    this.#connect = connect;
+    this.#workers = new WorkerPair(run, cluster, connect, (client) => this.#work(client));
+    this.strikes = {
+      "job-worker-kill": this.#workers.kill,
+      "job-worker-pause": (random) => {
+        const { process, owner } = random.pick(this.#workers.clients);
+        process.stop();
+        return { target: owner, end: () => process.resume() };
+      },
+    };
   }
 
   async prepare(): Promise<void> {
-    for (const place of [0, 1]) this.#startWorker(place);
+    this.#workers.start();
   }
 
   async step(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
@@ -135,9 +124,8 @@ class Jobs implements Workload {
     });
   }
 
-  #startWorker(place: number): void {
-    const [run, client] = [this.#run, this.#connect()];
-    const { clients } = this.#cluster;
+  #work(client: VirtualClient): Promise<void> {
+    const run = this.#run;
     const random = run.random(`jobs of ${client.owner}`);
     const sleep = (ms: number): Promise<void> => new Promise((resolve) => client.process.clock.after(ms, resolve));
     let wasServed = false;
@@ -159,8 +147,6 @@ class Jobs implements Workload {
           if (wasServed || !isClientDenied(error)) throw error;
           return sleep(200).then(work);
         });
-    const index = clients.indexOf(this.#workers[place]!);
-    clients[index < 0 ? clients.length : index] = this.#workers[place] = client;
-    run.spawn(work());
+    return work();
   }
 }

@@ -1,12 +1,12 @@
 import { table, typed } from "@quorate/app";
 import type { CallOptions } from "@quorate/machine";
 import { type QueueJob, TABLE_KEYSPACES } from "@quorate/sdk";
-import { limitedRights } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE, orders } from "./deployed-app.ts";
+import { WorkerPair } from "./worker-pair.ts";
 import { attempt, eventually, isClientDenied, keyTarget, PATIENT, type Target } from "./workload.ts";
 
 interface Order {
@@ -24,31 +24,19 @@ const DRAIN_MS = 60_000;
 export class Orders {
   readonly targets: readonly Target[] = [keyTarget("record/", TABLE_KEYSPACES + book.name, TENANT)];
   readonly #run: ScenarioRun;
-  readonly #cluster: VirtualCluster;
-  readonly #connect: () => VirtualClient;
   /** By request: the number that a client has got for it; 0 if none has. */
   readonly #numbers: number[] = [];
-  readonly #workers: VirtualClient[] = [];
-
-  readonly strikes: Strikes = {
-    "order-worker-kill": (random) => {
-      const place = random.below(2);
-      const { process } = this.#workers[place]!;
-      if (!process.isAlive) return null;
-      process.end();
-      this.#startWorker(place);
-      return { target: `worker ${place}` };
-    },
-  };
+  readonly #workers: WorkerPair;
+  readonly strikes: Strikes;
 
   constructor(run: ScenarioRun, cluster: VirtualCluster, connect: VirtualCluster["connect"]) {
     this.#run = run;
-    this.#cluster = cluster;
-    this.#connect = () => connect({ sessionTtlMs: 1_000, ...limitedRights(cluster) });
+    this.#workers = new WorkerPair(run, cluster, connect, (client) => this.#work(client));
+    this.strikes = { "order-worker-kill": this.#workers.kill };
   }
 
   start(): void {
-    for (const place of [0, 1]) this.#startWorker(place);
+    this.#workers.start();
   }
 
   async place(client: VirtualClient, random: Random, options: CallOptions): Promise<void> {
@@ -110,14 +98,6 @@ export class Orders {
   async #list(client: VirtualClient, after: string = ""): Promise<Order[]> {
     const { records, next } = await client.table(book).at(TENANT, PATIENT).list({ after });
     return next === "" ? records : [...records, ...(await this.#list(client, next))];
-  }
-
-  #startWorker(place: number): void {
-    const { clients } = this.#cluster;
-    const index = clients.indexOf(this.#workers[place]!);
-    const client = this.#connect();
-    clients[index < 0 ? clients.length : index] = this.#workers[place] = client;
-    this.#run.spawn(this.#work(client));
   }
 
   /** Some attempts are so slow that others overtake them, and some throw before or after their completion. */
