@@ -53,7 +53,6 @@ export type Deferred<Calls> = {
   [Name in keyof Calls]: Calls[Name] extends (...input: infer Input) => unknown ? (...input: Input) => void : never;
 };
 
-type InputOf<S> = S extends Schema<infer In, unknown> ? In : never;
 type OutputOf<S> = S extends Schema<unknown, infer Out> ? Out : never;
 
 /** `any` and `never` are no promises. */
@@ -79,7 +78,11 @@ export type Rules<Functions> = {
 /** The methods or queries of a room as its callers see them: without the context. */
 export type RoomCalls<Functions, Inputs> = {
   [Name in keyof Functions]: Functions[Name] extends (c: Untyped, ...input: infer Input) => infer Result
-    ? (...input: Name extends keyof Inputs ? [input: InputOf<Inputs[Name]>] : Input) => Result
+    ? (
+        ...input: Name extends keyof Inputs
+          ? [input: Inputs[Name] extends Schema<infer In, unknown> ? In : never]
+          : Input
+      ) => Result
     : never;
 };
 
