@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setFlagsFromString } from "node:v8";
 import { room } from "@quorate/app";
 import { applyDeploy, planDeploy, readDeploys } from "@quorate/cluster";
 import { fromReducer } from "@quorate/machine";
@@ -110,6 +111,11 @@ test("the next deploy cures a method, a timer and a call between rooms that loop
 });
 
 test("the heap does not grow with the number of deploys", async (t) => {
+  // On Node 24, V8's cache keeps the source of unused code until that has aged, and forced collections age nothing.
+  if (Number.parseInt(process.versions.node) >= 24) {
+    setFlagsFromString("--stress-flush-code");
+    t.after(() => setFlagsFromString("--no-stress-flush-code"));
+  }
   const { q, deploy } = await startApp(t, null, {
     nodes: 1,
     limits: { checkpointEntries: 5, commandBytesMax: 1 << 18, unitBytesMax: 1 << 19, segmentBytes: 1 << 20 },
@@ -122,6 +128,8 @@ test("the heap does not grow with the number of deploys", async (t) => {
       await deploy({ app: bundle.app, code: bundle.code.replace("MARK", "x".repeat(200_000 + release)) });
       assert.equal(await q.room(counter()).at("a").add(), 200_000 + release);
     }
+    // The first collection drops the code, and the second its source.
+    await collectGarbage();
     await collectGarbage();
     return process.memoryUsage().heapUsed;
   };
