@@ -9,6 +9,7 @@ import { codeOf, insist, PATIENT } from "../patience.ts";
 import { type Desk, type Job, restart, waitFor } from "./desk.ts";
 
 const SMALL_DISK_BYTES = 4 << 20;
+const CHECKPOINT_MS_MAX = 2_000;
 const BALLAST = new Uint8Array(50_000);
 
 function copyDisk({ run }: Desk, { disk }: VirtualNode): MemoryDisk {
@@ -117,7 +118,11 @@ export const shrinkDisks: Job = async (desk) => {
     let code = "";
     for (let key = 1; code === ""; key++) code = await put(key);
     if (code !== "DISK_FULL") return `a write to full disks got ${code}`;
-    code = await codeOf(store.deleteRange({ prefix: "ballast/" }, PATIENT));
+    // A follower that catches up uses the reserve of its log until its next checkpoint.
+    for (const endMs = run.world.nowMs + CHECKPOINT_MS_MAX; code === "DISK_FULL" && run.world.nowMs < endMs;) {
+      code = await codeOf(store.deleteRange({ prefix: "ballast/" }, PATIENT));
+      await run.world.sleep(200);
+    }
     if (code !== "") return `a delete on full disks got ${code}`;
     while ((await put(0)) !== "") await run.world.sleep(200);
     return undefined;

@@ -249,10 +249,7 @@ class StandbyRun {
     const disturbed = plan.isDisturbed && disturbSites(run, sites, this.#mix, DISTURBED_MS, false);
     if (plan.isAutomatic && plan.climax !== "rivals") await takeover.expectAutomatic();
     const result = await takeover.byHand(!plan.layout.hasArbiter || plan.climax !== "death");
-    if (takeover.opened !== undefined || result !== null)
-      await run.world.until(() =>
-        takeover.nodes.some((node) => node.isUp && node.assembled.keyedGroups.catalog?.timeline),
-      );
+    if (takeover.opened !== undefined || result !== null) await run.world.until(() => takeover.isRecorded);
     takeover.end();
     await crash;
     if (disturbed !== false) await disturbed.then(() => awaitRecovery(sites.cluster));

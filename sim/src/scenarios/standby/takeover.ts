@@ -37,6 +37,10 @@ export class Takeover {
       .sort((one, other) => other.number - one.number)[0];
   }
 
+  get isRecorded(): boolean {
+    return this.nodes.some((node) => node.isUp && node.assembled.keyedGroups.catalog?.timeline !== undefined);
+  }
+
   /** Runs `site failover` once. Returns the message of its error, if it has one. */
   command(options: {
     acceptsLoss?: boolean;
@@ -69,7 +73,7 @@ export class Takeover {
   /** Tries first without a loss. Returns null if no failover is needed, or if one has opened without an answer. */
   async byHand(isForced: boolean): Promise<FailoverResult | null> {
     let answer: FailoverResult | string = "";
-    for (let attempt = 0, acceptsLoss = false; this.opened === undefined; attempt++) {
+    for (let attempt = 0, acceptsLoss = false; this.opened === undefined || this.#isAbandoned; attempt++) {
       if (attempt === ATTEMPTS_MAX) throw new Error(`no failover was possible: ${JSON.stringify(answer)}`);
       answer = await this.command({ acceptsLoss, isForced });
       if (typeof answer !== "string" && answer.isOpen) {
@@ -99,6 +103,11 @@ export class Takeover {
 
   end(): void {
     this.#isOver = true;
+  }
+
+  /** Whether a participant has left the open timeline before it had a leader. The command then asks to be repeated. */
+  get #isAbandoned(): boolean {
+    return !this.isRecorded && this.#timelines.some(({ number }) => number > this.opened!.number);
   }
 
   get #timelines(): readonly Timeline[] {
