@@ -1,6 +1,6 @@
 import { catalogMachine, mapOfCatalog, rangesOf } from "@quorate/catalog";
 import { routerOf } from "@quorate/client";
-import { type MachineDefinition, RANGES_ADDRESS, rangesCommands, type Shape } from "@quorate/machine";
+import { HOLD_MS_MAX, type MachineDefinition, RANGES_ADDRESS, rangesCommands, type Shape } from "@quorate/machine";
 import { hasKey, hintsOfMap, KEYSPACE_MACHINE, MAIN_GROUP } from "@quorate/ranges";
 import { limitsOfPart } from "../../facts/low-limits.ts";
 import { STEPS_BY_PROTOCOL, type Step } from "../../facts/steps.ts";
@@ -129,7 +129,8 @@ export class Mix {
     if (this.workloads.length === 0) return;
     const machines = [KEYSPACE_MACHINE, ...this.machines.filter(({ sharding }) => sharding).map(({ name }) => name)];
     await this.#useUnusedGroups(cluster, ghost);
-    await eventually(this.#run, "V4", CLEAN_UP_MS, () => ghost.describeLeftovers());
+    // A jump of time looks like a blocked event loop, so a leader may still renew the claim of a dead client.
+    await eventually(this.#run, "V4", CLEAN_UP_MS + HOLD_MS_MAX, () => ghost.describeLeftovers());
     await eventually(this.#run, "R1", CLEAN_UP_MS, () => ghost.describeGap(machines));
   }
 

@@ -133,7 +133,7 @@ export interface KeyedOptions {
 
 /** What the rooms of one log do differently if their code is state of that log, and so can change at any step. */
 export interface RoomHooks<State, Command, Result, Query, Answer> {
-  /** Replaces the reducer of the definition. */
+  /** Replaces the reducer of the definition. It gets frozen states, not copies, so it must be in strict mode. */
   readonly reducer: ReducerDefinition<State, Command, Result, Query, Answer>;
   /** A timer that throws or is skipped fires again after this time. */
   readonly timerRetryMs: number;

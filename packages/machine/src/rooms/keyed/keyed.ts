@@ -113,7 +113,8 @@ export function hookedKeyed<State, Command, Result, Query, Answer>(
   const busyKeys = new BusyKeys();
   const createParts = (context: MachineContext): KeyedMachineParts<State, Command, Result, Query, Answer> => {
     const hooks = hooksOf(context);
-    const reducer = new TimedReducer(hooks?.reducer ?? definition, context);
+    const reducer =
+      hooks === null ? new TimedReducer(definition, context) : new TimedReducer(hooks.reducer, context, "bytes");
     const states = new KeyStates(new StateCells(stateCodecOf(reducer, context), busyKeys, context.resultBytesMax));
     return { definition: keyedDefinition, context, reducer, hooks, states, warn: (what) => busyKeys.warn(what) };
   };

@@ -88,6 +88,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
   constructor(
     definition: AnyReducerDefinition<State, Command, Result, Query, Answer>,
     log: Pick<MachineContext, "logVersion"> & LogServices,
+    stepGuard: Guard = isSloppy(definition) ? "all" : "small",
   ) {
     this.#definition = definition;
     this.#log = log;
@@ -98,7 +99,7 @@ export class TimedReducer<State, Command, Result, Query, Answer> {
       fire: passingRoom(definition, "fire", log),
       query: passingRoom(definition, "query", log),
     };
-    this.#stepGuard = isSloppy(definition) ? "all" : "small";
+    this.#stepGuard = stepGuard;
   }
 
   get #rules(): StateRules {
