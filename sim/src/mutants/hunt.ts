@@ -75,7 +75,8 @@ export function faultsOmittedInControl({ revealedBy }: Pick<Mutant, "revealedBy"
 export async function hunt(mutant: Mutant, options: HuntOptions): Promise<HuntResult> {
   const { seed, seconds, shrinkCpuSecondsMax } = options;
   const task = { seed, seeds: 1e9, seconds, without: [], cpuSecondsMax: options.cpuMinutes * 60, shrinkCpuSecondsMax };
-  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, needs: mutant.needs }, options);
+  const needs = mutant.needs ?? "models";
+  const { runs, cpuSeconds, kill } = await runChild(mutant.patches, { ...task, needs }, options);
   const sources = digestOfSources();
   return { id: mutant.id, patches: checksumOf(mutant), sources, seconds, runs, cpuSeconds, kill, control: null };
 }

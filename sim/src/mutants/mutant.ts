@@ -19,7 +19,8 @@ export interface Mutant {
   readonly originalBug?: string;
   /**
    * The scenario or workload without which the bug does no harm; `workloads` stands for any workload. The hunt saves time
-   * by leaving out the other runs of the campaign. Such a bug has no control run. By default, no run is left out.
+   * by leaving out the other runs of the campaign. Such a bug has no control run. By default, the hunt takes the runs
+   * with models, which are ten times as fast as scenarios.
    */
   readonly needs?: string;
   readonly patches: readonly Patch[];
