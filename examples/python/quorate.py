@@ -6,7 +6,7 @@
             print(lock.token, lock.is_held())
 
 It needs the packages websockets and cbor2 (Debian: python3-websockets, python3-cbor2).
-Numbers in brackets are sections of docs/protocol.md.
+Numbers in brackets are sections of docs/low-level/wire-protocol.md.
 """
 
 import asyncio

@@ -281,8 +281,8 @@ test("the command that a restore prints quotes its folder", async () => {
   assert.match(stdout, /serve --cluster 'a;b' --id 1 --data '[^']*My Data\/1' /, stderr);
 });
 
-test("the example in docs/input.md prints what the page says", async () => {
-  const page = readFileSync(new URL("../../docs/input.md", import.meta.url), "utf8");
+test("the example in docs/reference/input.md prints what the page says", async () => {
+  const page = readFileSync(new URL("../../docs/reference/input.md", import.meta.url), "utf8");
   const [, input, printed] = /^\$ echo '(.*)' \| npx quorate kv import -\n(.*\n)/m.exec(page)!;
   const child = start("kv", "import", "-");
   child.stdin.end(`${input}\n`);

@@ -47,7 +47,7 @@ const start = (...args: string[]) =>
 const room = (...args: string[]) => finished(start(...args));
 
 test("the commands on the page on rooms print what it says", async () => {
-  const page = readFileSync(new URL("../../docs/room-commands.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/operating/room-commands.md", import.meta.url), "utf8");
   const lines = [...page.matchAll(/^quorate room (.+?) +# (.+)$/gmu)];
   assert.equal(lines.length, 6);
   for (const [, command, printed] of lines)

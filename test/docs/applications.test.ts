@@ -8,11 +8,11 @@ import { finished, quorate } from "../quorate/command.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the examples on applications, tables, queues and deploys compile, and print what they say", async () => {
-  const [app, client] = examplesOf("applications.md");
+  const [app, client] = examplesOf("guide/applications.md");
   const [[tables], [jobs, schedule], [migrated], [readme]] = [
-    "tables.md",
-    "queues.md",
-    "deploys.md",
+    "guide/tables.md",
+    "guide/queues.md",
+    "guide/deploys.md",
     "../README.md",
   ].map(examplesOf);
   await using folder = exampleFolder();

@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 
 import { BIN, finished } from "../quorate/command.ts";
 
-const page = readFileSync(new URL("../../docs/checking-transactions.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/low-level/checking-transactions.md", import.meta.url), "utf8");
 const folder = mkdtempSync(join(tmpdir(), "quorate-check-"));
 after(() => rmSync(folder, { recursive: true }));
 const quorate = (args: string) => finished(spawn(process.execPath, [BIN, ...args.split(" ")], { cwd: folder }));

@@ -5,13 +5,13 @@ import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 /** The lines that the examples of each page print, as one program. */
 const PAGES = {
-  "client.md": ["the key is gone: put it again"],
-  "keys.md": [
+  "guide/client.md": ["the key is gone: put it again"],
+  "guide/keys.md": [
     ...["Ann", "deleted: true", "users/ann then users/ben", "Ben", "Ann", "2 users", "earlier: Ann"],
     ...["seats booked: 1", "visits: 1", "ann is the owner", "config/color is now blue"],
     ...["[ 'config/color: blue' ]", "blue"],
   ],
-  "locks.md": [
+  "guide/locks.md": [
     ...["written: true", "held null", "a writer gets: null", "two more of three: null"],
     ...["the write with token 8 runs", "FENCED"],
   ],

@@ -8,7 +8,7 @@ import { allCommands, pathOf } from "../../packages/cli/src/command-tree.ts";
 import { withCommon } from "../../packages/cli/src/options.ts";
 import { createProgram } from "../../packages/cli/src/program.ts";
 
-const PAGE = fileURLToPath(new URL("../../docs/commands.md", import.meta.url));
+const PAGE = fileURLToPath(new URL("../../docs/reference/commands.md", import.meta.url));
 
 /** Options that several commands have. The page lists them once. */
 interface OptionSet {
@@ -82,7 +82,7 @@ async function commandsPage(): Promise<string> {
   ].join("\n");
 }
 
-test("docs/commands.md says what the help of the commands says", async () => {
+test("docs/reference/commands.md says what the help of the commands says", async () => {
   delete process.env["QUORATE_ENDPOINTS"];
   const page = await commandsPage();
   if (process.env["QUORATE_REWRITE"] === "1") writeFileSync(PAGE, page);

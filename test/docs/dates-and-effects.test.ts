@@ -6,7 +6,7 @@ import { connect, saveSnapshot, startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the program on the page on dates and effects prints what it says, and its cluster can be saved", async () => {
-  const [machine, program, ...others] = examplesOf("dates-and-effects.md");
+  const [machine, program, ...others] = examplesOf("low-level/dates-and-effects.md");
   assert.equal(others.length, 0);
   await using folder = exampleFolder();
   const file = join(folder.path, "holds.ts");

@@ -62,7 +62,7 @@ test("if a step of a documented block fails, the steps that depend on it do not 
 });
 
 test("the first block of the runbook keeps the token if it is pasted again", () => {
-  const [prepare] = blocksOf("docs/operating.md");
+  const [prepare] = blocksOf("docs/operating/cluster.md");
   writeFileSync(join(folder, "app.token"), "secret");
   paste(prepare!, "quorate token add app --write ");
   assert.equal(readFileSync(join(folder, "app.token"), "utf8"), "secret");

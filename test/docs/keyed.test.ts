@@ -6,7 +6,7 @@ import { startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the rooms on the page on keyed machines run on all nodes, and their client prints what it says", async () => {
-  const [machine, program, watch, ...others] = examplesOf("keyed.md");
+  const [machine, program, watch, ...others] = examplesOf("low-level/keyed.md");
   assert.equal(others.length, 0);
   await using folder = exampleFolder();
   const file = join(folder.path, "rooms.ts");

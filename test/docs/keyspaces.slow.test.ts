@@ -7,7 +7,7 @@ import { startTestCluster, type TestCluster } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
-const page = readFileSync(new URL("../../docs/keyspaces.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/guide/keyspaces.md", import.meta.url), "utf8");
 const folder = exampleFolder();
 let cluster: TestCluster;
 before(async () => void (cluster = await startTestCluster()));
@@ -25,7 +25,7 @@ function run(words: string, input = "") {
 }
 
 test("the program on the page on keyspaces prints what it says, in a cluster that had no keyed groups", async () => {
-  const { code, stdout, stderr } = await runExample(folder.path, examplesOf("keyspaces.md")[0]!, cluster.endpoints);
+  const { code, stdout, stderr } = await runExample(folder.path, examplesOf("guide/keyspaces.md")[0]!, cluster.endpoints);
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "2027/1\n2027/2\n[ '1', 'unread' ]\n[ 'mail', 'orders' ]\nann\n");
 });

@@ -10,7 +10,7 @@ import { createNode, freePorts } from "quorate";
 import { lacks } from "../deploy/files.ts";
 import { EVENT_LINES } from "../../packages/server/src/observe/event-lines.ts";
 
-const PAGE = fileURLToPath(new URL("../../docs/monitoring.md", import.meta.url));
+const PAGE = fileURLToPath(new URL("../../docs/operating/monitoring.md", import.meta.url));
 const TABLE = /(?<=<!-- metrics: .* -->\n).*(?=<!-- end of metrics -->)/su;
 
 /** Returns what a new node prints at `/metrics`. */
@@ -26,7 +26,7 @@ async function printedMetrics(): Promise<string> {
   }
 }
 
-test("docs/monitoring.md lists every metric that a node prints, with its type and meaning", async () => {
+test("docs/operating/monitoring.md lists every metric that a node prints, with its type and meaning", async () => {
   const printed = await printedMetrics();
   const rows = [...printed.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\S+)$/gmu)].map(
     ([, name, help, type]) => `| \`${name}\` | ${type} | ${help} |`,
@@ -73,7 +73,7 @@ test("the alert rules use only metrics that exist", () => {
   for (const name of used) assert.match(page, new RegExp(`^\\| \`${name}\` \\| `, "mu"), name);
 });
 
-test("docs/monitoring.md lists every event of the log, with its level", () => {
+test("docs/operating/monitoring.md lists every event of the log, with its level", () => {
   const listed = [...readFileSync(PAGE, "utf8").matchAll(/^\| `([a-z-]+)` \| (\w+) \| /gmu)].map(
     ([, event, level]) => `${event} ${level}`,
   );

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
-const PAGE = "own-transport-and-storage.md";
+const PAGE = "low-level/own-transport-and-storage.md";
 
 test("the programs of the page on one's own transport and storage print what it says", async () => {
   const [node, checks, engine, ...others] = examplesOf(PAGE);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 const docs = fileURLToPath(new URL("../../docs", import.meta.url));
-const page = readFileSync(join(docs, "protocol-paxos.md"), "utf8");
+const page = readFileSync(join(docs, "internals/protocol-paxos.md"), "utf8");
 const links = [...page.matchAll(/\]\(([^)#]+)\)/g)].map((match) => match[1]!);
 
 test("every link of the page on the protocol leads somewhere", () => {

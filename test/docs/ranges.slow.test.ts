@@ -5,7 +5,7 @@ import { startTestCluster } from "quorate";
 import { quorate } from "../quorate/command.ts";
 
 test("the commands on the page on ranges split, list and merge a keyspace, and add groups", async () => {
-  const page = readFileSync(new URL("../../docs/ranges.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/operating/ranges.md", import.meta.url), "utf8");
   await using cluster = await startTestCluster({ nodes: 1, groups: 1 });
   const run = (args: readonly string[]) => quorate(args, { QUORATE_ENDPOINTS: cluster.endpoints.join(",") });
   let output = "";

@@ -6,12 +6,12 @@ import { exampleFolder, examplesOf, startExample } from "./run-examples.ts";
 
 /** What the examples of each page print, as one program. */
 const PAGES: Readonly<Record<string, string>> = {
-  "leader-election.md": "this process leads\n",
-  "scheduled-jobs.md": "write the report\nit ran here\nit has run in this period, or runs elsewhere now\n",
-  "job-queue.md": "send a mail to ann@example.org\n",
-  "rate-limiter.md": "send a mail to ann\nsend a mail to ben\nno mail to cat\n",
-  "live-config.md": "grey\n",
-  "service-discovery.md": "now: [ '10.0.0.7:8080' ]\nhttp://10.0.0.7:8080/\n",
+  "guide/leader-election.md": "this process leads\n",
+  "guide/scheduled-jobs.md": "write the report\nit ran here\nit has run in this period, or runs elsewhere now\n",
+  "guide/job-queue.md": "send a mail to ann@example.org\n",
+  "guide/rate-limiter.md": "send a mail to ann\nsend a mail to ben\nno mail to cat\n",
+  "guide/live-config.md": "grey\n",
+  "guide/service-discovery.md": "now: [ '10.0.0.7:8080' ]\nhttp://10.0.0.7:8080/\n",
 };
 
 let cluster: TestCluster;

@@ -21,7 +21,7 @@ import {
 import { type Grants, hashOf, newToken } from "../../packages/server/src/security/tokens.ts";
 import { writeTokens } from "../quorate/write-tokens.ts";
 
-const page = readFileSync(fileURLToPath(new URL("../../docs/security.md", import.meta.url)), "utf8");
+const page = readFileSync(fileURLToPath(new URL("../../docs/operating/security.md", import.meta.url)), "utf8");
 
 /** Uses everything that each function in the table of the page offers. */
 const USES: Readonly<Record<string, (quorate: Quorate) => Promise<unknown>>> = {

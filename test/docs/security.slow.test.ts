@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { freePorts } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
 
-const page = readFileSync(fileURLToPath(new URL("../../docs/security.md", import.meta.url)), "utf8");
+const page = readFileSync(fileURLToPath(new URL("../../docs/operating/security.md", import.meta.url)), "utf8");
 
 test("the commands of the page on security make a cluster that refuses what the page says", async () => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-docs-security-"));

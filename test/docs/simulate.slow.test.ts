@@ -22,7 +22,7 @@ test("the bank's two mistakes are found and made small, the bank without them ho
 });
 
 test("the program of the guide runs as it stands there", async () => {
-  const guide = readFileSync(join(root, "docs/simulate-your-own.md"), "utf8");
+  const guide = readFileSync(join(root, "docs/low-level/simulate-your-own.md"), "utf8");
   const program = /```ts\n([\s\S]*?)```/u.exec(guide)![1]!;
   const file = join(root, "test", "docs", `tour-${process.pid}.ts`);
   writeFileSync(file, program);
@@ -36,6 +36,6 @@ test("the program of the guide runs as it stands there", async () => {
 
 test("the mistake on the page on applications is found and shrunk", async () => {
   await using folder = exampleFolder();
-  const { stdout, stderr } = await runExample(folder.path, examplesOf("simulate-application.md")[0]!, []);
+  const { stdout, stderr } = await runExample(folder.path, examplesOf("guide/simulate-application.md")[0]!, []);
   assert.match(stdout, /^U1 in seed \d+: the accounts hold -5 together\n.*"ann".*\n$/u, stderr);
 });

@@ -7,9 +7,9 @@ import { test } from "node:test";
 import { freePorts } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
 
-const page = readFileSync(new URL("../../docs/sites.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/operating/sites.md", import.meta.url), "utf8");
 
-test("the commands of docs/sites.md set up three sites, and write after one is lost", async (t) => {
+test("the commands of docs/operating/sites.md set up three sites, and write after one is lost", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "quorate-sites-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   symlinkSync(BIN, join(folder, "quorate"));

@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts } from "quorate";
 import { BIN, finished } from "../quorate/command.ts";
 
-const PAGE = readFileSync(new URL("../../docs/standby.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../docs/operating/standby.md", import.meta.url), "utf8");
 const BLOCKS = [...PAGE.split("## Runbook")[1]!.matchAll(/```sh\n(.*?)```/gs)].map(([, code]) => code!);
 const block = (words: string) => BLOCKS.find((code) => code.includes(words)) ?? assert.fail(`the page lacks ${words}`);
 const PATIENT = { timeoutMs: 60_000 };

@@ -9,7 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { connect, freePorts } from "quorate";
 import { BIN, finished, quorate } from "../quorate/command.ts";
 
-const PAGE = readFileSync(new URL("../../docs/standby.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../docs/operating/standby.md", import.meta.url), "utf8");
 const SITES = { east: [1, 2, 3], west: [4] };
 
 test("the runbook survives the death of the primary under load in each mode, and fails back", async (t) => {

@@ -5,11 +5,11 @@ import { fromReducer, type MachineDefinition, type ReducerShape } from "@quorate
 import { machineSuite } from "@quorate/machine/suite";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
-const page = readFileSync(new URL("../../docs/testing-your-machine.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../docs/low-level/testing-your-machine.md", import.meta.url), "utf8");
 
 test("the machines on the page on testing a machine pass their suites", async () => {
   await using folder = exampleFolder();
-  const { code, stdout, stderr } = await runExample(folder.path, examplesOf("testing-your-machine.md").join("\n"), []);
+  const { code, stdout, stderr } = await runExample(folder.path, examplesOf("low-level/testing-your-machine.md").join("\n"), []);
   assert.equal(code, 0, stdout + stderr);
   for (const name of ["queue", "stock"])
     assert.match(stdout, new RegExp(`${name}: a command that throws leaves the state unchanged`));

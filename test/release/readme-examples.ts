@@ -35,7 +35,7 @@ export function testReadme(installed: () => Installed): void {
   };
 
   describe("every example does what its page says, where the release is installed", () => {
-    const pages = ["README.md", "docs/locks.md", "docs/keys.md", "docs/backups.md"];
+    const pages = ["README.md", "docs/guide/locks.md", "docs/guide/keys.md", "docs/operating/backups.md"];
     const commands = pages.flatMap((page) => blocks(page, "sh")).filter((block) => block.includes("npx quorate"));
 
     test("the installation names the tarball that the release makes", () => {
@@ -44,7 +44,7 @@ export function testReadme(installed: () => Installed): void {
 
     test("the console session prints what it shows", async () => {
       const { cluster, bin } = installed();
-      const [session] = blocks("docs/keys.md", "console");
+      const [session] = blocks("docs/guide/keys.md", "console");
       assert.ok(session !== undefined);
       const steps = session.split(/^\$ /m).filter((step) => step !== "");
       assert.ok(steps.length >= 4);
@@ -61,7 +61,7 @@ export function testReadme(installed: () => Installed): void {
 
     test("the programs run and print what their pages say", async () => {
       const { cluster, folder } = installed();
-      const [tour, counter, rooms, ...others] = ["README.md", "docs/your-own-machine.md", "docs/keyed.md"].flatMap(
+      const [tour, counter, rooms, ...others] = ["README.md", "docs/low-level/your-own-machine.md", "docs/low-level/keyed.md"].flatMap(
         (page) => blocks(page, "js"),
       );
       assert.ok(tour !== undefined && counter !== undefined && rooms !== undefined && others.length === 0);
@@ -96,8 +96,8 @@ export function testReadme(installed: () => Installed): void {
 
     test("the daily job runs on one of three machines, and once a day", async () => {
       const { bin, folder } = installed();
-      const [serve] = blocks("docs/locks.md", "bash");
-      const [crontab] = blocks("docs/locks.md", "crontab");
+      const [serve] = blocks("docs/guide/locks.md", "bash");
+      const [crontab] = blocks("docs/guide/locks.md", "crontab");
       const ports = await freePorts(3);
       const local = (text: string): string =>
         text.replaceAll(/10\.0\.0\.(\d):7401/gu, (_, machine) => `127.0.0.1:${ports[Number(machine) - 1]}`);

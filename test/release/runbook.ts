@@ -6,7 +6,7 @@ import { freePorts } from "quorate";
 
 import { ROOT, runIn } from "./installed.ts";
 
-const PAGE = "docs/operating.md";
+const PAGE = "docs/operating/cluster.md";
 
 /** Adds to a counter until SIGTERM, with pauses that leave CPU time to the nodes. Ends with an exception at the first call that fails. */
 const WRITER = `

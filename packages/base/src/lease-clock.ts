@@ -52,7 +52,7 @@ export interface LeaseTime {
 
 /**
  * Measures how long a lease has been running, even if the machine sleeps or its clocks are set
- * (rule 26 in docs/protocol-paxos.md).
+ * (rule 26 in docs/internals/protocol-paxos.md).
  *
  * No single clock is sufficient:
  *

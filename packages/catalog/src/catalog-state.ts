@@ -77,7 +77,7 @@ export interface CatalogState {
   readonly timeline?: CatalogTimeline;
 }
 
-/** A cluster whose voters are all in one site, and whose second site can take over (docs/standby.md). */
+/** A cluster whose voters are all in one site, and whose second site can take over (docs/operating/standby.md). */
 export interface StandbySettings {
   readonly primary: string;
   readonly standby: string;

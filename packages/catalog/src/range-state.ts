@@ -82,7 +82,7 @@ export interface GroupRepair {
   readonly assignments: readonly Assignment[];
 }
 
-/** See rule 44 in docs/protocol-transactions.md. */
+/** See rule 44 in docs/internals/protocol-transactions.md. */
 export interface RepairPlan {
   readonly groups: readonly GroupRepair[];
 }

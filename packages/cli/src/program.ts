@@ -14,7 +14,7 @@ interface CommandEntry {
   readonly load: () => Promise<AddCommand>;
 }
 
-/** All commands. Help, shell completion and `docs/commands.md` are generated from this list. */
+/** All commands. Help, shell completion and `docs/reference/commands.md` are generated from this list. */
 const COMMANDS: readonly CommandEntry[] = [
   {
     name: "init",

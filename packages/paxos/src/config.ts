@@ -94,7 +94,7 @@ export interface EngineConfig {
   readonly limits: EngineLimits;
 }
 
-/** Default configuration. `windowSlots` was chosen by measurement (see docs/protocol-paxos.md). */
+/** Default configuration. `windowSlots` was chosen by measurement (see docs/internals/protocol-paxos.md). */
 export const ENGINE_DEFAULTS: Omit<EngineConfig, "self" | "incarnation" | "life" | "seed"> = {
   electionTimeoutMs: 300,
   heartbeatMs: 50,

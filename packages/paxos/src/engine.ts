@@ -55,7 +55,7 @@ export interface RemainingInputs {
  * clock, disk or socket. The host calls the input methods, and then carries out what `output()`
  * returns.
  *
- * Comments in this package cite the numbered rules of docs/protocol-paxos.md.
+ * Comments in this package cite the numbered rules of docs/internals/protocol-paxos.md.
  */
 export interface Engine {
   /**

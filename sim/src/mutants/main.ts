@@ -35,7 +35,7 @@ const USAGE = `npm run sim:mutants -- [options]
   --resume FILE       saves each result to this file, and skips steps whose result it already has
   --anew              ignores earlier results of the selected mutants
   --table FILE        writes the kill table of all results, with runs and CPU times
-  --page FILE         writes the kill table without figures, as docs/kill-table.md has it
+  --page FILE         writes the kill table without figures, as docs/internals/kill-table.md has it
   --json              prints results as JSON lines`;
 
 /** The function that carries out each step of the work on a mutant. */

@@ -164,7 +164,7 @@ ${[...new Set(violatedInvariants)].sort().join("\n")}
 `;
 }
 
-/** Creates the page `docs/kill-table.md`. */
+/** Creates the page `docs/internals/kill-table.md`. */
 export function pageOf(mutants: readonly Mutant[], results: Results): string {
   const currentResults = resultsOf(mutants, results);
   const rows = mutants.map(({ id, what, expects }) => {

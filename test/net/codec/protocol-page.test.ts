@@ -9,7 +9,7 @@ import { sessionCommands, sessionResults } from "@quorate/machine";
 import { encodeClientFrames, encodeClientHello, encodeServerFrames } from "@quorate/net/codec";
 import { ClientTag, PeerTag, ServerTag } from "../../../packages/net/src/codec/tags.ts";
 
-const page = readFileSync(new URL("../../../docs/protocol.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../docs/low-level/wire-protocol.md", import.meta.url), "utf8");
 
 test("the frames of the example on the protocol page are those that this code makes", () => {
   const open = sessionCommands.encodeOpen({ ttlMs: 10_000 });

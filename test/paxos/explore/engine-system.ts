@@ -50,7 +50,7 @@ const FETCHED: Ear = { promised: 0, campaigned: 0, leads: false, chosenTo: Infin
  *
  * Each process is a state machine of its own, so the effect of an input on it is computed once and
  * then looked up. The search itself only handles numbers. The section *Every state of a small
- * cluster* in docs/protocol-paxos.md lists which steps the search leaves out, and why that loses
+ * cluster* in docs/internals/protocol-paxos.md lists which steps the search leaves out, and why that loses
  * nothing.
  */
 export class EngineSystem implements System {

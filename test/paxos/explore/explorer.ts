@@ -2,7 +2,7 @@ import { StateTable } from "./state-table.ts";
 
 /**
  * A violated invariant. `invariant` is its name (A1 … O2) in the list of invariants in
- * docs/protocol-paxos.md, or `engine` for a failed assertion in the engine.
+ * docs/internals/protocol-paxos.md, or `engine` for a failed assertion in the engine.
  */
 export interface Violation {
   readonly invariant: string;

@@ -5,7 +5,7 @@ export type Line = { readonly text: string } | { readonly command: string; reado
 export interface Script {
   /** The comment at the top of the file, without the `#`. */
   readonly head: string;
-  /** The rules of docs/protocol-paxos.md that the line `Shows:` names. */
+  /** The rules of docs/internals/protocol-paxos.md that the line `Shows:` names. */
   readonly rules: readonly number[];
   readonly lines: readonly Line[];
 }

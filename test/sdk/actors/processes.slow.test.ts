@@ -60,7 +60,7 @@ test("actors over HTTP", async (t) => {
 
   await t.test("the example on the page on actors prints what it says", async () => {
     await using folder = exampleFolder();
-    const { code, stdout, stderr } = await runExample(folder.path, examplesOf("actors.md")[0], cluster.endpoints);
+    const { code, stdout, stderr } = await runExample(folder.path, examplesOf("guide/actors.md")[0], cluster.endpoints);
     assert.deepEqual([code, stderr, stdout], [0, "", "charging visa for order-17\nthank you\npaid already\n"]);
   });
 });
@@ -70,7 +70,7 @@ test("the example on the page on registers runs, and the commands use its regist
   t.after(() => Promise.all(clusters.map((cluster) => cluster.stop())));
   const sites = clusters.map(({ endpoints }) => endpoints);
   await using folder = exampleFolder();
-  const program = `const sites = ${JSON.stringify(sites)};\n${examplesOf("registers.md")[0]}`;
+  const program = `const sites = ${JSON.stringify(sites)};\n${examplesOf("guide/registers.md")[0]}`;
   const { code, stdout, stderr } = await runExample(folder.path, program, []);
   assert.deepEqual([code, stderr, stdout], [0, "", "2 apples\n"]);
   const register = (...args) => quorate(["register", ...args, ...sites.flatMap(([site]) => ["--store", site])]);

@@ -28,7 +28,7 @@ interface Survey {
 
 /**
  * Keeps a client in one cluster, if its endpoints lead to several. It holds back each link to a cluster that is not
- * chosen, until a survey has shown that no other cluster answers (docs/client.md).
+ * chosen, until a survey has shown that no other cluster answers (docs/guide/client.md).
  */
 export class ClusterChoice {
   /** The id of the cluster that the client uses; 0 before it has chosen. */

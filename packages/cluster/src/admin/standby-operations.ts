@@ -44,7 +44,7 @@ function defaultsFor(before: StandbySettings | undefined, change: Partial<Standb
   return !isChosen && isAutomatic({ ...before, ...change }) ? { failoverAfterMs: QUICK_FAILOVER_AFTER_MS } : {};
 }
 
-/** The commands of an operator for a cluster with a standby site (docs/standby.md). */
+/** The commands of an operator for a cluster with a standby site (docs/operating/standby.md). */
 export class StandbyOperator {
   readonly #quorate: Quorate;
   readonly #clock: Clock;

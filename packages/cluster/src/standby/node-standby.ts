@@ -51,7 +51,7 @@ interface Parts {
   readonly watch: FailoverWatch;
 }
 
-/** Everything that a node does for a standby site, above its replicas (docs/protocol-standby.md). */
+/** Everything that a node does for a standby site, above its replicas (docs/internals/protocol-standby.md). */
 export class NodeStandby implements NodePart {
   readonly #options: NodeStandbyOptions;
   readonly #duty: Duty;

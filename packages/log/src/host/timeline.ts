@@ -3,7 +3,7 @@ import type { Engine, KnownMembers, LogEnd, Members } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { FormedMember, TimelineName } from "../transport/transport.ts";
 
-/** The timeline of a data folder, as its identity stores it (docs/protocol-standby.md). */
+/** The timeline of a data folder, as its identity stores it (docs/internals/protocol-standby.md). */
 export interface Timeline extends TimelineName {
   /** How the groups begin in this timeline; null while it is not open, and on nodes that joined later. */
   readonly takeover: {

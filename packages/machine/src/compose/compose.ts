@@ -529,7 +529,7 @@ class ComposedMachine implements Composite {
 
   /**
    * Applies a request of a session once. A repeated request gets the first result, until the client
-   * releases that result (rule 23 in docs/protocol-paxos.md).
+   * releases that result (rule 23 in docs/internals/protocol-paxos.md).
    */
   #applyOnce(command: BatchCommand): Settlement {
     const { request, releasedTo, machine } = command;

@@ -5,7 +5,7 @@ export interface BatchCommand {
   readonly request: RequestId;
   /**
    * The client has received the results of all requests of this session up to this number. So the
-   * log may drop those results (rule 23 in docs/protocol-paxos.md).
+   * log may drop those results (rule 23 in docs/internals/protocol-paxos.md).
    */
   readonly releasedTo: number;
   /**

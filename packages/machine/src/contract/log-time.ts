@@ -1,5 +1,5 @@
 /**
- * Log time (rules 8 and 9 in docs/protocol-paxos.md) is a clock in milliseconds, with fractions,
+ * Log time (rules 8 and 9 in docs/internals/protocol-paxos.md) is a clock in milliseconds, with fractions,
  * that only log entries advance. All lifetimes are measured in it, so all replicas agree on what
  * has expired, whatever their own clocks show.
  */

@@ -8,7 +8,7 @@ import { REFUSAL_MARK } from "./refuse.ts";
  *
  * For these codes, the outcome is `unknown`:
  * - `SESSION_ENDED` and `RELEASED`: an earlier copy of the request may have been applied (rule 23
- *   in docs/protocol-paxos.md).
+ *   in docs/internals/protocol-paxos.md).
  * - `OVERLOADED`, but only for a request to open a session: the log does not store this refusal, so
  *   another copy of the request may still open a session.
  */

@@ -135,7 +135,7 @@ export const sessionCommands: {
   /**
    * Encodes a command that returns the outcome of request `number` of the same session. If that
    * request was not applied yet, it can never be applied after this command (rule 23 in
-   * docs/protocol-paxos.md).
+   * docs/internals/protocol-paxos.md).
    */
   encodeSettle(number: number): Uint8Array;
   /** Throws `TypeError` for bytes that are not a session command. */

@@ -8,7 +8,7 @@ export const DRIFT_DEFAULT = 0.02;
 
 /**
  * Returns for how long a client may rely on a session or lock that the log granted for `ttlMs`
- * (rule 25 in docs/protocol-paxos.md). The result is in milliseconds of the client's `LeaseClock`,
+ * (rule 25 in docs/internals/protocol-paxos.md). The result is in milliseconds of the client's `LeaseClock`,
  * counted from when the client sent the request.
  *
  * The log cannot grant the lock to another client before that time is over. The proof, with ρ as

@@ -5,7 +5,7 @@ import { SETTLEMENT_OVERHEAD_BYTES } from "./limits.ts";
 /**
  * The settled requests of one session. Each request number is settled once: when it is first
  * applied, when it is refused, or by a `settle` command. The settlement is kept until the client
- * releases it (rule 23 in docs/protocol-paxos.md).
+ * releases it (rule 23 in docs/internals/protocol-paxos.md).
  */
 export class SessionRequests {
   /**

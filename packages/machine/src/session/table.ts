@@ -30,7 +30,7 @@ export interface Session {
 /**
  * The living sessions of one log, and the results that their clients have not released yet. The
  * table depends only on the log, so it is the same on all replicas. Ended sessions are removed. Ids
- * of sessions are revisions, so they are never reused (rule 23 in docs/protocol-paxos.md).
+ * of sessions are revisions, so they are never reused (rule 23 in docs/internals/protocol-paxos.md).
  */
 export class SessionTable {
   readonly limits: SessionLimits;

@@ -58,7 +58,7 @@ const refuseAll: Check<never> = () => {
  * another group.
  *
  * - 1: The positions never change.
- * - 2: Transactions and moves (docs/protocol-transactions.md).
+ * - 2: Transactions and moves (docs/internals/protocol-transactions.md).
  *
  * @param owned - the positions of a new log. An existing log ignores this argument.
  */

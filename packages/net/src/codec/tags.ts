@@ -1,6 +1,6 @@
 /**
  * The numbers that name the kind of each item in a frame. A number never gets another meaning, even
- * when it is no longer used. `docs/protocol.md` lists all kinds with their fields.
+ * when it is no longer used. `docs/low-level/wire-protocol.md` lists all kinds with their fields.
  */
 
 /** The version of the wire format. Every frame begins with it. */

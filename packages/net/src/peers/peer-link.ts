@@ -54,7 +54,7 @@ export interface PeerLinkOptions {
   /**
    * Called when no process listens at the peer's address any more, although the link has been open
    * before. The process of the peer has then ended, so a new leader can be elected sooner if the
-   * peer was the leader (rule 22 in `docs/protocol-paxos.md`).
+   * peer was the leader (rule 22 in `docs/internals/protocol-paxos.md`).
    */
   refused(): void;
 }

@@ -24,7 +24,7 @@ export interface Member {
  */
 export type StandbyMode = "protection" | "availability" | "performance";
 
-/** How a group uses its standby replicas (docs/protocol-standby.md). */
+/** How a group uses its standby replicas (docs/internals/protocol-standby.md). */
 export interface StandbyTerms {
   readonly mode: StandbyMode;
   /** The addresses of the cluster that stores the marks, separated by commas; empty if there is none. */

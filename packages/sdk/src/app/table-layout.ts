@@ -1,4 +1,4 @@
-/** The keys and values in which a tenant of a table is stored. docs/protocol-applications.md describes them. */
+/** The keys and values in which a tenant of a table is stored. docs/internals/protocol-applications.md describes them. */
 import type { TableDefinition } from "@quorate/app";
 import { decodeCbor, QuorateError } from "@quorate/base";
 import type { KvEntry } from "@quorate/kv";

@@ -88,7 +88,7 @@ function fromStandby(read: (groups: readonly NonNullable<ReplicaState["standby"]
     singleSample(read([replica?.state(), ...keyedReplicas].flatMap((state) => state?.standby ?? [])));
 }
 
-/** All metrics of a node. `docs/monitoring.md` lists them. */
+/** All metrics of a node. `docs/operating/monitoring.md` lists them. */
 export const METRICS: readonly Metric[] = [
   {
     name: "quorate_build_info",

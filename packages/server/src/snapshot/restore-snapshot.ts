@@ -42,7 +42,7 @@ export interface RestoredCluster extends SavedCluster {
  * group.
  *
  * Each node gets a new incarnation, a number that identifies its disk. So no message or vote of an
- * old node can count for a new one (rule 14 in `docs/protocol-paxos.md`). The whole file is checked
+ * old node can count for a new one (rule 14 in `docs/internals/protocol-paxos.md`). The whole file is checked
  * before anything is written.
  *
  * @throws QuorateError `BAD_OPTION` for a folder that is not empty, for invalid ids or names, and

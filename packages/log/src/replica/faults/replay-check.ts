@@ -3,7 +3,7 @@ import type { ReplicaContext } from "../replica-context.ts";
 import type { AppliedFile, Era } from "./applied-file.ts";
 
 const UNKNOWN = "";
-const FOLLOW_STEPS = 'follow "Change the version of Node.js" in docs/upgrading.md';
+const FOLLOW_STEPS = 'follow "Change the version of Node.js" in docs/operating/upgrading.md';
 
 type Context = Pick<ReplicaContext, "group" | "directory" | "isTrusted">;
 

@@ -1,4 +1,4 @@
-/** The commands of `quorate.ranges` 2. docs/protocol-transactions.md has the protocol. */
+/** The commands of `quorate.ranges` 2. docs/internals/protocol-transactions.md has the protocol. */
 import {
   checkBoolean,
   checkInt,
