@@ -37,7 +37,7 @@ export { tracePage } from "./report/page/trace-page.ts";
 export { type Lane, type Trace, type TraceEvent, type TraceKind } from "./report/trace/trace.ts";
 export { traceText } from "./report/trace/trace-text.ts";
 export { shivizLog } from "./report/trace/vector-clocks.ts";
-export { type Failure } from "./report/write-failure.ts";
+export { type Failure, writeFailure } from "./report/write-failure.ts";
 export { type RecordedFailure } from "./report/record-failure.ts";
 export type { InvolvedNodes } from "./faults/strike.ts";
 export type { Minimality } from "./shrink/one-minimal.ts";
@@ -73,10 +73,6 @@ export {
   /** @deprecated Internal. */
   type VectorClock,
 } from "./report/trace/vector-clocks.ts";
-export {
-  /** @deprecated Internal. */
-  writeFailure,
-} from "./report/write-failure.ts";
 export {
   /** @deprecated Internal. */
   recordFailure,

@@ -95,6 +95,20 @@ const ARGUMENTS = {
 /**
  * Simulates a whole application under faults. Its clients and invariants get what `connect` returns, so they can use
  * rooms, transactions, keyspaces and jobs. A failure is shrunk to few calls and faults.
+ *
+ * @example
+ * ```ts
+ * import { room } from "quorate";
+ * import { simulate } from "quorate/sim";
+ *
+ * const doors = room({ name: "doors", state: { visits: 0 }, methods: { enter: (c) => ++c.state.visits } });
+ * const { failure } = await simulate({
+ *   app: { doors },
+ *   clients: [async (q) => void (await q.room(doors).at("front").enter().catch(() => 0))],
+ *   invariants: [async (q) => ((await q.room(doors).at("front").read()).visits >= 0 ? null : "negative visits")],
+ * });
+ * console.log(failure?.text ?? "no failure");
+ * ```
  */
 export function simulate(options: ApplicationOptions | DeployedOptions): Promise<ApplicationResult>;
 /**

@@ -124,7 +124,9 @@ for (const commit of ["6162fca6", "db6003e8"] as const) {
     context.after(() => api.stop().then(() => rmSync(folder, { recursive: true })));
     const old = execFileSync("git", ["show", `${commit}:deploy/kubernetes.yaml`], { cwd: ROOT, encoding: "utf8" });
     const present = readExample("kubernetes.yaml");
-    const documentedPatch = /kubectl patch statefulset quorate --patch '(.*)'/u.exec(readExample("README.md"))![1]!;
+    const documentedPatch = /kubectl patch statefulset quorate --patch '(.*)'/u.exec(
+      readExample("../docs/operating/upgrading.md"),
+    )![1]!;
     for (const flags of [[], ["--server-side"]]) {
       const apply = (file: string): string => api.kubectl(["apply", ...flags, "--filename", "-"], file);
       apply(old);

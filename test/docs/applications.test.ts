@@ -7,13 +7,15 @@ import { startTestCluster } from "quorate";
 import { finished, quorate } from "../quorate/command.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
-test("the examples on applications, tables, queues and deploys compile, and print what they say", async () => {
+test("the examples of the README and the guide to applications compile, and print what they say", async () => {
   const [app, client] = examplesOf("guide/applications.md");
-  const [[tables], [jobs, schedule], [migrated], [readme]] = [
+  const [[tables], [jobs, schedule], [migrated], [readme, counter], [transactions], [effects]] = [
     "guide/tables.md",
     "guide/queues.md",
     "guide/deploys.md",
     "../README.md",
+    "guide/transactions.md",
+    "guide/effects.md",
   ].map(examplesOf);
   await using folder = exampleFolder();
   const write = (name, text) => (writeFileSync(join(folder.path, name), text), join(folder.path, name));
@@ -27,13 +29,22 @@ test("the examples on applications, tables, queues and deploys compile, and prin
   assert.equal(await run(jobs), "You owe 100\n{ owed: 101 }\n");
   assert.equal(await run(client), "300\nfalse\n");
   assert.equal(await run(tables), "[ 2, 3, 1 ]\n");
+  assert.equal(await run(transactions), "1\ntrue\n");
+  assert.equal(await run(effects), "");
+  while (!(await command("effect", "list")).stdout.includes("over the limit"));
+  const pending = await command("effect", "list", "--to", "quorate.app", "--to-key", "accounts/cat");
+  assert.match(pending.stdout, /reminders\/invoice 2/u);
   await cluster.deploy(write("migrated.ts", migrated), { force: true });
   assert.equal((await command("room", "call", "accounts", "ann", '{"charge":300}')).stdout, "850\n");
-  await using other = await startTestCluster({ app: write("readme.ts", readme), nodes: 1 });
+  const machines = [write("counter.mjs", counter)];
+  await using other = await startTestCluster({ app: write("readme.ts", readme), machines, nodes: 1 });
+  const counting = `import { connect } from "quorate"; import { counter } from "./counter.mjs";
+    const q = connect(endpoints); console.log(await q.machine(counter).call(1)); await q.close();`;
+  assert.equal((await runExample(folder.path, counting, other.endpoints)).stdout, "1\n");
   const called = await quorate(["room", "call", "wallets", "ann", '{"add":5}', "--endpoints", other.endpoints.join()]);
   assert.equal(called.stdout, "5\n", called.stderr);
 
-  for (const [name, text] of Object.entries({ client, tables, jobs, schedule }))
+  for (const [name, text] of Object.entries({ client, tables, jobs, schedule, transactions, effects }))
     write(`${name}.ts`, `declare const endpoints: string[];\n${text}`);
   write(
     "tsconfig.json",

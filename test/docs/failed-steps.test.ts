@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { pagesIn } from "./pages.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const docs = readdirSync(join(root, "docs")).filter((name) => name.endsWith(".md"));
-const PAGES = ["README.md", "deploy/README.md", ...docs.map((name) => `docs/${name}`)];
+const PAGES = ["README.md", "deploy/README.md", ...pagesIn(root)];
 
 /** These steps do harm, or mislead, if an earlier step has failed. */
 const DEPENDENT_STEP = /^(start|stop) \d|^quorate (member wait|snapshot verify|snapshot restore) /u;

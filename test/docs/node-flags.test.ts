@@ -4,14 +4,12 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ROOT } from "../runner/find.ts";
+import { pagesIn } from "./pages.ts";
 
 const FILES = [
   ...["README.md", "CONTRIBUTING.md", "package.json"],
-  ...["docs", "deploy"].flatMap((folder) =>
-    readdirSync(join(ROOT, folder), { withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map(({ name }) => join(folder, name)),
-  ),
+  ...pagesIn(ROOT),
+  ...readdirSync(join(ROOT, "deploy")).map((name) => `deploy/${name}`),
 ];
 
 test("this version of Node knows each flag that the docs and scripts pass to it", () => {

@@ -4,8 +4,8 @@ import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-const docs = fileURLToPath(new URL("../../docs", import.meta.url));
-const page = readFileSync(join(docs, "internals/protocol-paxos.md"), "utf8");
+const docs = fileURLToPath(new URL("../../docs/internals", import.meta.url));
+const page = readFileSync(join(docs, "protocol-paxos.md"), "utf8");
 const links = [...page.matchAll(/\]\(([^)#]+)\)/g)].map((match) => match[1]!);
 
 test("every link of the page on the protocol leads somewhere", () => {
@@ -16,10 +16,10 @@ test("every link of the page on the protocol leads somewhere", () => {
 });
 
 test("every scenario illustrates something on the page on the protocol", () => {
-  const scenarios = readdirSync(resolve(docs, "../test/paxos/scenarios")).filter((name) => name.endsWith(".txt"));
+  const scenarios = readdirSync(resolve(docs, "../../test/paxos/scenarios")).filter((name) => name.endsWith(".txt"));
   assert.ok(scenarios.length >= 30, `${scenarios.length} scenarios`);
   assert.deepEqual(
-    scenarios.filter((name) => !links.includes(`../test/paxos/scenarios/${name}`)),
+    scenarios.filter((name) => !links.includes(`../../test/paxos/scenarios/${name}`)),
     [],
   );
 });

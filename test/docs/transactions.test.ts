@@ -6,7 +6,7 @@ import { connect, saveSnapshot, startTestCluster } from "quorate";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
 test("the program on the page on transactions prints what it says, is counted, and its cluster can be saved", async () => {
-  const [machine, program, ...others] = examplesOf("guide/transactions.md");
+  const [machine, program, ...others] = examplesOf("low-level/transactions.md");
   assert.equal(others.length, 0);
   await using folder = exampleFolder();
   const file = join(folder.path, "accounts.ts");

@@ -9,6 +9,7 @@ import { freePorts } from "quorate";
 import { testApplication } from "./application.ts";
 import { missingTypes } from "./exported-types.ts";
 import { up } from "../quorate/command.ts";
+import { findBrokenLinks, pagesIn } from "../docs/pages.ts";
 import { installRelease, ROOT, runIn } from "./installed.ts";
 import { type Installed, testReadme } from "./readme-examples.ts";
 import { testRooms } from "./rooms-example.ts";
@@ -69,9 +70,18 @@ testApplication(() => installed);
 describe("the release, installed alone into an empty folder", () => {
   const client = (): string => CLIENT.replace("ENDPOINTS", JSON.stringify(installed.cluster.endpoints));
 
-  test("has README and licence, and needs no build tool", () => {
-    const files = readdirSync(join(folder, "node_modules/quorate"));
-    assert.deepEqual(files.sort(), ["LICENSE", "README.md", "bin", "dist", "package.json", "template"]);
+  test("has the manual, and the links of the README and of all pages for users work", () => {
+    const root = join(folder, "node_modules/quorate");
+    const pages = pagesIn(root).filter((page) => !page.startsWith("docs/internals/"));
+    assert.ok(pages.includes("docs/guide/choose.md"));
+    assert.deepEqual(findBrokenLinks(root, ["README.md", ...pages]), []);
+  });
+
+  test("has its licence, no sources, and needs no build tool", () => {
+    const files = readdirSync(join(folder, "node_modules/quorate")).filter((name) => !name.endsWith(".md"));
+    const folders = ["bin", "deploy", "dist", "docs", "examples"];
+    assert.deepEqual(files.sort(), ["LICENSE", ...folders, "package.json", "packages", "template"]);
+    assert.deepEqual(readdirSync(join(folder, "node_modules/quorate/packages/log")), ["FORMAT.md"]);
     const installed = readdirSync(join(folder, "node_modules"));
     for (const tool of ["esbuild", "tsx", "@quorate"]) assert.ok(!installed.includes(tool), tool);
   });

@@ -90,11 +90,14 @@ export const ACTOR_RULE: argument.ArgumentRule = (value) =>
 /**
  * Defines a kind of actor: for each key, one worker at a time handles its messages, and may do I/O.
  *
- * ```ts
- * const counters = actor({ name: "counters", initial: 0, handle: (count, by: number) => [count + by, count + by] });
- * ```
- *
  * @throws QuorateError `BAD_OPTION`, or `TOO_LARGE` for a large `initial`.
+ * @example
+ * ```ts
+ * import { actor, connect } from "quorate";
+ *
+ * const counters = actor({ name: "counters", initial: 0, handle: (count, by: number) => [count + by, count + by] });
+ * await connect().actor(counters).at("ann").call(1);
+ * ```
  */
 export function actor<State, Message, Result, Resource = undefined>(
   functions: ActorFunctions<State, Message, Result, Resource, State | LiteralHint<State>> &

@@ -128,8 +128,8 @@ export interface CodeEntry {
 
 const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: string] } = {
   DEADLINE: [
-    "No answer came before the deadline of the call.",
-    "If the outcome is unknown, call settle. Otherwise call again with more time.",
+    "No answer came within the time limit of the call.",
+    "If the outcome is unknown, call settle. If it is not-applied, call again, perhaps with a higher timeoutMs.",
   ],
   ABORTED: ["The signal of the caller fired before an answer came.", "If the outcome is unknown, call settle."],
   CLOSED: [
@@ -138,16 +138,16 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ],
   SESSION_ENDED: [
     "The session was closed or has expired. Nobody can tell any more whether its open requests were applied.",
-    "Read whether the request took effect, then call again in a new session.",
+    "Read whether the request took effect, and call again if not. The client opens a new session by itself.",
   ],
   RELEASED: [
-    "The request was repeated after its client had confirmed the result.",
-    "Nothing, if the client has the result. A client that still waits for it numbers its requests wrongly.",
+    "A request was repeated after its result had been dropped.",
+    "Read whether the request took effect. In a client of your own, check that it never releases a result that it still waits for.",
   ],
   NO_REPLICA: ["None of the given nodes could be reached.", "Check the addresses, and whether the nodes run."],
   NO_LEADER: [
     "The group has no leader, because too few nodes reach each other.",
-    "Call again later. If the error stays, check which nodes are down or cut off.",
+    "Call again later. If the error stays, run quorate status to see which nodes are down or cut off.",
   ],
   OVERLOADED: [
     "A limit was reached. The message and the detail name it.",
@@ -167,22 +167,25 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "Check the arguments. Use the same version of Quorate in clients and nodes.",
   ],
   UNKNOWN_MACHINE: [
-    "The cluster has no state machine with this name.",
-    "Check the name. Start the nodes with that state machine.",
+    "The cluster has no state machine with this name, or a node lacks one that its data needs.",
+    "Check the name. Start all nodes with --machine FILE, --allow-deploy or --actors.",
   ],
   NOT_ACTIVE: [
-    "The command needs a newer version of the state machine than the one in force.",
-    "Upgrade the nodes that lack it (quorate upgrade status names them). Then send the command again as a new request.",
+    "The command needs something that is not in force yet: a deploy, an index, or a newer version of a state machine.",
+    "Deploy the application, build the index, or upgrade the nodes that quorate upgrade status names. Then call again.",
   ],
-  DENIED: ["The credential does not allow this.", "Use another credential, or ask for more rights."],
+  DENIED: [
+    "The token or certificate does not allow this, or the nodes do not know it.",
+    "The message names the missing right. Make a token that has it with quorate token add, and copy the tokens file to all nodes.",
+  ],
   WRONG_CLUSTER: ["The node belongs to another cluster.", "Check the address and the name of the cluster."],
   COMPACTED: [
     "The requested part of the history was deleted.",
     "Read the present state, and watch from its revision on.",
   ],
   WRONG_GROUP: [
-    "Another group owns the key.",
-    "Get a newer map of the groups, and send the command as a new request to the group that it names.",
+    "Another group owns the key. The client of this package follows by itself.",
+    "In a client of your own, get a newer map of the groups, and send the command as a new request to the group that it names.",
   ],
   TOO_STALE: [
     "The replica has not applied the requested revision yet.",
@@ -193,12 +196,12 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "If the command is still wanted, send it as a new request.",
   ],
   REFUSED: [
-    "The state machine refused the command, and changed nothing.",
+    "A method, a reducer or an actor has refused the call, or the room's effects have piled up. Nothing was changed.",
     "Read the reason in the message, or in detail.reason.",
   ],
   MACHINE_FAULT: [
-    "The state machine threw an error or did not understand the command. This result is final.",
-    "Read what the machine threw, in the message or in the log of a node. Correct the command or the machine.",
+    "Your code threw an error on the nodes, or the state machine did not understand the command. The state is as before.",
+    "Read what it threw, in the message or in the log of a node. Correct the call or the code.",
   ],
   NO_QUORUM: [
     "Too few stores of the registers have answered, or are known to be intact.",
@@ -237,7 +240,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "Start the release that the message names, let it finish the upgrade, and stop it normally. Then start this one.",
   ],
   UPGRADE_FAILED: [
-    "A state machine threw an error while it converted its state to a new version. No replica has applied anything since.",
+    "A state machine threw an error while it converted its state to a new version. The old version stays in force.",
     "Correct the upgrade function, and start the nodes with it. Nothing is lost.",
   ],
   FOLDER_IN_USE: [
@@ -250,7 +253,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ],
   WIPED: [
     "The data folder is empty or an old copy, although the cluster exists. The node may have forgotten votes.",
-    "Let the node join as a new member without a vote, and remove the old member.",
+    "Start the node with an empty folder and --join. Then run quorate member replace, or quorate node add.",
   ],
   SUPERSEDED: [
     "A failover has made another site the primary without this node. Its log may differ from the cluster's.",
@@ -258,15 +261,15 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ],
   DIVERGED: [
     "Two replicas applied the same entries with different results.",
-    "Stop the node whose state differs from the majority, and keep its folder. Find out which state machine depends on more than its commands, or whose versions differ.",
+    "A replica that differs from the majority repairs itself. Find the code that depends on more than its arguments, or that was changed without a new version.",
   ],
   ASSERTION: [
     "Something happened that the protocol rules out. The program has a bug, or the memory is faulty.",
     "Keep the data folder and report the message. You can start the node again; it recovers from its log.",
   ],
   OUT_OF_RESOURCES: [
-    "The process ran out of memory or stack while a state machine worked. The replica stopped, so that it cannot answer from a wrong state.",
-    "Start the node again, with more memory if needed. If all nodes stop at the same request, start all of them with that request in skippedRequests.",
+    "The process ran out of memory or stack while a state machine worked.",
+    "Start the node again, with more memory if needed. If its group stays halted, correct the machine, or start the nodes with --skip-step.",
   ],
   BAD_OPTION: [
     "An option or a setting is missing, unknown or outside its limits.",

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { QuorateError } from "@quorate/base";
 import { type About, aboutOf, type DeployPlan, type GroupDeploy, readDeploys } from "@quorate/cluster";
 import type { Quorate } from "@quorate/sdk";
 import { type BuiltBundle, bundleApp, deployBundle } from "@quorate/server";
@@ -28,7 +29,7 @@ export function addDeploy(program: Command, withCommon: (command: Command) => Co
     .addHelpText("after", HELP)
     .action(async (file: string, options: CommonOptions & DeployFlags) => {
       const bundle = await bundleApp(parsePath(file));
-      await withCluster(options, (quorate) => deploy(quorate, bundle, options));
+      await withCluster(options, (quorate) => deploy(quorate, bundle, options).catch(explainDenial));
     });
   withCommon(group.command("status"))
     .description("show which deploy is in force in each group; fails unless all have the same")
@@ -57,6 +58,13 @@ export async function deploy(quorate: Quorate, bundle: BuiltBundle, flags: Deplo
   if (json) printJson({ deploy: id, changed: !isSame && !dryRun, added, removed, checkedRooms });
   else if (dryRun) print("nothing was deployed (--dry-run)");
   else print(`deploy ${id} is in force in all groups (${Math.round(performance.now() - beganMs)} ms)`);
+}
+
+/** The first request that is denied may be a read, whose error names another right. */
+function explainDenial(error: unknown): never {
+  if (!(error instanceof QuorateError) || error.code !== "DENIED" || !error.message.includes("role admin")) throw error;
+  const message = "this token cannot deploy. Make one that can: quorate token add NAME --deploy";
+  throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
 }
 
 function describePlan({ file, code }: BuiltBundle, { isSame, added, removed, checkedRooms }: DeployPlan): string[] {

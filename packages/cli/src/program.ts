@@ -70,7 +70,7 @@ const COMMANDS: readonly CommandEntry[] = [
   { name: "date", summary: "correct the date of rooms", load: async () => (await import("./date.ts")).addDate },
   {
     name: "placement",
-    summary: "explain which nodes have and lead the data of keyed state machines",
+    summary: "explain which nodes have and lead the data of rooms and keyspaces",
     load: async () => (await import("./placement.ts")).addPlacement,
   },
   {
@@ -160,6 +160,12 @@ const COMMANDS: readonly CommandEntry[] = [
   { name: "version", summary: "print the version", load: async () => (await import("./version.ts")).addVersion },
 ];
 
+const DESCRIPTION = `Quorate keeps data safe on several machines. There are three ways to begin:
+
+  keys, locks and elections       quorate up, then quorate kv or quorate lock
+  rooms, tables and queues        quorate init, then quorate up --app app.ts
+  a state machine of your own     quorate up --machine FILE`;
+
 const standardHelp = new Help();
 
 /** Changes how help texts show default values. */
@@ -184,7 +190,7 @@ function withReadableDefault(description: string): string {
  */
 export async function createProgram(loaded: string): Promise<Command> {
   const program = new Command("quorate")
-    .description("Locks and small, important data, kept safe on several machines.")
+    .description(DESCRIPTION)
     .usage("<command> [options]")
     .helpCommand(false)
     .showHelpAfterError(false);

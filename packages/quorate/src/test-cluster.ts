@@ -35,6 +35,16 @@ export interface TestCluster extends AsyncClosable {
 /**
  * Starts a cluster on free ports of the loopback interface, with one process per node. Resolves
  * once all nodes serve.
+ *
+ * @example
+ * ```ts
+ * import { connect, startTestCluster } from "quorate";
+ *
+ * await using cluster = await startTestCluster({ app: "app.ts" });
+ * await using q = connect(cluster.endpoints);
+ * await cluster.kill(1);
+ * await q.kv.put("greeting", "two nodes are enough");
+ * ```
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   argument.checkArguments("startTestCluster", START_TEST_CLUSTER_ARGUMENTS, [options]);
@@ -112,6 +122,14 @@ async function deploy(
 /**
  * Returns `count` different ports that are free at present. Another program may still take one
  * before it is used.
+ *
+ * @example
+ * ```ts
+ * import { freePorts } from "quorate";
+ *
+ * const peers = Object.fromEntries((await freePorts(3)).map((port, index) => [index + 1, `127.0.0.1:${port}`]));
+ * console.log(peers);
+ * ```
  */
 export async function freePorts(count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));

@@ -14,6 +14,14 @@ import { readClientTls } from "./security/tls-folder.ts";
  * in `127.0.0.1:7401,127.0.0.1:7402`. The default is the cluster that `quorate up` starts.
  * @throws QuorateError `BAD_OPTION` for a malformed endpoint. If no replica can be reached, later
  * calls throw `NO_REPLICA`, which lists each endpoint and why it failed.
+ * @example
+ * ```ts
+ * import { connect } from "quorate";
+ *
+ * const q = connect(["10.0.0.1:7401", "10.0.0.2:7401", "10.0.0.3:7401"]);
+ * await q.kv.put("greeting", "hello");
+ * await q.close();
+ * ```
  */
 export function connect(options: ConnectOptions | readonly string[] | string = LOCAL_ENDPOINTS): Quorate {
   const clock = createNodeClock();

@@ -45,6 +45,14 @@ export interface QuorateNode extends Quorate {
  * `NOT_FORMED`, `LOG_CORRUPT`, `DISK_FULL` or `BAD_OPTION`; `UNKNOWN_MACHINE`, `LOG_OLDER` or
  * `LOG_NEWER` if the data needs a machine or a version that is missing. After an error, nothing is
  * left running.
+ * @example
+ * ```ts
+ * import { createNode } from "quorate";
+ *
+ * const node = await createNode({ cluster: "demo", id: 1, data: "data", peers: { 1: "127.0.0.1:7401" } });
+ * await node.kv.put("greeting", "hello");
+ * await node.close();
+ * ```
  */
 export async function createNode(options: NodeOptions): Promise<QuorateNode> {
   argument.checkArguments("createNode", CREATE_NODE_ARGUMENTS, [options]);

@@ -122,7 +122,7 @@ export const INVARIANTS = {
   V1: "A counter has every acknowledged increment, and none that was refused or never sent.",
   V2: "A request takes effect at most once in all groups, and its reported outcome is true.",
   V3: "The reads and conditions of a transaction hold at its commit.",
-  V4: "Soon after healing, no intent, outcome, claim, upload, pause or ordered move is left.",
+  V4: "Ten seconds after healing, no intent, outcome, claim, upload, pause or ordered move is left.",
   V5: "A restored cluster has the newest surviving copy of each key and, if no entries were lost, whole transactions.",
   V10: "A keyspace gives the same results as kv, also in an export and a followed map.",
   V11: "A room returns the values that it got, and a failed command changes nothing.",

@@ -174,7 +174,7 @@ export function pageOf(mutants: readonly Mutant[], results: Results): string {
   });
   return `# The kill table
 
-Each row is a bug that similar systems have had. A [patch](../sim/src/mutants/patches) plants it into a copy of the
+Each row is a bug that similar systems have had. A [patch](../../sim/src/mutants/patches) plants it into a copy of the
 sources, and the usual campaign runs on that copy until an [invariant](simulator.md) fails.
 \`npm run sim:kill-table\` generates this page. A question mark means that no hunt
 for this page ran long enough to find the bug, so these invariants are only expected to.

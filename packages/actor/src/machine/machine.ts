@@ -24,7 +24,7 @@ export interface StoredActor {
 const DONE: Result = { kind: "done" };
 const FENCED: Result = { kind: "fenced" };
 
-/** Returns the machine that stores the owner, state and recent results of each actor (docs/guide/actors.md). */
+/** Returns the machine that stores the owner, state and recent results of each actor (docs/internals/protocol-actors.md). */
 export function actorsMachine(): KeyedMachineDefinition<StoredActor | undefined, Command, Result> {
   return keyed(
     fromReducer<StoredActor | undefined, Command, Result>({

@@ -28,7 +28,7 @@ export class Ownership {
   readonly #parts: WorkerParts;
   readonly #lost = new AbortController();
   #session: SessionLease;
-  /** Runs from the last acknowledged command. The machine keeps other workers out for longer (Q4, Q5). */
+  /** Runs from the last acknowledged command. The machine keeps other workers out for longer (actor rules 4 and 5). */
   #lease: LocalLease;
 
   /**
@@ -134,7 +134,7 @@ export class Ownership {
     }
   }
 
-  /** Any failure loses the actor (Q3): a save without an answer may still change what the cluster stores. */
+  /** Any failure loses the actor (actor rule 3): a save without an answer may still change what the cluster stores. */
   async #send(command: Command, timeoutMs: number): Promise<void> {
     try {
       const [result, lease] = await this.#key.send(command, timeoutMs);

@@ -24,7 +24,11 @@ export interface DeferredQueue<Data> {
  * Describes a queue of jobs. Rooms, transactions and clients add them, and workers run them.
  *
  * @example
+ * ```ts
+ * import { queue, typed } from "quorate";
+ *
  * export const mails = queue({ name: "mails", job: typed<{ to: string }>() });
+ * ```
  */
 export function queue<Data>(definition: {
   readonly name: string;

@@ -27,6 +27,9 @@ type Nothing = Record<never, never>;
  * from the file that you deploy. All functions must be synchronous, and depend only on their arguments.
  *
  * @example
+ * ```ts
+ * import { refuse, room } from "quorate";
+ *
  * export const accounts = room({
  *   name: "accounts",
  *   state: { balance: 0 },
@@ -34,6 +37,7 @@ type Nothing = Record<never, never>;
  *     add: (c, cents: number) => (c.state.balance + cents < 0 ? refuse("overdrawn") : (c.state.balance += cents)),
  *   },
  * });
+ * ```
  */
 export function room<
   State,

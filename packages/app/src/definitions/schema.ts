@@ -17,7 +17,11 @@ interface Issue {
  * Returns a schema that only states a type, and checks nothing.
  *
  * @example
- * const mails = queue({ name: "mails", job: typed<{ to: string }>() });
+ * ```ts
+ * import { queue, typed } from "quorate";
+ *
+ * export const mails = queue({ name: "mails", job: typed<{ to: string }>() });
+ * ```
  */
 export function typed<T>(): Schema<T> {
   return { "~standard": { validate: (value) => ({ value: value as T }) } };

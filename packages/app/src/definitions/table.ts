@@ -23,12 +23,16 @@ export interface TableDefinition<Row, Key, Indexed> {
  * Describes a table of records. Each tenant has records of its own.
  *
  * @example
+ * ```ts
+ * import { table, typed } from "quorate";
+ *
  * export const invoices = table({
  *   name: "invoices",
  *   record: typed<{ number: number; status: "open" | "paid"; dueMs: number }>(),
  *   key: "number",
  *   indexes: [["status", "dueMs"]],
  * });
+ * ```
  */
 export function table<
   Row,

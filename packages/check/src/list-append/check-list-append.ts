@@ -20,7 +20,12 @@ export interface ListAppendResult {
  * that were read, which makes the verdict exact.
  *
  * @example
- * const { verdict, anomalies } = checkListAppend(readTransactions(text));
+ * ```ts
+ * import { readFileSync } from "node:fs";
+ * import { checkListAppend, readTransactions } from "quorate/check";
+ *
+ * const { verdict, anomalies } = checkListAppend(readTransactions(readFileSync("history.jsonl", "utf8")));
+ * ```
  * @throws CheckError `BAD_HISTORY` if an element is appended to a key twice, or a transaction has
  *   an invalid outcome, step or time.
  */

@@ -8,12 +8,20 @@ const REASON_LENGTH_MAX = 1_000;
 export const REFUSAL_MARK = "the machine refused it: ";
 
 /**
- * Ends `apply` without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
+ * Ends a method or `apply` without changing the state. A call then fails with `REFUSED`, and a transaction aborts.
  *
  * @param reason - for the caller, who gets up to 1,000 characters. Like a result, it must be the same on
  * all replicas.
  * @example
- * if (account.balance < amount) refuse("not enough money");
+ * ```ts
+ * import { refuse, room } from "quorate";
+ *
+ * export const seats = room({
+ *   name: "seats",
+ *   state: { owner: "" },
+ *   methods: { book: (c, name: string) => (c.state.owner === "" ? (c.state.owner = name) : refuse("taken")) },
+ * });
+ * ```
  */
 export function refuse(reason: string): never {
   if (typeof reason !== "string") throw new TypeError(`refuse: the reason must be a string, not ${typeof reason}.`);

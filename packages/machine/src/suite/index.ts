@@ -96,10 +96,16 @@ export function machineSuite<State, Command, Result, Query, Answer>(
  * - A command that makes the machine throw changes nothing.
  * - Time, sessions, queries and watches work as `StateMachine` says.
  *
- * The checks work with any test runner:
+ * The checks work with any test runner.
  *
+ * @example
  * ```ts
- * for (const { name, run } of machineSuite(definition, { command })) test(name, run);
+ * import { test } from "node:test";
+ * import { fromReducer } from "quorate";
+ * import { machineSuite } from "quorate/machine/suite";
+ *
+ * const counter = fromReducer({ name: "counter", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, null] });
+ * for (const { name, run } of machineSuite(counter, { command: (random) => Math.floor(random() * 3) })) test(name, run);
  * ```
  */
 export function machineSuite<S extends Shape>(

@@ -67,12 +67,16 @@ const SERVE_ARGUMENTS: argument.Signature = {
 /**
  * Makes this process a worker for some kinds of actors, and announces it to their callers.
  *
+ * @throws QuorateError `UNKNOWN_MACHINE` if the nodes run without `--actors`.
+ * @example
  * ```ts
- * const worker = await serveActors(quorate, [orders], { url: "http://10.0.0.7:8080/" });
+ * import { createServer } from "node:http";
+ * import { actor, connect, serveActors } from "quorate";
+ *
+ * const counters = actor({ name: "counters", initial: 0, handle: (count, by: number) => [count + by, count + by] });
+ * const worker = await serveActors(connect(), [counters], { url: "http://10.0.0.7:8080/" });
  * createServer(worker.handler).listen(8080, "10.0.0.7");
  * ```
- *
- * @throws QuorateError `UNKNOWN_MACHINE` if the nodes run without `--actors`.
  */
 export async function serveActors(
   quorate: Quorate,

@@ -39,8 +39,11 @@ export interface DiscoveredService extends AsyncClosable {
  * If the process pauses for longer than its session lives (10 s by default), the address
  * disappears. It is announced again when the process continues.
  *
+ * @example
  * ```ts
- * await announce(quorate, "web", "10.0.0.7:8080");
+ * import { announce, connect } from "quorate";
+ *
+ * await announce(connect(), "web", "10.0.0.7:8080");
  * ```
  */
 export async function announce(quorate: Quorate, service: string, address: string): Promise<Announcement> {
@@ -147,12 +150,14 @@ function closedError(key: string): QuorateError {
  * When a process dies, its address disappears after about ten seconds. While the cluster cannot be
  * reached, the list keeps its last state. So if one address does not answer, try another one.
  *
- * ```ts
- * const web = await discover(quorate, "web");
- * const response = await fetch(`http://${web.pick()}/`);
- * ```
- *
  * @param options - `onChange` is called with the addresses after each change.
+ * @example
+ * ```ts
+ * import { connect, discover } from "quorate";
+ *
+ * const web = await discover(connect(), "web");
+ * await fetch(`http://${web.pick()}/`);
+ * ```
  */
 export async function discover(
   quorate: Quorate,

@@ -49,10 +49,13 @@ export interface JobQueue<T> {
  * Every job is processed at least once, even if workers die, hang or lose the cluster. Each worker
  * keeps all waiting jobs in memory, so a queue should have at most about 10,000.
  *
+ * @example
  * ```ts
- * const mails = jobQueue<Mail>(quorate, "mails");
+ * import { connect, jobQueue } from "quorate";
+ *
+ * const mails = jobQueue<{ to: string }>(connect(), "mails");
  * await mails.add({ to: "ann@example.org" });
- * await mails.work((job) => send(job.data)); // in any number of processes
+ * await mails.work(({ data }) => console.log("send a mail to", data.to)); // in any number of processes
  * ```
  */
 export function jobQueue<T>(quorate: Quorate, name: string): JobQueue<T> {

@@ -26,16 +26,19 @@ export interface LiveConfigOptions<T> {
 /**
  * Reads a configuration from the JSON document in a key, and keeps it up to date.
  *
- * ```ts
- * const config = await liveConfig(quorate, "config/shop", Shop.parse); // a schema of zod, for instance
- * console.log(config.current.color);
- * ```
- *
  * Write the document with `quorate kv put config/shop '{"color":"blue"}'`.
  *
  * @param check - returns the configuration for a parsed document, or throws if it is invalid. Gets
  *   `undefined` if the key does not exist, so it can return defaults.
  * @throws QuorateError `BAD_OPTION` if the configuration is invalid now.
+ * @example
+ * ```ts
+ * import { connect, liveConfig } from "quorate";
+ *
+ * const check = (document: unknown) => ({ color: "grey", ...(document as { color?: string }) });
+ * const config = await liveConfig(connect(), "config/shop", check);
+ * console.log(config.current.color);
+ * ```
  */
 export async function liveConfig<T>(
   quorate: Quorate,

@@ -15,10 +15,6 @@ const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything }
  * ran the job. Call this function on every machine, and several times per period. If a run fails,
  * the next call then runs the job again.
  *
- * ```ts
- * setInterval(() => oncePer(quorate, "report", 86_400_000, writeReport).catch(console.error), 60_000);
- * ```
- *
  * The job is due again when 90 % of the period has passed since the start of the last successful
  * run. So a daily job can be started at the same time each day. A run on a machine that dies does
  * not count. Runs by `quorate lock run NAME --once-per` count too if NAME is the name of this job.
@@ -32,6 +28,14 @@ const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything }
  * @param options - limit the requests before the job. The lock stays until `job` ends, so that no second run overlaps it.
  * @throws what `job` throws, and QuorateError `LOCK_LOST` if the run could not be recorded, because
  *   the lock was lost. In both cases, the job is due again.
+ * @example
+ * ```ts
+ * import { connect, oncePer } from "quorate";
+ *
+ * const q = connect();
+ * const writeReport = () => console.log("the daily report");
+ * setInterval(() => oncePer(q, "report", 86_400_000, writeReport).catch(console.error), 60_000);
+ * ```
  */
 export async function oncePer(
   quorate: Quorate,

@@ -49,9 +49,12 @@ const servedKvs = new WeakSet<Kv>();
  * `limit` grants in any sliding window of one period, also across elections and restarts.
  * Creating one costs nothing, so each request may have its own, for instance by the name of its user.
  *
+ * @example
  * ```ts
- * const mails = rateLimiter(quorate, "mails", { limit: 100, periodMs: 60_000 });
- * if (!(await mails.tryAcquire())) return response.writeHead(429).end();
+ * import { connect, rateLimiter } from "quorate";
+ *
+ * const mails = rateLimiter(connect(), "mails", { limit: 100, periodMs: 60_000 });
+ * if (!(await mails.tryAcquire())) console.log("too many mails");
  * ```
  */
 export function rateLimiter(quorate: Quorate, name: string, limit: RateLimit): RateLimiter {

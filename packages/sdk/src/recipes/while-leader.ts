@@ -22,16 +22,19 @@ export interface WhileLeaderOptions {
  * has ended and this process is elected again. Then it calls `work` again. Rejects if `work` throws
  * while this process leads.
  *
- * ```ts
- * await whileLeader(quorate, "scheduler", async (signal) => {
- *   while (!signal.aborted) await startDueTasks(signal);
- * });
- * ```
- *
  * @param name - name of the election, and of the lock behind it.
  * @param work - this process is the leader until `work` returns or its promise settles. Its signal then
  * aborts, too. `work` must end soon after its signal has aborted. By default, another process can become
  * the leader about 3 s after the abort. `held.token` is the fencing token of this leadership.
+ * @example
+ * ```ts
+ * import { setTimeout as sleep } from "node:timers/promises";
+ * import { connect, whileLeader } from "quorate";
+ *
+ * await whileLeader(connect(), "scheduler", async (signal) => {
+ *   while (!signal.aborted) await sleep(1_000, undefined, { signal }); // your work
+ * });
+ * ```
  */
 export async function whileLeader(
   quorate: Quorate,

@@ -62,8 +62,12 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /**
  * Returns the registers of this name. Run `repair()` once before their first use.
  *
+ * @example
  * ```ts
- * const carts = registers({ name: "carts", stores: [connect(east), connect(west), connect(north)] });
+ * import { connect, registers } from "quorate";
+ *
+ * const stores = ["east:7401", "west:7401", "north:7401"].map((address) => connect(address));
+ * const carts = registers({ name: "carts", stores });
  * await carts.put("ann", "3 apples", { w: 1, r: 1 }); // works while only one store answers
  * ```
  */

@@ -50,6 +50,12 @@ export interface RestoredCluster extends SavedCluster {
  * `LOG_CORRUPT` if the file is damaged;
  * `LOG_NEWER`, `NOT_WRITABLE`, `DISK_FULL` or `LOG_FAILED`. After an error, unfinished folders may
  * remain. Nodes refuse to start from them.
+ * @example
+ * ```ts
+ * import { restoreSnapshot } from "quorate";
+ *
+ * await restoreSnapshot({ file: "backup.snap", data: "restored", cluster: "copy", nodes: [1, 2, 3] });
+ * ```
  */
 export async function restoreSnapshot(options: RestoreSnapshotOptions): Promise<RestoredCluster> {
   argument.checkArguments("restoreSnapshot", RESTORE_SNAPSHOT_ARGUMENTS, [options]);

@@ -38,6 +38,12 @@ export interface SavedFolders extends SavedCluster {
  * @throws QuorateError `BAD_OPTION` if the folders belong to different clusters or timelines, or if none of them
  * has intact data of the main group; `FOLDER_IN_USE`, `LOG_CORRUPT`, `LOG_NEWER`, `LOG_FAILED`,
  * `UNKNOWN_MACHINE`, `NOT_WRITABLE`, `DISK_FULL`.
+ * @example
+ * ```ts
+ * import { saveFolders } from "quorate";
+ *
+ * await saveFolders({ data: ["node-1", "node-2"], file: "last.snap" });
+ * ```
  */
 export async function saveFolders(options: SaveFoldersOptions): Promise<SavedFolders> {
   argument.checkArguments("saveFolders", SAVE_FOLDERS_ARGUMENTS, [options]);

@@ -22,6 +22,14 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  * or the file already exists; `NOT_WRITABLE` if the file cannot be created; `DISK_FULL` if there is no
  * space for it; `TOO_STALE` if the keyed groups were created during the call, which must then be
  * repeated. After an error, no unfinished file is left.
+ * @example
+ * ```ts
+ * import { connect, saveSnapshot } from "quorate";
+ *
+ * const endpoints = ["10.0.0.1:7401", "10.0.0.2:7401", "10.0.0.3:7401"];
+ * await using q = connect(endpoints);
+ * await saveSnapshot(q, { endpoints, file: "backup.snap" });
+ * ```
  */
 export async function saveSnapshot(quorate: Quorate, options: SaveSnapshotOptions): Promise<SavedCluster> {
   argument.checkArguments("saveSnapshot", SAVE_SNAPSHOT_ARGUMENTS, [quorate, options]);

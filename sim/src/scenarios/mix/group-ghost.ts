@@ -62,10 +62,17 @@ export class GroupGhost extends IgnoringObserver {
   }
 
   /** Describes what the protocol has not cleaned up; empty if there is nothing. */
-  describeLeftovers(): string {
+  describeLeftovers(countsClaims: boolean): string {
     for (const [group, { composite }] of this.#groups) {
       const { intents, outcomes, claims, uploads, pauses, closing } = statusOf(composite);
-      const left = { intents, outcomes, claims, uploads, pauses, closings: closing === null ? 0 : 1 };
+      const left = {
+        intents,
+        outcomes,
+        claims: countsClaims ? claims : 0,
+        uploads,
+        pauses,
+        closings: closing === null ? 0 : 1,
+      };
       if (Object.values(left).some((count) => count > 0)) return `group ${group} has ${JSON.stringify(left)}`;
     }
     return "";

@@ -129,8 +129,9 @@ export class Mix {
     if (this.workloads.length === 0) return;
     const machines = [KEYSPACE_MACHINE, ...this.machines.filter(({ sharding }) => sharding).map(({ name }) => name)];
     await this.#useUnusedGroups(cluster, ghost);
+    await eventually(this.#run, "V4", CLEAN_UP_MS, () => ghost.describeLeftovers(false));
     // A jump of time looks like a blocked event loop, so a leader may still renew the claim of a dead client.
-    await eventually(this.#run, "V4", CLEAN_UP_MS + HOLD_MS_MAX, () => ghost.describeLeftovers());
+    await eventually(this.#run, "V4", CLEAN_UP_MS + HOLD_MS_MAX, () => ghost.describeLeftovers(true));
     await eventually(this.#run, "R1", CLEAN_UP_MS, () => ghost.describeGap(machines));
   }
 

@@ -8,7 +8,7 @@ export interface Mark extends Span {
   readonly revision: number;
 }
 
-/** The position of a watch: marks that cover its span, in order (T12). */
+/** The position of a watch: marks that cover its span, in order (rule 41). */
 export class Cursor {
   #marks: readonly Mark[];
 

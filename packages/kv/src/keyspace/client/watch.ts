@@ -20,7 +20,7 @@ interface History {
 
 type Stream = GroupStream<History>;
 
-/** Watches a range with one stream for each group that has a mark of the cursor (T12). */
+/** Watches a range with one stream for each group that has a mark of the cursor (rule 41). */
 export class RangesWatch implements KeyspaceWatch {
   readonly #router: KeyspaceRouter;
   readonly #scope: Scope;

@@ -79,7 +79,7 @@ export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDef
     sharding: {
       spansOfCommand,
       spansOfQuery,
-      // A group serves its history also for keys that have left (T12).
+      // A group serves its history also for keys that have left (rule 41).
       spansOfWatch: () => [],
       shardable: (machine) => machine as KeyspaceMachine,
     },

@@ -92,6 +92,15 @@ function checkKey(value: unknown): string {
  * @param machine - a machine made by `fromReducer`. A log can have either that machine or the keyed
  * one, not both: they have the same name.
  * @param given - the options. A number or text is ignored, because `map` and its like pass an index or a name.
+ * @example
+ * ```ts
+ * import { connect, fromReducer, keyed } from "quorate";
+ *
+ * export const visits = keyed(
+ *   fromReducer({ name: "visits", version: 1, initial: 0, apply: (sum, add: number) => [sum + add, sum + add] }),
+ * );
+ * await connect().keyed(visits).at("home page").call(1);
+ * ```
  */
 export function keyed<State, Command, Result, Query, Answer>(
   machine: ReducerMachineDefinition<State, Command, Result, Query, Answer>,

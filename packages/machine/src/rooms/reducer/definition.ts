@@ -182,8 +182,11 @@ export interface ReducerFunctions<
   readonly checkCommand?: Check<Command>;
   /**
    * Converts a state from the previous version to `version`, when `version` comes into force. It
-   * must not throw: the replicas would stop, since they could not apply any later step. It gets a
-   * copy of the state, and may change it. By default, the state stays as it is.
+   * gets a copy of the state, and may change it. By default, the state stays as it is.
+   *
+   * If it throws, the nodes log `UPGRADE_FAILED`, and the old version stays in force until they run a
+   * corrected release. A keyed machine converts each room when it is next used; if it throws then,
+   * the commands of that room fail with `MACHINE_FAULT`.
    */
   upgrade?(state: State, version: number): State | NonNullable<Next>;
 }

@@ -33,6 +33,17 @@ import { decodeDueMs, type TimedState, TimedReducer, encodeDueMs } from "./timed
  * @throws TypeError if `initial` cannot be encoded, with the path to the invalid part.
  * @throws QuorateError `BAD_OPTION` if a function is `async`, or `sessionEndedSince` is missing or
  * invalid.
+ * @example
+ * ```ts
+ * import { fromReducer } from "quorate";
+ *
+ * export const counter = fromReducer({
+ *   name: "counter",
+ *   version: 1,
+ *   initial: 0,
+ *   apply: (sum, add: number) => [sum + add, `the sum is ${sum + add}`],
+ * });
+ * ```
  */
 export function fromReducer<State, Command, Result, Query = null, Answer = State>(
   given: ReducerDefinition<

@@ -1,0 +1,2 @@
+/** @module quorate/check */
+export * from "../../dist/check.js";

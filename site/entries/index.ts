@@ -1,0 +1,2 @@
+/** @module quorate */
+export * from "../../dist/index.js";

@@ -1,0 +1,2 @@
+/** @module quorate/sim */
+export * from "../../dist/sim.js";

@@ -1,0 +1,2 @@
+/** @module quorate/machine/suite */
+export * from "../../dist/machine/suite.js";

@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { INVARIANTS } from "@quorate/sim";
+import * as quorate from "quorate";
+import { errorsPage, OUTCOMES } from "../../site/errors-page.ts";
+import { readRules, rulesPage } from "../../site/rules-page.ts";
+import { finished } from "../quorate/command.ts";
+import { ROOT } from "../runner/find.ts";
+import { exampleFolder, examplesOf } from "./run-examples.ts";
+
+const OUT_OF_DATE = "the page is out of date. Run: npm run docs";
+const read = (file) => readFileSync(join(ROOT, file), "utf8");
+const sourcesIn = (folder) =>
+  readdirSync(join(ROOT, folder), { recursive: true, encoding: "utf8" })
+    .filter((file) => file.endsWith(".ts") && !/(?:^|\/)(?:node_modules|dist)\//u.test(file))
+    .map((file) => ({ file: `${folder}/${file}`, text: read(`${folder}/${file}`) }));
+const sources = ["packages", "sim"].flatMap(sourcesIn);
+
+test("the pages on error codes and on rules say what the source says", () => {
+  assert.equal(read("docs/reference/errors.md"), errorsPage(), OUT_OF_DATE);
+  assert.equal(read("docs/internals/rules.md"), rulesPage(ROOT), OUT_OF_DATE);
+});
+
+test("the page on error codes has each outcome with which the packages create an error", () => {
+  const created = sources
+    .filter(({ file }) => file.startsWith("packages/"))
+    .flatMap(({ text }) => [...text.matchAll(/new QuorateError\(\s*"(\w+)",\s*"([\w-]+)"/gu)]);
+  assert.ok(created.length > 100);
+  const missing = created.filter(([, code, outcome]) => OUTCOMES[code]?.includes(outcome) === false);
+  assert.deepEqual([...new Set(missing.map(([, code, outcome]) => `${code} ${outcome}`))], []);
+});
+
+/** Returns the rules and invariants that the comments of a file cite. */
+function citationsIn(text) {
+  const comments = (text.match(/^[ \t]*(?:\/\*\*[\s\S]*?\*\/|\/\/.*$)/gmu) ?? [])
+    .join(" ")
+    .replaceAll(/\s+(?:\*|\/\/) /gu, " ");
+  const rules = [...comments.matchAll(/\b(standby |deploy |actor )?rules? (\d+(?:(?:,| and| to) \d+)*)/giu)].flatMap(
+    ([, kind = "", numbers]) => numbers.match(/\d+/gu).map((number) => `${kind.toLowerCase()}rule ${number}`),
+  );
+  return [...rules, ...(comments.match(/(?<![\w"-])(?!V8)[A-Z]\d{1,2}\b/gu) ?? [])];
+}
+
+test("each rule and invariant that a comment cites is in the index, with one meaning", () => {
+  const names = [...readRules(ROOT).map(({ name }) => name), ...Object.keys(INVARIANTS)];
+  assert.equal(new Set(names).size, names.length);
+  // The checker of histories names anomalies and transactions as the literature does: G2, T1.
+  const citing = sources.filter(({ file }) => !file.startsWith("packages/check/"));
+  const unknown = citing.flatMap(({ file, text }) =>
+    citationsIn(text).flatMap((name) => (names.includes(name) ? [] : [`${file}: ${name}`])),
+  );
+  assert.deepEqual(unknown, []);
+});
+
+test("citations are found in lists and across lines", () => {
+  const source = "/**\n * See standby\n * rules 7 and 9 (T12).\n */\n// Rule 3, in V8.\nconst A1 = 0;";
+  assert.deepEqual(citationsIn(source), ["standby rule 7", "standby rule 9", "rule 3", "T12"]);
+});
+
+test("each main function has an example, which compiles", async () => {
+  // Classes, an old name, and what `q.machine`, `q.keyed` and `whileLeader` are made of.
+  const others = /^[A-Z]|^(?:saveFolder|machineClient|keyedClient|election)$/u;
+  const main = Object.keys(quorate).filter((name) => typeof quorate[name] === "function" && !others.test(name));
+  const page = read("docs/reference/api.md");
+  assert.deepEqual(
+    [...main, "simulate", "machineSuite"].filter((name) => !page.includes(`\n## ${name}\n`)),
+    [],
+  );
+  await using folder = exampleFolder();
+  for (const [index, example] of examplesOf("reference/api.md").entries())
+    writeFileSync(join(folder.path, `${index}.ts`), example);
+  writeFileSync(join(folder.path, "tsconfig.json"), `{ "extends": "../template/tsconfig.json", "include": ["."] }`);
+  const compiled = await finished(spawn("npx", ["tsc", "-p", folder.path]));
+  assert.equal(compiled.code, 0, compiled.stdout);
+});
