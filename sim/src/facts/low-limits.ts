@@ -102,6 +102,7 @@ const SCENARIO_LIMITS: Table = {
 
 /** The constants of the packages that are a `Knob`. Only scenarios draw them. */
 export const KNOBS: Values = {
+  app: { timerRetryMs: [300, 2_000] },
   rooms: {
     firingsMax: [1, 2],
     firedMax: [1],

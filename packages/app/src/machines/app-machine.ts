@@ -1,4 +1,4 @@
-import { checkInt, checkNullable, checkText, checkTuple, QuorateError } from "@quorate/base";
+import { checkInt, checkNullable, checkText, checkTuple, Knob, QuorateError } from "@quorate/base";
 import {
   findRefusal,
   findUnreadiness,
@@ -28,7 +28,7 @@ type AppReducer = ReducerDefinition<Stored, AppCall, unknown, AppQuery, AppAnswe
 /** Why a call from another room, or a moved room, must wait. */
 export const LACKS_DEPLOY = "this group does not have the deploy of the source yet";
 /** A timer that throws must not be lost, because the next deploy may correct it. */
-const TIMER_RETRY_MS = 60_000;
+const TIMER_RETRY_MS = new Knob("app.timerRetryMs", 60_000);
 
 const checkName = checkText(Infinity);
 const anything = (value: unknown): unknown => value;
@@ -41,7 +41,7 @@ export function appMachine(): AppMachineDefinition {
   const outline = fromReducer(reducerOf({} as MachineContext) as never);
   return hookedKeyed(outline, {}, (log) => ({
     reducer: reducerOf(log) as never,
-    timerRetryMs: TIMER_RETRY_MS,
+    timerRetryMs: TIMER_RETRY_MS.value,
     present: (stored, key) => read(log, (app) => app.present(stored as Stored, key)),
     codeId: () => codeOf(log).id,
     requireCodeId: (id) => requireDeploy(codeOf(log), id),

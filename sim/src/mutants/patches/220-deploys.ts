@@ -59,8 +59,8 @@ export const deployBugs: readonly Mutant[] = [
   ]),
   bug("227", "deploys", ["U6"], "A timer that has thrown stays off.", [
     "app/src/machines/app-machine.ts",
-    "timerRetryMs: TIMER_RETRY_MS,",
-    "timerRetryMs: TIMER_RETRY_MS / 0,",
+    "timerRetryMs: TIMER_RETRY_MS.value,",
+    "timerRetryMs: TIMER_RETRY_MS.value / 0,",
   ]),
   bug("228", "tables", ["U7"], "A write does not keep up an index that is being built.", [
     "sdk/src/app/tenant-records.ts",

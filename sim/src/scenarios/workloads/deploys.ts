@@ -1,7 +1,8 @@
-import { APP_MACHINE, appMachine, codeMachine } from "@quorate/app";
+import { APP_MACHINE, appMachine, codeMachine, type Deploy } from "@quorate/app";
 import { QuorateError } from "@quorate/base";
-import { applyDeploy, planDeploy, readDeploys } from "@quorate/cluster";
+import { applyDeploy, callCode, planDeploy, queryCode, readDeploys } from "@quorate/cluster";
 import type { CallOptions } from "@quorate/machine";
+import { MAIN_GROUP } from "@quorate/ranges";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import { usesTokens } from "../../world/tokens-file.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
@@ -28,6 +29,8 @@ const marks = markedRoom({ mark: 0 });
 /** Longer than the pause of a timer that has thrown. */
 const TIMERS_MS = 80_000;
 const HELD_MS = 500;
+/** Only the first release calls this room, because a later call would start its timer again. */
+const IDLE_ROOM = "idle";
 
 /** An operator deploys one release after the other, while clients call its rooms and place orders. */
 export const deploys: WorkloadKind = {
@@ -50,6 +53,7 @@ class Deploys implements Workload {
   /** By room: the highest mark that a client has got from it. */
   readonly #seen = new Map<string, number>();
   #mark = 0;
+  #first: Deploy | null = null;
   #deploying: Promise<unknown> = Promise.resolve();
 
   constructor(run: ScenarioRun, cluster: VirtualCluster, connect: VirtualCluster["connect"]) {
@@ -63,9 +67,12 @@ class Deploys implements Workload {
   }
 
   async prepare(client: VirtualClient): Promise<void> {
-    const hasFlaw = this.#run.random("flaw").below(6) === 0;
+    // Waiting a minute for the timer takes as long as ten runs.
+    const isRetryQuick = this.#run.config.lowLimits?.["app.timerRetryMs"] !== undefined;
+    const hasFlaw = this.#run.random("flaw").below(isRetryQuick ? 2 : 32) === 0;
     await this.#deploy({ mark: ++this.#mark, ...(hasFlaw ? { flaw: "timer" } : {}) }, PATIENT.timeoutMs!);
-    await client.room(marks).at(this.#ids[0]!, PATIENT).touch({ peer: this.#ids[1]!, timerMs: 0 });
+    await client.room(marks).at(IDLE_ROOM, PATIENT).touch({ peer: this.#ids[0]!, timerMs: 0 });
+    this.#first = await this.#operate((operator) => queryCode(operator, MAIN_GROUP, { kind: "whole" }, PATIENT));
     this.#orders.start();
   }
 
@@ -115,6 +122,7 @@ class Deploys implements Workload {
       return outcome === "ok" ? "" : "no deploy succeeds";
     });
     await this.#requireRefusal(run.random("refusal").pick(["migration", "load"] as const));
+    await this.#installLate(client);
     await this.#checkRooms(client, this.#mark);
     await this.#orders.verify(client);
   }
@@ -124,28 +132,33 @@ class Deploys implements Workload {
     if (isBackup) await this.#orders.verifyCopy(client);
   }
 
-  async #deploy(release: Release, timeoutMs: number): Promise<void> {
+  #operate<T>(work: (operator: VirtualClient) => Promise<T>): Promise<T> {
     const operator = this.#connectOperator();
-    const { clock } = operator.process;
+    return work(operator).finally(() => operator.close());
+  }
+
+  /** Sends what a deposed leader may still have under way: its copy of an earlier deploy. */
+  async #installLate(client: VirtualClient): Promise<void> {
+    const { group } = await client.client.groups.locate(APP_MACHINE, `marks/${IDLE_ROOM}`, PATIENT);
+    const first = this.#first!;
+    const id = await this.#operate((operator) => callCode(operator, group, { kind: "install", ...first }, PATIENT));
+    if (id <= first.id) this.#run.fail("U2", `group ${group} has returned to deploy ${id}`);
+  }
+
+  #deploy(release: Release, timeoutMs: number): Promise<void> {
     // The flaw of a load shows only on the nodes, as with another version of Node.
     const app = loadRelease(JSON.stringify(release.flaw === "load" ? { mark: release.mark } : release));
     const [bundle, options] = [
       { file: "app.ts", code: JSON.stringify(release), app },
       { force: false, timeoutMs },
     ];
-    try {
-      const { behind } = await applyDeploy(
-        operator,
-        clock,
-        bundle,
-        await planDeploy(operator, clock, bundle, options),
-        options,
-      );
+    return this.#operate(async (operator) => {
+      const { clock } = operator.process;
+      const plan = await planDeploy(operator, clock, bundle, options);
+      const { behind } = await applyDeploy(operator, clock, bundle, plan, options);
       if (behind.length > 0)
         throw new QuorateError("DEADLINE", "applied", `group ${behind[0]!.group} has not switched`);
-    } finally {
-      await operator.close();
-    }
+    });
   }
 
   async #see(id: string, ask: () => Promise<number>): Promise<number> {
@@ -174,7 +187,7 @@ class Deploys implements Workload {
 
   async #checkRooms(client: VirtualClient, mark: number): Promise<void> {
     const run = this.#run;
-    const rooms = this.#ids.map((id) => client.room(marks).at(id, PATIENT));
+    const rooms = [...this.#ids, IDLE_ROOM].map((id) => client.room(marks).at(id, PATIENT));
     for (const marked of rooms) {
       const [found, { passed }] = [await marked.mark(), await marked.read()];
       if (found !== mark)
