@@ -25,7 +25,11 @@ function run(words: string, input = "") {
 }
 
 test("the program on the page on keyspaces prints what it says, in a cluster that had no keyed groups", async () => {
-  const { code, stdout, stderr } = await runExample(folder.path, examplesOf("guide/keyspaces.md")[0]!, cluster.endpoints);
+  const { code, stdout, stderr } = await runExample(
+    folder.path,
+    examplesOf("guide/keyspaces.md")[0]!,
+    cluster.endpoints,
+  );
   assert.equal(code, 0, stderr);
   assert.equal(stdout, "2027/1\n2027/2\n[ '1', 'unread' ]\n[ 'mail', 'orders' ]\nann\n");
 });

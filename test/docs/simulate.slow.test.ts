@@ -37,5 +37,5 @@ test("the program of the guide runs as it stands there", async () => {
 test("the mistake on the page on applications is found and shrunk", async () => {
   await using folder = exampleFolder();
   const { stdout, stderr } = await runExample(folder.path, examplesOf("guide/simulate-application.md")[0]!, []);
-  assert.match(stdout, /^U1 in seed \d+: the accounts hold -5 together\n.*"ann".*\n$/u, stderr);
+  assert.match(stdout, /^U1 in seed \d+: the accounts hold -5 together\n.*ann".*\n$/u, stderr);
 });

@@ -9,7 +9,11 @@ const page = readFileSync(new URL("../../docs/low-level/testing-your-machine.md"
 
 test("the machines on the page on testing a machine pass their suites", async () => {
   await using folder = exampleFolder();
-  const { code, stdout, stderr } = await runExample(folder.path, examplesOf("low-level/testing-your-machine.md").join("\n"), []);
+  const { code, stdout, stderr } = await runExample(
+    folder.path,
+    examplesOf("low-level/testing-your-machine.md").join("\n"),
+    [],
+  );
   assert.equal(code, 0, stdout + stderr);
   for (const name of ["queue", "stock"])
     assert.match(stdout, new RegExp(`${name}: a command that throws leaves the state unchanged`));

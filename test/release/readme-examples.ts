@@ -61,9 +61,11 @@ export function testReadme(installed: () => Installed): void {
 
     test("the programs run and print what their pages say", async () => {
       const { cluster, folder } = installed();
-      const [tour, counter, rooms, ...others] = ["README.md", "docs/low-level/your-own-machine.md", "docs/low-level/keyed.md"].flatMap(
-        (page) => blocks(page, "js"),
-      );
+      const [tour, counter, rooms, ...others] = [
+        "README.md",
+        "docs/low-level/your-own-machine.md",
+        "docs/low-level/keyed.md",
+      ].flatMap((page) => blocks(page, "js"));
       assert.ok(tour !== undefined && counter !== undefined && rooms !== undefined && others.length === 0);
       const list = JSON.stringify(cluster.endpoints.split(","));
       writeFileSync(join(folder, "tour.mjs"), tour.replace(/connect\(\[[^\]]*\]\)/, `connect(${list})`));

@@ -77,6 +77,11 @@ describe("the release, installed alone into an empty folder", () => {
     assert.deepEqual(findBrokenLinks(root, ["README.md", ...pages]), []);
   });
 
+  test("has nothing to build when npm links it into the folder that init has written", async () => {
+    const prepared = await runIn(join(folder, "node_modules/quorate"), "npm", "run", "prepare");
+    assert.equal(prepared.code, 0, prepared.stderr);
+  });
+
   test("has its licence, no sources, and needs no build tool", () => {
     const files = readdirSync(join(folder, "node_modules/quorate")).filter((name) => !name.endsWith(".md"));
     const folders = ["bin", "deploy", "dist", "docs", "examples"];

@@ -37,7 +37,8 @@ Run it again with further nodes in --peers to add theirs. Folders that exist are
 --renew. A running node uses a renewed certificate within a second after its files have changed.
 No certificate is valid for longer than the authority, which lasts ten years.`;
 
-const REPLACE_AUTHORITY = 'Make a new one in another --folder, as "Replace the authority" in docs/operating/security.md explains';
+const REPLACE_AUTHORITY =
+  'Make a new one in another --folder, as "Replace the authority" in docs/operating/security.md explains';
 const PRIVATE = { mode: 0o600 };
 
 /** Adds the command `quorate certs`, which makes the certificates of a cluster. */

@@ -142,3 +142,14 @@ test("jobs that one transaction has put into the queue complete each by itself",
   await stop();
   assert.equal(await q.room(sent).at("all").read(), 2);
 });
+
+test("a schedule refuses options behind its function, where its signal would be ignored", async (t) => {
+  const { q } = await startApp(t, { mails, sent });
+  const late = { signal: AbortSignal.abort() };
+  await assert.rejects(
+    q.schedule("late", { cron: "* * * * *", timeZone: "UTC" }, () => undefined, late),
+    {
+      code: "BAD_OPTION",
+    },
+  );
+});

@@ -51,7 +51,11 @@ export function appMethods(
     room: (room) => roomsClient(rooms(), requireKind("room", room)) as never,
     table: (table) => tableClient(table, tenantsOf(table), transact) as never,
     queue: (queue) => queueClient(connection(), requireKind("queue", queue)),
-    schedule: (name, options, run) => schedule(connection(), name, options, run),
+    async schedule(name, options, run, ...more: readonly unknown[]) {
+      if (more.length > 0)
+        throw misuse("schedule takes its options before its function, as in { cron, timeZone, signal }.");
+      return schedule(connection(), name, options, run);
+    },
     async transact(run, options = {}) {
       argument.checkArguments("transact", TRANSACT_ARGUMENTS, [run, options]);
       const { idempotencyKey: key } = options;

@@ -22,7 +22,7 @@ export function participantOf<Command, Result, View, Condition>(
   if (participant !== undefined)
     throw misuse(`${method}: the target stems from another connection. Get it from the one that runs the transaction.`);
   throw misuse(
-    `${method}: the target must be a room or a keyspace. q.kv, locks and machines without keys cannot take part.`,
+    `${method}: the target must be a keyspace, or a room of a keyed machine. For the rooms and tables of an application, use tx.room and tx.table in transact. q.kv, locks and machines without keys cannot take part.`,
   );
 }
 

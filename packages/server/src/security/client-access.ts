@@ -145,7 +145,8 @@ function describe(permission: Permission): string {
       const use = permission.rooms();
       const machine = `the state machine "${permission.name}"`;
       if (use === null || use.role === "locate") return machine;
-      if (permission.name === APP_MACHINE) return `the rooms ${JSON.stringify(use.prefix)} (--${use.role}-room)`;
+      if (permission.name === APP_MACHINE)
+        return `the rooms ${JSON.stringify(use.prefix)} (--${use.role}-room, or a new token with --app FILE)`;
       const rooms = JSON.stringify(`${permission.name}/${use.prefix}`);
       return `${machine}, nor ${use.role === "read" ? "reading" : "writing"} ${rooms} (--${use.role}-room)`;
     }
@@ -154,7 +155,7 @@ function describe(permission: Permission): string {
     case "metrics":
       return "the metrics";
     case "tenant":
-      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces`;
+      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces (--read-keyspace or --write-keyspace)`;
     case "read-keyspace":
     case "write-keyspace": {
       const role = permission.role === "read-keyspace" ? "read" : "write";

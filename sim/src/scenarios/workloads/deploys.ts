@@ -132,9 +132,13 @@ class Deploys implements Workload {
     if (isBackup) await this.#orders.verifyCopy(client);
   }
 
-  #operate<T>(work: (operator: VirtualClient) => Promise<T>): Promise<T> {
+  async #operate<T>(work: (operator: VirtualClient) => Promise<T>): Promise<T> {
     const operator = this.#connectOperator();
-    return work(operator).finally(() => operator.close());
+    try {
+      return await work(operator);
+    } finally {
+      await operator.close();
+    }
   }
 
   /** Sends what a deposed leader may still have under way: its copy of an earlier deploy. */
