@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { actorsMachine } from "@quorate/sdk";
+import { RESULT_LIFETIME_MS } from "../../packages/actor/src/machine/results.ts";
 import { COUNTER, SESSION_MS, setUp } from "./setup.ts";
 
 test("Q1: another worker takes over within the session lifetime, with the state and a higher token", async (t) => {
@@ -110,6 +111,21 @@ test("Q2: a late copy changes nothing after its result was released, or dropped 
   }
   ann.client.process.clocks.jumpWallClock(-3_600_000);
   assert.equal(await ann.call(1), 113, "a caller whose clock is behind gets a new stamp");
+});
+
+test("a caller whose clock is behind loses one call to a missing reply, and not every later one", async (t) => {
+  const { world, startWorker, startCaller, nextFates } = await setUp(t);
+  await startWorker("a");
+  await startCaller().call(1);
+  world.time.skip(RESULT_LIFETIME_MS.value);
+  await startCaller().call(1);
+  const { client, call } = startCaller();
+  client.process.clocks.jumpWallClock(-3_600_000);
+  const lost = { requestMs: Infinity, replyMs: 1, resetMs: 1 };
+  nextFates(lost);
+  await assert.rejects(call(10), { code: "RELEASED", outcome: "unknown" });
+  nextFates(lost);
+  assert.equal(await call(100), 102);
 });
 
 test("a caller whose clock is far ahead leaves no stamp that would bar others", async (t) => {

@@ -211,12 +211,13 @@ export class ActorCaller {
 
   /** Only a call that has certainly not run may get another stamp. */
   #restamp(call: Call, stampMs: number): void {
+    // Even if this call fails. Otherwise each later one would too, while the first worker that it tries is unreachable.
+    this.#stampOffsetMs = stampMs - this.#parts.clock.wallMs();
     if (call.isInDoubt) {
       const reason = "The actor no longer remembers whether it has saved this call. Read its state to find out.";
       throw callError(call, "RELEASED", reason);
     }
     call.stampMs = stampMs;
-    this.#stampOffsetMs = stampMs - this.#parts.clock.wallMs();
   }
 
   #noteOwner(storedKey: string, url: string): void {
