@@ -66,7 +66,24 @@ test("a node of an older release, which reports no leaders, gets no node request
   const w = world();
   const ask = w.client.askNode("fake://1", "load", new Uint8Array(0));
   assert.deepEqual(await failureOf(w, ask, 1000), ["BAD_COMMAND", "not-applied"]);
-  assert.deepEqual(w.cluster.frames, []);
+  assert.deepEqual(
+    w.cluster.frames.map(({ frame }) => frame.kind),
+    ["ping"],
+  );
+});
+
+test("a node that falls silent after its hello is not taken for an older release, and another one is asked", async () => {
+  const { nodes, clock, client } = scriptedClient();
+  const result = track(client.askNode(null, "load", NO_BYTES));
+  await clock.settle();
+  nodes.at(1).open([1, 2]);
+  await clock.pass(600);
+  assert.equal(result.state, "pending");
+  const other = nodes.at(2).open([1, 2]).report({ 1: 2 });
+  await clock.settle();
+  other.reply(other.last("node-request"));
+  await clock.settle();
+  assert.equal(result.state, "done");
 });
 
 test("if a connection breaks, only requests that may have changed something have an unknown outcome", async () => {
@@ -147,6 +164,7 @@ test("only a node request waits for the report that shows a new release, for hed
   track(client.snapshotPart(AT, PLACE));
   await clock.pass(1000);
   const node = nodes.at(1).open();
+  node.answersPings = true;
   await clock.pass(249);
   assert.deepEqual([result.state, node.sent("snapshot").length], ["pending", 1]);
   await clock.pass(1);

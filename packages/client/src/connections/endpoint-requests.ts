@@ -239,7 +239,7 @@ export class EndpointRequests {
   sendOrDial(): void {
     for (const request of [...this.#openRequests]) {
       if (request.state === "sent") continue;
-      if (request.suitsAnyNode && request.link?.isHeld === true)
+      if (request.suitsAnyNode && request.link?.isBypassed === true)
         Object.assign(request, { link: null, state: "waiting" });
       const link = (request.link ??= this.#replicas.choose());
       if (link === null || link.isLeft) continue;
@@ -264,10 +264,11 @@ export class EndpointRequests {
     }
     if (request.needsNewRelease && link.leaders === null) {
       // A node reports the leaders right after its first message. If it has not done so by now, its
-      // release is too old.
+      // release is too old, or it has fallen silent. Only a pong tells these apart.
       const { clock, limits, wakeAt } = this.#options;
       const reportDueMs = link.openedMs + limits.hedgeMs;
       if (clock.nowMs() < reportDueMs) return wakeAt(reportDueMs);
+      if (!link.requireIntroduction()) return;
       return request.fail("BAD_COMMAND", "its release does not know such requests");
     }
     request.state = "sent";
