@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readWholeImage } from "@quorate/machine";
 import { POSITIONS } from "@quorate/ranges";
+import { rangesImage, restoreRanges } from "../../../../packages/machine/src/system/transactions/ranges-image.ts";
 import { accessesOf, RangesState } from "../../../../packages/machine/src/system/transactions/ranges-state.ts";
 import { reading, span, writing } from "./spans.ts";
 
@@ -207,4 +209,13 @@ test("claims, pauses and uploads expire at their time", () => {
     state.expire(dueMs);
   }
   assert.equal(state.dueMs(), Infinity);
+});
+
+test("an upload is the same after a restore", () => {
+  const version = 2;
+  const state = stateWith();
+  state.uploads.set("u", { untilMs: 2_000, pieces: [Uint8Array.of(1)] });
+  const restore = restoreRanges(version, ({ uploads }) => uploads);
+  restore.push(readWholeImage(rangesImage(state, version, 1)));
+  assert.deepEqual(restore.end(), state.uploads);
 });

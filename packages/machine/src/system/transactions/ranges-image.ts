@@ -147,7 +147,7 @@ function addItem(state: RangesState, item: Item): unknown {
     case "claim":
       return state.claims.restore(item);
     case "upload":
-      return state.uploads.set(item.id, item);
+      return state.uploads.set(item.id, { untilMs: item.untilMs, pieces: item.pieces });
     case "pause":
       return state.pauses.set(item.id, item.untilMs);
     case "receipt":
