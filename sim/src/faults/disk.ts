@@ -107,8 +107,11 @@ function createDamageFault(what: string, strike: (hit: FaultTargets) => void): F
   return {
     strike: (hit) => {
       const { cluster, node } = hit;
+      const wasLost = cluster.dataLossGuard.isLost(node.id, node.incarnation);
       if (!cluster.dataLossGuard.tryLose(node)) return MISSED;
       strike(hit);
+      // A node that is down has no write to spoil. Nobody would repair or replace its intact disk.
+      if (!wasLost && !node.supervisor.hasDamage) cluster.dataLossGuard.repaired(node);
       return () => {
         node.kill();
         node.supervisor.start();

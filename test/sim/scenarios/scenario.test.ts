@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { runOnce } from "@quorate/sim";
 import { caseOf, namedPlanOf, planOf } from "../../../sim/src/scenarios/draw.ts";
 import { SCENARIOS } from "../../../sim/src/scenarios/index.ts";
+import { awaitRecovery } from "../../../sim/src/scenarios/recovery.ts";
 import { runScenario } from "../../../sim/src/scenarios/scenario.ts";
 import { WORKLOADS } from "../../../sim/src/scenarios/workloads/index.ts";
 
@@ -39,6 +40,24 @@ test("a fault that aims at a step strikes there, and counts as a meeting", async
   assert.equal(violation, null);
   assert.match(faultLines.get(0), /at decide, node \d is killed/u);
   assert.ok(coverage["met decide under kill"] > 0);
+});
+
+test("a write that is lost on a node which is down leaves no disk to replace", async () => {
+  const { config } = caseOf(SEED, namedPlanOf("one-site", SEED));
+  const fault = { kind: "lost-write", gapMs: 0, forMs: 100, node: 1, peer: 0, randomBits: 0 };
+  const scenario = {
+    async run(run) {
+      const cluster = await run.startCluster({ nodes: 3 });
+      await cluster.connect().kv.put("key", "value");
+      cluster.dataLossGuard.lossesMax = 1;
+      cluster.node(2).kill();
+      await run.disturb({ ms: 200, clusters: [cluster] });
+      await awaitRecovery(cluster);
+    },
+  };
+  const { faultLines, violation } = await runScenario(scenario, config, SEED, [fault]);
+  assert.match(faultLines.get(0), /disk of node 2/u);
+  assert.equal(violation, null);
 });
 
 test("an error, an endless wait and a real clock in a scenario are violations", async () => {
