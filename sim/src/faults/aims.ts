@@ -148,6 +148,19 @@ const EVENTS: Readonly<Record<string, Aim>> = {
     gapMs: 200,
     seconds: 3,
   },
+  "removed replica deleted its data": {
+    ...QUIET,
+    ...THREE_VOTERS,
+    // Only a keyed group deletes a replica. Each fault needs all three voters back.
+    kinds: ["candidate-removed"],
+    groups: 3,
+    hasControllers: false,
+    leaseMs: 0,
+    snapshotBytesPerSecond: 1024 * 1024,
+    faultsFromMs: 800,
+    gapMs: 400,
+    seconds: 5,
+  },
   "torn end of a log discarded": { ...WRITING, ...SERVING, kinds: ["power-loss"], gapMs: 300, seconds: 4 },
   "power lost while a file was created": {
     ...WRITING,
@@ -240,6 +253,14 @@ const EVENTS: Readonly<Record<string, Aim>> = {
   "backup saved during faults": { ...SERVING, ...KEYED, kinds: ["delay"], backupClients: 1, seconds: 5, weight: 0 },
   "group spread over more zones": { ...PLACED, kinds: ["pause"], placementZones: 3, seconds: 2 },
   "replica replaced by the controller": { ...PLACED, kinds: ["members-remove"], placementZones: 0 },
+  "node with a wiped disk serves again": { ...PLACED, kinds: ["wipe"], placementZones: 0, spares: 0 },
+  "log time continued by another leader": {
+    ...BUSY,
+    ...THREE_VOTERS,
+    kinds: ["wall-jump", "wall-jump", "wall-jump", "wall-jump", "transfer"],
+    gapMs: 50,
+    seconds: 2,
+  },
   "group served while group 1 had no quorum": {
     ...QUIET,
     kinds: ["newcomer-removed", "members-return", "power-loss"],

@@ -240,13 +240,13 @@ const CANDIDATE_RETURN_MS = 2000;
 const CANDIDATE_VOTERS_MIN = 3;
 
 /**
- * Makes the leader step down, and cuts off the next candidate when it sends its prepare messages.
+ * Makes the leader step down or hand over, and cuts off the next candidate when it sends its prepare messages.
  * The operator then removes the candidate, and adds it again after it has left. So a node returns
  * that has promised a ballot of which no other member knows.
  */
 export const candidateRemoved: ModelFault = {
   strike: (hit) => {
-    const { cluster, group } = hit;
+    const { cluster, group, node } = hit;
     const { operator } = group;
     if (operator.targetVoterIds().length < CANDIDATE_VOTERS_MIN) return DO_NOTHING;
     let undo = DO_NOTHING;
@@ -259,11 +259,13 @@ export const candidateRemoved: ModelFault = {
           undo = removeUnheard(hit, candidate);
       },
     );
-    operator.stepDown();
+    // The first node to campaign by itself usually has the lowest ballot, which that of the next leader then hides.
+    if (node !== operator.leader() && operator.targetVoterIds().includes(node.id)) operator.transferTo(node.id);
+    else operator.stepDown();
     return () => undoAll(disarm, undo)();
   },
   durationMs: ({ forMs }) => CANDIDATE_RETURN_MS + forMs,
-  describe: ({ ofGroup }) => `the leader${ofGroup} steps down; the next candidate is cut off, removed and added again`,
+  describe: ({ ofGroup }) => `the leader${ofGroup} resigns; the next candidate is cut off, removed and added again`,
 };
 
 /** Cuts a voter off until the operator has removed it, and adds it again after it has left. */
@@ -279,6 +281,8 @@ function removeUnheard({ cluster, group: { id: group, operator } }: ModelTargets
   });
   const check = (): void => {
     if (isOver) return;
+    // A candidate repeats its prepare messages, which would reveal its ballot once the links heal.
+    node.process?.enter(() => node.replicaOf(group)?.stepDown());
     if (!operator.isMember(node.id)) {
       heal();
       // A removed replica of group 1 keeps running.

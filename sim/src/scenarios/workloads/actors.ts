@@ -85,8 +85,9 @@ class Actors implements Workload {
     await run.world.sleep(2000);
     if (random.pick([false, true])) await this.#workers.wallOff(random.below(2));
     for (const key of KEYS) {
-      const error = await this.#call(this.#callers[1]!, key, "read", HEALED_MS);
-      if (error !== null) run.fail("K1", `after healing: ${error.message}`);
+      await this.#callHealed(this.#callers[1]!, key, "add");
+      // The hermit still reaches a worker that was walled off, which has not heard of its successor.
+      await this.#callHealed(this.#workers.hermit, key, "read");
     }
     const raisers = [...this.#workers.lastStates.values()].flat();
     for (const [number, allowed] of this.#effects.entries()) {
@@ -95,6 +96,13 @@ class Actors implements Workload {
         run.fail("Y9", `call ${number} took effect ${times} times, not ${allowed.join(" or ")}`);
     }
     this.#history.judge(run, "Y9", counterModel);
+  }
+
+  async #callHealed(client: VirtualClient, key: string, kind: CounterMessage): Promise<void> {
+    let error = await this.#call(client, key, kind, HEALED_MS);
+    // Behind a wall, the first attempt has no reply. With a wrong clock, that costs one call (actor rule 2).
+    if (error?.code === "RELEASED") error = await this.#call(client, key, kind, HEALED_MS);
+    if (error !== null) this.#run.fail("K1", `after healing: ${error.message}`);
   }
 
   async #call(
