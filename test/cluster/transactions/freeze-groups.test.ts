@@ -67,6 +67,15 @@ test("a node that falls silent during the pause delays it by less than a second"
   assert.ok(clock.nowMs() < 1_000);
 });
 
+test("a change of leader during the pause does not make it wait for a silent node", async () => {
+  const { cluster, clock, freeze } = start();
+  cluster.on[FREEZE_TOPIC] = (request) =>
+    request.at === 1 ? gate() : clock.nowMs() < 150 ? failure("NO_LEADER") : frozen(request);
+  assert.deepEqual((await freeze([2]))[0], { endpoint: "node:2", slot: 10 });
+  assert.ok(clock.nowMs() < 1_000);
+  assert.equal(clock.timers, 0);
+});
+
 test("each node is asked to freeze a group, silent ones last, and after a failure the groups are resumed", async () => {
   for (const [error, expected, asked] of [
     [failure("NO_LEADER"), { code: "NO_REPLICA" }, "freeze-group@2 freeze-group@3 freeze-group@1"],

@@ -1,4 +1,5 @@
 import { type Clock, QuorateError } from "@quorate/base";
+import { pause as sleep } from "@quorate/client";
 import { PATIENCE_MS_MAX, type RangesCommand } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -11,6 +12,7 @@ const PAUSE_MS_MIN = 5_000;
 const PAUSE_ROUNDS = 4;
 /** If a node takes longer than this part of the pause to freeze a group, the next one is asked as well. */
 const HEDGE_SHARE = 1 / 8;
+const RETRY_MS = 100;
 
 /** Where the snapshot of a group can be downloaded. */
 export interface FrozenGroup {
@@ -92,7 +94,8 @@ function freeze(
 ): Promise<FrozenGroup> {
   const known = client.endpoints().map(({ endpoint }) => endpoint);
   const unasked = [...rankSources(sources, known, group)];
-  const reasons: string[] = [];
+  const reasons = new Map<string, string>();
+  const ended = new AbortController();
   let cancelHedge = (): void => undefined;
   const frozen = new Promise<FrozenGroup>((resolve, reject) => {
     const ask = async (endpoint: string): Promise<void> => {
@@ -101,14 +104,19 @@ function freeze(
         resolve({ endpoint, slot: freezeCodec.decode(answer) });
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
-        reasons.push(error.message);
-        askNext();
+        const isFirst = !reasons.has(endpoint);
+        reasons.set(endpoint, error.message);
+        if (isFirst) askNext();
+        if (error.code !== "NO_LEADER") return;
+        // While the leader changes, all running nodes refuse. A silent one would then keep the groups paused.
+        await sleep(clock, RETRY_MS, ended.signal);
+        if (!ended.signal.aborted) await ask(endpoint);
       }
     };
     const askNext = (): void => {
       cancelHedge();
-      if (reasons.length === known.length) {
-        const message = `no node froze the state of group ${group}. ${reasons.join("; ")}`;
+      if (reasons.size === known.length) {
+        const message = `no node froze the state of group ${group}. ${[...reasons.values()].join("; ")}`;
         return reject(new QuorateError("NO_REPLICA", "not-applied", message));
       }
       const endpoint = unasked.shift();
@@ -120,6 +128,7 @@ function freeze(
   });
   return frozen.finally(() => {
     unasked.length = 0;
+    ended.abort();
     cancelHedge();
   });
 }
