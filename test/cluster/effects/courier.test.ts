@@ -165,6 +165,17 @@ function startForgetting(counts: readonly number[], state: object = {}) {
   return run;
 }
 
+test("rule 48: the receipt of an effect that a failover may have lost stays while an earlier one is pending", async () => {
+  const { clock, cluster } = startForgetting([3]);
+  const [delivered, pending, lost, afterFailover] = [90, 100, 200, 1_000_000_150];
+  cluster.on.finished = { ids: [delivered, lost, afterFailover], pending: 1, revision: afterFailover + 1 };
+  cluster.on.list = { effects: [effect(pending)], revision: afterFailover + 2 };
+  await clock.until(() => cluster.sent.length > 0);
+  const [{ ids, asOf }] = cluster.take("forget");
+  assert.deepEqual(ids, [delivered, afterFailover]);
+  assert.equal(asOf, afterFailover + 2);
+});
+
 test("receipts are deleted without a pause while they pile up, and otherwise wait for a lagging standby", async () => {
   const withStandby = { membership: membershipOf([1], { standby: { mode: "performance", arbiter: "" } }) };
   for (const [counts, state, isStored, answer, expected] of [

@@ -21,6 +21,7 @@ import {
   type MachineDefinition,
   type PendingEffect,
   QUEUE,
+  REVISION_JUMP,
   routeOf,
   type Shape,
   waitingLaneOf,
@@ -234,7 +235,7 @@ export class Courier {
     const { group } = this.#replica;
     for (;;) {
       const receipts = await queryEffects(quorate, group, { kind: "receipts", group: source }, CALL);
-      const { ids, revision } = await queryEffects(quorate, source, { kind: "finished", ids: receipts.ids }, CALL);
+      const { ids, revision } = await findNeedless(quorate, source, receipts.ids);
       if (ids.length === 0) return true;
       const isPile = ids.length >= PILE_RECEIPTS.value;
       // After a failover, the source could otherwise send them again. But a standby may be down for days.
@@ -244,6 +245,21 @@ export class Courier {
       if (result !== "done" || !isPile) return true;
     }
   }
+}
+
+/** Returns the receipts that no effect of `source` needs, as of its `revision` (rule 48). */
+async function findNeedless(
+  quorate: Quorate,
+  source: number,
+  receipts: readonly number[],
+): Promise<{ readonly ids: readonly number[]; readonly revision: number }> {
+  // An effect that a failover has lost looks finished, but its receipt also covers the earlier ones of its channel.
+  const { ids, revision, pending } = await queryEffects(quorate, source, { kind: "finished", ids: receipts }, CALL);
+  const mayBeLost = (id: number): boolean => id < revision - REVISION_JUMP / 2;
+  if (pending === 0 || !ids.some(mayBeLost)) return { ids, revision };
+  const listed = await queryEffects(quorate, source, { kind: "list", after: 0, onlyFailed: false }, CALL);
+  const oldestId = listed.effects[0]?.id ?? Infinity;
+  return { ids: ids.filter((id) => !mayBeLost(id) || id < oldestId), revision: listed.revision };
 }
 
 async function send(caller: Caller, delivery: Delivery): Promise<EffectsResult> {

@@ -6,7 +6,7 @@ import { decodeRecord } from "./composite-image.ts";
 export const TIMELINE_ACTIVATION = "@timeline";
 
 /** More changes than a group that was cut off can apply in a day. */
-const REVISION_JUMP = 1_000_000_000;
+export const REVISION_JUMP = 1_000_000_000;
 
 /** How a log continues after a failover (standby rule 10). */
 export interface TimelineStart {
