@@ -67,14 +67,15 @@ test("a node that falls silent during the pause delays it by less than a second"
   assert.ok(clock.nowMs() < 1_000);
 });
 
-test("a change of leader during the pause does not make it wait for a silent node", async () => {
-  const { cluster, clock, freeze } = start();
-  cluster.on[FREEZE_TOPIC] = (request) =>
-    request.at === 1 ? gate() : clock.nowMs() < 150 ? failure("NO_LEADER") : frozen(request);
-  assert.deepEqual((await freeze([2]))[0], { endpoint: "node:2", slot: 10 });
-  assert.ok(clock.nowMs() < 1_000);
-  assert.equal(clock.timers, 0);
-});
+for (const code of ["NO_LEADER", "OVERLOADED", "TOO_STALE"] as const)
+  test(`a brief ${code} of all running nodes does not make the pause wait for a silent one`, async () => {
+    const { cluster, clock, freeze } = start();
+    cluster.on[FREEZE_TOPIC] = (request) =>
+      request.at === 1 ? gate() : clock.nowMs() < 150 ? failure(code) : frozen(request);
+    assert.deepEqual((await freeze([2]))[0], { endpoint: "node:2", slot: 10 });
+    assert.ok(clock.nowMs() < 1_000);
+    assert.equal(clock.timers, 0);
+  });
 
 test("each node is asked to freeze a group, silent ones last, and after a failure the groups are resumed", async () => {
   for (const [error, expected, asked] of [

@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, type Code, QuorateError } from "@quorate/base";
 import { pause as sleep } from "@quorate/client";
 import { PATIENCE_MS_MAX, type RangesCommand } from "@quorate/machine";
 import { MAIN_GROUP } from "@quorate/ranges";
@@ -12,6 +12,7 @@ const PAUSE_MS_MIN = 5_000;
 const PAUSE_ROUNDS = 4;
 /** If a node takes longer than this part of the pause to freeze a group, the next one is asked as well. */
 const HEDGE_SHARE = 1 / 8;
+const PASSING_REFUSALS: ReadonlySet<Code> = new Set(["NO_LEADER", "OVERLOADED", "TOO_STALE"]);
 const RETRY_MS = 100;
 
 /** Where the snapshot of a group can be downloaded. */
@@ -107,8 +108,8 @@ function freeze(
         const isFirst = !reasons.has(endpoint);
         reasons.set(endpoint, error.message);
         if (isFirst) askNext();
-        if (error.code !== "NO_LEADER") return;
-        // While the leader changes, all running nodes refuse. A silent one would then keep the groups paused.
+        if (!PASSING_REFUSALS.has(error.code)) return;
+        // All running nodes may refuse, as while the leader changes. A silent one would then keep the groups paused.
         await sleep(clock, RETRY_MS, ended.signal);
         if (!ended.signal.aborted) await ask(endpoint);
       }
