@@ -9,6 +9,7 @@ import { Follower } from "./acceptor/follower.ts";
 import { must } from "./invariants.ts";
 import { Leadership } from "./leader/leadership.ts";
 import { forgetLongLeases, longestGrantMs } from "./reads/lease-length.ts";
+import { EAGER_TOKEN } from "./reads/read-index.ts";
 import { RemovalNotifier } from "./membership/leaving.ts";
 import type { Members, MembershipEpoch } from "./membership/members.ts";
 import type { Message, Sender } from "./message.ts";
@@ -154,6 +155,10 @@ class PaxosEngine implements Engine, EngineActions {
       core.reads.addForwarded(token, core.nowMs);
       core.send([this.election.leader], { kind: "read-request", token });
     } else core.reads.queueAnswer(token, -1, Infinity);
+  }
+
+  followEagerly(isEager: boolean): void {
+    if (!this.isPaused) this.follower.followEagerly(isEager);
   }
 
   persisted(seq: number, unit: number): void {
@@ -474,6 +479,7 @@ class PaxosEngine implements Engine, EngineActions {
       case "learn":
         return this.catchUp.onLearn(peer, message);
       case "read-request":
+        if (message.token === EAGER_TOKEN) return leadership?.accepts?.awaitChoice(peer.acceptedTo);
         if (leadership?.isOpen && core.reads.count < core.config.limits.readsMax)
           return leadership.read(message.token, peer.node, from.life, false);
         return core.send([peer.node], { kind: "read-bound", life: from.life, token: message.token, bound: -1 });

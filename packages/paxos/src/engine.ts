@@ -104,6 +104,11 @@ export interface Engine {
    */
   read(token: number, mayUseLease: boolean): void;
   /**
+   * While `isEager`, a follower asks its leader to say at once when the entries that it has voted for are chosen.
+   * Otherwise, it learns that from the next `accept` or heartbeat.
+   */
+  followEagerly?(isEager: boolean): void;
+  /**
    * Reports that the records of all outputs up to number `seq` (`Output.seq`) are durable, in write
    * unit `unit` or an earlier one. A write unit is one synced write of the host's log.
    */

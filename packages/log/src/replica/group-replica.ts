@@ -346,6 +346,7 @@ export class GroupReplica implements Replica {
     inbox.deliver(this.#engine);
     if (!isShort) fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     if (!isShort) this.#parts.admission.followSpace(this.#parts.requests);
+    this.#engine.followEagerly?.(this.#parts.watches.isAwaited || this.#parts.reads.awaitsRevision);
     rounds.run(nowMs);
     const isSameLeadership = view.leader === this.#lastLeader && batcher.openBallot === openBallot;
     if (!isShort || !isSameLeadership || view.chosenTo !== chosenTo || applier.appliedTo !== appliedTo) {

@@ -223,6 +223,14 @@ export class Reads {
     this.#confirmedRounds = postponedRounds;
   }
 
+  /** Whether a read waits for a revision that this replica has not applied. */
+  get awaitsRevision(): boolean {
+    return (
+      this.#sessionReads.length > 0 &&
+      this.#sessionReads.some((read) => read.minRevision > this.#context.composite().revision)
+    );
+  }
+
   /** Whether there are reads for which no read index was requested yet. */
   get hasUnrequestedReads(): boolean {
     return this.#newLinearizableReads.length > 0 || this.#newLeaseReads.length > 0;

@@ -12,6 +12,9 @@ import { queryError } from "./reads.ts";
  */
 const MISSING_ENTRY_MS_MAX = 2_000;
 
+/** Every node watches this machine all the time, and is in no hurry. */
+const BACKGROUND_MACHINE = "quorate.catalog";
+
 interface PendingWatch {
   readonly minRevision: number;
   readonly machine: string;
@@ -74,6 +77,7 @@ export class Watches {
   readonly #limits: LogLimits;
   readonly #callbacks: CallbackQueue;
   readonly #liveWatches = new Set<LiveWatch>();
+  readonly #urgentWatches = new Set<LiveWatch>();
   #pending: PendingWatch[] = [];
   #watchesWithNewEvents: LiveWatch[] = [];
   /** The chosen slot that this replica last requested from a peer, and when it first did so. */
@@ -90,6 +94,11 @@ export class Watches {
 
   get count(): number {
     return this.#liveWatches.size;
+  }
+
+  /** Whether somebody waits for this replica to apply entries. */
+  get isAwaited(): boolean {
+    return this.#urgentWatches.size > 0 || this.hasPending;
   }
 
   /** Whether a watcher waits for its revision. */
@@ -165,6 +174,7 @@ export class Watches {
 
   removeWatch(watch: LiveWatch): void {
     this.#liveWatches.delete(watch);
+    this.#urgentWatches.delete(watch);
   }
 
   #openReady(composite: Composite, nowMs: number): void {
@@ -189,6 +199,7 @@ export class Watches {
       return this.#callbacks.refuse(pending.done, queryError(pending.machine, thrown));
     }
     this.#liveWatches.add(watch);
+    if (pending.machine !== BACKGROUND_MACHINE) this.#urgentWatches.add(watch);
     this.#callbacks.add(pending.done, null, watch);
   }
 }

@@ -8,6 +8,7 @@ import type { RemovalNotifier } from "../membership/leaving.ts";
 import type { Accept, Heartbeat, Prepare } from "../message.ts";
 import type { EngineActions } from "../engine-actions.ts";
 import type { Peer } from "../peers.ts";
+import { EAGER_TOKEN } from "../reads/read-index.ts";
 
 /**
  * The part of a node that responds to candidates and leaders. It promises ballots, votes for
@@ -22,6 +23,7 @@ export class Follower {
    * to learn up to which slot this node's votes are durable.
    */
   isAcceptedDue = false;
+  private isEager = false;
   /** The `acceptedTo` and the ballot of the last `accepted` message. */
   private reportedTo = 0;
   private reportedBallot: Ballot = 0;
@@ -129,6 +131,19 @@ export class Follower {
       acceptedTo: durable.acceptedTo,
       chosenTo: durable.chosenTo,
     });
+    if (!isRepeated) this.askForChoice();
+  }
+
+  followEagerly(isEager: boolean): void {
+    if (isEager === this.isEager) return;
+    this.isEager = isEager;
+    this.askForChoice();
+  }
+
+  private askForChoice(): void {
+    const { core, reportedBallot } = this;
+    if (this.isEager && this.reportedTo > core.learner.chosenTo && reportedBallot === core.acceptor.promised)
+      core.send([nodeOf(reportedBallot)], { kind: "read-request", token: EAGER_TOKEN });
   }
 
   /** Promises `ballot`. Returns false if this ballot or a higher one was promised before. */

@@ -39,6 +39,9 @@ export class AcceptPhase {
    */
   changeSlot = 0;
   bytesInFlight = 0;
+  /** The last chosen slot that was announced to all members, and the last for which a follower waits eagerly. */
+  announcedTo = 0;
+  private awaitedTo = 0;
   private readonly core: Core;
 
   constructor(core: Core, ballot: Ballot, startSlot: number) {
@@ -116,11 +119,21 @@ export class AcceptPhase {
     return this.sentTo < this.nextSlot - 1;
   }
 
+  awaitChoice(slot: number): void {
+    this.awaitedTo = Math.max(this.awaitedTo, slot);
+  }
+
+  /** Whether a follower waits to hear of a slot that is chosen. */
+  get owesAnnouncement(): boolean {
+    return this.announcedTo < this.awaitedTo && this.announcedTo < this.core.learner.chosenTo;
+  }
+
   /** Sends all proposed entries that were not sent yet to the other members. */
   sendNew(): void {
     if (!this.hasUnsentEntries) return;
     const others = this.core.otherMembers();
     this.sentMs = this.core.nowMs;
+    this.announcedTo = this.core.learner.chosenTo;
     while (this.hasUnsentEntries) {
       const accept = this.createAcceptMessage(this.sentTo + 1, this.nextSlot - 1);
       must(accept !== null, "a leader still has every proposed entry that it has not sent");

@@ -79,7 +79,8 @@ export class HeartbeatRounds {
    */
   sendRoundIfDue(accepts: AcceptPhase): void {
     const { core } = this;
-    if (!this.isDue) return;
+    if (!this.isDue && !accepts.owesAnnouncement) return;
+    accepts.announcedTo = core.learner.chosenTo;
     this.round++;
     if (core.nowMs >= this.dueMs) {
       this.timerRound = this.round;

@@ -423,7 +423,10 @@ export class Leadership {
 
   /** Whether `queueMessages` has something to send. */
   get hasOutput(): boolean {
-    return this.accepts !== null && (this.accepts.hasUnsentEntries || this.heartbeatRounds.isDue);
+    return (
+      this.accepts !== null &&
+      (this.accepts.hasUnsentEntries || this.accepts.owesAnnouncement || this.heartbeatRounds.isDue)
+    );
   }
 
   lowestSlotToKeep(): number {
