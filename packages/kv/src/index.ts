@@ -26,7 +26,8 @@ export { compare, operation, TransactionBuilder } from "./client/transaction-bui
 export { type KvChange, KvWatch, type KvWatchEvent, type WatchOptions } from "./client/watch.ts";
 export type * from "./machine/command.ts";
 export { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
-export { KV_NAME, kvMachine } from "./machine/machine.ts";
+export { KV_NAME } from "./machine/machine.ts";
+export { kvMachine } from "./store-machine.ts";
 export type { WithType } from "./client/type-alias.ts";
 
 // Internals that earlier releases exported. The packages get them from internal.ts.
@@ -37,7 +38,7 @@ export {
 export {
   /** @deprecated Internal. */
   KV_VERSION,
-} from "./machine/machine.ts";
+} from "./store-machine.ts";
 export {
   /** @deprecated Internal. */
   type refused,

@@ -1,7 +1,15 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
 export * from "./index.ts";
 export { textOfValue } from "./client/entry.ts";
-export { KV_VERSION } from "./machine/machine.ts";
+export { toKvError } from "./client/errors.ts";
+export { etcdCodecs, LEASE_SECONDS_MAX, storeCodecs } from "./etcd/codecs.ts";
+export { ETCD_VALUE_FACTOR } from "./etcd/etcd-store.ts";
+export * from "./etcd/messages.ts";
+export { arrange, countEntryBytes } from "./etcd/select.ts";
+export { kvCodecs } from "./machine/codecs.ts";
+export { FLAG_NO_DELETES, FLAG_NO_PUTS, FLAG_PREVIOUS } from "./machine/command.ts";
+export { isInBounds, toBounds } from "./machine/range.ts";
+export { ETCD_SINCE, KV_VERSION, toPlainCommand } from "./store-machine.ts";
 export type { KeyspaceRouter } from "./keyspace/client/router.ts";
 export { keyspaceClient, tenantsClient } from "./keyspace/client/keyspace-client.ts";
 export { type KeyspaceLimits, keyspaceMachine } from "./keyspace/machine/machine.ts";

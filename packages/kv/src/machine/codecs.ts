@@ -22,13 +22,13 @@ import {
   type Answer,
   type Command,
   type Compare,
-  type Event,
   type Expected,
   type KeyChange,
   type KeyRange,
   type KeyTuple,
   type KvShape,
   type OperationDone,
+  type Operator,
   PUT_DONE,
   type Query,
   type RangeRead,
@@ -38,32 +38,37 @@ import {
   type TransactionOperation,
   type WatchRequest,
 } from "./command.ts";
+import type { WatchEvent } from "./watch.ts";
 
 /**
  * The decoder refuses longer texts, longer lists and more deeply nested transactions. These bounds
  * only reject absurd input. The limits of the store itself are in `KvLimits`.
  */
 const TEXT_LENGTH_MAX = 1 << 20;
-const LIST_LENGTH_MAX = 1 << 20;
+export const LIST_LENGTH_MAX: number = 1 << 20;
 const NESTING_MAX = 16;
 
-const nonNegativeInteger = checkInt(0, Number.MAX_SAFE_INTEGER);
+export const nonNegativeInteger: Check<number> = checkInt(0, Number.MAX_SAFE_INTEGER);
 const count = nonNegativeInteger;
-const integer = checkInt(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
-const bytes = checkBytes(Number.MAX_SAFE_INTEGER);
-const text = checkText(TEXT_LENGTH_MAX);
+export const integer: Check<number> = checkInt(Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+export const bytes: Check<Uint8Array> = checkBytes(Number.MAX_SAFE_INTEGER);
+export const text: Check<string> = checkText(TEXT_LENGTH_MAX);
 const flags = checkInt(0, 511);
 const logTimeMs = checkNumber(0, Number.MAX_VALUE);
 /** At most a hundred years. */
 const ttlMs = checkInt(0, 100 * 365 * 86_400_000);
 
-const range = objectField<KeyRange>({ kind: nameField({ key: 1, prefix: 2, span: 3 }), from: text, end: text });
+export const range: Conversion<KeyRange> = objectField<KeyRange>({
+  kind: nameField({ key: 1, prefix: 2, span: 3 }),
+  from: text,
+  end: text,
+});
 const expected = unionField<Expected>({
   absent: [0, {}],
   value: [1, { value: bytes }],
   revision: [2, { modRevision: nonNegativeInteger }],
 });
-const operator = nameField({ "=": 1, "!=": 2, "<": 3, ">": 4 });
+export const operator: Conversion<Operator> = nameField({ "=": 1, "!=": 2, "<": 3, ">": 4 });
 const numberComparisonFields = { range, operator, operand: nonNegativeInteger };
 const compares = listField(
   unionField<Compare>({
@@ -126,7 +131,7 @@ const key = checkTuple(
   logTimeMs,
 );
 const keys = checkList(key, LIST_LENGTH_MAX);
-const refused: Kinds<Refused>["refused"] = [
+export const refused: Kinds<Refused>["refused"] = [
   0,
   {
     code: checkOneOf(
@@ -206,19 +211,23 @@ const changeField = objectField<KeyChange>({
   previous: checkNullable(key),
   cause: nameField({ command: 0, expired: 1, "session-ended": 2 }),
 });
-const eventField = unionField<Event>({
-  changes: [
-    1,
-    {
-      revision: nonNegativeInteger,
-      changes: listField(changeField, LIST_LENGTH_MAX),
-      fragment: count,
-      last: checkBoolean,
-    },
-  ],
-  progress: [2, { revision: nonNegativeInteger }],
-  compacted: [3, { revision: nonNegativeInteger }],
-});
+const eventField = createEventField(changeField);
+
+export function createEventField<C>(change: Conversion<C>): Conversion<WatchEvent<C>> {
+  return unionField<WatchEvent<C>>({
+    changes: [
+      1,
+      {
+        revision: nonNegativeInteger,
+        changes: listField(change, LIST_LENGTH_MAX),
+        fragment: count,
+        last: checkBoolean,
+      },
+    ],
+    progress: [2, { revision: nonNegativeInteger }],
+    compacted: [3, { revision: nonNegativeInteger }],
+  });
+}
 
 const watchField = objectField<WatchRequest>({ range, afterRevision: nonNegativeInteger, flags });
 

@@ -44,7 +44,7 @@ function getNumber(state: KeyState | null, compared: ComparedNumber): number {
   return state === null ? 0 : state[compared];
 }
 
-function matchesOperator(order: number, operator: Operator): boolean {
+export function matchesOperator(order: number, operator: Operator): boolean {
   switch (operator) {
     case "=":
       return order === 0;

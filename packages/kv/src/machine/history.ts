@@ -31,6 +31,8 @@ const DEPARTURE_BYTES = 512;
  * longer report them.
  */
 export class History {
+  /** For this long, a revision is kept even beyond `historyRevisionsMax`. */
+  keepsMs = 0;
   readonly #changes: Changes = new Changes();
   /**
    * Deleted keys whose delete is still in the history. A read of a past revision finds each key
@@ -85,10 +87,17 @@ export class History {
     return this.#lastRevision;
   }
 
-  /** A log time in the past while changes up to `compactedTo` are still stored; else Infinity. */
+  /** Whether `keepsMs` lets the history exceed its number of revisions. */
+  get isProlonged(): boolean {
+    return this.keepsMs > 0 && this.#changes.revisions > this.#limits.historyRevisionsMax;
+  }
+
+  /** When a clock step must drop changes: in the past while those up to `compactedTo` are still stored. */
   get compactionDueMs(): number {
     const { oldestRevision } = this.#changes;
-    return oldestRevision !== 0 && oldestRevision <= this.#compactedTo ? this.#changes.oldestLogTimeMs : Infinity;
+    if (oldestRevision !== 0 && oldestRevision <= this.#compactedTo) return this.#changes.oldestLogTimeMs;
+    // The extra tenth leaves the work to writes, as long as there are any.
+    return this.isProlonged ? this.#changes.oldestLogTimeMs + 1.1 * this.keepsMs : Infinity;
   }
 
   /**
@@ -209,7 +218,8 @@ export class History {
     const limits = this.#limits;
     return (
       oldest <= this.#compactedTo ||
-      this.#changes.revisions > limits.historyRevisionsMax ||
+      (this.#changes.revisions > limits.historyRevisionsMax &&
+        (this.keepsMs === 0 || this.#changes.oldestLogTimeMs + this.keepsMs <= nowMs)) ||
       this.#changes.bytes > limits.historyBytesMax ||
       (limits.historyAgeMs !== 0 && this.#changes.oldestLogTimeMs + limits.historyAgeMs < nowMs)
     );

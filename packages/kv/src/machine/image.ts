@@ -9,7 +9,7 @@ import type { KvLimits } from "./limits.ts";
 import { type FrozenStore, Store } from "./store.ts";
 
 /**
- * The image format, version 1: one stream of items, cut into chunks at any byte. Each item begins
+ * The image format: one stream of items, cut into chunks at any byte. Each item begins
  * with its kind.
  *
  *   bounds    compactedTo, lastRevision                       first, once
@@ -17,6 +17,7 @@ import { type FrozenStore, Store } from "./store.ts";
  *   revision  revision, log time, count of changes            in order, each before its changes
  *   change    key, cause, state before, state after
  *   departure revision, log time, from, end, group, import    in order; only in keyspaces
+ *   …         the items of `etcd/state.ts`                    only in `kv`, from version 3
  *   end       count of keys, count of revisions               last, once
  *
  * Each state is written only once. A `change` item leaves out its `state before` if that is the
@@ -45,17 +46,21 @@ const CAUSES: readonly ChangeCause[] = ["command", "expired", "session-ended"];
 /** Items are encoded until the buffer has this many bytes. A single large value may exceed it. */
 const ENCODE_AHEAD_BYTES = 64 << 10;
 
+/** Stands in place of the expiry of a key with a lease. The id follows. */
+const LEASED = -1;
+
 export function writeState(writer: ByteWriter, state: KeyState): void {
   writer.writeBytes(state.value);
   writer.writeInteger(state.createRevision);
   writer.writeInteger(state.modRevision);
   writer.writeInteger(state.version);
   writer.writeInteger(state.session);
-  writer.writeFloat(state.expiresAtMs);
+  writer.writeFloat(state.lease === undefined ? state.expiresAtMs : LEASED);
+  if (state.lease !== undefined) writer.writeText(state.lease);
 }
 
 export function readState(reader: ByteReader, key: string): KeyState {
-  return {
+  const state = {
     key,
     value: reader.readBytes(),
     createRevision: reader.readInteger(),
@@ -65,14 +70,19 @@ export function readState(reader: ByteReader, key: string): KeyState {
     expiresAtMs: reader.readFloat(),
     before: null,
   };
+  return state.expiresAtMs === LEASED ? Object.assign(state, { expiresAtMs: 0, lease: reader.readText() }) : state;
 }
 
 /** The image of the store at one revision. Creating it takes constant time, whatever the size of the store. */
-export function createKvImage(store: Store, history: History): Image {
+export function createKvImage(
+  store: Store,
+  history: History,
+  writeMoreItems: (writer: ByteWriter) => Iterable<void> = () => [],
+): Image {
   const { compactedTo, lastRevision } = history;
   const [frozen, changes, departures] = [store.freeze(lastRevision), history.freeze(), [...history.departures]];
   return new ItemImage(
-    (writer) => encodeItems(writer, frozen, changes, departures, compactedTo, lastRevision),
+    (writer) => encodeItems(writer, frozen, changes, departures, compactedTo, lastRevision, writeMoreItems(writer)),
     () => frozen.release(),
   );
 }
@@ -131,6 +141,7 @@ function* encodeItems(
   departures: readonly Departure[],
   compactedTo: number,
   lastRevision: number,
+  moreItems: Iterable<void>,
 ): Generator<void, void, undefined> {
   writer.writeInteger(BOUNDS_ITEM);
   writer.writeInteger(compactedTo);
@@ -166,6 +177,7 @@ function* encodeItems(
     writer.writeInteger(importRevision);
     yield;
   }
+  yield* moreItems;
   writer.writeInteger(END_ITEM);
   writer.writeInteger(store.size);
   writer.writeInteger(changes.revisions);
@@ -196,6 +208,7 @@ export class KvRestore<M> implements Restore<M> {
   readonly #store: Store = new Store();
   readonly #history: History;
   readonly #createMachine: (store: Store, history: History) => M;
+  readonly #readOtherItem: (kind: number, reader: ByteReader) => boolean;
   /** Bytes that have arrived, but were not parsed yet. They begin with the start of an item. */
   #unparsedChunks: Uint8Array[] = [];
   #unparsedBytes = 0;
@@ -214,7 +227,12 @@ export class KvRestore<M> implements Restore<M> {
   /** The state of each key after its latest change in the stream. */
   readonly #lastStates: Map<string, KeyState> = new Map();
 
-  constructor(limits: KvLimits, createMachine: (store: Store, history: History) => M) {
+  constructor(
+    limits: KvLimits,
+    createMachine: (store: Store, history: History) => M,
+    readOtherItem: (kind: number, reader: ByteReader) => boolean = () => false,
+  ) {
+    this.#readOtherItem = readOtherItem;
     this.#history = new History(limits);
     this.#createMachine = createMachine;
   }
@@ -272,7 +290,7 @@ export class KvRestore<M> implements Restore<M> {
     else if (kind === CHANGE_ITEM) this.#readChange(reader);
     else if (kind === DEPARTURE_ITEM) this.#readDeparture(reader);
     else if (kind === END_ITEM) this.#readEnd(reader);
-    else throw corruptImage(`there is no item of kind ${kind}`);
+    else if (!this.#readOtherItem(kind, reader)) throw corruptImage(`there is no item of kind ${kind}`);
   }
 
   #readBounds(reader: ByteReader): void {

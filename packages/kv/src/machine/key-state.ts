@@ -19,6 +19,8 @@ export interface KeyState {
   readonly session: number;
   /** Log time at which the key expires, in milliseconds; 0 if it never does. */
   readonly expiresAtMs: number;
+  /** The id of an etcd lease, if `session` stands for one. Other keys lack the property, which would take memory. */
+  readonly lease?: string;
   /**
    * The previous state of the key, for reads of past revisions. It may record a delete. Null if
    * there is no previous state, or if the history has dropped it. Only the history may change this

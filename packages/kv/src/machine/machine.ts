@@ -1,14 +1,5 @@
-import { asKnobs, QuorateError } from "@quorate/base";
-import type {
-  At,
-  Image,
-  MachineDefinition,
-  MachineContext,
-  StateHistory,
-  StateMachine,
-  Watcher,
-} from "@quorate/machine";
-import { kvCodecs } from "./codecs.ts";
+import { QuorateError } from "@quorate/base";
+import type { At, Image, MachineContext, StateHistory, StateMachine, Watcher } from "@quorate/machine";
 import {
   type Answer,
   type ChangeCause,
@@ -25,70 +16,23 @@ import {
   type WatchRequest,
 } from "./command.ts";
 import { isConditionMet } from "./compare.ts";
-import { History, findStateAt } from "./history.ts";
-import { createKvImage, KvRestore } from "./image.ts";
+import { type History, findStateAt } from "./history.ts";
+import { createKvImage } from "./image.ts";
 import { toKeyTuple } from "./key-state.ts";
-import { KV_LIMITS, type KvLimits } from "./limits.ts";
+import type { KvLimits } from "./limits.ts";
 import { freesSpace, needsMemory } from "./memory.ts";
 import { dueMsOfCommand, listOverdueKeys } from "./overdue.ts";
 import { pastStatesIn } from "./past.ts";
 import { toBounds, isDescending, collectPage } from "./range.ts";
 import { RangeScan } from "./range-scan.ts";
 import { countResultBytes } from "./result-size.ts";
-import { Step } from "./step.ts";
-import { Store } from "./store.ts";
+import type { Step } from "./step.ts";
+import type { Store } from "./store.ts";
 import { applyOperation } from "./transaction.ts";
-import { Watches } from "./watch.ts";
+import type { Watches } from "./watch.ts";
 
 /** Default name of the key-value machine in a log. */
 export const KV_NAME = "kv";
-/**
- * Version of the whole state machine: its commands, its behaviour and its image format.
- *
- * - 1: The first version.
- * - 2: `KvLimits.rangeKeysMax` limits the ranges of a command.
- */
-export const KV_VERSION = 2;
-
-/**
- * Returns the definition of the key-value state machine. It stores keys in order, each with a
- * value, metadata, and possibly a session or an expiry. It also keeps the latest changes, for reads
- * of past revisions and for watches.
- *
- * @param limits - limits that differ from `KV_LIMITS`. They must be equal on all replicas.
- */
-export function kvMachine(
-  limits: Partial<KvLimits> & {
-    /** @deprecated Use `progressIntervalRevisions`. */
-    readonly progressRevisions?: number;
-  } = {},
-): MachineDefinition<KvShape> {
-  const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
-  const allLimits = { ...asKnobs("kv", KV_LIMITS), progressIntervalRevisions: progressRevisions, ...given };
-  return {
-    name: KV_NAME,
-    version: KV_VERSION,
-    versionMin: 1,
-    versionFor: () => 1,
-    codecs: kvCodecs,
-    limits: { ...allLimits },
-    create: (context) => {
-      checkSizes(allLimits, context.resultBytesMax);
-      return new KvMachine(new Store(), new History(allLimits), allLimits, context);
-    },
-    restore: (context, version) => {
-      if (version > KV_VERSION || version < 1) {
-        throw new QuorateError(
-          "LOG_NEWER",
-          "not-applied",
-          `The image of the key-value store has version ${version}; this program reads up to ${KV_VERSION}. Start a newer program on this node.`,
-          { version, known: KV_VERSION },
-        );
-      }
-      return new KvRestore(allLimits, (store, history) => new KvMachine(store, history, allLimits, context));
-    },
-  };
-}
 
 /**
  * Throws if `resultBytesMax` is too small for a page of keys, or for a watch event with one change.
@@ -120,14 +64,7 @@ export class KvMachine implements StateMachine<KvShape> {
   readonly #step: Step;
   readonly #watches: Watches;
 
-  constructor(
-    store: Store,
-    history: History,
-    limits: KvLimits,
-    context: MachineContext,
-    step: Step = new Step(store, history, limits, context),
-    watches: Watches = new Watches(history, limits.progressIntervalRevisions),
-  ) {
+  constructor(store: Store, history: History, limits: KvLimits, context: MachineContext, step: Step, watches: Watches) {
     this.#store = store;
     this.#history = history;
     this.#limits = limits;
@@ -145,7 +82,7 @@ export class KvMachine implements StateMachine<KvShape> {
     try {
       const result = applyOperation(this.#step, command, 0);
       if (result.kind === "refused") this.#step.rollBack();
-      else this.#commit("command");
+      else this.commit("command");
       return result;
     } catch (error) {
       this.#step.rollBack();
@@ -281,14 +218,15 @@ export class KvMachine implements StateMachine<KvShape> {
     this.#step.begin(at);
     try {
       for (const key of keys) this.#step.deleteUnchecked(key);
-      this.#commit(cause);
+      this.commit(cause);
     } catch (error) {
       this.#step.rollBack();
       throw error;
     }
   }
 
-  #commit(cause: ChangeCause): void {
+  /** Ends the step that has begun, and publishes its changes. */
+  commit(cause: ChangeCause): void {
     const states = this.#step.end();
     if (states.length === 0) return;
     this.#history.record(states, cause, this.#step.logTimeMs);

@@ -27,6 +27,8 @@ export function findInvalidKeySize(key: string, keyBytesMax: number): number | n
 export interface Lifetime {
   readonly session: number;
   readonly expiresAtMs: number;
+  /** See `KeyState.lease`. */
+  readonly lease?: string;
 }
 
 /**
@@ -41,6 +43,7 @@ export class Step {
   readonly context: MachineContext;
   readonly #history: History;
   readonly #limitsRangesSince: number;
+  #valueBytesMax = 0;
   revision = 0;
   logTimeMs = 0;
   session = 0;
@@ -73,7 +76,8 @@ export class Step {
     this.scan = new RangeScan(store, limits.rangeKeysMax);
   }
 
-  begin(at: At): void {
+  begin(at: At, valueBytesMax: number = this.limits.valueBytesMax): void {
+    this.#valueBytesMax = valueBytesMax;
     this.revision = at.revision;
     this.logTimeMs = at.logTimeMs;
     this.session = at.session;
@@ -101,6 +105,7 @@ export class Step {
       expiresAtMs: lifetime.expiresAtMs,
       before: this.#stateBeforeStep(key, index, presentState),
     };
+    if (lifetime.lease !== undefined) Object.assign(next, { lease: lifetime.lease });
     const refusal = this.#findRefusal(index, presentState, next);
     if (refusal !== null) return refusal;
     this.store.put(next, cell);
@@ -168,14 +173,15 @@ export class Step {
     const { key } = next;
     const invalidSize = findInvalidKeySize(key, limits.keyBytesMax);
     if (invalidSize !== null) return refused("TOO_LARGE", "key", invalidSize, limits.keyBytesMax);
-    if (next.value.length > limits.valueBytesMax) {
-      return refused("TOO_LARGE", key, next.value.length, limits.valueBytesMax);
+    if (next.value.length > this.#valueBytesMax) {
+      return refused("TOO_LARGE", key, next.value.length, this.#valueBytesMax);
     }
     const bytes = store.bytes + countBytes(next) - (present === null ? 0 : countBytes(present));
     if (bytes > limits.storeBytesMax && bytes > store.bytes)
       return refused("STORE_FULL", key, bytes, limits.storeBytesMax);
     if (next.session !== 0 && next.session !== (present?.session ?? 0)) {
-      if (!this.context.sessionLives(next.session)) return refused("NO_SESSION", key, next.session, 0);
+      if (next.lease === undefined && !this.context.sessionLives(next.session))
+        return refused("NO_SESSION", key, next.session, 0);
       const ownedKeyCount = store.countSessionKeys(next.session);
       if (ownedKeyCount >= limits.ephemeralKeysMax)
         return refused("TOO_MANY", "ephemeral keys", ownedKeyCount + 1, limits.ephemeralKeysMax);

@@ -83,7 +83,12 @@ export class Store {
    * order.
    */
   listSessionKeys(session: number): string[] {
-    return [...(this.#bySession.get(session) ?? [])].sort(compareKeys);
+    return [...this.sessionKeys(session)].sort(compareKeys);
+  }
+
+  /** The order differs between replicas. */
+  sessionKeys(session: number): Iterable<string> {
+    return this.#bySession.get(session) ?? [];
   }
 
   countSessionKeys(session: number): number {

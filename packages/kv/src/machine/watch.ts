@@ -13,6 +13,11 @@ import type { History } from "./history.ts";
 import { createDeletedState, type KeyState, toKeyTuple, countBytes } from "./key-state.ts";
 import { type Bounds, toBounds, isInBounds } from "./range.ts";
 
+/** An `Event` whose changes have the type `C`. */
+export type WatchEvent<C> =
+  | Exclude<Event, { readonly kind: "changes" }>
+  | (Omit<Extract<Event, { readonly kind: "changes" }>, "changes"> & { readonly changes: readonly C[] });
+
 /**
  * The watches of one replica. There is no queue of events. Instead, each watcher remembers the
  * first revision that it has not reported, and reads the changes from the history when its client
@@ -32,7 +37,15 @@ export class Watches {
   }
 
   open(request: WatchRequest, wake: () => void): Watcher<Event> & { reportProgress(): void } {
-    const watcher = new KvWatcher(this.#history, request, wake, (closed) => this.#remove(closed));
+    return this.openAs(request, wake, (change) => toKeyChange(change, request.flags));
+  }
+
+  openAs<C>(
+    request: WatchRequest,
+    wake: () => void,
+    describe: (change: Change) => C,
+  ): Watcher<WatchEvent<C>> & { reportProgress(): void } {
+    const watcher = new KvWatcher(this.#history, request, wake, describe, (closed) => this.#remove(closed));
     const { kind, from } = request.range;
     if (kind !== "key") this.#rangeWatchers.add(watcher);
     else {
@@ -80,13 +93,14 @@ export class Watches {
   }
 }
 
-class KvWatcher implements Watcher<Event> {
+class KvWatcher<C = unknown> implements Watcher<WatchEvent<C>> {
   /** Start of the range. For a watch of one key, that key. */
   readonly key: string;
   readonly #history: History;
   readonly #bounds: Bounds;
   readonly #flags: number;
   readonly #wake: () => void;
+  readonly #describe: (change: Change) => C;
   readonly #onClosed: (watcher: KvWatcher) => void;
   /** First revision that may have unreported changes; 0 if there is none. */
   #pendingFrom: number;
@@ -103,13 +117,20 @@ class KvWatcher implements Watcher<Event> {
   #isClosed = false;
   #isWoken = false;
 
-  constructor(history: History, request: WatchRequest, wake: () => void, closed: (watcher: KvWatcher) => void) {
+  constructor(
+    history: History,
+    request: WatchRequest,
+    wake: () => void,
+    describe: (change: Change) => C,
+    closed: (watcher: KvWatcher) => void,
+  ) {
     const { range, afterRevision, flags } = request;
     this.key = range.from;
     this.#history = history;
     this.#bounds = toBounds(range);
     this.#flags = flags;
     this.#wake = wake;
+    this.#describe = describe;
     this.#onClosed = closed;
     this.#reportedTo = afterRevision;
     this.#pendingFrom = afterRevision < history.lastRevision ? afterRevision + 1 : 0;
@@ -135,14 +156,14 @@ class KvWatcher implements Watcher<Event> {
     this.#wakeOnce();
   }
 
-  pull(bytesMax: number): readonly Event[] {
+  pull(bytesMax: number): readonly WatchEvent<C>[] {
     this.#isWoken = false;
     if (this.#isClosed) return [];
     if (this.#pendingFrom !== 0 && this.#pendingFrom <= this.#history.compactedTo) {
       this.close();
       return [{ kind: "compacted", revision: this.#history.compactedTo }];
     }
-    const events: Event[] = [];
+    const events: WatchEvent<C>[] = [];
     if (this.#pendingFrom !== 0 && !this.#pullChanges(events, bytesMax)) return events;
     this.#pendingFrom = 0;
     if (this.#mustReportProgress && this.#reportedTo <= this.#history.lastRevision) {
@@ -163,11 +184,11 @@ class KvWatcher implements Watcher<Event> {
    * Adds events for the pending changes. Returns false if `bytesMax` was reached first; the next
    * pull then continues at the same position.
    */
-  #pullChanges(events: Event[], bytesMax: number): boolean {
+  #pullChanges(events: WatchEvent<C>[], bytesMax: number): boolean {
     let bytes = 0;
     for (const record of this.#history.recordsFrom(this.#pendingFrom)) {
       if (record.revision !== this.#pendingFrom) this.#moveToRevision(record.revision);
-      const changes: KeyChange[] = [];
+      const changes: C[] = [];
       const { revision } = record;
       for (let index = this.#pendingChange; index < record.changes.length; index += 1) {
         const change = record.changes[index] as Change;
@@ -181,7 +202,7 @@ class KvWatcher implements Watcher<Event> {
           this.#pendingChange = index;
           return false;
         }
-        changes.push(this.#toKeyChange(change));
+        changes.push(this.#describe(change));
         bytes += size;
       }
       if (changes.length > 0) {
@@ -212,21 +233,21 @@ class KvWatcher implements Watcher<Event> {
     );
   }
 
-  /** Returns the change with as much detail as the watch asked for. */
-  #toKeyChange({ key, before, after, cause }: Change): KeyChange {
-    const withValue = (this.#flags & FLAG_KEYS_ONLY) === 0;
-    const withPrevious = before !== null && (this.#flags & FLAG_PREVIOUS) !== 0;
-    return {
-      key,
-      entry: after === null ? null : toKeyTuple(after, withValue),
-      previous: withPrevious ? toKeyTuple(before, withValue) : null,
-      cause,
-    };
-  }
-
   #wakeOnce(): void {
     if (this.#isWoken || this.#isClosed) return;
     this.#isWoken = true;
     this.#wake();
   }
+}
+
+/** Returns the change with as much detail as the watch asked for. */
+function toKeyChange({ key, before, after, cause }: Change, flags: number): KeyChange {
+  const withValue = (flags & FLAG_KEYS_ONLY) === 0;
+  const withPrevious = before !== null && (flags & FLAG_PREVIOUS) !== 0;
+  return {
+    key,
+    entry: after === null ? null : toKeyTuple(after, withValue),
+    previous: withPrevious ? toKeyTuple(before, withValue) : null,
+    cause,
+  };
 }

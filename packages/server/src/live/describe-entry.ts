@@ -1,4 +1,4 @@
-import { type Command, KV_NAME } from "@quorate/kv";
+import { type Command, KV_NAME, type StoreShape, toPlainCommand } from "@quorate/kv";
 import { LOCK_MACHINE, type LockCommand } from "@quorate/lock";
 import {
   decodeBatch,
@@ -79,7 +79,7 @@ function describeCommand(
     if (machine === SESSION_MACHINE) return { words: `${machine}: ${sessionCommands.decode(bytes).kind}`, key: "" };
     if (definition !== undefined) {
       const command: unknown = definition.codecs.command.decode(bytes);
-      if (machine === KV_NAME) return describeKv(command as Command);
+      if (machine === KV_NAME) return describeStore(command as StoreShape["command"]);
       if (machine === LOCK_MACHINE) return { words: `${machine}: ${describeLock(command as LockCommand)}`, key: "" };
       return { words: `${machine}: ${shorten(JSON.stringify(command) ?? String(command))}`, key: "" };
     }
@@ -87,6 +87,16 @@ function describeCommand(
     // The command cannot be decoded. The state machine refuses it, but the log still contains it.
   }
   return { words: `${machine}: ${bytes.length} bytes`, key: "" };
+}
+
+function describeStore(command: StoreShape["command"]): DescribedCommand {
+  if (command.kind !== "etcd") return describeKv(command);
+  const { body } = command;
+  const { words, key } =
+    body.kind === "write"
+      ? describeKv(toPlainCommand(command)!)
+      : { words: "id" in body ? `${body.kind} a lease` : body.kind, key: "" };
+  return { words: `etcd: ${words}`, key };
 }
 
 function describeKv(command: Command): DescribedCommand {

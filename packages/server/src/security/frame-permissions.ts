@@ -1,7 +1,7 @@
 import { APP_MACHINE, CODE_MACHINE, codeCodecs } from "@quorate/app";
 import { catalogMachine } from "@quorate/catalog";
 import { type ClientFrame, LOCATE_TOPIC, locateCodecs } from "@quorate/client";
-import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvMachine, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
+import { KEYSPACE_MACHINE, keyspaceCodecs, KV_NAME, kvCodecs, NAMES_TOPIC, namesCodecs } from "@quorate/kv";
 import { LOCK_MACHINE, lockMachine } from "@quorate/lock";
 import {
   COMMIT_ADDRESS,
@@ -36,7 +36,6 @@ interface MachinePermissions {
   watch(bytes: Uint8Array): readonly Permission[];
 }
 
-const { codecs: kvCodecs } = kvMachine();
 const { codecs: lockCodecs } = lockMachine;
 
 /** The permissions for machines that only nodes and operators may use. */
@@ -47,6 +46,7 @@ const PLANS_DEPLOY: readonly Permission[] = [{ role: "plan-deploy" }];
 const USES_APP: readonly Permission[] = [{ role: "machine", name: APP_MACHINE, rooms: () => ({ role: "locate" }) }];
 
 const PERMISSIONS_BY_MACHINE: ReadonlyMap<string, MachinePermissions> = new Map<string, MachinePermissions>([
+  // `kvCodecs` refuse the messages for etcd, which name their own rights. So only an administrator may send those.
   [
     KV_NAME,
     {

@@ -20,27 +20,26 @@ export const restoreMerges: readonly Mutant[] = [
       const restore: ReturnType<typeof definition.restore> = Reflect.apply(definition.restore, definition, [this, version, live?.find(name)?.machine]);`,
       },
       {
-        file: "packages/kv/src/machine/machine.ts",
+        file: "packages/kv/src/store-machine.ts",
         anchor: "restore: (context, version) => {",
-        replacement: "restore: (context, version, ...live: readonly KvMachine[]) => {",
+        replacement: "restore: (context, version, ...live: readonly StoreMachine[]) => {",
       },
       {
-        file: "packages/kv/src/machine/machine.ts",
-        anchor:
-          "return new KvRestore(allLimits, (store, history) => new KvMachine(store, history, allLimits, context));",
-        replacement: `return new KvRestore(allLimits, (store, history) => {
-        live[0]?.mergeInto(store);
-        return new KvMachine(store, history, allLimits, context);
-      });`,
+        file: "packages/kv/src/store-machine.ts",
+        anchor: "(store, history) => new StoreMachine(store, history, state, allLimits, context),",
+        replacement: `(store, history) => {
+          live[0]?.mergeInto(store);
+          return new StoreMachine(store, history, state, allLimits, context);
+        },`,
       },
       {
-        file: "packages/kv/src/machine/machine.ts",
-        anchor: "  apply(command: Command, at: At): Result {",
+        file: "packages/kv/src/store-machine.ts",
+        anchor: "  history(): StateHistory<Command> {",
         replacement: `  mergeInto(store: Store): void {
-    this.#store.mergeInto(store);
+    this.#etcd.step.store.mergeInto(store);
   }
 
-  apply(command: Command, at: At): Result {`,
+  history(): StateHistory<Command> {`,
       },
       {
         file: "packages/kv/src/machine/store.ts",

@@ -1,0 +1,98 @@
+/** What the store keeps for etcd's clients besides keys, and its items in the image. */
+import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
+import type { ByteReader, ByteWriter } from "../machine/bytes.ts";
+
+/**
+ * ```
+ * opening   cluster id, revision, last compaction       once, if there was an `open`
+ * lease     id, owner, TTL, end                         in the order of ids
+ * ```
+ */
+const OPENING_ITEM = 7;
+const LEASE_ITEM = 8;
+
+export interface Lease {
+  readonly id: string;
+  /** The revision of the grant, which no session has as its id. The keys of the lease have it as their `session`. */
+  readonly owner: number;
+  readonly ttlSeconds: number;
+  /** In log time. */
+  readonly endsAtMs: number;
+}
+
+interface Opening {
+  readonly clusterId: number;
+  /** Earlier revisions count as compacted. A client may know them from the cluster whose backup this one began with. */
+  readonly revision: number;
+  /** The revision of the last `compact`; 0 if there was none. */
+  readonly compactedAt: number;
+}
+
+export class EtcdState {
+  opening: Opening | null = null;
+  /** The ids of the leases, by their end. */
+  readonly expiry: DueKeys = new DueKeys();
+  readonly #leases: SortedMap<string, Lease> = createSortedMap<string, Lease>(compareKeys);
+
+  get leaseCount(): number {
+    return this.#leases.size;
+  }
+
+  findLease(id: string): Lease | undefined {
+    return this.#leases.get(id);
+  }
+
+  listLeaseIds(): string[] {
+    return [...this.#leases.keys()];
+  }
+
+  /** Adds a lease, or lets its TTL begin again. */
+  renew({ id, owner, ttlSeconds }: Omit<Lease, "endsAtMs">, logTimeMs: number): void {
+    this.deleteLease(id);
+    this.#add({ id, owner, ttlSeconds, endsAtMs: logTimeMs + ttlSeconds * 1000 });
+  }
+
+  renewAll(logTimeMs: number): void {
+    for (const id of this.listLeaseIds()) this.renew(this.findLease(id)!, logTimeMs);
+  }
+
+  deleteLease(id: string): void {
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return;
+    this.expiry.remove(id, lease.endsAtMs);
+    this.#leases.delete(id);
+  }
+
+  /** Returns what writes the items of the present state later. */
+  freeze(): (writer: ByteWriter) => Iterable<void> {
+    const [opening, leases] = [this.opening, this.#leases.clone()];
+    return function* (writer) {
+      if (opening !== null)
+        for (const number of [OPENING_ITEM, opening.clusterId, opening.revision, opening.compactedAt])
+          writer.writeInteger(number);
+      for (const [, { id, owner, ttlSeconds, endsAtMs }] of leases.entries()) {
+        writer.writeInteger(LEASE_ITEM);
+        writer.writeText(id);
+        writer.writeInteger(owner);
+        writer.writeInteger(ttlSeconds);
+        writer.writeFloat(endsAtMs);
+        yield;
+      }
+    };
+  }
+
+  /** Returns false for an item of another kind. */
+  readItem(kind: number, reader: ByteReader): boolean {
+    const integer = (): number => reader.readInteger();
+    if (kind === OPENING_ITEM) this.opening = { clusterId: integer(), revision: integer(), compactedAt: integer() };
+    else if (kind === LEASE_ITEM)
+      this.#add({ id: reader.readText(), owner: integer(), ttlSeconds: integer(), endsAtMs: reader.readFloat() });
+    else return false;
+    return true;
+  }
+
+  #add(lease: Lease): void {
+    this.#leases.set(lease.id, lease);
+    this.expiry.add(lease.id, lease.endsAtMs);
+  }
+}

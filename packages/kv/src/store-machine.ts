@@ -1,0 +1,166 @@
+/** The machine `kv`: one store of keys, with the commands of Quorate's clients and those of etcd's. */
+import { asKnobs, QuorateError } from "@quorate/base";
+import type {
+  At,
+  Image,
+  MachineContext,
+  MachineDefinition,
+  StateHistory,
+  StateMachine,
+  Watcher,
+} from "@quorate/machine";
+import { storeCodecs } from "./etcd/codecs.ts";
+import { EtcdStore } from "./etcd/etcd-store.ts";
+import { forEtcd, isForEtcd, type StoreShape } from "./etcd/messages.ts";
+import { toPlainOperation } from "./etcd/plain-operation.ts";
+import { EtcdState } from "./etcd/state.ts";
+import type { Command, KvShape } from "./machine/command.ts";
+import { History } from "./machine/history.ts";
+import { createKvImage, KvRestore } from "./machine/image.ts";
+import { KV_LIMITS, type KvLimits } from "./machine/limits.ts";
+import { checkSizes, KV_NAME, KvMachine } from "./machine/machine.ts";
+import { Step } from "./machine/step.ts";
+import { Store } from "./machine/store.ts";
+import { Watches } from "./machine/watch.ts";
+
+/**
+ * Version of the whole state machine: its commands, its behaviour and its image format.
+ *
+ * - 1: The first version.
+ * - 2: `KvLimits.rangeKeysMax` limits the ranges of a command.
+ * - 3: The messages, leases and image items of `etcd/`.
+ */
+export const KV_VERSION = 3;
+/** The first version that serves etcd's clients. */
+export const ETCD_SINCE = 3;
+
+/**
+ * Returns the definition of the key-value state machine. It stores keys in order, each with a
+ * value, metadata, and possibly a session or an expiry. It also keeps the latest changes, for reads
+ * of past revisions and for watches.
+ *
+ * @param limits - limits that differ from `KV_LIMITS`. They must be equal on all replicas.
+ */
+export function kvMachine(
+  limits: Partial<KvLimits> & {
+    /** @deprecated Use `progressIntervalRevisions`. */
+    readonly progressRevisions?: number;
+  } = {},
+): MachineDefinition<KvShape> {
+  const { progressRevisions = KV_LIMITS.progressIntervalRevisions, ...given } = limits;
+  const allLimits = { ...asKnobs("kv", KV_LIMITS), progressIntervalRevisions: progressRevisions, ...given };
+  const definition: MachineDefinition<StoreShape> = {
+    name: KV_NAME,
+    version: KV_VERSION,
+    versionMin: 1,
+    versionFor: ({ kind }) => (kind === "etcd" ? ETCD_SINCE : 1),
+    codecs: storeCodecs,
+    limits: { ...allLimits },
+    create: (context) => {
+      checkSizes(allLimits, context.resultBytesMax);
+      return new StoreMachine(new Store(), new History(allLimits), new EtcdState(), allLimits, context);
+    },
+    restore: (context, version) => {
+      if (version > KV_VERSION || version < 1) {
+        throw new QuorateError(
+          "LOG_NEWER",
+          "not-applied",
+          `The image of the key-value store has version ${version}; this program reads up to ${KV_VERSION}. Start a newer program on this node.`,
+          { version, known: KV_VERSION },
+        );
+      }
+      const state = new EtcdState();
+      return new KvRestore(
+        allLimits,
+        (store, history) => new StoreMachine(store, history, state, allLimits, context),
+        (kind, reader) => state.readItem(kind, reader),
+      );
+    },
+  };
+  // The messages for etcd are not public, and the reply to any other message is one of `KvShape`.
+  return definition as MachineDefinition<KvShape>;
+}
+
+export class StoreMachine implements StateMachine<StoreShape> {
+  readonly #kv: KvMachine;
+  readonly #etcd: EtcdStore;
+  readonly #state: EtcdState;
+
+  constructor(store: Store, history: History, state: EtcdState, limits: KvLimits, context: MachineContext) {
+    const step = new Step(store, history, limits, context);
+    const watches = new Watches(history, limits.progressIntervalRevisions);
+    this.#kv = new KvMachine(store, history, limits, context, step, watches);
+    this.#etcd = new EtcdStore(this.#kv, step, history, watches, state);
+    this.#state = state;
+  }
+
+  apply(command: StoreShape["command"], at: At): StoreShape["result"] {
+    return command.kind === "etcd" ? forEtcd(this.#etcd.apply(command.body, at)) : this.#kv.apply(command, at);
+  }
+
+  needsMemory(command: StoreShape["command"]): boolean {
+    const plain = toPlainCommand(command);
+    if (plain === null) return command.kind === "etcd" && command.body.kind === "grant";
+    // Even small writes add up in a history that their number does not bound.
+    return this.#etcd.history.isProlonged ? !this.#kv.freesSpace(plain) : this.#kv.needsMemory(plain);
+  }
+
+  freesSpace(command: StoreShape["command"]): boolean {
+    const plain = toPlainCommand(command);
+    if (plain !== null) return this.#kv.freesSpace(plain);
+    return command.kind === "etcd" && (command.body.kind === "revoke" || command.body.kind === "compact");
+  }
+
+  history(): StateHistory<Command> {
+    return this.#kv.history();
+  }
+
+  dueMs(): number {
+    return Math.min(this.#kv.dueMs(), this.#state.expiry.dueMs());
+  }
+
+  advance(at: At): void {
+    this.#kv.advance(at);
+    this.#etcd.expireLeases(at);
+  }
+
+  dueMsFor(command: StoreShape["command"]): number {
+    const plain = toPlainCommand(command);
+    return plain === null ? Infinity : this.#kv.dueMsFor(plain);
+  }
+
+  advanceFor(command: StoreShape["command"], at: At): void {
+    const plain = toPlainCommand(command);
+    if (plain !== null) this.#kv.advanceFor(plain, at);
+  }
+
+  sessionEnded(session: number, at: At): void {
+    this.#kv.sessionEnded(session, at);
+  }
+
+  /** The holder of a lease may rely on a renewal that is lost. */
+  entriesLost(at: At): void {
+    this.#kv.entriesLost(at);
+    this.#state.renewAll(at.logTimeMs);
+  }
+
+  query(query: StoreShape["query"]): StoreShape["answer"] {
+    return query.kind === "etcd" ? forEtcd(this.#etcd.query(query.body)) : this.#kv.query(query);
+  }
+
+  watch(request: StoreShape["watch"], wake: () => void): Watcher<StoreShape["event"]> {
+    if (!isForEtcd(request)) return this.#kv.watch(request, wake);
+    const watcher = this.#etcd.watch(request.body, wake);
+    return { pull: (bytesMax) => watcher.pull(bytesMax).map(forEtcd), close: () => watcher.close() };
+  }
+
+  image(): Image {
+    return createKvImage(this.#etcd.step.store, this.#etcd.history, this.#state.freeze());
+  }
+}
+
+/** See `toPlainOperation`. Returns null for a command that names no key. */
+export function toPlainCommand(command: StoreShape["command"]): Command | null {
+  if (command.kind !== "etcd") return command;
+  return command.body.kind === "write" ? toPlainOperation(command.body.operation) : null;
+}
