@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { THIS_CHECKOUT } from "../checkout.ts";
 import { plotOf } from "./plot.ts";
-import { bare, findEtcd, type Load, measure, quorateOf, type StepResult, type System } from "./systems.ts";
+import { bare, faceOf, findEtcd, type Load, measure, quorateOf, type StepResult, type System } from "./systems.ts";
 
 export interface PeersOptions {
   readonly folder: string;
@@ -22,6 +22,8 @@ interface Case extends Pick<Load, "operation" | "connections" | "groups"> {
   readonly callers: number;
   readonly peers: readonly string[];
   readonly isColdOnly?: boolean;
+  /** The system whose figures are reported, if it is not Quorate under its own client. */
+  readonly subject?: string;
 }
 
 const CASES: Readonly<Record<string, Case>> = {
@@ -30,6 +32,10 @@ const CASES: Readonly<Record<string, Case>> = {
   "put-256-connections": { operation: "put", callers: 256, connections: 256, peers: ["etcd"], isColdOnly: true },
   "get-256": { operation: "get", callers: 256, connections: 8, peers: ["etcd"], isColdOnly: true },
   "lock-64": { operation: "lock", callers: 64, connections: 8, peers: ["etcd"], isColdOnly: true },
+  "face-put-1": { operation: "put", callers: 1, connections: 1, subject: "face", peers: ["etcd"] },
+  "face-put-256": { operation: "put", callers: 256, connections: 8, subject: "face", peers: ["etcd"] },
+  "face-get-256": { operation: "get", callers: 256, connections: 8, subject: "face", peers: ["etcd"] },
+  "face-watch-1": { operation: "watch", callers: 1, connections: 1, subject: "face", peers: ["etcd"] },
   "call-1-group": { operation: "call", callers: 256, connections: 8, groups: 1, peers: [] },
   "call-64-groups": { operation: "call", callers: 256, connections: 8, groups: 64, peers: [] },
 };
@@ -55,7 +61,7 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
       systems.set("bare", bare);
       const etcd = findEtcd(folder);
       if (typeof etcd === "string") process.stderr.write(`etcd is left out, because ${etcd}\n`);
-      else systems.set("etcd", etcd);
+      else systems.set("etcd", etcd).set("face", faceOf(THIS_CHECKOUT, etcd));
     } else systems.set("other", quorateOf(resolve(options.against)));
     const runs = await runAll(systems, { ...options, folder });
     if (options.plot !== undefined) {
@@ -75,8 +81,8 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
     only.length === 0 || only.includes(name) || (plot !== undefined && name === CURVE.name);
   const runs: Runs = new Map();
   for (let round = 1; round <= rounds; round++) {
-    for (const [name, { callers, peers, isColdOnly, ...load }] of Object.entries(CASES)) {
-      if (!isChosen(name)) continue;
+    for (const [name, { callers, peers, isColdOnly, subject = "Quorate", ...load }] of Object.entries(CASES)) {
+      if (!isChosen(name) || !systems.has(subject)) continue;
       const steps = STEP_SECONDS.slice(0, isColdOnly ? PHASES.cold + 1 : undefined).map((seconds) => ({
         callers,
         seconds,
@@ -86,7 +92,7 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
       const bySystem = runs.get(name) ?? new Map<string, StepResult[][]>();
       runs.set(name, bySystem);
       for (const [systemName, system] of systems) {
-        if (system.checkout === undefined && !peers.includes(systemName)) continue;
+        if (![subject, "other", ...peers].includes(systemName)) continue;
         const data = mkdtempSync(join(options.folder, "data-"));
         const results = await measure(system, { ...load, keys, valueBytes, steps }, data);
         rmSync(data, { recursive: true });
@@ -104,7 +110,7 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
 function rowsOf(runs: Runs): object[] {
   return [...runs].flatMap(([load, bySystem]) =>
     Object.entries(PHASES).flatMap(([phase, step]) => {
-      const own = bySystem.get("Quorate")!;
+      const own = bySystem.get(CASES[load]!.subject ?? "Quorate")!;
       if (step >= own[0]!.length) return [];
       const median = (rounds: StepResult[][], field: keyof StepResult): number =>
         rounds.map((results) => results[step]![field]).sort((one, other) => one - other)[rounds.length >> 1]!;

@@ -10,7 +10,7 @@ import { loadCheckout } from "../checkout.ts";
 import { cpuMicros } from "../cpu-time.ts";
 
 export interface Load {
-  readonly operation: "put" | "get" | "lock" | "call";
+  readonly operation: "put" | "get" | "lock" | "call" | "watch";
   readonly connections: number;
   /** The number of keyed groups, for `call`. */
   readonly groups?: number;
@@ -94,6 +94,37 @@ export function findEtcd(folder: string): System | string {
   return { loadCommand: [program], start: startEtcd };
 }
 
+/** Quorate behind etcd's API, under the load of `etcd`. */
+export function faceOf(checkout: string, etcd: System): System {
+  return {
+    loadCommand: etcd.loadCommand,
+    async start(folder) {
+      const addresses = (await quorate.freePorts(6)).map((port) => `127.0.0.1:${port}`);
+      const peers = addresses.splice(3).map((address, index) => `${index + 1}=${address}`);
+      const children = addresses.map((address, index) => {
+        const flags = {
+          cluster: "bench",
+          id: index + 1,
+          data: join(folder, `${index}`),
+          peers,
+          etcd: address,
+          "log-level": "error",
+        };
+        return startServer(process.execPath, [join(checkout, "bin/quorate.js"), "serve"], flags);
+      });
+      return untilHealthy(
+        children,
+        addresses.map((address) => `http://${address}`),
+      );
+    },
+  };
+}
+
+function startServer(program: string, args: readonly string[], flags: object): ChildProcess {
+  const all = [...args, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)];
+  return spawn(program, all, { stdio: ["ignore", "ignore", "inherit"] });
+}
+
 async function startEtcd(folder: string): Promise<Nodes> {
   const urls = (await quorate.freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
   const [clients, peers] = [urls.slice(0, 3), urls.slice(3)];
@@ -109,10 +140,16 @@ async function startEtcd(folder: string): Promise<Nodes> {
       logger: "zap",
       "log-level": "fatal",
     };
-    const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    return spawn("etcd", args, { stdio: ["ignore", "ignore", "inherit"] });
+    return startServer("etcd", [], flags);
   });
-  const nodes = nodesOf(children, clients);
+  return untilHealthy(children, clients);
+}
+
+async function untilHealthy(children: readonly ChildProcess[], clients: readonly string[]): Promise<Nodes> {
+  const nodes = nodesOf(
+    children,
+    clients.map((url) => new URL(url).host),
+  );
   const signal = AbortSignal.timeout(ETCD_START_MS);
   for (const client of clients) {
     for (;;) {

@@ -82,9 +82,24 @@ export const rooms: Readonly<Record<string, Room>> = {
     libraries: { ws: "node/" },
     nodePlaces: ["node/"],
   },
+  etcd: {
+    folder: "packages/etcd",
+    arrows: [
+      "@quorate/base",
+      "@quorate/client",
+      "@quorate/kv",
+      "@quorate/log",
+      "@quorate/machine",
+      "@quorate/net",
+      "@quorate/net/node",
+    ],
+    libraries: { protobufjs: "node/" },
+    nodePlaces: ["node/"],
+  },
   sim: {
     folder: "sim",
     arrows: [
+      "@quorate/etcd",
       "@quorate/app",
       "@quorate/base",
       "@quorate/paxos",
@@ -132,6 +147,7 @@ export const rooms: Readonly<Record<string, Room>> = {
   cluster: {
     folder: "packages/cluster",
     arrows: [
+      "@quorate/etcd",
       "@quorate/app",
       "@quorate/base",
       "@quorate/catalog",
@@ -156,6 +172,8 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/catalog",
       "@quorate/client",
       "@quorate/cluster",
+      "@quorate/etcd",
+      "@quorate/etcd/node",
       "@quorate/io",
       "@quorate/io/json",
       "@quorate/kv",
@@ -184,6 +202,8 @@ export const rooms: Readonly<Record<string, Room>> = {
       "@quorate/check",
       "@quorate/client",
       "@quorate/cluster",
+      "@quorate/etcd",
+      "@quorate/etcd/node",
       "@quorate/io",
       "@quorate/io/json",
       "@quorate/kv",

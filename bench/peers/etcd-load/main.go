@@ -61,6 +61,19 @@ func connect(p plan, leader string) call {
 		return func(_ int, key string) error { _, err := client.Put(ctx, key, value); return err }
 	case "get":
 		return func(_ int, key string) error { _, err := client.Get(ctx, key); return err }
+	case "watch": // for one caller: a put, and its event at a follower
+		follower := p.Endpoints[0]
+		if follower == leader {
+			follower = p.Endpoints[1]
+		}
+		watcher := must(clientv3.New(clientv3.Config{Endpoints: []string{follower}}))
+		events := watcher.Watch(ctx, "key-", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+		<-events
+		return func(_ int, key string) error {
+			must(client.Put(ctx, key, value))
+			event := <-events
+			return event.Err()
+		}
 	case "lock":
 		session := must(concurrency.NewSession(client))
 		return func(caller int, _ string) error {

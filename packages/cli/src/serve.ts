@@ -24,6 +24,8 @@ interface ServeOptions {
   readonly id: number;
   readonly data: string;
   readonly listen?: string;
+  readonly etcd?: string;
+  readonly etcdUrl?: string;
   readonly peers: ReadonlyMap<number, string>;
   readonly lease?: number;
   readonly electionTimeout?: number;
@@ -134,6 +136,8 @@ export function addServe(program: Command): void {
     .option("--peers <list>", "addresses of all nodes: 1=host:port,2=host:port,…; required", parsePeers)
     .option("--join", "join the running cluster in --peers; then run quorate node add, or quorate member add", false)
     .option("--listen <address>", "host:port to listen on (default: this node's address in --peers)")
+    .option("--etcd <address>", "host:port at which to serve etcd's API, such as 127.0.0.1:2379")
+    .option("--etcd-url <url>", "URL of that port in etcd's list of members, if it differs")
     .option("--lease <duration>", "length of the leader's lease for fast reads; 0 turns it off", parseDurationMs)
     .option(
       "--election-timeout <duration>",
@@ -284,6 +288,8 @@ function nodeOptions(options: ServeOptions): NodeOptions {
     skippedSteps: options.skipStep ?? [],
     trustedGroups: options.trustState ?? [],
     ...(listen === undefined ? {} : { listen }),
+    ...(options.etcd === undefined ? {} : { etcd: options.etcd }),
+    ...(options.etcdUrl === undefined ? {} : { etcdUrl: options.etcdUrl }),
     ...(tls === undefined ? {} : { tls }),
     ...(tokens === undefined ? {} : { tokens }),
     ...(options.arbiterTls === undefined ? {} : { arbiterTls: options.arbiterTls }),

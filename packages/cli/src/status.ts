@@ -99,8 +99,16 @@ function rangeProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
 
 function backgroundProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers.flatMap(
-    ({ node, standbyProblem = "", transactionProblem = "", effectProblem = "", deployProblem = "", bug = "" }) =>
-      [...new Set([standbyProblem, transactionProblem, effectProblem, deployProblem, bug])]
+    ({
+      node,
+      standbyProblem = "",
+      transactionProblem = "",
+      effectProblem = "",
+      deployProblem = "",
+      etcdProblem = "",
+      bug = "",
+    }) =>
+      [...new Set([standbyProblem, transactionProblem, effectProblem, deployProblem, etcdProblem, bug])]
         .filter((problem) => problem !== "")
         .map((problem) => `node ${node}: ${problem}`),
   );

@@ -98,7 +98,7 @@ export class UpCluster {
   }
 
   #start(
-    { id, address, site, zone }: UpNode,
+    { id, address, site, zone, etcd }: UpNode,
     cluster: string,
     nodes: readonly UpNode[],
     data: string,
@@ -107,6 +107,7 @@ export class UpCluster {
   ): UpReplica {
     const peers = nodes.map((node) => `${node.id}=${node.address}`).join(",");
     const args = ["--cluster", cluster, "--id", `${id}`, "--data", data, "--peers", peers, ...more];
+    if (etcd !== undefined) args.push("--etcd", etcd);
     if (zone !== undefined) args.push("--zone", zone);
     if (site !== undefined && cluster === LOCAL_CLUSTER) args.push("--site", site);
     const { onEnded } = this.#options;

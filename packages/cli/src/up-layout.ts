@@ -9,6 +9,7 @@ export const UP_NODES_MAX = 15;
 /** The arbiter is shown, killed and cut off like a site with this name. */
 export const ARBITER_SITE = "arbiter";
 const FIRST_PORT = 7401;
+const FIRST_ETCD_PORT = 2379;
 
 /** The number of nodes in each site. */
 export type SiteSizes = ReadonlyMap<string, number>;
@@ -20,6 +21,8 @@ export interface UpNode {
   readonly address: string;
   readonly site: string | undefined;
   readonly zone: string | undefined;
+  /** The address for clients of etcd. */
+  readonly etcd?: string;
 }
 
 /** The processes of `quorate up`. */
@@ -36,6 +39,8 @@ export interface LayoutOptions {
   readonly sites?: SiteSizes | undefined;
   /** By default, the ports from 7401 on. */
   readonly ports?: readonly number[] | undefined;
+  /** True stands for the ports from 2379 on. */
+  readonly etcd?: true | readonly number[] | undefined;
   readonly zones?: readonly string[] | undefined;
   readonly arbiter?: boolean | undefined;
   readonly rtt?: number | undefined;
@@ -59,19 +64,31 @@ export function parseSiteSizes(text: string): SiteSizes {
 }
 
 /** @throws QuorateError `BAD_OPTION` unless there is one port for each process. */
-export function layoutOf({ sites, ports, zones = [], arbiter = false, rtt = 0 }: LayoutOptions): UpLayout {
+export function layoutOf({ sites, ports, etcd, zones = [], arbiter = false, rtt = 0 }: LayoutOptions): UpLayout {
   const siteOfEach = [...(sites ?? [[undefined, 3] as const])].flatMap(([site, size]) =>
     Array.from({ length: size }, () => site),
   );
-  const usualPorts = Array.from({ length: siteOfEach.length + Number(arbiter) }, (_, index) => FIRST_PORT + index);
-  if (ports !== undefined && ports.length !== usualPorts.length) {
-    const wanted = `${usualPorts.length} different ports such as ${usualPorts.join(",")}`;
-    throw new QuorateError("BAD_OPTION", "not-applied", `--ports ${ports.join(",")} is not a list of ${wanted}`);
-  }
-  const addresses = (ports ?? usualPorts).map((port) => `127.0.0.1:${port}`);
+  const addresses = addressesOf("--ports", ports, FIRST_PORT, siteOfEach.length + Number(arbiter));
+  const etcdAddresses =
+    etcd && addressesOf("--etcd", etcd === true ? undefined : etcd, FIRST_ETCD_PORT, siteOfEach.length);
   return {
-    nodes: siteOfEach.map((site, index) => ({ id: index + 1, address: addresses[index]!, site, zone: zones[index] })),
+    nodes: siteOfEach.map((site, index) => ({
+      id: index + 1,
+      address: addresses[index]!,
+      site,
+      zone: zones[index],
+      ...(etcdAddresses && { etcd: etcdAddresses[index]! }),
+    })),
     arbiter: arbiter ? { id: 1, address: addresses.at(-1)!, site: ARBITER_SITE, zone: undefined } : null,
     rttMs: rtt,
   };
+}
+
+function addressesOf(flag: string, ports: readonly number[] | undefined, firstPort: number, count: number): string[] {
+  const usualPorts = Array.from({ length: count }, (_, index) => firstPort + index);
+  if (ports !== undefined && ports.length !== count) {
+    const wanted = `${count} different ports such as ${usualPorts.join(",")}`;
+    throw new QuorateError("BAD_OPTION", "not-applied", `${flag} ${ports.join(",")} is not a list of ${wanted}`);
+  }
+  return (ports ?? usualPorts).map((port) => `127.0.0.1:${port}`);
 }

@@ -44,7 +44,10 @@ const DATA_FOLDER = ".quorate";
 export function addUp(program: Command): void {
   const command = program
     .command("up")
-    .option("--ports <list>", "one port for each node (default: from 7401 on)", parsePorts)
+    .option("--ports <list>", "one port for each node (default: from 7401 on)", (text) => parsePorts("--ports", text))
+    .option("--etcd [ports]", "serve etcd's API, too, at one port for each node (default: from 2379 on)", (text) =>
+      parsePorts("--etcd", text),
+    )
     .option("--data <folder>", `create one folder per node in this folder (default: in ${DATA_FOLDER})`, parsePath)
     .option(
       "--without <id>",
@@ -86,7 +89,7 @@ function parseZones(text: string): string[] {
   throw new QuorateError("BAD_OPTION", "not-applied", `--zones ${text} is not a list of three names such as a,b,c`);
 }
 
-function parsePorts(text: string): number[] {
+function parsePorts(flag: string, text: string): number[] {
   const ports = splitList(text).map(Number);
   const isInvalid =
     new Set(ports).size !== ports.length || ports.some((port) => !Number.isInteger(port) || port < 1 || port > 65_535);
@@ -94,7 +97,7 @@ function parsePorts(text: string): number[] {
     throw new QuorateError(
       "BAD_OPTION",
       "not-applied",
-      `--ports ${text} is not a list of different ports such as 7401,7402,7403`,
+      `${flag} ${text} is not a list of different ports such as 7401,7402,7403`,
     );
   return ports;
 }
@@ -184,8 +187,8 @@ async function announce(cluster: UpCluster, options: UpOptions, startedMs: numbe
   if (options.sites !== undefined) await setUpSites(quorate, cluster, options);
   const rows = await Promise.all(
     cluster.replicas.map(async ({ id, endpoint, site, data, process: { pid } }) => {
-      const { role } = await quorate.client.status(endpoint);
-      return { node: id, endpoint, pid, data, role: role ?? "", site };
+      const { role, etcd } = await quorate.client.status(endpoint);
+      return { node: id, endpoint, pid, data, role: role ?? "", site, etcd };
     }),
   );
   await quorate.close();
@@ -195,6 +198,7 @@ async function announce(cluster: UpCluster, options: UpOptions, startedMs: numbe
   for (const { node, endpoint, pid, data, role, site } of rows)
     print(`node ${node}  ${endpoint}  pid ${pid}  ${data}  ${site === undefined ? "" : `${site}  `}${role}`);
   if (arbiter !== undefined) print(`arbiter ${arbiter.endpoint}  pid ${arbiter.pid}`);
+  if (options.etcd !== undefined) print(`etcd's API: ${rows.map(({ etcd }) => etcd).join(",")}`);
   for (const line of exampleCommands(cluster.replicas)) print(line);
 }
 

@@ -11,6 +11,7 @@ import { NodeEffects } from "./effects/node-effects.ts";
 import { GroupMachines } from "./groups/group-machines.ts";
 import { groupTopics } from "./groups/group-topics.ts";
 import { KeyedGroups } from "./groups/keyed-groups.ts";
+import { NodeEtcd } from "./node-etcd.ts";
 import { NodePlacement } from "./node-placement.ts";
 import { handOverAll } from "./hand-over.ts";
 import { HistoryTrimmer } from "./history-trimmer.ts";
@@ -54,6 +55,7 @@ export class AssembledNode {
   readonly dates: NodeDates;
   readonly effects: NodeEffects;
   readonly standby: NodeStandby;
+  readonly etcd: NodeEtcd;
   readonly clients: ClientPort;
   readonly #options: AssembleNodeOptions;
   readonly #machineErrors: MachineErrors;
@@ -117,6 +119,7 @@ export class AssembledNode {
     this.placement = this.#createPlacement();
     this.ranges = this.#createRanges();
     this.standby = this.#createStandby();
+    this.etcd = new NodeEtcd(context, options);
     // A request passes the parts in this order. Transactions come first, because the `decide` that they submit must be
     // sampled for its load, and wait for the date, like any other command. Dates come last, so that nothing delays a
     // command once the date is set. The parts after them take no requests for replicas.
@@ -129,6 +132,7 @@ export class AssembledNode {
       this.standby,
       standbyCheck,
       deploys,
+      this.etcd,
     ];
     this.clients = this.#createClientPort();
   }

@@ -33,6 +33,8 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly site?: string | undefined;
   /** Without it, the node cannot use the arbiter of a standby site. */
   readonly connectArbiter?: ConnectArbiter;
+  /** Returns where the clients of etcd reach this node. Without it, the node does not serve them. */
+  readonly etcdUrl?: (() => string) | undefined;
   readonly groups?: number | undefined;
   readonly leaseMs?: number | undefined;
   readonly repairAfterMs?: number | undefined;

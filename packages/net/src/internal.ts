@@ -4,3 +4,5 @@ export { dialInProcess, type DialInProcessOptions } from "./dial-in-process.ts";
 export { probeRead } from "./server/leader-check.ts";
 export { guardClient } from "./server/client-guard.ts";
 export type { Access, CertificateOwner, Rights } from "./server/access.ts";
+export { AddressCounts } from "./address-counts.ts";
+export { createCounters } from "./counters.ts";

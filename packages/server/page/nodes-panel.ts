@@ -214,9 +214,10 @@ function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedC
   const lag = isLeader
     ? ""
     : ` · ${slotsBehind <= 3 ? "up to date" : `${slotsBehind.toLocaleString("en")} slots behind`}`;
+  const etcd = report.etcdClients === undefined ? "" : ` · etcd clients: ${report.etcdClients}`;
   setText(
     facts,
-    `${report.site === undefined ? "" : `${report.site} · `}ballot ${report.ballot ?? "–"}${lag} · ${(report.logDiskBytes / BYTES_PER_MIB).toFixed(0)} MiB on disk`,
+    `${report.site === undefined ? "" : `${report.site} · `}ballot ${report.ballot ?? "–"}${lag} · ${(report.logDiskBytes / BYTES_PER_MIB).toFixed(0)} MiB on disk${etcd}`,
   );
 }
 

@@ -25,6 +25,8 @@ const nodeRules: Rules<NodeOptions> = {
   },
   join: optional(flag),
   listen: optional(text(1)),
+  etcd: optional(text(1)),
+  etcdUrl: optional(text(1, 1_024)),
   machines: machinesRule,
   actors: optional(flag),
   allowDeploy: optional(flag),

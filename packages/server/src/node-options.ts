@@ -31,6 +31,13 @@ export interface NodeOptions {
   /** Address to listen on, as `host:port`. The default is this node's address in `peers`. */
   readonly listen?: string;
   /**
+   * Address at which the node serves etcd's v3 API on the keys of `kv`, as `host:port`. `tls`, `tokens`, `insecure` and
+   * `origins` apply there, too. By default, that port is closed.
+   */
+  readonly etcd?: string;
+  /** The URL of that port in the list of members, if clients reach it under another address. */
+  readonly etcdUrl?: string;
+  /**
    * State machines besides `kv` and `lock`. Must be the same on every node. The default is none.
    *
    * The keys of machines made by `keyed` are distributed over many groups (see `groups`), each with

@@ -3,6 +3,7 @@ import type { ReplicaReport } from "@quorate/client";
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
 import type { Replica } from "@quorate/log";
 import { createDescriptorReserve, createNodeClock, createNodeDisk, type DescriptorReserve } from "@quorate/log/node";
+import { NET_LIMITS } from "@quorate/net";
 import {
   createPeerTransport,
   listen,
@@ -14,6 +15,7 @@ import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { parseHostAndPort } from "@quorate/sdk";
 import { connectionLimits } from "./connection-limits.ts";
+import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
 import { createNodePages } from "./http/node-pages.ts";
 import type { HttpHandler } from "./http/pages.ts";
@@ -58,6 +60,7 @@ export class NodeParts {
   #memory: MemoryGuard | null = null;
   #stopMemoryChecks: () => void = () => undefined;
   #listener: Listener | null = null;
+  #etcd: EtcdListener | null = null;
   readonly #addressesFile: AddressesFile;
 
   /** @throws QuorateError `BAD_OPTION` if the files with certificates or tokens cannot be used. */
@@ -89,7 +92,8 @@ export class NodeParts {
   async start(): Promise<{ readonly endpoint: string; readonly replica: Replica }> {
     const listener = await this.#listen();
     this.#listener = listener;
-    this.#security.reloadOnChange(listener);
+    this.#etcd = await this.#listenForEtcd();
+    this.#security.reloadOnChange(this.#etcd === null ? [listener] : [listener, this.#etcd.port]);
     this.#guardMemory();
     const started = this.#node.start();
     this.#pollNode();
@@ -119,6 +123,7 @@ export class NodeParts {
 
   async close(): Promise<void> {
     if (this.#node.replica !== null) this.#observation.emit({ kind: "stopping" });
+    this.#etcd?.port.turnAway();
     await this.#node.handOver();
     this.#observation.stop();
     await this.#node.close();
@@ -138,6 +143,7 @@ export class NodeParts {
     this.#security.close();
     await this.#addressesFile.close();
     await new Promise<void>((resolve) => this.#listener!.close(resolve));
+    await this.#etcd?.port.close();
     this.#descriptors.close();
   }
 
@@ -147,8 +153,10 @@ export class NodeParts {
   }
 
   #counters(): Readonly<Record<string, number>> {
+    const ofEtcd = Object.entries(this.#etcd?.port.counters() ?? {});
     return {
       ...this.#listener?.counters(),
+      ...Object.fromEntries(ofEtcd.map(([name, count]) => [`${name}-etcd`, count])),
       ...this.#transport.counters(),
       ...this.#node.clients.counters(),
       ...(this.#addressesFile.error === "" ? {} : { "addresses-not-saved": 1 }),
@@ -203,6 +211,7 @@ export class NodeParts {
           ...(token === undefined ? {} : { token }),
           onWarning: (what) => this.#observation.emit({ kind: "nodes-differ", what: `at the arbiter, ${what}` }),
         }),
+      etcdUrl: this.#options.etcd === undefined ? undefined : () => this.#etcd?.url ?? "",
       machines,
       skippedRequests,
       skippedSteps,
@@ -248,6 +257,7 @@ export class NodeParts {
       moreStatus: () => ({
         ...this.#counters(),
         ...this.#memory?.status(),
+        ...(this.#etcd === null ? {} : { etcdClients: this.#etcd.port.connectionCount }),
         unresolvedPeers: this.#describeUnresolvedPeers().join("\n"),
       }),
     };
@@ -297,6 +307,23 @@ export class NodeParts {
     );
   }
 
+  async #listenForEtcd(): Promise<EtcdListener | null> {
+    const { tls, access } = this.#security;
+    try {
+      return await listenForEtcd(this.#options, this.#settings.endpoints.get(this.#options.id)!, {
+        tls: tls?.(),
+        admit: access?.admitToKeys.bind(access),
+        origins: this.#settings.origins,
+        limits: { ...NET_LIMITS, ...connectionLimits(this.#options, this.#settings) },
+        hasDescriptors: () => this.#descriptors.refill(),
+        face: () => this.#node.etcd.face,
+      });
+    } catch (error) {
+      await this.#release();
+      throw error;
+    }
+  }
+
   #pages(): HttpHandler {
     return createNodePages({
       options: this.#options,
@@ -324,6 +351,7 @@ export class NodeParts {
       replica: this.#node.replica,
       transport: this.#transport,
       clients: this.#node.clients,
+      etcd: { connections: this.#etcd?.port.connectionCount ?? 0, calls: this.#node.etcd.face?.calls ?? [] },
       memory: this.#memory!,
       counters: this.#counters(),
       certificateEndsMs: this.#security.certificateEndsMs(),

@@ -1,6 +1,7 @@
 import { QuorateError } from "@quorate/base";
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { endpointOf, isWildcard } from "@quorate/sdk";
+import { checkEtcdOptions } from "./etcd-listener.ts";
 import { type NodeLimits, nodeLimits } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import { checkAddresses } from "./security/node-security.ts";
@@ -48,6 +49,7 @@ export function nodeSettings(options: NodeOptions): NodeSettings {
     throw new QuorateError("BAD_OPTION", "not-applied", message, { address });
   }
   checkAddresses(options, [address, ...peers.values()]);
+  checkEtcdOptions(options);
   const addresses = new Map([...peers, [id, peers.get(id) ?? address]]);
   for (const [node, peer] of addresses) if (isWildcard(peer)) throw unreachable(node, peer);
   const peerEndpoint = (peer: string): string =>

@@ -132,6 +132,7 @@ export const KNOBS: Values = {
   actors: { resultLifetimeMs: [20, 500], resultsMax: [1, 2], ownersMax: [1] },
   registers: { pageKeys: [1, 2], batchBytes: [1] },
   queues: { candidatesMax: [1, 2], releasesMax: [1] },
+  etcd: { historyMs: [1, 300], pullBytes: [1, 500], progressMs: [20, 200] },
   history: { chunkChangesMax: [1, 3] },
   tables: { buildRecords: [1, 3] },
 };

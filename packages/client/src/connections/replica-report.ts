@@ -28,6 +28,10 @@ export interface ReplicaReport {
   readonly memoryBytesMax?: number;
   /** Number of keys of keyed machines whose state is too large to read as a whole. */
   readonly oversizedKeys?: number;
+  /** The URL at which the node serves etcd's API, the connections there, and why calls fail; absent without `--etcd`. */
+  readonly etcd?: string;
+  readonly etcdClients?: number;
+  readonly etcdProblem?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
   /** Number of places in the log that could not be read when the process started. */

@@ -18,6 +18,10 @@ export class OwnClient {
     this.#connect = connect;
   }
 
+  get isInUse(): boolean {
+    return this.#users > 0;
+  }
+
   /** @param idleMs - for how long the connection waits for further work. A rare call passes 0, and leaves no session. */
   async use<T>(work: (quorate: Quorate) => Promise<T>, idleMs: number = IDLE_MS.value): Promise<T> {
     if (this.#isClosed) throw new QuorateError("NO_REPLICA", "not-applied", "the node stops");

@@ -1,8 +1,9 @@
 import { constants } from "node:crypto";
 import { createServer as createHttpServer, IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Server as TcpServer } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TlsOptions } from "node:tls";
 import { QuorateError } from "@quorate/base";
 import type { Done } from "@quorate/log";
 import { createCounters } from "../counters.ts";
@@ -27,7 +28,7 @@ const REQUEST_CHECK_MS = 1_000;
  * An idle connection stays open longer than the pools of load balancers (60 s) and Go programs (90 s)
  * keep it. If the node closed it first, a request that is under way would be reset.
  */
-const KEEP_ALIVE_MS = 120_000;
+export const KEEP_ALIVE_MS = 120_000;
 
 /**
  * Unfinished responses on one connection. Even a caller that waits for each response needs two: it
@@ -43,7 +44,7 @@ const LISTEN_ATTEMPTS = 50;
 const LISTEN_PAUSE_MS = 200;
 const SHORTAGE_CODES: ReadonlySet<string | undefined> = new Set(["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"]);
 
-const TLS_OPTIONS = {
+export const TLS_OPTIONS: TlsOptions = {
   requestCert: true,
   // Accept connections without a valid certificate, since clients may use a token instead.
   // `WebSocketUpgrades` checks the certificates.
@@ -53,7 +54,7 @@ const TLS_OPTIONS = {
   // 1.2) is off too: a client could use it to replace a valid certificate with a forged one,
   // because Node.js checks only the first one.
   secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
-} as const;
+};
 
 /** Milliseconds that connections have for the close handshake when the port closes. */
 const CLOSE_HANDSHAKE_MS = 300;
@@ -169,7 +170,7 @@ class Request extends IncomingMessage {
 }
 
 /** Closes a connection that could keep the node busy with thousands of requests in one packet. */
-function limitOpenResponses(http: NonNullable<ListenOptions["http"]>): NonNullable<ListenOptions["http"]> {
+export function limitOpenResponses(http: NonNullable<ListenOptions["http"]>): NonNullable<ListenOptions["http"]> {
   const counts = new WeakMap<Duplex, number>();
   return (request, response) => {
     const { socket } = request;
@@ -186,7 +187,12 @@ function replyNotFound(_request: IncomingMessage, response: ServerResponse): voi
 }
 
 /** Opens the port. Tries again while the system lacks file descriptors or memory. */
-function openPort(server: Server, host: string, port: number, done: (error: QuorateError | null) => void): void {
+export function openPort(
+  server: TcpServer,
+  host: string,
+  port: number,
+  done: (error: QuorateError | null) => void,
+): void {
   let attempts = 1;
   const retryOrFail = (cause: NodeJS.ErrnoException): void => {
     if (SHORTAGE_CODES.has(cause.code) && attempts++ < LISTEN_ATTEMPTS) {

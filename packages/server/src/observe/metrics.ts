@@ -16,6 +16,7 @@ export interface MetricSources {
   readonly replica: Replica | null;
   readonly transport: PeerTransport;
   readonly clients: ClientPort;
+  readonly etcd: { readonly connections: number; readonly calls: Iterable<readonly [method: string, count: number]> };
   readonly memory: Pick<MemoryGuard, "level" | "use" | "oversizedKeys">;
   readonly counters: Readonly<Record<string, number>>;
   /** When the certificate of the node expires, in milliseconds since 1970; `null` without TLS. */
@@ -320,8 +321,14 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_client_connections",
     type: "gauge",
-    help: "Open connections of clients.",
-    read: ({ clients }) => singleSample(clients.connections()),
+    help: "Open connections of clients, including those of etcd's API.",
+    read: ({ clients, etcd }) => singleSample(clients.connections() + etcd.connections),
+  },
+  {
+    name: "quorate_etcd_calls_total",
+    type: "counter",
+    help: "Calls of etcd's API that this node has admitted, by method. A stream counts once.",
+    read: ({ etcd }) => samplesBy("method", new Map([["Range", 0], ...etcd.calls])),
   },
   {
     name: "quorate_client_requests_open",

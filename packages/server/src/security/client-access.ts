@@ -1,4 +1,5 @@
 import { APP_MACHINE } from "@quorate/app";
+import { ALL_KEYS, type KeyRights } from "@quorate/etcd";
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
@@ -78,6 +79,16 @@ export class ClientAccess implements Access {
       narrow: (frame) => (token.admin ? frame : narrowListing(frame, token)),
       countSession: (group, number, ttlMs) => token.admin || quota.countSession(group, number, ttlMs, this.#nowMs()),
     };
+  }
+
+  /** Like `admit`, for a client of etcd's API. Returns null if it is not admitted. */
+  admitToKeys(credential: string, owner: CertificateOwner | null): KeyRights | null {
+    if (credential === "") return this.#isOperator(owner) ? ALL_KEYS : null;
+    const token = this.#tokens.get(hashOf(credential));
+    if (token === undefined || !allowsRequests(token)) return null;
+    const { read, write } = token.admin ? ALL_KEYS : token;
+    const isCurrent = (): boolean => this.#tokens.get(token.sha256) === token;
+    return { read: [...read, ...write], write, isAdmin: token.admin, isCurrent };
   }
 
   /** Returns whether a client may read an HTTP page that requires these permissions. */

@@ -114,7 +114,7 @@ export class NodeSecurity {
    * Watches the files until `close` is called. After a change, uses the new certificates and tokens
    * without a restart.
    */
-  reloadOnChange(listener: Listener): void {
+  reloadOnChange(listeners: readonly Pick<Listener, "renew">[]): void {
     const { tls, tokens, cluster, id } = this.#options;
     if (tokens !== undefined) {
       this.#watch(tokens, [tokens], () => this.access?.replaceTokens(this.#readTokens()));
@@ -123,7 +123,7 @@ export class NodeSecurity {
       const paths = Object.values(TLS_FILES).map((name) => join(tls, name));
       this.#watch(tls, paths, () => {
         const certificates = readNodeTls(tls, cluster, id);
-        listener.renew(certificates);
+        for (const listener of listeners) listener.renew(certificates);
         this.#certificates = certificates;
       });
     }

@@ -2,7 +2,7 @@ import type { Mutant } from "../mutant.ts";
 
 type Change = readonly [file: string, anchor: string, replacement: string];
 
-function bug(
+export function bug(
   id: string,
   needs: string,
   expects: readonly string[],

@@ -77,6 +77,7 @@ import { rangeBugs } from "./160-ranges.ts";
 import { lossBugs } from "./190-losses.ts";
 import { effectBugs } from "./200-effects.ts";
 import { deployBugs } from "./220-deploys.ts";
+import { etcdBugs } from "./240-etcd.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -162,4 +163,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...lossBugs,
   ...effectBugs,
   ...deployBugs,
+  ...etcdBugs,
 ];

@@ -70,6 +70,7 @@ export class Mix {
   optionsWith(...machines: readonly unknown[]): NodeOptions {
     const run = this.#run;
     return {
+      ...run.plan.workloads.reduce((all, name) => ({ ...all, ...WORKLOADS[name]!.options }), {}),
       machines: [...this.machines, ...(machines as MachineDefinition<Shape>[])],
       rangeLimits: { ...RANGE_LIMITS, ...limitsOfPart("ranges", run.config.lowLimits) },
       hooks: {

@@ -127,7 +127,7 @@ class OneSiteRun {
     ]);
     if (run.random(name).below(3) === 0) interruptRepair(run, copy);
     const reader = copy.connect();
-    for (const workload of mix.workloads) await workload.verifyCopy?.(reader, saved);
+    for (const workload of mix.workloads) await workload.verifyCopy?.(reader, saved, copy);
     await mix.settle(copy, ghost);
     reader.process.end();
     copy.node(1).kill();

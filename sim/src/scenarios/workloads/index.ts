@@ -6,6 +6,7 @@ import { lists } from "./cells.ts";
 import { counters } from "./counters.ts";
 import { deploys } from "./deploys.ts";
 import { effects } from "./effects.ts";
+import { etcd } from "./etcd.ts";
 import { jobs } from "./jobs.ts";
 import { Lists } from "./lists.ts";
 import { locks } from "./locks.ts";
@@ -53,4 +54,5 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   locks,
   tables,
   deploys,
+  etcd,
 };

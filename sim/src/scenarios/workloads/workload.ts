@@ -2,6 +2,7 @@ import { type Code, QuorateError } from "@quorate/base";
 import type { CallOptions, Composite } from "@quorate/machine";
 import { KEYSPACE_MACHINE, routingKeyOfRoom, tenantPrefix } from "@quorate/ranges";
 import type { InvariantId } from "../../facts/catalogue.ts";
+import type { NodeOptions } from "../../world/node-options.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
@@ -49,6 +50,7 @@ export type MoveTarget = (
 export interface WorkloadKind extends FaultWishes {
   /** The keyed machines that the nodes need for it. */
   readonly machines: readonly unknown[];
+  readonly options?: NodeOptions;
   /** For how long it must run under faults, at least. */
   readonly loadMs?: number;
   /** @param connect - starts a client that ends with the workload. */
@@ -71,7 +73,7 @@ export interface Workload {
   readonly strikes?: Strikes;
   /** Runs after healing, once all clients of `step` have ended. */
   verify(client: VirtualClient): Promise<void>;
-  verifyCopy?(client: VirtualClient, copy: Copy): Promise<void>;
+  verifyCopy?(client: VirtualClient, copy: Copy, cluster: VirtualCluster): Promise<void>;
 }
 
 export type Tried<T> =

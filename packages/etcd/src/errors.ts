@@ -1,0 +1,92 @@
+/** etcd's clients recognize an error by its gRPC status and its exact text. */
+import type { QuorateError } from "@quorate/base";
+import { type EtcdRefusal, toKvError } from "@quorate/kv";
+
+export const Status = {
+  unknown: 2,
+  invalidArgument: 3,
+  notFound: 5,
+  permissionDenied: 7,
+  resourceExhausted: 8,
+  failedPrecondition: 9,
+  outOfRange: 11,
+  unimplemented: 12,
+  internal: 13,
+  unavailable: 14,
+  unauthenticated: 16,
+} as const;
+
+export class EtcdError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.name = "EtcdError";
+    this.status = status;
+  }
+}
+
+const ERRORS = {
+  "key is not provided": 3,
+  "key not found": 3,
+  "value is provided": 3,
+  "lease is provided": 3,
+  "too many operations in txn request": 3,
+  "duplicate key given in txn request": 3,
+  "invalid sort option": 3,
+  "request is too large": 3,
+  "user name is empty": 3,
+  "authentication failed, invalid user ID or password": 3,
+  "requested lease not found": 5,
+  "permission denied": 7,
+  "mvcc: database space exceeded": 8,
+  "too many requests": 8,
+  "lease already exists": 9,
+  "authentication is not enabled": 9,
+  "mvcc: required revision has been compacted": 11,
+  "mvcc: required revision is a future revision": 11,
+  "too large lease TTL": 11,
+  "no leader": 14,
+  "request timed out": 14,
+  "server stopped": 14,
+  "invalid auth token": 16,
+} as const;
+
+/** Returns an error that etcd has, too. */
+export function etcdError(text: keyof typeof ERRORS): EtcdError {
+  return new EtcdError(ERRORS[text], `etcdserver: ${text}`);
+}
+
+/** Returns an error that etcd does not have. */
+export function ownError(status: keyof typeof Status, text: string): EtcdError {
+  return new EtcdError(Status[status], `quorate: ${text}`);
+}
+
+export function isCompacted(error: unknown): boolean {
+  return error instanceof EtcdError && error.message.endsWith("has been compacted");
+}
+
+const FAILURES = {
+  "no-lease": "requested lease not found",
+  "lease-exists": "lease already exists",
+  "foreign-lease": "permission denied",
+  "future-revision": "mvcc: required revision is a future revision",
+} as const;
+
+export function fromRefusal(refusal: EtcdRefusal): EtcdError {
+  if (refusal.kind === "failed") return etcdError(FAILURES[refusal.why]);
+  if (refusal.code === "KEY_ABSENT") return etcdError("key not found");
+  if (refusal.code === "COMPACTED") return etcdError("mvcc: required revision has been compacted");
+  if (refusal.code === "STORE_FULL") return etcdError("mvcc: database space exceeded");
+  return ownError("invalidArgument", toKvError(refusal).message);
+}
+
+export function fromQuorateError({ code, outcome, message }: QuorateError): EtcdError {
+  if (code === "ASSERTION" || code === "MACHINE_FAULT") return ownError("internal", message);
+  // Any other text would let the client believe that nothing has happened.
+  if (outcome === "unknown" || code === "DEADLINE") return etcdError("request timed out");
+  if (code === "DISK_FULL" || code === "MEMORY_FULL") return etcdError("mvcc: database space exceeded");
+  if (code === "OVERLOADED") return etcdError("too many requests");
+  if (code === "NO_LEADER") return etcdError("no leader");
+  return ownError(code === "TOO_LARGE" || code === "BAD_COMMAND" ? "invalidArgument" : "unavailable", message);
+}

@@ -1,0 +1,49 @@
+import { QuorateError } from "@quorate/base";
+import type { Outlet, Sender } from "./call.ts";
+import { etcdError } from "./errors.ts";
+import { Exchange } from "./exchange.ts";
+import { type Handler, HANDLERS, isPublic, type MethodName } from "./methods.ts";
+import { ALL_KEYS, type KeyRights, NO_KEYS } from "./rights.ts";
+import { type FaceNode, Store } from "./store.ts";
+
+/** etcd's API on one node, without a transport. */
+export class EtcdFace {
+  /** The number of calls so far. */
+  readonly calls: Map<MethodName, number> = new Map();
+  readonly #store: Store;
+  readonly #lasting = new Set<Exchange>();
+  #isClosed = false;
+
+  constructor(node: FaceNode) {
+    this.#store = new Store(node);
+  }
+
+  /** @throws EtcdError if the sender is not admitted, or the node stops. */
+  begin(method: MethodName, sender: Sender, outlet: Outlet): Exchange {
+    if (this.#isClosed) throw etcdError("server stopped");
+    const rights = isPublic(method) ? NO_KEYS : admit(sender);
+    this.calls.set(method, (this.calls.get(method) ?? 0) + 1);
+    const handler = HANDLERS[method] as Handler<"Empty", "Empty">;
+    return new Exchange(this.#store, handler, sender, rights, outlet, this.#lasting);
+  }
+
+  /** Must be called a few times each second. Ends the streams that have lost their token or their leader. */
+  async keepUp(): Promise<void> {
+    const hasLeader = await this.#store.probe();
+    for (const exchange of this.#lasting) exchange.check();
+    if (!hasLeader) throw new QuorateError("NO_LEADER", "not-applied", "etcd's API waits for a leader");
+    await this.#store.open();
+  }
+
+  /** Ends all streams, so that their clients go to another node. Other calls still get their answers. */
+  close(): void {
+    this.#isClosed = true;
+    for (const exchange of this.#lasting) exchange.end(etcdError("server stopped"));
+  }
+}
+
+function admit(sender: Sender): KeyRights {
+  const rights = sender.admit === undefined ? ALL_KEYS : sender.admit(sender.token);
+  if (rights === null) throw etcdError(sender.token === "" ? "user name is empty" : "invalid auth token");
+  return rights;
+}

@@ -1,0 +1,10 @@
+/** What the other packages of the workspace use. Users cannot import this file. */
+export type { Outlet, Sender } from "./call.ts";
+export { EtcdError, isCompacted, Status } from "./errors.ts";
+export type { Exchange } from "./exchange.ts";
+export { EtcdFace } from "./face.ts";
+export { keyToText, textToKey } from "./keys.ts";
+export { ENUMS, type Received, type Sent, withDefaults } from "./messages.ts";
+export { type MethodName, METHODS, type RequestName, type ResponseName } from "./methods.ts";
+export { ALL_KEYS, type KeyRights } from "./rights.ts";
+export { ETCD_ADDRESS, type NodeFacts } from "./store.ts";

@@ -1,0 +1,160 @@
+import { type Clock, QuorateError } from "@quorate/base";
+import { pause } from "@quorate/client";
+import {
+  ETCD_SINCE,
+  etcdCodecs,
+  type EtcdCommand,
+  type EtcdDone,
+  type EtcdQuery,
+  type EtcdRefusal,
+  type EtcdStatus,
+  isRefusal,
+  KV_NAME,
+  kvCodecs,
+  type WatchRequest,
+} from "@quorate/kv";
+import type { Replica } from "@quorate/log";
+import type { CallOptions, Reply, Watcher } from "@quorate/machine";
+import { fromRefusal } from "./errors.ts";
+import type { Sent } from "./messages.ts";
+
+/** The same as etcd's default. */
+const TIME_LIMIT = { timeoutMs: 7_000 };
+const RETRY_MS = 25;
+/** Most elections are shorter. */
+const LEADERLESS_MS = 1_000;
+/** All versions of the store answer it. */
+const PROBE = kvCodecs.query.encode({ kind: "status" });
+export const ETCD_ADDRESS: string = `${KV_NAME}@${ETCD_SINCE}`;
+
+export type Level = "linearizable" | "session";
+type DoneOf<Kind> = Extract<EtcdDone, { readonly kind: Kind }>;
+
+/** What the face needs from its node. */
+export interface FaceNode {
+  readonly node: number;
+  readonly clock: Clock;
+  readonly clusterId: number;
+  /** That of the main group. */
+  readonly replica: Replica;
+  /** Has the main group apply a command once, under whichever leader. */
+  call(machine: string, command: Uint8Array, options: CallOptions): Promise<Reply>;
+  /** See `Bugs.triage`. */
+  triage(error: unknown): QuorateError;
+  describeNode(node: number): Promise<NodeFacts>;
+}
+
+/** `url` is empty if the node has no port for etcd's clients, or has never answered. */
+export interface NodeFacts {
+  readonly peerUrl: string;
+  readonly url: string;
+  /** Whether it lacks disk space or memory for writes. */
+  readonly isFull: boolean;
+}
+
+/** The key-value store as one node reaches it: writes go to the leader, reads and watches to the local replica. */
+export class Store {
+  readonly node: FaceNode;
+  /** Whether `#seenRevision` includes the `open` of this cluster. Earlier revisions may mislead clients. */
+  #isOpen = false;
+  /** The size of the ranges that are being put together from pages. */
+  collectedBytes = 0;
+  /** The highest revision of the log that a client of this node may know of. */
+  #seenRevision = 0;
+  #term: number;
+  #leaderlessSinceMs = Infinity;
+  #opening: Promise<void> | null = null;
+
+  constructor(node: FaceNode) {
+    this.node = node;
+    this.#term = node.replica.state().ballot;
+    node.replica.followLeader(() => (this.#term = node.replica.state().ballot));
+  }
+
+  get isLeaderless(): boolean {
+    return this.#leaderlessSinceMs !== Infinity && this.node.clock.nowMs() - this.#leaderlessSinceMs >= LEADERLESS_MS;
+  }
+
+  header(revision: number): Sent<"Header"> {
+    return { cluster_id: this.node.clusterId, member_id: this.node.node, revision, raft_term: this.#term };
+  }
+
+  /** Does nothing if the store is open, but a failover may lose the command. */
+  open(): Promise<void> {
+    return (this.#opening ??= this.#open().finally(() => (this.#opening = null)));
+  }
+
+  /** Finds out whether a quorum confirms a leader, and this replica keeps up with it. */
+  async probe(): Promise<boolean> {
+    const startedMs = this.node.clock.nowMs();
+    const isConfirmed = await new Promise<boolean>((resolve) =>
+      this.node.replica.read("linearizable", 0, KV_NAME, PROBE, (error) =>
+        resolve(error === null || error.code === "OVERLOADED"),
+      ),
+    );
+    this.#leaderlessSinceMs = isConfirmed ? Infinity : Math.min(this.#leaderlessSinceMs, startedMs);
+    return isConfirmed;
+  }
+
+  async tryCommand(command: EtcdCommand): Promise<EtcdDone | EtcdRefusal> {
+    if (!this.#isOpen && command.kind !== "open") await this.open();
+    return this.#decode(await this.node.call(ETCD_ADDRESS, etcdCodecs.command.encode(command), TIME_LIMIT));
+  }
+
+  async command<Kind extends EtcdDone["kind"]>(command: EtcdCommand): Promise<DoneOf<Kind>> {
+    return unlessRefused<Kind>(await this.tryCommand(command));
+  }
+
+  query<Kind extends EtcdDone["kind"]>(query: EtcdQuery, level: Level): Promise<DoneOf<Kind>> {
+    return this.#isOpen ? this.#query<Kind>(query, level) : this.open().then(() => this.#query<Kind>(query, level));
+  }
+
+  /** Waits through an election. */
+  async #query<Kind extends EtcdDone["kind"]>(query: EtcdQuery, level: Level): Promise<DoneOf<Kind>> {
+    const { clock, replica } = this.node;
+    const bytes = etcdCodecs.query.encode(query);
+    for (let endMs: number | undefined; ; await pause(clock, RETRY_MS)) {
+      const reply = await new Promise<Reply | QuorateError>((resolve) =>
+        replica.read(level, this.#seenRevision, KV_NAME, bytes, (error, answer) => resolve(error ?? answer)),
+      );
+      if (!(reply instanceof QuorateError)) return unlessRefused<Kind>(this.#decode(reply));
+      endMs ??= clock.nowMs() + TIME_LIMIT.timeoutMs;
+      if (reply.code !== "NO_LEADER" || clock.nowMs() >= endMs) throw reply;
+    }
+  }
+
+  status(level: Level): Promise<EtcdStatus> {
+    return this.query<"status">({ kind: "status" }, level);
+  }
+
+  watch(request: WatchRequest, wake: () => void): Promise<Watcher<Uint8Array>> {
+    return new Promise((resolve, reject) =>
+      this.node.replica.watch(this.#seenRevision, KV_NAME, etcdCodecs.watch.encode(request), wake, (error, watcher) =>
+        error === null ? resolve(watcher) : reject(error),
+      ),
+    );
+  }
+
+  async #open(): Promise<void> {
+    const { clusterId, replica } = this.node;
+    // A new log has no machines yet.
+    const version = replica.state().versions.get(KV_NAME);
+    if (version !== undefined && version < ETCD_SINCE) {
+      const why = `etcd's API needs version ${ETCD_SINCE} of "${KV_NAME}", which is not in force`;
+      throw new QuorateError("NOT_ACTIVE", "not-applied", `${why}. See: quorate upgrade status`);
+    }
+    if (version === undefined || (await this.#query<"status">({ kind: "status" }, "session")).clusterId !== clusterId)
+      await this.command({ kind: "open", clusterId });
+    this.#isOpen = true;
+  }
+
+  #decode({ bytes, revision }: Reply): EtcdDone | EtcdRefusal {
+    this.#seenRevision = Math.max(this.#seenRevision, revision);
+    return etcdCodecs.result.decode(bytes);
+  }
+}
+
+export function unlessRefused<Kind extends EtcdDone["kind"]>(result: EtcdDone | EtcdRefusal): DoneOf<Kind> {
+  if (isRefusal(result)) throw fromRefusal(result);
+  return result as DoneOf<Kind>;
+}

@@ -1,0 +1,117 @@
+/** etcd's API in virtual time. `test/etcd` has the tests with real clients. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type MethodName, type RequestName, type Sent, textToKey } from "@quorate/etcd";
+import { kvMachine } from "@quorate/kv";
+import { lockMachine } from "@quorate/lock";
+import { EtcdCall } from "../../sim/src/world/etcd-calls.ts";
+import { startCluster, type VirtualNode } from "./virtual-cluster.ts";
+
+const etcdUrl = () => "http://test";
+const key = textToKey("a");
+const call = <M extends MethodName>(node: VirtualNode, method: M, request: Sent<RequestName<M>>) =>
+  new EtcdCall(node, method).send(request).finish().result();
+
+test("a write whose leader dies before it answers is applied once", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const leader = await cluster.leader();
+  const follower = cluster.others(leader)[0]!;
+  await call(follower, "Put", { key });
+  cluster.whenAccepts(1, () => cluster.world.cut(cluster.others(leader), leader, { isOneWay: true }));
+  await call(follower, "Put", { key });
+  assert.notEqual(await cluster.leader(), leader);
+  assert.equal((await call(follower, "Range", { key })).kvs[0]!.version, 2);
+});
+
+test("watches and session reads at a quiet follower do not wait for the next heartbeat", async (t) => {
+  const cluster = await startCluster(t, { electionTimeoutMs: 3_000 });
+  const { world } = cluster;
+  const [watched, read] = cluster.others(await cluster.leader()) as [VirtualNode, VirtualNode];
+  const { kv } = cluster.connect();
+  const assertPrompt = async (wait: (revision: number) => Promise<unknown>) => {
+    for (let round = 0; round < 5; round++) {
+      const { revision } = await kv.put("a", "");
+      const sinceMs = world.nowMs;
+      await wait(revision);
+      assert.ok(world.nowMs - sinceMs < 50, `it took ${world.nowMs - sinceMs} ms, and heartbeats come every 500`);
+    }
+  };
+  await assertPrompt(() => kv.get("a", { level: "session", at: read.id }));
+  const request = kvMachine().codecs.watch.encode({
+    range: { kind: "key", from: "a", end: "" },
+    afterRevision: 0,
+    flags: 0,
+  });
+  assert.ifError(await new Promise((done) => watched.replica()!.watch(0, "kv", request, () => undefined, done)));
+  await assertPrompt((revision) => world.until(() => watched.replica()!.state().revision >= revision));
+});
+
+test("a node that is cut off ends the streams that need a leader, and is not healthy", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const node = await cluster.leader();
+  await call(node, "Put", { key });
+  const [strict, patient] = [true, false].map((needsLeader) =>
+    new EtcdCall(node, "Watch", { token: "", needsLeader }).send({ create_request: { key } }),
+  );
+  await cluster.world.until(() => patient!.responses.length === 1);
+  const heal = cluster.world.isolate(node);
+  assert.equal((await strict!.ended)?.message, "etcdserver: no leader");
+  assert.equal((await call(node, "Check", {})).status, 2);
+  assert.deepEqual((await call(node, "Status", {})).errors, ["etcdserver: no leader"]);
+  assert.equal((await call(node, "Range", { key, serializable: true })).count, 1);
+  await call(cluster.others(node)[0]!, "Put", { key });
+  heal();
+  assert.equal((await cluster.world.until(() => patient!.responses[1])).events[0]!.kv!.version, 2);
+});
+
+test("calls name the upgrade until all nodes have version 3 of kv, and then see the old keys", async (t) => {
+  const cluster = await startCluster(t, { services: [{ ...kvMachine(), version: 2 }, lockMachine] as never });
+  await cluster.connect().kv.put("a", "old");
+  const upgraded = { etcdUrl, services: [kvMachine(), lockMachine] as never };
+  await cluster.node(1).restart(upgraded);
+  await cluster.world.until(() => String(cluster.node(1).assembled.status().etcdProblem).includes("version 3"));
+  await assert.rejects(call(cluster.node(1), "Put", { key }), { status: 14, message: /quorate upgrade status/u });
+  for (const id of [2, 3]) await cluster.node(id).restart(upgraded);
+  await cluster.world.until(() => cluster.node(1).assembled.status().etcdProblem === "");
+  assert.deepEqual((await call(cluster.node(1), "Range", { key })).kvs[0]!.value, textToKey("old"));
+});
+
+test("full memory on one node refuses puts and raises an alarm, but leases and deletes go on", async (t) => {
+  let isFull = false;
+  const cluster = await startCluster(t, { etcdUrl, perNode: ({ id }) => ({ isMemoryFull: () => isFull && id === 2 }) });
+  const node = cluster.node(1);
+  const { ID } = await call(node, "LeaseGrant", { TTL: 60 });
+  await call(node, "Put", { key });
+  isFull = true;
+  await cluster.world.sleep(1_000);
+  await assert.rejects(call(node, "Put", { key, value: key }), {
+    message: "etcdserver: mvcc: database space exceeded",
+  });
+  assert.deepEqual((await call(node, "Alarm", {})).alarms, [{ memberID: 2, alarm: 1 }]);
+  assert.equal((await call(node, "LeaseKeepAlive", { ID })).TTL, 60);
+  assert.equal((await call(node, "DeleteRange", { key })).deleted, 1);
+});
+
+test("a cancelled contender leaves the line, and an observer sees each leader and value", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const node = cluster.node(1);
+  const untilContenders = (count: number) =>
+    cluster.world.until(async () => (await call(node, "Range", { key, range_end: textToKey("b") })).count === count);
+  const { leader } = await call(node, "Campaign", { name: key, value: Uint8Array.of(1) });
+  const observer = new EtcdCall(node, "Observe").send({ name: key });
+  const cancelled = new EtcdCall(cluster.node(2), "Campaign").send({ name: key });
+  await untilContenders(2);
+  const next = call(cluster.node(3), "Campaign", { name: key, value: Uint8Array.of(3) });
+  await untilContenders(3);
+  cancelled.cancel();
+  await untilContenders(2);
+  await call(node, "Proclaim", { leader, value: Uint8Array.of(2) });
+  await call(node, "Resign", { leader });
+  await next;
+  await assert.rejects(call(node, "Proclaim", { leader }), { message: "election: not leader" });
+  await cluster.world.until(() => observer.responses.length === 3);
+  assert.deepEqual(
+    observer.responses.map(({ kv }) => kv!.value[0]),
+    [1, 2, 3],
+  );
+});

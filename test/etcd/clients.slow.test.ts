@@ -1,0 +1,174 @@
+/** Other people's programs against three nodes. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { chmodSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { freePorts } from "quorate";
+import { lacks } from "../deploy/files.ts";
+import { BIN, quorate, up } from "../quorate/command.ts";
+import { bytes, kill, Testbed, text } from "./servers.ts";
+
+/** Debian's packages are for this interpreter. */
+const PYTHON = "/usr/bin/python3";
+
+test(
+  "etcdctl runs the example of the manual against quorate up --etcd",
+  { skip: lacks("etcdctl", "version") },
+  async (context) => {
+    const bed = new Testbed(context);
+    const ports = await freePorts(6);
+    const cluster = await up(ports.splice(3), join(bed.folder, "data"), ["--etcd", ports.join()]);
+    bed.defer(() => cluster.stop());
+    const shell = (script: string) =>
+      bed.run("env", [
+        `ETCDCTL_ENDPOINTS=127.0.0.1:${ports[0]}`,
+        `QUORATE_ENDPOINTS=${cluster.endpoints}`,
+        "sh",
+        "-ec",
+        `exec 2>&1\n${script}`,
+      ]);
+    const example = /```sh\n([^`]*)/u.exec(
+      readFileSync(new URL("../../docs/guide/etcd.md", import.meta.url), "utf8"),
+    )![1]!;
+    assert.match(
+      await shell(example.replace("npx quorate", `node "${BIN}"`)),
+      /^OK\nhello\none at a time\n(?:.* is healthy.*\n){3}$/u,
+    );
+    assert.match(
+      await shell(`printf 'value("greeting") = "hello"\n\ndel greeting\n\n\n' | etcdctl txn`),
+      /^SUCCESS\s+1\n/u,
+    );
+    assert.equal(
+      (
+        await shell(`ETCDCTL_ENDPOINTS=${ports.map((port) => `127.0.0.1:${port}`).join()} etcdctl endpoint status`)
+      ).match(/3\.5\.21, [^,]*, true/gu)?.length,
+      1,
+    );
+    await assert.rejects(shell("etcdctl member remove 1"), /quorate member remove/u);
+  },
+);
+
+test(
+  "Python's etcd3 writes, watches, and takes leases and locks",
+  { skip: lacks(PYTHON, "-c", "import etcd3") },
+  async (context) => {
+    const bed = new Testbed(context);
+    const { urls } = await bed.startNodes();
+    const program = `
+import etcd3, sys
+one, two, three = [etcd3.client("127.0.0.1", int(port)) for port in sys.argv[1:]]
+events, cancel = one.watch_prefix("a/")
+two.put("a/1", "leased", lease=two.lease(5))
+print(next(events).value, type(next(events)).__name__)
+cancel()
+with two.lock("job") as lock:
+    print(lock.is_acquired())
+three.put("b", "1")
+print(one.replace("b", "1", "2"), two.replace("b", "1", "3"), three.get("b")[0], len(list(one.members)))
+`;
+    const printed = await bed.run(PYTHON, ["-c", program, ...urls.map((url) => new URL(url).port)]);
+    assert.equal(printed, "b'leased' DeleteEvent\nTrue\nTrue False b'2' 3\n");
+  },
+);
+
+test(
+  "Patroni promotes a replica after Quorate's leader and its own primary have died",
+  { skip: lacks("patroni", "--version") },
+  async (context) => {
+    const bed = new Testbed(context);
+    const nodes = await bed.startNodes();
+    const programs = join("/usr/lib/postgresql", readdirSync("/usr/lib/postgresql").at(-1)!, "bin");
+    const idOf = (flag: string) => Number(execFileSync("id", [flag, "postgres"]));
+    // Postgres refuses to run as root.
+    const user = process.getuid!() === 0 ? { uid: idOf("-u"), gid: idOf("-g") } : {};
+    chmodSync(bed.folder, 0o777);
+    const start = async (name: string) => {
+      const [api, address] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+      const data = join(bed.folder, name);
+      const settings = {
+        scope: "test",
+        name,
+        etcd3: { hosts: nodes.urls.map((url) => new URL(url).host) },
+        restapi: { listen: api, connect_address: api },
+        watchdog: { mode: "off" },
+        bootstrap: {
+          dcs: { ttl: 20, loop_wait: 1, retry_timeout: 9 },
+          initdb: ["no-sync", { auth: "trust" }, { locale: "C" }],
+        },
+        postgresql: {
+          listen: address,
+          connect_address: address,
+          data_dir: data,
+          bin_dir: programs,
+          pgpass: `${data}.pgpass`,
+          parameters: { unix_socket_directories: "" },
+          authentication: { superuser: { username: "postgres" }, replication: { username: "replicator" } },
+        },
+      };
+      writeFileSync(`${data}.yml`, JSON.stringify(settings));
+      const patroni = bed.start("patroni", [`${data}.yml`], user);
+      bed.defer(() => kill(patroni, "SIGTERM"));
+      return {
+        sql: (query: string) => bed.run(join(programs, "psql"), ["-XAtc", query, `postgres://postgres@${address}`]),
+        untilPrimary: () => bed.until(async () => assert.ok((await fetch(`http://${api}/primary`)).ok)),
+        crash: () =>
+          kill(patroni).then(() =>
+            process.kill(parseInt(readFileSync(join(data, "postmaster.pid"), "utf8")), "SIGQUIT"),
+          ),
+      };
+    };
+    const first = await start("first");
+    await first.untilPrimary();
+    await first.sql("create table notes as select 1 as id");
+    const second = await start("second");
+    await bed.until(() => second.sql("select * from notes"));
+    const { leader } = await bed.connect(nodes.urls[0]!).call("Status", {});
+    await nodes.kill(leader);
+    const survivor = bed.connect(nodes.urls[leader % 3]!);
+    const primary = async () =>
+      text((await survivor.call("Range", { key: bytes("/service/test/leader") })).kvs[0]!.value);
+    assert.equal(await primary(), "first");
+    await first.crash();
+    await second.untilPrimary();
+    assert.equal(await primary(), "second");
+    await bed.until(() => second.sql("insert into notes values (2)"));
+    assert.equal(await second.sql("select count(*) from notes"), "2\n");
+  },
+);
+
+test(
+  "etcd import copies all keys and their leases, and locks keep their holders",
+  { skip: lacks("etcd", "--version") },
+  async (context) => {
+    const bed = new Testbed(context);
+    const [url, nodes] = await Promise.all([bed.startEtcd(), bed.startNodes()]);
+    const [source, target] = [bed.connect(url), bed.connect(nodes.urls[0]!)];
+    await Promise.all(
+      Array.from({ length: 600 }, (_, index) =>
+        source.call("Put", { key: Buffer.of(1, index >> 8, index), value: bytes(`${index}`) }),
+      ),
+    );
+    await source.call("Put", { key: bytes("large"), value: Buffer.alloc(1_500_000) });
+    for (const ID of ["9", "3"])
+      await source.call("Put", {
+        key: bytes(`job/${ID}`),
+        lease: (await source.call("LeaseGrant", { ID, TTL: 900 })).ID,
+      });
+    const copy = (...args: string[]) => quorate(["etcd", "import", ...args, "--endpoints", nodes.endpoints.join()]);
+    assert.match((await copy(url, "--prefix", "job/")).stdout, /^2 keys copied/u);
+    assert.match((await copy(url)).stdout, /^603 keys copied.*\n2 of them belong to 2 leases/u);
+    const all = async (client: typeof source) =>
+      (await client.call("Range", { key: bytes("\0"), range_end: bytes("m") })).kvs.map(({ key, value, lease }) => ({
+        key,
+        value,
+        lease,
+      }));
+    assert.deepEqual(await all(target), await all(source));
+    assert.equal((await target.call("Leader", { name: bytes("job") })).kv!.lease, "9");
+    assert.equal((await target.call("LeaseKeepAlive", { ID: "3" })).TTL, 900);
+    await source.call("Put", { key: Buffer.alloc(2_000, "x") });
+    assert.match((await copy(url, "--prefix", "x")).stderr, /exceeds 1024 bytes.* 0 keys were copied/u);
+    assert.match((await copy(`http://127.0.0.1:${(await freePorts(1))[0]}`)).stderr, /cannot be read: .*ECONNREFUSED/u);
+  },
+);

@@ -1,0 +1,144 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect as connectTcp } from "node:net";
+import { join } from "node:path";
+import { test } from "node:test";
+import { connect, createNode, freePorts } from "quorate";
+import { BIN } from "../quorate/command.ts";
+import { bytes, Testbed, text } from "./servers.ts";
+
+const key = bytes("a/1");
+const PREFIX = { key: bytes("a/"), range_end: bytes("a0") };
+
+test("one node", async (context) => {
+  const bed = new Testbed(context);
+  const {
+    urls: [url],
+    endpoints,
+  } = await bed.startNodes({ count: 1, args: ["--origins=https://good.example"] });
+  const client = bed.connect(url!);
+  const post = (path: string, body: string, headers = {}) => fetch(url + path, { method: "POST", body, headers });
+
+  await context.test("gRPC, JSON and Quorate's client see the same keys, and the metrics count them", async () => {
+    await using quorate = connect(endpoints);
+    const { revision } = await quorate.kv.put("k", "v");
+    const { kvs } = (await (await post("/v3beta/kv/range", '{"key":"aw=="}')).json()) as { kvs: unknown };
+    assert.deepEqual(kvs, [
+      { key: "aw==", create_revision: `${revision}`, mod_revision: `${revision}`, version: "1", value: "dg==" },
+    ]);
+    await client.call("Put", { key: bytes("grüße"), value: bytes("hello") });
+    assert.equal((await quorate.kv.get("grüße"))?.text, "hello");
+    assert.match(
+      await (await fetch(`http://${endpoints[0]}/metrics`)).text(),
+      /^quorate_etcd_calls_total\{.*method="Put"\} 1$/mu,
+    );
+    assert.equal((await quorate.client.status(`ws://${endpoints[0]}`)).etcdClients, 2);
+  });
+
+  await context.test("ranges, deletes and events may be larger than a result of the log", async () => {
+    const names = ["a/1", "a/2", "a/3", "a/4"];
+    for (const name of names.toReversed())
+      await client.call("Put", { key: bytes(name), value: Buffer.alloc(1_500_000) });
+    await assert.rejects(client.call("Put", { key, value: Buffer.alloc(1_600_000) }), {
+      message: "etcdserver: request is too large",
+    });
+    const { kvs, count, more } = await client.call("Range", { ...PREFIX, sort_target: 3, limit: 3 });
+    assert.deepEqual(
+      { keys: kvs.map((kv) => text(kv.key)), count, more },
+      { keys: ["a/4", "a/3", "a/2"], count: 4, more: true },
+    );
+    const [whole, fragmented] = [false, true].map((fragment) => {
+      const stream = client.open("Watch");
+      stream.send({ create_request: { ...PREFIX, prev_kv: true, fragment } });
+      stream.finish();
+      return async () => (await stream.responses.next()).value!;
+    });
+    assert.ok((await whole!()).created && (await fragmented!()).created);
+    assert.deepEqual(
+      (await client.call("DeleteRange", { ...PREFIX, prev_kv: true })).prev_kvs.map((kv) => text(kv.key)),
+      names,
+    );
+    assert.equal((await whole!()).events.length, 4);
+    for (const name of names) assert.equal((await fragmented!()).fragment, name !== "a/4");
+  });
+
+  await context.test("other calls name the command to use, and pages of other origins are refused", async () => {
+    const refused = await post("/v3/maintenance/snapshot", "{}");
+    assert.equal(refused.status, 501);
+    assert.match(await refused.text(), /quorate snapshot save/u);
+    assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://other.example" })).status, 403);
+    assert.equal((await client.call("Range", { key: bytes("x") })).count, 0);
+    assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://good.example" })).status, 200);
+  });
+
+  await context.test("malformed bytes end only their connection", async () => {
+    for (const start of [
+      "",
+      "PRI",
+      "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
+      "POST /v3/watch HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n",
+    ]) {
+      const socket = connectTcp(Number(new URL(url!).port), "127.0.0.1").resume();
+      await once(socket.end(Buffer.concat([bytes(start), Buffer.alloc(100, 0xfe)])), "close");
+    }
+    assert.equal((await post("/v3/kv/put", '{"key":')).status, 400);
+    assert.equal((await client.call("Check", {})).status, 1);
+  });
+});
+
+test("with TLS, a certificate allows everything, and a token its prefixes until it is removed", async (context) => {
+  const bed = new Testbed(context);
+  const tokens = (...args: string[]) => bed.run(process.execPath, [BIN, "token", ...args]);
+  const password = (await tokens("add", "app", "--write", "a/", "--read", "b")).trim();
+  const {
+    urls: [url],
+  } = await bed.startNodes({
+    count: 1,
+    tls: true,
+    args: ["--tokens=tokens.json", "--limit=connectionsPerAddressMax=2"],
+  });
+  const read = (name: string) => readFileSync(join(bed.folder, "certs/client", name));
+  const certified = { ca: read("ca.crt"), cert: read("tls.crt"), key: read("tls.key") };
+  const [operator, client] = [bed.connect(url!, certified), bed.connect(url!, { ca: certified.ca })];
+  const { ID } = await operator.call("LeaseGrant", { TTL: 600 });
+  await operator.call("Put", { key: bytes("b"), lease: ID });
+  await assert.rejects(client.call("MemberList", {}), /user name is empty/u);
+  await assert.rejects(client.call("Authenticate", { password: "wrong" }), /authentication failed/u);
+  client.metadata["token"] = (await client.call("Authenticate", { password })).token;
+  await client.call("Put", { key });
+  assert.equal((await client.call("Range", PREFIX)).count, 1);
+  for (const [method, request] of [
+    ["Put", { key: bytes("b") }],
+    ["Range", { key, range_end: bytes("a1") }],
+    ["DeleteRange", { key, range_end: bytes("\0") }],
+    ["Txn", { failure: [{ request_txn: { compare: [{ key: bytes("c") }] } }] }],
+    ["LeaseRevoke", { ID }],
+    ["LeaseLeases", {}],
+    ["Lock", { name: bytes("b") }],
+    ["Compact", { revision: 1 }],
+  ] as const)
+    await assert.rejects(client.call(method, request), { status: 7 }, method);
+  await assert.rejects(bed.connect(url!, certified).call("Range", { key }), /2 from one address/u);
+  const stream = client.open("Watch");
+  for (const range of [{ key: bytes("c") }, PREFIX]) stream.send({ create_request: range });
+  assert.match((await stream.responses.next()).value!.cancel_reason, /permission denied/u);
+  assert.equal((await stream.responses.next()).value!.canceled, false);
+  await tokens("remove", "app");
+  await assert.rejects(stream.responses.next(), /invalid auth token/u);
+});
+
+test("a wrong or occupied address fails the start, and leaves nothing running", async (context) => {
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const options = { cluster: "test", id: 1, data: join(new Testbed(context).folder, "data"), peers: { 1: address } };
+  for (const wrong of [
+    { etcd: "0.0.0.0:0" },
+    { etcd: "http://127.0.0.1:0" },
+    { etcdUrl: "http://a:1" },
+    { etcd: "127.0.0.1:0", etcdUrl: "a:1" },
+  ])
+    await assert.rejects(createNode({ ...options, ...wrong }), { code: "BAD_OPTION" });
+  await assert.rejects(createNode({ ...options, etcd: address }), { code: "PORT_IN_USE" });
+  await using node = await createNode({ ...options, etcd: "127.0.0.1:0", etcdUrl: "http://a:1" });
+  assert.equal(node.status().etcd, "http://a:1");
+});

@@ -1,0 +1,106 @@
+/** Real processes for the tests of etcd's API: nodes of Quorate, and etcd itself. */
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { EtcdClient } from "@quorate/etcd/node";
+import { freePorts } from "quorate";
+import { BIN, finished } from "../quorate/command.ts";
+
+export const bytes = (text: string): Buffer => Buffer.from(text);
+export const text = (value: Uint8Array): string => Buffer.from(value).toString();
+
+export function toFlags(options: Readonly<Record<string, unknown>>): string[] {
+  return Object.entries(options).map(([name, value]) => `--${name}=${String(value)}`);
+}
+
+export async function kill(child: ChildProcess, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
+  if (child.exitCode === null && child.signalCode === null && child.kill(signal)) await once(child, "exit");
+}
+
+/** A folder, and the processes and clients that end with it. */
+export class Testbed {
+  readonly folder = mkdtempSync(join(tmpdir(), "quorate-etcd-"));
+  readonly #log = openSync(join(this.folder, "log"), "a");
+  readonly #cleanUps: (() => unknown)[] = [() => rmSync(this.folder, { recursive: true })];
+
+  constructor(scope: { after(cleanUp: () => Promise<void>): void }) {
+    scope.after(async () => {
+      for (const cleanUp of this.#cleanUps.toReversed()) await cleanUp();
+    });
+  }
+
+  defer(cleanUp: () => unknown): void {
+    this.#cleanUps.push(cleanUp);
+  }
+
+  start(program: string, args: readonly string[], options: SpawnOptions = {}): ChildProcess {
+    const child = spawn(program, args, { cwd: this.folder, stdio: ["ignore", this.#log, this.#log], ...options });
+    this.defer(() => kill(child));
+    return child;
+  }
+
+  /** Returns what a program has printed, and throws if it fails. */
+  async run(program: string, args: readonly string[], input = ""): Promise<string> {
+    const child = this.start(program, args, { stdio: [input === "" ? "ignore" : "pipe", "pipe", "pipe"] });
+    child.stdin?.end(input);
+    const { code, stdout, stderr } = await finished(child);
+    assert.equal(code, 0, stderr + stdout);
+    return stdout;
+  }
+
+  /** Repeats `attempt` until it does not throw. */
+  async until<T>(attempt: () => Promise<T>): Promise<T> {
+    for (const patience = AbortSignal.timeout(180_000); ; await delay(100)) {
+      try {
+        return await attempt();
+      } catch (cause) {
+        if (patience.aborted) throw new Error(readFileSync(join(this.folder, "log"), "utf8").slice(-6_000), { cause });
+      }
+    }
+  }
+
+  connect(...args: ConstructorParameters<typeof EtcdClient>): EtcdClient {
+    const client = new EtcdClient(...args);
+    this.defer(() => client.close());
+    return client;
+  }
+
+  /** Starts one member of etcd, and returns its URL. */
+  async startEtcd(): Promise<string> {
+    const [url, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+    const urls = {
+      "listen-client-urls": url,
+      "advertise-client-urls": url,
+      "listen-peer-urls": peer,
+      "initial-advertise-peer-urls": peer,
+    };
+    this.start("etcd", toFlags({ ...urls, "data-dir": "etcd", "initial-cluster": `default=${peer}` }));
+    await this.until(async () => assert.ok((await fetch(`${url}/health`)).ok));
+    return url!;
+  }
+
+  /** With `tls`, the folder `certs` has the certificates. */
+  async startNodes({ count = 3, tls = false, args = [] as readonly string[] } = {}) {
+    const addresses = (await freePorts(2 * count)).map((port) => `127.0.0.1:${port}`);
+    const endpoints = addresses.splice(0, count);
+    const common = toFlags({ cluster: "test", peers: endpoints.map((address, index) => `${index + 1}=${address}`) });
+    if (tls) await this.run(process.execPath, [BIN, "certs", ...common]);
+    const processes = new Map<number, ChildProcess>();
+    const start = async (id: number): Promise<void> => {
+      const own = toFlags({ id, data: `data/${id}`, etcd: addresses[id - 1], ...(tls && { tls: `certs/node-${id}` }) });
+      const child = this.start(process.execPath, [BIN, "serve", ...common, ...own, ...args], {
+        stdio: ["ignore", "pipe", this.#log],
+      });
+      processes.set(id, child);
+      await once(child.stdout!, "readable");
+      assert.match(String(child.stdout!.read()), /serves/u, readFileSync(join(this.folder, "log"), "utf8"));
+    };
+    await Promise.all(endpoints.map((_, index) => start(index + 1)));
+    const urls = addresses.map((address) => `http${tls ? "s" : ""}://${address}`);
+    return { endpoints, urls, start, kill: (id: number, signal?: NodeJS.Signals) => kill(processes.get(id)!, signal) };
+  }
+}
