@@ -46,7 +46,14 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
     events: ["session ended by a move"],
     create: createVisits,
   },
-  ballast: { machines: [], steps: ["upload"], events: [], create: createBallast },
+  ballast: {
+    machines: [],
+    steps: ["upload"],
+    // Each tiny piece takes a round trip, so its values would outlast the time limits of the checks.
+    keeps: ["moves.pieceBytesMax", "snapshot.chunkBytes"],
+    events: [],
+    create: createBallast,
+  },
   counters,
   effects,
   actors,

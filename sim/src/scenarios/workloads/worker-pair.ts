@@ -19,7 +19,9 @@ export class WorkerPair {
   ) {
     this.#run = run;
     this.#cluster = cluster;
-    this.#connect = () => connect({ sessionTtlMs: 1_000, ...limitedRights(cluster) });
+    // A worker stops if a renewal takes a third of this time, and between sites one takes up to 450 ms.
+    const sessionTtlMs = run.plan.scenario === "one-site" ? 1_000 : 2_000;
+    this.#connect = () => connect({ sessionTtlMs, ...limitedRights(cluster) });
     this.#work = work;
   }
 
