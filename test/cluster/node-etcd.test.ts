@@ -115,3 +115,22 @@ test("a cancelled contender leaves the line, and an observer sees each leader an
     [1, 2, 3],
   );
 });
+
+test("a call for a lock that is cancelled late leaves the key with which its repetition has won", async (t) => {
+  const cluster = await startCluster(t, { etcdUrl });
+  const leader = await cluster.leader();
+  const slow = cluster.others(leader)[0]!;
+  const count = async () => (await call(leader, "Range", { key, range_end: textToKey("b") })).count;
+  const held = await call(leader, "Lock", { name: key });
+  const request = { name: key, lease: (await call(leader, "LeaseGrant", { TTL: 60 })).ID };
+  const first = new EtcdCall(slow, "Lock").send(request);
+  await cluster.world.until(async () => (await count()) === 2);
+  await cluster.world.sleep(100);
+  const heal = cluster.world.isolate(slow);
+  first.cancel();
+  await call(leader, "Unlock", held);
+  await call(leader, "Lock", request);
+  heal();
+  await cluster.world.sleep(10_000);
+  assert.equal(await count(), 1);
+});

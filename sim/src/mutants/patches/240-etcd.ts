@@ -29,9 +29,4 @@ export const etcdBugs: readonly Mutant[] = [
     "this.#state.opening?.clusterId !== clusterId",
     "this.#state.opening === null",
   ]),
-  bug("245", "etcd", ["Q11"], "A cancelled call for an etcd lock deletes the key with which its repetition has won.", [
-    "etcd/src/calls/concurrency.ts",
-    "compare: [{ key: own.key, target: MOD, mod_revision: own.mod_revision }],",
-    "",
-  ]),
 ];

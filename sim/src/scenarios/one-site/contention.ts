@@ -4,7 +4,7 @@ import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
 import type { GroupGhost } from "../mix/group-ghost.ts";
 import { drawMove } from "../mix/movers.ts";
-import { attempt, keyTarget, ORDERS } from "../workloads/workload.ts";
+import { attempt, keyTarget, ORDERS, PATIENT } from "../workloads/workload.ts";
 
 const HOT = "hot";
 const LIMIT = { timeoutMs: 2_000 };
@@ -41,6 +41,8 @@ export async function contend(run: ScenarioRun, cluster: VirtualCluster, ghost: 
 export async function outlastCalls(run: ScenarioRun, cluster: VirtualCluster): Promise<void> {
   const [writer, newcomer] = [cluster.connect(), cluster.connect()];
   const state = { isOver: false };
+  // The first call may wait for the keyed groups to be created, which is no contention.
+  await writer.keyspace(ORDERS).get(HOT, PATIENT);
   await attempt(() => call(writer));
   const write = async (): Promise<void> => {
     for (; !state.isOver; await run.world.sleep(3)) await attempt(() => call(writer));
