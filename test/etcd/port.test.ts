@@ -5,6 +5,7 @@ import { connect as connectTcp } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { connect, createNode, freePorts } from "quorate";
+import { Connection } from "../../packages/etcd/src/node/connection.ts";
 import { BIN } from "../quorate/command.ts";
 import { bytes, Testbed, text } from "./servers.ts";
 
@@ -70,6 +71,30 @@ test("one node", async (context) => {
     assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://other.example" })).status, 403);
     assert.equal((await client.call("Range", { key: bytes("x") })).count, 0);
     assert.equal((await post("/v3/kv/put", '{"key":"eA=="}', { origin: "https://good.example" })).status, 200);
+  });
+
+  await context.test("many streams of one connection each get a large event", async () => {
+    const streams = Array.from({ length: 100 }, () => client.open("Watch"));
+    for (const stream of streams) stream.send({ create_request: { key } });
+    await Promise.all(streams.map(({ responses }) => responses.next()));
+    await client.call("Put", { key, value: Buffer.alloc(1_000_000) });
+    for (const { value } of await Promise.all(streams.map(({ responses }) => responses.next())))
+      assert.equal(value!.events.length, 1);
+  });
+
+  await context.test("a pipelined call ends with its connection", async () => {
+    await client.call("Lock", { name: bytes("job"), lease: (await client.call("LeaseGrant", { TTL: 900 })).ID });
+    const body = JSON.stringify({ name: btoa("job"), lease: (await client.call("LeaseGrant", { TTL: 900 })).ID });
+    const untilContenders = (count: number) =>
+      bed.until(async () =>
+        assert.equal((await client.call("Range", { key: bytes("job/"), range_end: bytes("job0") })).count, count),
+      );
+    const socket = connectTcp(Number(new URL(url!).port), "127.0.0.1");
+    for (const path of ["watch", "lock/lock"])
+      socket.write(`POST /v3/${path} HTTP/1.1\r\nhost: a\r\ncontent-length: ${body.length}\r\n\r\n${body}`);
+    await untilContenders(2);
+    socket.destroy();
+    await untilContenders(1);
   });
 
   await context.test("malformed bytes end only their connection", async () => {
@@ -141,4 +166,15 @@ test("a wrong or occupied address fails the start, and leaves nothing running", 
   await assert.rejects(createNode({ ...options, etcd: address }), { code: "PORT_IN_USE" });
   await using node = await createNode({ ...options, etcd: "127.0.0.1:0", etcdUrl: "http://a:1" });
   assert.equal(node.status().etcd, "http://a:1");
+});
+
+test("a port with too many unread responses ends the connection that has the most", () => {
+  const [all, evicted] = [{ connections: new Set<Connection>(), queuedBytes: 0 }, [] as number[]];
+  for (const mebibytes of [100, 300, 200, 1]) {
+    const connection = new Connection({ all, bytesMax: 0, evict: () => evicted.push(mebibytes) } as never);
+    connection.makeRoom();
+    connection.addQueued(mebibytes << 20);
+    connection.calls.add({ drained: () => undefined, release: () => connection.addQueued(-mebibytes << 20) });
+  }
+  assert.deepEqual(evicted, [300]);
 });

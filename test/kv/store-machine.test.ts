@@ -35,7 +35,7 @@ const LOSSES = {
     machine.entriesLost!({ revision, logTimeMs, session: 0, version: 3 }, 4),
 };
 for (const [what, lose] of Object.entries(LOSSES)) {
-  test(`${what} raises the revision, compacts all earlier ones, and renews the leases`, () => {
+  test(`${what} raises the revision, compacts all earlier ones, and gives each lease a last TTL`, () => {
     const log = opened();
     const before = status(log);
     [log.revision, log.logTimeMs] = [1_000, 4_000];
@@ -44,6 +44,12 @@ for (const [what, lose] of Object.entries(LOSSES)) {
     assert.equal(status(log).revision, log.revision);
     assert.ok(status(log).oldestRevision >= log.revision);
     assert.equal(send(log, { kind: "inspect", id: "-7", withKeys: false, scope: [""] }).leftSeconds, 5);
+    const { id: later } = send(log, { kind: "grant", id: "0", ttlSeconds: 9 });
+    log.machine = log.restored();
+    assert.deepEqual(
+      ["-7", later].map((id) => send(log, { kind: "renew", id, scope: [""] }).ttlSeconds),
+      [0, 9],
+    );
   });
 }
 
@@ -70,4 +76,25 @@ test("a lease with a key outside of the sender's prefixes cannot be used", () =>
   for (const kind of ["renew", "revoke", "inspect"] as const)
     assert.equal(send(log, { kind, id: "-7", withKeys: true, scope: ["b"] }).why, "foreign-lease");
   assert.equal(put(log, "b", "-7", ["a", "b"]).kind, "put");
+});
+
+test("keys that did not exist yet and sorted values count towards what a command may scan", () => {
+  const log = new LogOfOne({ rangeKeysMax: 10 });
+  const { revision } = send(log, { kind: "open", clusterId: 1 });
+  for (const key of "abcdefgh") log.put(key, "x".repeat(128));
+  const all = {
+    kind: "range",
+    range: { kind: "span", from: "a", end: "" },
+    revision: 0,
+    after: "",
+    limit: 1,
+    returns: "keys",
+    sortBy: "key",
+    isDescending: false,
+    filter: [0, 0, 0, 0],
+  } as const;
+  const read = (changes: object) => send(log, { kind: "write", scope: [""], operation: { ...all, ...changes } });
+  assert.equal(read({}).count, 8);
+  assert.equal(read({ revision }).code, "TOO_MANY");
+  assert.equal(read({ sortBy: "value" }).code, "TOO_MANY");
 });

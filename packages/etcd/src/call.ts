@@ -37,6 +37,7 @@ export interface Call<Response = never> {
   readonly rights: KeyRights;
   /** Aborts at the end of the call. */
   readonly signal: AbortSignal;
+  readonly isEnded: boolean;
   readonly hasRoom: boolean;
   send(response: Response): void;
   /** Ends the call, with an error unless that is null. */

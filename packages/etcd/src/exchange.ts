@@ -49,6 +49,10 @@ export class Exchange implements Call<object>, Inlet {
     return this.#ending.signal;
   }
 
+  get isEnded(): boolean {
+    return this.#outlet === null;
+  }
+
   get hasRoom(): boolean {
     return this.#outlet?.hasRoom ?? false;
   }

@@ -58,16 +58,23 @@ export function toKeyRange(key: Uint8Array, end: Uint8Array): KeyRange {
 /** Characters above U+FFFF are left out, because the store does not order them by their bytes. */
 function findCharacterBelow(tail: string): string {
   const SURROGATES = 0x800;
-  const characterAt = (index: number): string => String.fromCharCode(index < 0xd800 ? index : index + SURROGATES);
+  const codeAt = (index: number): number => (index < 0xd800 ? index : index + SURROGATES);
+  const start = (tail.charCodeAt(0) << 16) | (tail.charCodeAt(1) << 8) | tail.charCodeAt(2);
   let [low, high] = [0x7f, 0xfffe - SURROGATES];
   while (low < high) {
     const middle = (low + high + 1) >> 1;
-    if (toLatin1(encoder.encode(characterAt(middle))) < tail) low = middle;
+    if (toThreeBytes(codeAt(middle)) < start) low = middle;
     else high = middle - 1;
   }
-  return characterAt(low);
+  return String.fromCharCode(codeAt(low));
+}
+
+/** Returns the UTF-8 of a character from U+0080 on, padded with 0. */
+function toThreeBytes(code: number): number {
+  if (code < 0x800) return 0xc0_80_00 | ((code >> 6) << 16) | ((code & 0x3f) << 8);
+  return 0xe0_80_80 | ((code >> 12) << 16) | (((code >> 6) & 0x3f) << 8) | (code & 0x3f);
 }
 
 function toLatin1(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => String.fromCharCode(byte)).join("");
+  return String.fromCharCode(...bytes);
 }

@@ -15,12 +15,15 @@ import {
 } from "@quorate/kv";
 import type { Replica } from "@quorate/log";
 import type { CallOptions, Reply, Watcher } from "@quorate/machine";
-import { fromRefusal } from "./errors.ts";
+import { etcdError, fromRefusal } from "./errors.ts";
 import type { Sent } from "./messages.ts";
 
 /** The same as etcd's default. */
 const TIME_LIMIT = { timeoutMs: 7_000 };
 const RETRY_MS = 25;
+/** For the commands under way, including those whose clients have given up. */
+const PENDING_BYTES_MAX = 256 << 20;
+const WATCH_TURN_MS = 10;
 /** Most elections are shorter. */
 const LEADERLESS_MS = 1_000;
 /** All versions of the store answer it. */
@@ -61,6 +64,8 @@ export class Store {
   collectedBytes = 0;
   /** The highest revision of the log that a client of this node may know of. */
   #seenRevision = 0;
+  #pendingBytes = 0;
+  #watchesUntilMs: number | null = null;
   #term: number;
   #leaderlessSinceMs = Infinity;
   #opening: Promise<void> | null = null;
@@ -98,7 +103,14 @@ export class Store {
 
   async tryCommand(command: EtcdCommand): Promise<EtcdDone | EtcdRefusal> {
     if (!this.#isOpen && command.kind !== "open") await this.open();
-    return this.#decode(await this.node.call(ETCD_ADDRESS, etcdCodecs.command.encode(command), TIME_LIMIT));
+    if (this.#pendingBytes > PENDING_BYTES_MAX) throw etcdError("too many requests");
+    const bytes = etcdCodecs.command.encode(command);
+    this.#pendingBytes += bytes.length;
+    try {
+      return this.#decode(await this.node.call(ETCD_ADDRESS, bytes, TIME_LIMIT));
+    } finally {
+      this.#pendingBytes -= bytes.length;
+    }
   }
 
   async command<Kind extends EtcdDone["kind"]>(command: EtcdCommand): Promise<DoneOf<Kind>> {
@@ -125,6 +137,15 @@ export class Store {
 
   status(level: Level): Promise<EtcdStatus> {
     return this.query<"status">({ kind: "status" }, level);
+  }
+
+  /** Each watch that resumes may scan the whole history, and hundreds resume when a node dies. */
+  hasTimeForWatches(): boolean {
+    const { clock } = this.node;
+    if (this.#watchesUntilMs !== null) return clock.nowMs() < this.#watchesUntilMs;
+    this.#watchesUntilMs = clock.nowMs() + WATCH_TURN_MS;
+    clock.endOfTurn(() => (this.#watchesUntilMs = null));
+    return true;
   }
 
   watch(request: WatchRequest, wake: () => void): Promise<Watcher<Uint8Array>> {

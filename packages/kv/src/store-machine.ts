@@ -108,7 +108,8 @@ export class StoreMachine implements StateMachine<StoreShape> {
   freesSpace(command: StoreShape["command"]): boolean {
     const plain = toPlainCommand(command);
     if (plain !== null) return this.#kv.freesSpace(plain);
-    return command.kind === "etcd" && (command.body.kind === "revoke" || command.body.kind === "compact");
+    // Without `open`, no client could delete anything.
+    return command.kind === "etcd" && ["revoke", "compact", "open"].includes(command.body.kind);
   }
 
   history(): StateHistory<Command> {
@@ -138,10 +139,9 @@ export class StoreMachine implements StateMachine<StoreShape> {
     this.#kv.sessionEnded(session, at);
   }
 
-  /** The holder of a lease may rely on a renewal that is lost. */
   entriesLost(at: At): void {
     this.#kv.entriesLost(at);
-    this.#state.renewAll(at.logTimeMs);
+    this.#state.noteLoss(at);
   }
 
   query(query: StoreShape["query"]): StoreShape["answer"] {

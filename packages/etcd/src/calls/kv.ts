@@ -19,7 +19,7 @@ import { type Level, type Store, unlessRefused } from "../store.ts";
 import { toDelete, toPut, toRange, toTransaction } from "./operations.ts";
 
 /** For all responses that a node is putting together. */
-export const COLLECTED_BYTES_MAX: number = 512 << 20;
+export const COLLECTED_BYTES_MAX: number = 256 << 20;
 const READ_ATTEMPTS = 3;
 
 type DoneOf<O extends EtcdOperation> = Extract<EtcdOperationDone, { readonly kind: O["kind"] }>;
@@ -82,25 +82,23 @@ export function toKeyValue(
   return { key: textToKey(key), create_revision, mod_revision, version, value: withValue ? value : NO_BYTES, lease };
 }
 
-function run<O extends EtcdOperation>(
-  { store, rights }: Call,
-  operation: O,
-  level: Level = "linearizable",
-): Promise<DoneOf<O>> {
+function run<O extends EtcdOperation>(call: Call, operation: O, level: Level = "linearizable"): Promise<DoneOf<O>> {
+  const { store, rights } = call;
   if (!allows(rights, operation)) throw etcdError("permission denied");
   const done = onlyReads(operation)
-    ? read(store, operation, level)
+    ? read(call, operation, level)
     : store.command({ kind: "write", operation, scope: rights.write });
   return done as Promise<DoneOf<O>>;
 }
 
-async function read(store: Store, operation: EtcdOperation, level: Level): Promise<EtcdOperationDone> {
+async function read(call: Call, operation: EtcdOperation, level: Level): Promise<EtcdOperationDone> {
+  const { store } = call;
   for (let attempt = 1; ; attempt++) {
     const first = await store.query<"range" | "transaction">({ kind: "read", operation }, level);
     if (first.kind === "range" && first.next === null) return first;
     const collected = { bytes: 0 };
     try {
-      return await addLaterPages(store, operation, first, collected);
+      return await addLaterPages(call, operation, first, collected);
     } catch (error) {
       // A read of the present must not fail because a compaction came between its pages.
       if (!isCompacted(error) || attempt === READ_ATTEMPTS) throw error;
@@ -111,7 +109,7 @@ async function read(store: Store, operation: EtcdOperation, level: Level): Promi
 }
 
 async function addLaterPages(
-  store: Store,
+  call: Call,
   operation: EtcdOperation,
   first: EtcdOperationDone,
   collected: { bytes: number },
@@ -119,14 +117,16 @@ async function addLaterPages(
   if (first.kind === "transaction") {
     const results: EtcdOperationDone[] = [];
     for (const [index, each] of branchOf(operation, first.succeeded).entries())
-      results.push(await addLaterPages(store, each, first.results[index]!, collected));
+      results.push(await addLaterPages(call, each, first.results[index]!, collected));
     return { ...first, results };
   }
   if (first.kind !== "range" || operation.kind !== "range") return first;
   const { limit, sortBy } = operation;
   const entries = [...first.entries];
   let { count, next } = first;
+  const { store } = call;
   while (next !== null) {
+    if (call.isEnded) throw ownError("unavailable", "the call has ended");
     const returns = sortBy === "key" && limit > 0 && entries.length > limit ? "count" : operation.returns;
     const rest = { ...operation, revision: operation.revision || first.revision, after: next, returns };
     const page = await store.query<"range">({ kind: "read", operation: rest }, "session");

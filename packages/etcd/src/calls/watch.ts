@@ -172,18 +172,29 @@ export class WatchStream implements Inlet<Received<"WatchRequest">> {
   /** The replica applies nothing meanwhile. So a watch that is drained here has all events up to `#revision`. */
   #sendAll(): void {
     this.#isScheduled = false;
-    if (this.#owesProgress) for (const watch of this.#watches.values()) this.#woken.add(watch);
-    for (const watch of this.#woken) {
-      if (!this.#call.hasRoom) return;
-      this.#woken.delete(watch);
-      this.#sendNext(watch);
-    }
-    if (!this.#owesProgress) return;
+    if (!this.#sendWoken(true) || !this.#owesProgress) return;
+    // The replica wakes watches only at the end of its turn. None has much left now.
     const watches = [...this.#watches.values()];
-    if (watches.some(({ feed }) => !feed.isAttached)) return;
+    for (const watch of watches) this.#woken.add(watch);
+    if (!this.#sendWoken(false) || [...this.#watches.values()].some(({ feed }) => !feed.isAttached)) return;
     this.#owesProgress = false;
     // A client resumes at the revision of the notice, which would be before the start of such a watch.
     if (watches.every(({ startRevision }) => startRevision <= this.#revision)) this.#send(NO_WATCH, this.#revision, {});
+  }
+
+  /** Returns whether all are drained. */
+  #sendWoken(mayYield: boolean): boolean {
+    const { store } = this.#call;
+    for (const watch of this.#woken) {
+      if (!this.#call.hasRoom) return false;
+      if (mayYield && !store.hasTimeForWatches()) {
+        store.node.clock.endOfTurn(() => this.#schedule());
+        return false;
+      }
+      this.#woken.delete(watch);
+      this.#sendNext(watch);
+    }
+    return true;
   }
 
   #sendNext(watch: Watch): void {

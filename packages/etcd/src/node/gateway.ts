@@ -6,7 +6,8 @@ import { type EtcdError, ownError } from "../errors.ts";
 import { ENUMS, type Sent } from "../messages.ts";
 import { hasManyResponses, type MethodName, METHODS, unimplemented } from "../methods.ts";
 import { ObjectSplitter, parseMessage, toJson } from "./json.ts";
-import { type Connection, ServedCall, type Splitter } from "./served-call.ts";
+import type { Connection } from "./connection.ts";
+import { ServedCall, type Splitter } from "./served-call.ts";
 
 /** By the status of gRPC. All others are 500. */
 const HTTP_STATUSES: Readonly<Record<number, number>> = {

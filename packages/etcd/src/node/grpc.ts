@@ -2,7 +2,8 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from
 import type { EtcdError } from "../errors.ts";
 import { type MethodName, METHODS, unimplemented } from "../methods.ts";
 import { decodeMessage, encodeFrame, FrameSplitter } from "./protobuf.ts";
-import { type Connection, ServedCall, type Splitter } from "./served-call.ts";
+import type { Connection } from "./connection.ts";
+import { ServedCall, type Splitter } from "./served-call.ts";
 
 const HEADERS = { ":status": 200, "content-type": "application/grpc" };
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };

@@ -16,9 +16,9 @@ import {
 import { ownError } from "../errors.ts";
 import type { EtcdFace } from "../face.ts";
 import type { KeyRights } from "../rights.ts";
+import { Connection } from "./connection.ts";
 import { serveJson } from "./gateway.ts";
 import { serveGrpc } from "./grpc.ts";
-import type { Connection } from "./served-call.ts";
 
 /** The start of HTTP/2's preface. */
 const PREFACE = "PRI";
@@ -49,6 +49,7 @@ export class EtcdPort {
   readonly #http1: HttpServer;
   readonly #http2: Http2Server;
   readonly #connections = new WeakMap<Socket, Connection>();
+  readonly #all = { connections: new Set<Connection>(), queuedBytes: 0 };
   readonly #established = new Set<Socket>();
   readonly #addresses = new AddressCounts();
   readonly #sessions = new Set<ServerHttp2Session>();
@@ -58,7 +59,7 @@ export class EtcdPort {
     const { tls, limits, hasDescriptors, origins } = options;
     this.#options = options;
     this.#admission = new Admission({ limits, hasDescriptors, counters: this.#counters });
-    // `ServedCall` bounds the memory. Node's own limit would reset all other calls while one large response waits.
+    // `Connection` bounds the memory. Node's own limit would reset all other calls while one large response waits.
     const settings = { maxConcurrentStreams: limits.inFlightMax, initialWindowSize: WINDOW_BYTES };
     this.#http2 = createHttp2Server({ maxSessionMemory: 2_048, settings });
     this.#http1 = createHttpServer(
@@ -170,14 +171,19 @@ export class EtcdPort {
   #describe(socket: Socket): Connection {
     const { admit, face, limits } = this.#options;
     const owner = readCertificateOwner(socket);
-    return {
+    const connection = new Connection({
       admit: admit && ((token) => admit(token, owner)),
       bytesMax: limits.inFlightBytesMax,
-      receivedBytes: 0,
-      queuedBytes: 0,
+      all: this.#all,
       face,
       establish: () => this.#establish(socket),
-    };
+      evict: () => {
+        this.#counters.add("closed-slow-clients");
+        socket.destroy();
+      },
+    });
+    socket.on("close", () => connection.closed());
+    return connection;
   }
 
   #establish(socket: Socket): void {

@@ -1,26 +1,14 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable, Writable } from "node:stream";
-import type { Outlet, Sender } from "../call.ts";
+import type { Outlet } from "../call.ts";
 import { EtcdError, etcdError, ownError } from "../errors.ts";
 import type { Exchange } from "../exchange.ts";
-import type { EtcdFace } from "../face.ts";
 import { hasManyResponses, isPublic, type MethodName } from "../methods.ts";
+import type { Connection } from "./connection.ts";
 import { PUBLIC_REQUEST_BYTES_MAX, REQUEST_BYTES_MAX } from "./limits.ts";
 
-const SMALL_BYTES = 4_096;
-
-/** What the calls on one connection share. */
-export interface Connection {
-  readonly admit: Sender["admit"];
-  /** For the requests that have no answer yet, and separately for the responses that the client has not taken. */
-  readonly bytesMax: number;
-  receivedBytes: number;
-  queuedBytes: number;
-  /** Null until the node serves. */
-  face(): EtcdFace | null;
-  /** Counts it as the connection of a client. Throws if there are too many. */
-  establish(): void;
-}
+/** What a queued response takes besides its bytes. */
+const OVERHEAD_BYTES = 256;
 
 export interface Splitter {
   readonly pendingBytes: number;
@@ -51,7 +39,7 @@ export abstract class ServedCall implements Outlet {
   protected abstract conclude(error: EtcdError | null): void;
 
   get hasRoom(): boolean {
-    return !this.#output.writableNeedDrain;
+    return !this.#output.writableNeedDrain && this.#connection.hasRoom;
   }
 
   /** @param emptyBody - what a body without a message stands for. */
@@ -70,7 +58,7 @@ export abstract class ServedCall implements Outlet {
       try {
         this.#holdReceived(this.#receivedBytes + chunk.length);
         // Once a single request is under way, this error would wrongly say that it is not applied.
-        if ((isEmpty || isStream) && this.#connection.receivedBytes > this.#connection.bytesMax)
+        if ((isEmpty || isStream) && this.#connection.receivedBytes > this.#connection.port.bytesMax)
           throw etcdError("too many requests");
         splitter.push(chunk, receive);
         if (isStream) this.#holdReceived(splitter.pendingBytes);
@@ -83,26 +71,33 @@ export abstract class ServedCall implements Outlet {
       if (isEmpty && emptyBody !== null && !isStream) receive(emptyBody);
       exchange.finish();
     });
-    if (isStream) this.#output.on("drain", () => exchange.drained());
-    this.#output.on("close", () => {
-      exchange.cancel();
-      this.#exchange = null;
-      this.#holdReceived(0);
-      this.#holdQueued(0);
-    });
+    if (isStream) this.#output.on("drain", () => this.drained());
+    this.#output.on("close", () => this.release());
+    this.#connection.calls.add(this);
+  }
+
+  drained(): void {
+    this.#exchange?.drained();
+  }
+
+  /** Must be called when the client has the whole response, or has gone. */
+  release(): void {
+    this.#exchange?.cancel();
+    this.#exchange = null;
+    this.#connection.calls.delete(this);
+    this.#holdReceived(0);
+    this.#holdQueued(0);
   }
 
   send(response: object): void {
-    const { queuedBytes, bytesMax } = this.#connection;
-    if (this.#output.destroyed) return this.#exchange?.cancel();
+    this.#connection.makeRoom();
+    if (this.#output.destroyed || this.#exchange === null) return this.release();
     const bytes = this.encode(response);
-    // Small replies still pass, so that one large range does not fail the writes beside it.
-    if (queuedBytes > bytesMax && this.#queuedBytes + bytes.length > SMALL_BYTES)
-      return this.#exchange?.end(ownError("unavailable", "the client does not read its responses"));
+    const size = bytes.length + OVERHEAD_BYTES;
     this.accept();
-    this.#holdQueued(this.#queuedBytes + bytes.length);
+    this.#holdQueued(this.#queuedBytes + size);
     if (hasManyResponses(this.method))
-      this.#output.write(bytes, () => this.#holdQueued(Math.max(0, this.#queuedBytes - bytes.length)));
+      this.#output.write(bytes, () => this.#holdQueued(Math.max(0, this.#queuedBytes - size)));
     else this.#output.write(bytes);
   }
 
@@ -112,14 +107,14 @@ export abstract class ServedCall implements Outlet {
   }
 
   #begin(headers: IncomingHttpHeaders): Exchange | null {
-    const connection = this.#connection;
+    const { port } = this.#connection;
     const token = String(headers["token"] ?? headers.authorization ?? "").replace(/^Bearer /i, "");
     const needsLeader = (headers["hasleader"] ?? headers["grpc-metadata-hasleader"]) === "true";
     try {
-      const face = connection.face();
+      const face = port.face();
       if (face === null) throw ownError("unavailable", "the node does not serve yet");
-      this.#exchange = face.begin(this.method, { token, admit: connection.admit, needsLeader }, this);
-      if (!isPublic(this.method)) connection.establish();
+      this.#exchange = face.begin(this.method, { token, admit: port.admit, needsLeader }, this);
+      if (!isPublic(this.method)) port.establish();
     } catch (error) {
       this.#exchange?.cancel();
       this.end(error instanceof EtcdError ? error : ownError("internal", String(error)));
@@ -133,7 +128,7 @@ export abstract class ServedCall implements Outlet {
   }
 
   #holdQueued(bytes: number): void {
-    this.#connection.queuedBytes += bytes - this.#queuedBytes;
+    this.#connection.addQueued(bytes - this.#queuedBytes);
     this.#queuedBytes = bytes;
   }
 }

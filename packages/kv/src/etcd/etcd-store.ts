@@ -139,6 +139,7 @@ export class EtcdStore implements EtcdView {
     if (kind === "revoke" || this.#state.findLease(id) !== undefined) {
       const lease = this.useLease(id, scope);
       if ("kind" in lease) return lease;
+      if (kind === "renew" && !this.#state.isRenewable(lease)) return this.#describeLease(NO_LEASE, false, at);
       if (kind === "renew") this.#state.renew(lease, at.logTimeMs);
       if (kind === "revoke") this.#end(lease, at);
     }
@@ -170,10 +171,10 @@ export class EtcdStore implements EtcdView {
     return this.#status();
   }
 
-  #open(clusterId: number, { revision, logTimeMs }: At): Result {
+  #open(clusterId: number, at: At): Result {
     if (this.#state.opening?.clusterId !== clusterId) {
-      this.#state.opening = { clusterId, revision, compactedAt: 0 };
-      this.#state.renewAll(logTimeMs);
+      this.#state.noteLoss(at);
+      this.#state.opening = { lostAt: 0, ...this.#state.opening, clusterId, revision: at.revision, compactedAt: 0 };
       this.history.keepsMs = HISTORY_MS.value;
     }
     return this.#status();

@@ -2,7 +2,7 @@ import { refused } from "../machine/command.ts";
 import { compareBytes, matchesOperator } from "../machine/compare.ts";
 import type { History } from "../machine/history.ts";
 import type { KeyState } from "../machine/key-state.ts";
-import { pastStatesIn } from "../machine/past.ts";
+import { lastStatesIn } from "../machine/past.ts";
 import { toBounds } from "../machine/range.ts";
 import { RangeScan } from "../machine/range-scan.ts";
 import type { Lifetime, Step } from "../machine/step.ts";
@@ -46,8 +46,10 @@ export class Evaluation {
   readonly #view: EtcdView;
   readonly #scope: readonly string[];
   readonly #scan: RangeScan;
-  /** Null in a command, whose ranges have a single page. */
-  readonly #budget: PageBudget | null;
+  readonly #budget: PageBudget;
+  /** A command has no later pages. */
+  readonly #isCommand: boolean;
+  #isCut = false;
   #revision: number;
   #operationCount = 0;
   #resultBytes = 0;
@@ -57,7 +59,8 @@ export class Evaluation {
   constructor(view: EtcdView, scope: readonly string[], budget: PageBudget | null) {
     this.#view = view;
     this.#scope = scope;
-    this.#budget = budget;
+    this.#isCommand = budget === null;
+    this.#budget = budget ?? { keys: view.step.limits.rangeKeysMax, bytes: Infinity };
     this.#revision = view.revision;
     this.#scan = new RangeScan(view.step.store, view.step.limits.rangeKeysMax);
   }
@@ -71,7 +74,10 @@ export class Evaluation {
     const result = this.#scan.findRefusal() ?? this.#putRefusal ?? this.#rangeRefusal ?? apply();
     const bytes = this.#resultBytes + this.#operationCount * RESULT_BYTES;
     if (bytes > context.resultBytesMax) return refused("RESULT_TOO_LARGE", "result", bytes, context.resultBytesMax);
-    return this.#scan.findRefusal() ?? result;
+    const { rangeKeysMax } = limits;
+    return this.#isCommand && this.#isCut
+      ? refused("TOO_MANY", "keys in ranges", rangeKeysMax + 1, rangeKeysMax)
+      : result;
   }
 
   #plan(operation: EtcdOperation, isAlone: boolean): Planned {
@@ -160,11 +166,8 @@ export class Evaluation {
   }
 
   #select(read: EtcdRange): EtcdPage {
-    const states = this.#statesOf(read);
-    const page =
-      this.#budget === null
-        ? selectPage(read, this.#scan.count(states), { keys: Infinity, bytes: Infinity }, this.#revision)
-        : selectPage(read, states, this.#budget, this.#revision);
+    const page = selectPage(read, this.#statesOf(read), this.#budget, this.#revision);
+    this.#isCut ||= page.next !== null;
     this.#countEntries(page.entries);
     return page;
   }
@@ -173,7 +176,7 @@ export class Evaluation {
     const { step, history } = this.#view;
     const descends = sortBy === "key" && isDescending;
     if (revision !== 0 && revision < history.lastRevision)
-      return pastStatesIn(step.store, history, revision, toBounds(range), after, descends);
+      return lastStatesIn(step.store, history, toBounds(range), after, descends);
     if (range.kind !== "key") return step.store.statesIn(toBounds(range), after, descends);
     const state = step.store.get(range.from);
     return state === null ? [] : [state];

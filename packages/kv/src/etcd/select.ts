@@ -6,6 +6,7 @@ import { type EtcdEntry, type EtcdPage, type EtcdRange, NO_LEASE } from "./messa
 const NO_VALUE = new Uint8Array(0);
 /** Upper bound for the encoded numbers, lease and headers of an entry. */
 const ENTRY_BYTES = 64;
+const SORTED_BYTES_PER_KEY = 64;
 
 const ORDERS: Readonly<Record<Exclude<EtcdRange["sortBy"], "key">, (left: EtcdEntry, right: EtcdEntry) => number>> = {
   value: (left, right) => compareBytes(left[1], right[1]),
@@ -14,7 +15,7 @@ const ORDERS: Readonly<Record<Exclude<EtcdRange["sortBy"], "key">, (left: EtcdEn
   version: (left, right) => left[4] - right[4],
 };
 
-/** What the ranges of one query may still scan and return. */
+/** What the ranges of one query or command may still scan and return. Each older state of a key counts as a key. */
 export interface PageBudget {
   keys: number;
   bytes: number;
@@ -30,7 +31,7 @@ export function countEntryBytes(entry: EtcdEntry | null): number {
   return entry === null ? 0 : ENTRY_BYTES + entry[0].length * 3 + entry[1].length;
 }
 
-/** @param states - by key; descending if that is the order of `read`. */
+/** @param states - the latest of each key, by key; descending if that is the order of `read`. */
 export function selectPage(
   read: EtcdRange,
   states: Iterable<KeyState>,
@@ -43,20 +44,25 @@ export function selectPage(
   let count = 0;
   let lastKey = read.after;
   let next: string | null = null;
-  for (const state of states) {
+  for (const last of states) {
     if (budget.keys <= 0 || budget.bytes <= 0) {
       next = lastKey;
       break;
     }
     budget.keys -= 1;
+    lastKey = last.key;
+    let state: KeyState | null = last;
+    for (; read.revision > 0 && state !== null && state.modRevision > read.revision; state = state.before)
+      budget.keys -= 1;
+    if (state === null || state.version === 0) continue;
     count += 1;
-    lastKey = state.key;
     if (entries.length >= entriesMax || !passes(state, filter)) continue;
     const entry = toEtcdEntry(state, returns === "entries" || sortBy === "value");
     budget.bytes -= countEntryBytes(entry);
+    if (sortBy === "value") budget.keys -= Math.floor(state.value.length / SORTED_BYTES_PER_KEY);
     entries.push(entry);
   }
-  return { kind: "range", revision, entries: arrange(read, entries), count, next };
+  return { kind: "range", revision, entries: next === null ? arrange(read, entries) : entries, count, next };
 }
 
 /** Sorts in place, and keeps one more than the limit. Ties keep their order, so the entries may come from several pages. */

@@ -1,10 +1,11 @@
 /** What the store keeps for etcd's clients besides keys, and its items in the image. */
 import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
+import type { At } from "@quorate/machine";
 import type { ByteReader, ByteWriter } from "../machine/bytes.ts";
 
 /**
  * ```
- * opening   cluster id, revision, last compaction       once, if there was an `open`
+ * opening   cluster id, revision, last compaction, loss once, if there was an `open`
  * lease     id, owner, TTL, end                         in the order of ids
  * ```
  */
@@ -26,6 +27,8 @@ interface Opening {
   readonly revision: number;
   /** The revision of the last `compact`; 0 if there was none. */
   readonly compactedAt: number;
+  /** The revision of the last restore or loss of entries; 0 if there was none. */
+  readonly lostAt: number;
 }
 
 export class EtcdState {
@@ -52,8 +55,17 @@ export class EtcdState {
     this.#add({ id, owner, ttlSeconds, endsAtMs: logTimeMs + ttlSeconds * 1000 });
   }
 
-  renewAll(logTimeMs: number): void {
+  /**
+   * A holder may rely on a renewal that is lost, so each lease gets a full TTL. It may also rely on a lock whose key is
+   * lost, and learns of that only if this TTL is its last.
+   */
+  noteLoss({ revision, logTimeMs }: At): void {
+    this.opening &&= { ...this.opening, lostAt: revision };
     for (const id of this.listLeaseIds()) this.renew(this.findLease(id)!, logTimeMs);
+  }
+
+  isRenewable({ owner }: Lease): boolean {
+    return owner > (this.opening?.lostAt ?? 0);
   }
 
   deleteLease(id: string): void {
@@ -68,7 +80,7 @@ export class EtcdState {
     const [opening, leases] = [this.opening, this.#leases.clone()];
     return function* (writer) {
       if (opening !== null)
-        for (const number of [OPENING_ITEM, opening.clusterId, opening.revision, opening.compactedAt])
+        for (const number of [OPENING_ITEM, opening.clusterId, opening.revision, opening.compactedAt, opening.lostAt])
           writer.writeInteger(number);
       for (const [, { id, owner, ttlSeconds, endsAtMs }] of leases.entries()) {
         writer.writeInteger(LEASE_ITEM);
@@ -84,7 +96,8 @@ export class EtcdState {
   /** Returns false for an item of another kind. */
   readItem(kind: number, reader: ByteReader): boolean {
     const integer = (): number => reader.readInteger();
-    if (kind === OPENING_ITEM) this.opening = { clusterId: integer(), revision: integer(), compactedAt: integer() };
+    if (kind === OPENING_ITEM)
+      this.opening = { clusterId: integer(), revision: integer(), compactedAt: integer(), lostAt: integer() };
     else if (kind === LEASE_ITEM)
       this.#add({ id: reader.readText(), owner: integer(), ttlSeconds: integer(), endsAtMs: reader.readFloat() });
     else return false;

@@ -16,6 +16,20 @@ export function* pastStatesIn(
   after: string,
   descending: boolean,
 ): Generator<KeyState, void, undefined> {
+  for (const last of lastStatesIn(store, history, bounds, after, descending)) {
+    const state = findStateAt(last, revision);
+    if (state !== null) yield state;
+  }
+}
+
+/** Yields the latest state of each such key, which may record its delete. */
+export function* lastStatesIn(
+  store: Store,
+  history: History,
+  bounds: Bounds,
+  after: string,
+  descending: boolean,
+): Generator<KeyState, void, undefined> {
   const presentStates = store.statesIn(bounds, after, descending);
   const deletedStates = entriesIn(history.deleted, bounds, after, descending);
   let nextPresent = presentStates.next();
@@ -24,9 +38,7 @@ export function* pastStatesIn(
     const isPresentNext =
       nextDeleted.done === true ||
       (nextPresent.done !== true && nextPresent.value.key < nextDeleted.value[0] === !descending);
-    const last = isPresentNext ? (nextPresent.value as KeyState) : (nextDeleted.value as [string, KeyState])[1];
-    const state = findStateAt(last, revision);
-    if (state !== null) yield state;
+    yield isPresentNext ? (nextPresent.value as KeyState) : (nextDeleted.value as [string, KeyState])[1];
     if (isPresentNext) nextPresent = presentStates.next();
     else nextDeleted = deletedStates.next();
   }

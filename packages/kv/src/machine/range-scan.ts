@@ -24,14 +24,9 @@ export class RangeScan {
    * Yields the present keys of a range, like `Store.statesIn`. Stops early if the limit is exceeded,
    * so the caller must call `findRefusal` before it uses the result.
    */
-  statesIn(range: KeyRange, after: string, descending: boolean): Generator<KeyState, void, undefined> {
-    return this.count(this.#store.statesIn(toBounds(range), after, descending));
-  }
-
-  /** The same for states from elsewhere. */
-  *count(states: Iterable<KeyState>): Generator<KeyState, void, undefined> {
+  *statesIn(range: KeyRange, after: string, descending: boolean): Generator<KeyState, void, undefined> {
     if (this.#keyCount > this.#keysMax) return;
-    for (const state of states) {
+    for (const state of this.#store.statesIn(toBounds(range), after, descending)) {
       this.#keyCount += 1;
       if (this.#keyCount > this.#keysMax) return;
       yield state;

@@ -6,7 +6,7 @@ const STORE = "kv/src/etcd/etcd-store.ts";
 export const etcdBugs: readonly Mutant[] = [
   bug("240", "etcd", ["Q10"], "An etcd watch reports progress while its events wait for a slow client.", [
     "etcd/src/calls/watch.ts",
-    "if (!this.#call.hasRoom) return;",
+    "if (!this.#call.hasRoom) return false;",
     "if (!this.#call.hasRoom) break;",
   ]),
   bug("241", "etcd", ["Q10"], "An etcd watch sends a revision in parts.", [
