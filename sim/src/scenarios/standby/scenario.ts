@@ -32,8 +32,8 @@ export const standby: Scenario = {
   steps: ["import", "opened", "marks-stored", "release", "timeline-entered", "timeline-opened"],
   // The ledger reads under a lease, and a lock must stay held.
   excludes: ["clock-drift"],
-  // With one entry for each round trip, a distant standby would never catch up with the ledger.
-  keeps: ["log.supplyBytesPerTurn"],
+  // With one entry or 256 bytes for each round trip, a distant standby would never catch up with the ledger.
+  keeps: ["log.supplyBytesPerTurn", "snapshot.chunkBytes"],
   always: ["site"],
   gapMs: 400,
   events: [
