@@ -27,6 +27,6 @@ export const etcdBugs: readonly Mutant[] = [
   bug("244", "etcd", ["Q12"], "A restored cluster continues the revisions that etcd's clients know.", [
     STORE,
     "this.#state.opening?.clusterId !== clusterId",
-    "this.#state.opening === null",
+    "(this.#state.opening?.clusterId ?? null) === null",
   ]),
 ];
