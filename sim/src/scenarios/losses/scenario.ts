@@ -132,7 +132,8 @@ function disturbRepair(run: ScenarioRun, sites: TwoSites, client: VirtualClient)
     run.hit(fault === "crash" ? "repair interrupted" : "repair planned twice");
     // A slow controller of an earlier leader may send this at any time.
     const close = { kind: "close", lastRevision: null, mayLackEntries: false } as const;
-    if (fault === "close") return run.spawn(callGroup(client, FIRST_KEYED_GROUP + random.below(2), close, LIMIT));
+    if (fault === "close")
+      return run.spawn(attempt(() => callGroup(client, FIRST_KEYED_GROUP + random.below(2), close, LIMIT)));
     for (const node of random.some(sites.west)) {
       node.losePower();
       node.supervisor.start();

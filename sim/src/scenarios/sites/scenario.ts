@@ -34,6 +34,8 @@ export const sites: Scenario = {
   workloadShare: 0.7,
   steps: MIX_STEPS,
   always: ["site"],
+  // With a tiny window, a session of 1 s ends before its first calls have crossed the distance.
+  keeps: ["sessions.callTtlMs"],
   gapMs: 200,
   events: ["five replicas placed", "site loss survived", "site loss stopped a group", "site of the leaders lost"],
   async run(run) {

@@ -31,7 +31,14 @@ export const WORKLOADS: Readonly<Record<string, WorkloadKind>> = {
   },
   bank: { machines: [accounts], steps, events: ["otherwise committed"], create: createBank },
   seats: { machines: [], steps, events: ["range read by a commit"], create: createSeats },
-  tickets: { machines: [], steps: [...steps, "claim"], events: ["turns taken"], create: createTickets },
+  tickets: {
+    machines: [],
+    steps: [...steps, "claim"],
+    // The stored refusals of one client's crowd would exceed a tiny limit by themselves, and so cause each other.
+    keeps: ["session.unreleasedBytesMax"],
+    events: ["turns taken"],
+    create: createTickets,
+  },
   timers: {
     machines: [alarms],
     steps,
