@@ -235,17 +235,19 @@ export class Supervisor {
   /**
    * Checks whether all replicas have repaired their damage from peers. If one may have lost a vote,
    * this incarnation can never vote again, and the node rejoins with an empty disk. If operators choose
-   * the members, it also does so if replicas that are added to this disk later could not vote.
+   * the members, or the keyed groups have yet to be created, it also does so if replicas that are added to this disk
+   * later could not vote.
    */
   #handleDamage(): void {
     const [node, condition] = [this.#node, this.#condition];
-    const { coverage, dataLossGuard, time, hasControllers } = node.cluster;
+    const { coverage, dataLossGuard, time, hasControllers, groups } = node.cluster;
     if (!condition.hasFoundDamage(node.startCount)) return;
     const damages = node.replicas.map((replica) => replica.state().damage);
     if (damages.some(({ repaired, faulty }) => repaired > 0 && faulty === 0))
       coverage.hit("corruption in the middle of a log repaired");
     if (time.nowMs - this.#servesFromMs < DAMAGE_REPORTED_MS) return;
-    if (damages.some(({ abstains }) => abstains) || (!hasControllers && node.hasLostPromises)) return this.rejoin();
+    const mayGetReplicas = !hasControllers || groups.length === 1;
+    if (damages.some(({ abstains }) => abstains) || (mayGetReplicas && node.hasLostPromises)) return this.rejoin();
     // A replica whose snapshot was damaged does not serve before it has another snapshot. An old
     // copy is never trusted again, even if it is readable.
     if (!node.areAllServing || damages.some(({ faulty }) => faulty > 0) || condition.isOldCopy) return;
