@@ -12,15 +12,31 @@ const TICKS_PER_SECOND = 100;
  * process.
  */
 export function cpuMicros(pid: number): number | null {
-  let stat: string;
+  return sumOfFields(pid, [14, 15]);
+}
+
+/** Like `cpuMicros`, but with all descendants of the process, also those that have ended. */
+export function familyCpuMicros(pid: number): number | null {
+  const own = sumOfFields(pid, [14, 15, 16, 17]);
+  const children = readProc(`${pid}/task/${pid}/children`)?.match(/\d+/gu) ?? [];
+  return own === null ? null : [...children].reduce((sum, child) => sum + (familyCpuMicros(Number(child)) ?? 0), own);
+}
+
+/** Fields 14 and 15 are the user time and the system time, 16 and 17 those of the children that have ended. */
+function sumOfFields(pid: number, numbers: readonly number[]): number | null {
+  const stat = readProc(`${pid}/stat`);
+  if (stat === null) return null;
+  // Field 2, the program name in brackets, may contain spaces, so we split only the text after it.
+  // So `fields` begins with field 3.
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return (numbers.reduce((sum, number) => sum + Number(fields[number - 3]), 0) * 1_000_000) / TICKS_PER_SECOND;
+}
+
+function readProc(path: string): string | null {
   try {
-    stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+    return readFileSync(`/proc/${path}`, "utf8");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    if (!["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
     return null;
   }
-  // Field 2, the program name in brackets, may contain spaces, so we split only the text after it.
-  // So `fields` begins with field 3. Fields 14 and 15 are the user time and the system time.
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  return ((Number(fields[11]) + Number(fields[12])) * 1_000_000) / TICKS_PER_SECOND;
 }

@@ -1,8 +1,9 @@
-/** Runs Quorate, the bare program and etcd in turn, and compares them cold and warm. */
+/** Runs Quorate, the bare program, etcd and Postgres in turn, and compares them cold and warm. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { THIS_CHECKOUT } from "../checkout.ts";
 import { plotOf } from "./plot.ts";
+import { findPostgres } from "./postgres.ts";
 import { bare, faceOf, findEtcd, type Load, measure, quorateOf, type StepResult, type System } from "./systems.ts";
 
 export interface PeersOptions {
@@ -12,14 +13,15 @@ export interface PeersOptions {
   readonly valueBytes: number;
   /** Names of the loads to run; all if empty. */
   readonly only: readonly string[];
-  /** Another built checkout of Quorate. It takes the place of etcd and the bare program. */
+  /** Another built checkout of Quorate. It takes the place of all peers. */
   readonly against: string | undefined;
   /** The SVG file that gets latency against throughput. */
   readonly plot: string | undefined;
 }
 
-interface Case extends Pick<Load, "operation" | "connections" | "groups"> {
-  readonly callers: number;
+interface Case extends Pick<Load, "operation" | "connections" | "groups" | "tenants"> {
+  /** With "best", each system gets the number with which it is fastest. */
+  readonly callers: number | "best";
   readonly peers: readonly string[];
   readonly isColdOnly?: boolean;
   /** The system whose figures are reported, if it is not Quorate under its own client. */
@@ -38,6 +40,10 @@ const CASES: Readonly<Record<string, Case>> = {
   "face-watch-1": { operation: "watch", callers: 1, connections: 1, subject: "face", peers: ["etcd"] },
   "call-1-group": { operation: "call", callers: 256, connections: 8, groups: 1, peers: [] },
   "call-64-groups": { operation: "call", callers: 256, connections: 8, groups: 64, peers: [] },
+  change: { operation: "change", callers: "best", connections: 8, peers: ["Postgres"] },
+  transfer: { operation: "transfer", callers: "best", connections: 8, peers: ["Postgres"] },
+  "transfer-1": { operation: "transfer", callers: 1, connections: 1, peers: ["Postgres"] },
+  insert: { operation: "insert", callers: "best", connections: 8, tenants: 64, peers: ["Postgres"] },
 };
 /** Loads that are compared with another load of Quorate. */
 const BASELINES: Readonly<Record<string, string>> = { "call-1-group": "put-256", "call-64-groups": "call-1-group" };
@@ -45,6 +51,8 @@ const BASELINES: Readonly<Record<string, string>> = { "call-1-group": "put-256",
 /** Cold is seconds 5 to 10. V8 needs about 20 s to compile a node's code, so warm is 25 to 30. */
 const STEP_SECONDS = [5, 5, 15, 5];
 const PHASES = { cold: 1, warm: 3 };
+/** The search for the best rate warms up with the second of these numbers of callers, and then tries each. */
+const SEARCH = { callers: [16, 64, 256, 1_024], warmUpSeconds: 20, seconds: 3 };
 /** The last round of this load goes on with these numbers of callers, for the plot. */
 const CURVE = { name: "put-256", callers: [1, 4, 16, 64, 256, 1_024], seconds: 2 };
 
@@ -62,6 +70,9 @@ export async function comparePeers(options: PeersOptions): Promise<object> {
       const etcd = findEtcd(folder);
       if (typeof etcd === "string") process.stderr.write(`etcd is left out, because ${etcd}\n`);
       else systems.set("etcd", etcd).set("face", faceOf(THIS_CHECKOUT, etcd));
+      const postgres = findPostgres();
+      if (typeof postgres === "string") process.stderr.write(`Postgres is left out, because ${postgres}\n`);
+      else systems.set("Postgres", postgres);
     } else systems.set("other", quorateOf(resolve(options.against)));
     const runs = await runAll(systems, { ...options, folder });
     if (options.plot !== undefined) {
@@ -81,19 +92,16 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
     only.length === 0 || only.includes(name) || (plot !== undefined && name === CURVE.name);
   const runs: Runs = new Map();
   for (let round = 1; round <= rounds; round++) {
-    for (const [name, { callers, peers, isColdOnly, subject = "Quorate", ...load }] of Object.entries(CASES)) {
+    for (const [name, { callers, peers, isColdOnly = false, subject = "Quorate", ...load }] of Object.entries(CASES)) {
       if (!isChosen(name) || !systems.has(subject)) continue;
-      const steps = STEP_SECONDS.slice(0, isColdOnly ? PHASES.cold + 1 : undefined).map((seconds) => ({
-        callers,
-        seconds,
-      }));
-      if (plot !== undefined && name === CURVE.name && round === rounds)
-        steps.push(...CURVE.callers.map((each) => ({ callers: each, seconds: CURVE.seconds })));
+      const hasCurve = plot !== undefined && name === CURVE.name && round === rounds;
+      const curve = hasCurve ? CURVE.callers.map((each) => ({ callers: each, seconds: CURVE.seconds })) : [];
       const bySystem = runs.get(name) ?? new Map<string, StepResult[][]>();
       runs.set(name, bySystem);
       for (const [systemName, system] of systems) {
         if (![subject, "other", ...peers].includes(systemName)) continue;
         const data = mkdtempSync(join(options.folder, "data-"));
+        const steps = [...stepsOf(system, callers, isColdOnly), ...curve];
         const results = await measure(system, { ...load, keys, valueBytes, steps }, data);
         rmSync(data, { recursive: true });
         bySystem.set(systemName, [...(bySystem.get(systemName) ?? []), results]);
@@ -106,26 +114,44 @@ async function runAll(systems: ReadonlyMap<string, System>, options: PeersOption
   return runs;
 }
 
+function stepsOf(system: System, callers: Case["callers"], isColdOnly: boolean): Load["steps"] {
+  if (callers !== "best")
+    return STEP_SECONDS.slice(0, isColdOnly ? PHASES.cold + 1 : undefined).map((seconds) => ({ callers, seconds }));
+  const { callersMax = Infinity, warmUpSeconds = SEARCH.warmUpSeconds } = system;
+  const tried = SEARCH.callers.filter((each) => each <= callersMax);
+  return [
+    { callers: tried[1]!, seconds: warmUpSeconds },
+    ...tried.map((each) => ({ callers: each, seconds: SEARCH.seconds })),
+  ];
+}
+
+/** Returns the phases of a load, each with the function that finds it in the results of one run. */
+function phasesOf({ callers, isColdOnly }: Case): Record<string, (results: StepResult[]) => StepResult> {
+  if (callers === "best")
+    return { best: (results) => results.slice(1).sort((one, other) => other.opsPerSecond - one.opsPerSecond)[0]! };
+  const cold = (results: StepResult[]): StepResult => results[PHASES.cold]!;
+  return isColdOnly === true ? { cold } : { cold, warm: (results) => results[PHASES.warm]! };
+}
+
 /** Returns the medians over all rounds. A ratio is Quorate's figure divided by the other one. */
 function rowsOf(runs: Runs): object[] {
   return [...runs].flatMap(([load, bySystem]) =>
-    Object.entries(PHASES).flatMap(([phase, step]) => {
+    Object.entries(phasesOf(CASES[load]!)).map(([phase, find]) => {
       const own = bySystem.get(CASES[load]!.subject ?? "Quorate")!;
-      if (step >= own[0]!.length) return [];
       const median = (rounds: StepResult[][], field: keyof StepResult): number =>
-        rounds.map((results) => results[step]![field]).sort((one, other) => one - other)[rounds.length >> 1]!;
+        rounds.map((results) => find(results)[field]).sort((one, other) => one - other)[rounds.length >> 1]!;
       const others = [...bySystem].filter(([, rounds]) => rounds !== own);
       const baseline = runs.get(BASELINES[load] ?? "")?.get("Quorate");
       if (baseline !== undefined) others.push([BASELINES[load]!, baseline]);
       const ratios = (field: keyof StepResult): object =>
         Object.fromEntries(others.map(([name, rounds]) => [name, rounded(median(own, field) / median(rounds, field))]));
-      const fields = ["opsPerSecond", "p50Ms", "p99Ms", "cpuMicrosPerOp"] as const;
+      const fields = ["callers", "opsPerSecond", "p50Ms", "p99Ms", "cpuMicrosPerOp"] as const;
       const figures = Object.fromEntries(fields.map((field) => [field, rounded(median(own, field))]));
-      return [{ load, phase, ...figures, rateRatios: ratios("opsPerSecond"), cpuRatios: ratios("cpuMicrosPerOp") }];
+      return { load, phase, ...figures, rateRatios: ratios("opsPerSecond"), cpuRatios: ratios("cpuMicrosPerOp") };
     }),
   );
 }
 
 function rounded(value: number): number {
-  return Number(value.toPrecision(3));
+  return Number.isInteger(value) ? value : Number(value.toPrecision(3));
 }

@@ -8,20 +8,54 @@ import { pathToFileURL } from "node:url";
 import { WebSocket } from "ws";
 
 /** @type {import("./systems.ts").Plan} */
-const { operation, endpoints, connections, steps, keys, valueBytes, checkout } = JSON.parse(process.argv[2] ?? "");
+const {
+  operation,
+  endpoints,
+  connections,
+  steps,
+  keys,
+  tenants = 1,
+  valueBytes,
+  checkout,
+} = JSON.parse(process.argv[2] ?? "");
 const value = new Uint8Array(valueBytes).fill(120);
 
 /** @typedef {(caller: number, key: string) => Promise<unknown>} Call */
 
 /** @param {string} folder @returns {Promise<Call>} */
 async function connectQuorate(folder) {
-  const { kv, lock, keyed } = createRequire(join(folder, "package.json"))("quorate").connect(endpoints);
+  /** @type {import("quorate").Quorate} */
+  const q = createRequire(join(folder, "package.json"))("quorate").connect(endpoints);
+  const { kv, lock, keyed } = q;
   if (operation === "put") return (_, key) => kv.put(key, value);
   if (operation === "get") return (_, key) => kv.get(key);
   if (operation === "lock") return (caller) => lock.withLock(`lock-${caller}`, () => undefined);
   const rooms = keyed((await import(pathToFileURL(join(folder, "bench/values-machine.mjs")).href)).keyedValues);
   const text = "x".repeat(valueBytes);
-  return (_, key) => rooms.at(key).call(text);
+  if (operation === "call") return (_, key) => rooms.at(key).call(text);
+  const { accounts, orders } = await import("./shop-app.mjs");
+  if (operation === "change") return (_, key) => q.room(accounts).at(key).add(1);
+  const draw = (/** @type {number} */ count) => Math.floor(Math.random() * count);
+  if (operation === "insert")
+    return () => {
+      const record = { id: nextKey, customer: draw(keys), status: draw(4), note: text };
+      return q
+        .table(orders)
+        .at(`${draw(tenants)}`)
+        .put(record);
+    };
+  // Until a range moves, all keyed machines have a key in the same group.
+  const groups = new Map();
+  for (let index = 0; index < keys; index++)
+    groups.set(`key-${index}`, (await rooms.at(`accounts/key-${index}`).location()).group);
+  return (_, from) => {
+    let to = from;
+    while (groups.get(to) === groups.get(from)) to = `key-${draw(keys)}`;
+    return q.transact((tx) => {
+      tx.room(accounts).at(from).add(-1);
+      tx.room(accounts).at(to).add(1);
+    });
+  };
 }
 
 /** Like Quorate's client, this sends all calls of one turn as one message. @returns {Promise<Call>} */

@@ -7,14 +7,19 @@ import { fileURLToPath } from "node:url";
 import * as quorate from "quorate";
 import { pause } from "../../packages/cli/src/load.ts";
 import { loadCheckout } from "../checkout.ts";
-import { cpuMicros } from "../cpu-time.ts";
+import { familyCpuMicros } from "../cpu-time.ts";
+
+/** The operations of shop-app.mjs. */
+const SHOP_OPERATIONS = ["change", "transfer", "insert"] as const;
 
 export interface Load {
-  readonly operation: "put" | "get" | "lock" | "call" | "watch";
+  readonly operation: "put" | "get" | "lock" | "call" | "watch" | (typeof SHOP_OPERATIONS)[number];
   readonly connections: number;
   /** The number of keyed groups, for `call`. */
   readonly groups?: number;
   readonly keys: number;
+  /** The number of tenants, for `insert`. */
+  readonly tenants?: number;
   readonly valueBytes: number;
   /** Each caller makes one call after the other. */
   readonly steps: readonly { readonly callers: number; readonly seconds: number }[];
@@ -28,6 +33,7 @@ export interface Plan extends Load {
 }
 
 export interface StepResult {
+  readonly callers: number;
   readonly opsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
@@ -35,7 +41,7 @@ export interface StepResult {
   readonly cpuMicrosPerOp: number;
 }
 
-interface Nodes {
+export interface Nodes {
   readonly endpoints: readonly string[];
   readonly pids: readonly number[];
   stop(): Promise<unknown>;
@@ -44,6 +50,9 @@ interface Nodes {
 export interface System {
   readonly loadCommand: readonly [string, ...string[]];
   readonly checkout?: string;
+  /** For the search of its best rate, if it cannot take any number of callers, or is warm sooner than V8. */
+  readonly callersMax?: number;
+  readonly warmUpSeconds?: number;
   /** Resolves when the nodes serve, with their data in the empty `folder`. */
   start(folder: string, load: Load): Promise<Nodes>;
 }
@@ -57,9 +66,11 @@ export function quorateOf(checkout: string): System {
   return {
     loadCommand: NODE_LOAD,
     checkout,
-    async start(folder, { groups }) {
-      const keyed = groups === undefined ? {} : { groups, machines: [join(checkout, "bench/values-machine.mjs")] };
-      const cluster = await startTestCluster({ folder, ...keyed });
+    async start(folder, { operation, groups }) {
+      const machines = [join(checkout, "bench/values-machine.mjs")];
+      const keyed = groups === undefined ? {} : { groups, machines };
+      const shop = SHOP_OPERATIONS.some((each) => each === operation) ? { machines, app: here("shop-app.mjs") } : {};
+      const cluster = await startTestCluster({ folder, ...keyed, ...shop });
       await using client = connect(cluster.endpoints);
       await client.kv.put("ready", "");
       const pids = cluster.nodes.map((node) => cluster.pid(node));
@@ -179,9 +190,11 @@ export async function measure(system: System, load: Load, folder: string): Promi
   const { checkout, loadCommand } = system;
   const plan: Plan = { ...load, endpoints: nodes.endpoints, ...(checkout === undefined ? {} : { checkout }) };
   const child = spawn(loadCommand[0], [...loadCommand.slice(1), JSON.stringify(plan)], {
+    cwd: folder,
     stdio: ["pipe", "pipe", "inherit"],
   });
-  const readCpu = (): number => [...nodes.pids, child.pid!].reduce((sum, pid) => sum + (cpuMicros(pid) ?? NaN), 0);
+  const readCpu = (): number =>
+    [...nodes.pids, child.pid!].reduce((sum, pid) => sum + (familyCpuMicros(pid) ?? NaN), 0);
   const results: StepResult[] = [];
   try {
     let cpuBefore = readCpu();
@@ -191,7 +204,8 @@ export async function measure(system: System, load: Load, folder: string): Promi
         "count" | "seconds" | "p50Ms" | "p99Ms",
         number
       >;
-      results.push({ opsPerSecond: count / seconds, p50Ms, p99Ms, cpuMicrosPerOp: (cpu - cpuBefore) / count });
+      const { callers } = load.steps[results.length]!;
+      results.push({ callers, opsPerSecond: count / seconds, p50Ms, p99Ms, cpuMicrosPerOp: (cpu - cpuBefore) / count });
       cpuBefore = cpu;
       if (results.length === load.steps.length) return results;
     }

@@ -1,0 +1,40 @@
+// The load on Postgres: `node postgres-load.mjs PGBENCH PLAN` runs pgbench for each step. See `Plan` in systems.ts.
+import { execFileSync } from "node:child_process";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+
+const [pgbench = "", plan = ""] = process.argv.slice(2);
+/** @type {import("./systems.ts").Plan} */
+const { operation, endpoints, steps, keys, valueBytes, tenants } = JSON.parse(plan);
+
+/** @type {Record<string, string>} */
+const SCRIPTS = {
+  change: `\\set a random(1, ${keys})
+    update accounts set sum = sum + 1 where id = :a returning sum;`,
+  // All transfers lock the lower half first, so none can deadlock.
+  transfer: `\\set a random(1, ${keys >> 1})
+    \\set b random(${(keys >> 1) + 1}, ${keys})
+    begin;
+    update accounts set sum = sum - 1 where id = :a;
+    update accounts set sum = sum + 1 where id = :b;
+    commit;`,
+  insert: `\\set tenant random(1, ${tenants})
+    \\set customer random(1, ${keys})
+    insert into orders (tenant, customer, status, note) values (:tenant, :customer, :customer % 4, repeat('x', ${valueBytes}));`,
+};
+
+for (const { callers, seconds } of steps) {
+  const flags = ["--no-vacuum", "--protocol=prepared", "--file=-", `--client=${callers}`, `--time=${seconds}`];
+  const args = [...flags, "--log", "--sampling-rate=0.1", `postgres://postgres@${endpoints[0]}/postgres`];
+  const report = execFileSync(pgbench, args, { input: SCRIPTS[operation], encoding: "utf8" });
+  const [count = NaN, rate = NaN] = [/actually processed: (\d+)/u, /^tps = ([\d.]+)/mu].map((pattern) =>
+    Number(pattern.exec(report)?.[1]),
+  );
+  const log = readdirSync(".").find((name) => name.startsWith("pgbench_log")) ?? "";
+  const lines = readFileSync(log, "utf8").trim().split("\n");
+  rmSync(log);
+  const latenciesMs = lines.map((line) => Number(line.split(" ")[2]) / 1_000).sort((one, other) => one - other);
+  const [p50Ms, p99Ms] = [0.5, 0.99].map((share) => latenciesMs[Math.floor(share * latenciesMs.length)]);
+  // The rate leaves out the time in which the callers connect.
+  console.log(JSON.stringify({ count, seconds: count / rate, p50Ms, p99Ms }));
+}
+process.stdin.resume();
