@@ -62,6 +62,7 @@ export {
   rangesCommands,
   type RangesResult,
   rangesResults,
+  peekParticipantStep,
   READ_KEYS_MAX,
   TRANSACTION_BYTES_MAX,
   type Verdict,

@@ -25,6 +25,7 @@ import { AttemptCalls } from "./attempt-calls.ts";
 import { FREEZE_TOPIC, freezeCodec, freezeReplica, refusingUnpaused } from "./backup-images.ts";
 import { CleanUp, type CleanUpContext } from "./clean-up.ts";
 import { type Commit, Driver } from "./driver.ts";
+import { holdingResolves } from "./held-resolves.ts";
 import { Lines } from "./lines.ts";
 import { limitWeakClaim, Turns } from "./turns.ts";
 import { Releases } from "./releases.ts";
@@ -114,7 +115,7 @@ export class NodeTransactions implements NodePart {
     });
     cleanUp.duty.start();
     const turns = new Turns(this.#context, this.calls, replica);
-    return {
+    return holdingResolves(this.#context.clock, {
       ...served,
       snapshot: refusingUnpaused(replica, (...part) => served.snapshot(...part)),
       submit: (request, releasedTo, machine, command, done) => {
@@ -139,7 +140,7 @@ export class NodeTransactions implements NodePart {
       },
       watch: (minRevision, machine, request, wake, done) =>
         confirmWrongGroup(replica, (opened) => served.watch(minRevision, machine, request, wake, opened), done),
-    };
+    });
   }
 
   contextFor(coordinator: number): AttemptContext {

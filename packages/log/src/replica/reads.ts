@@ -223,8 +223,9 @@ export class Reads {
     this.#confirmedRounds = postponedRounds;
   }
 
-  /** Whether a read waits for a revision that this replica has not applied. */
+  /** Whether a read waits for a revision that this replica has not applied, or for the end of an intent. */
   get awaitsRevision(): boolean {
+    if (this.#blockedReads.length > 0) return true;
     return (
       this.#sessionReads.length > 0 &&
       this.#sessionReads.some((read) => read.minRevision > this.#context.composite().revision)

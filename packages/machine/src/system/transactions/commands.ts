@@ -308,9 +308,11 @@ const parts = listField(
 const claim = [9, { claimant: claimantField, spans: listField(machineSpanField, PARTS_MAX) }] as const;
 const unclaim = [10, { id: checkId }] as const;
 
+const [RESERVE, RESOLVE] = [1, 6];
+
 export const rangesCommands: Codec<RangesCommand> = messageCodec(
   unionField<RangesCommand>({
-    reserve: [1, { attempt: attemptField, claimant, parts }],
+    reserve: [RESERVE, { attempt: attemptField, claimant, parts }],
     decide: [2, { attempt: attemptField, claimant, parts, votes, results, abort: nullableField(abortField), writes }],
     "reserve-slice": [3, { attempt: attemptField, claimant, slice: machineSpanField, endsSessions: checkBoolean }],
     import: [
@@ -325,7 +327,7 @@ export const rangesCommands: Codec<RangesCommand> = messageCodec(
       },
     ],
     upload: [5, { id: checkId, offset: checkNatural, bytes: checkAnyBytes }],
-    resolve: [6, { id: checkId, committedAt: checkNatural, writes }],
+    resolve: [RESOLVE, { id: checkId, committedAt: checkNatural, writes }],
     inquire: [7, { attempt: attemptField }],
     forget: [8, { ids: checkList(checkId, PARTS_MAX) }],
     claim,
@@ -350,6 +352,12 @@ export const rangesCommands: Codec<RangesCommand> = messageCodec(
     ],
   }),
 );
+
+/** Tells the two steps of a participant from other encoded commands, without decoding them. */
+export function peekParticipantStep(command: Uint8Array): "reserve" | "resolve" | null {
+  // The head of a short array and a small integer take one byte each.
+  return command[1] === RESERVE ? "reserve" : command[1] === RESOLVE ? "resolve" : null;
+}
 
 export const rangesResults: Codec<RangesResult> = messageCodec(
   unionField<RangesResult>({

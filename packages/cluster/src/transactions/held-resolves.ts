@@ -1,0 +1,52 @@
+import type { Clock } from "@quorate/base";
+import type { Done } from "@quorate/log";
+import { peekParticipantStep, RANGES_ADDRESS } from "@quorate/machine";
+import type { ServedReplica } from "@quorate/net";
+
+/** Watches, and reads at followers, see a commit at most this much later. */
+const HOLD_MS = 10;
+/** Transactions follow each other closely if the last two reserved their keys within this time. */
+const STREAM_MS = 50;
+
+/**
+ * Lets a `resolve` share the slot of the group's next command, while transactions follow each other closely. In a slot
+ * of its own, it would occupy the disks just when the next transaction needs them. To the protocol, this is a delay
+ * of the network (rule 36).
+ */
+export function holdingResolves(clock: Clock, served: ServedReplica): ServedReplica {
+  let held: Parameters<ServedReplica["submit"]>[] = [];
+  let cancelTimer: (() => void) | null = null;
+  let [reservedMs, reservedBeforeMs] = [-Infinity, -Infinity];
+  /** Any of them may wait for the keys. */
+  let openReads = 0;
+  const release = (): void => {
+    if (cancelTimer === null) return;
+    cancelTimer();
+    const resolves = held;
+    [held, cancelTimer] = [[], null];
+    for (const resolve of resolves) served.submit(...resolve);
+  };
+  return {
+    ...served,
+    submit(request, releasedTo, machine, command, done) {
+      const step = machine === RANGES_ADDRESS ? peekParticipantStep(command) : null;
+      if (step === "resolve" && openReads === 0 && clock.nowMs() - reservedBeforeMs < STREAM_MS) {
+        held.push([request, releasedTo, machine, command, done]);
+        cancelTimer ??= clock.after(HOLD_MS, release);
+        return;
+      }
+      if (step === "reserve") [reservedBeforeMs, reservedMs] = [reservedMs, clock.nowMs()];
+      release();
+      served.submit(request, releasedTo, machine, command, done);
+    },
+    read(level, minRevision, machine, query, done) {
+      release();
+      openReads += 1;
+      const answered: Done<Parameters<typeof done>[1]> = (error, reply) => {
+        openReads -= 1;
+        done(error, reply);
+      };
+      served.read(level, minRevision, machine, query, answered);
+    },
+  };
+}
