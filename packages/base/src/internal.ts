@@ -63,6 +63,7 @@ export { namedLimits } from "./named-limits.ts";
 export { nearMissesOf } from "./near-miss.ts";
 export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";
+export { copyOf } from "./small-copies.ts";
 export { RELEASE } from "./release.ts";
 export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";
 export { sameBytes } from "./same-bytes.ts";

@@ -49,18 +49,8 @@ export class ByteWriter {
   }
 
   writeText(value: string): void {
-    const lengthMax = value.length * 3;
-    if (lengthMax > 120) {
-      this.writeBytes(utf8Encoder.encode(value));
-      return;
-    }
-    // The length is at most 120 here, so it takes one byte. This byte comes before the text, and is
-    // filled in once the text is encoded.
-    this.#reserve(lengthMax + 1);
-    if (this.#writeAscii(value)) return;
-    const { written } = utf8Encoder.encodeInto(value, this.#bytes.subarray(this.#length + 1));
-    this.#bytes[this.#length] = written;
-    this.#length += written + 1;
+    // A length below 128 takes one byte.
+    if (value.length >= 0x80 || !this.#writeAscii(value)) this.writeBytes(utf8Encoder.encode(value));
   }
 
   /**
@@ -68,6 +58,7 @@ export class ByteWriter {
    * unchanged.
    */
   #writeAscii(value: string): boolean {
+    this.#reserve(value.length + 1);
     const bytes = this.#bytes;
     const from = this.#length + 1;
     for (let index = 0; index < value.length; index++) {

@@ -11,20 +11,29 @@ export interface Cell {
   state: KeyState;
 }
 
+const UNSORTED_MAX = 64;
+
 /** The present keys, with two indexes derived from them: keys by expiry and keys by session. */
 export class Store {
   readonly expiry: DueKeys = new DueKeys();
   /** `#ordered` and `#index` contain the same cells: one in key order, one for fast lookup. */
-  readonly #ordered: SortedMap<string, Cell> = createSortedMap<string, Cell>(compareKeys);
+  readonly #sorted: SortedMap<string, Cell> = createSortedMap<string, Cell>(compareKeys);
+  /** The newest cells, which are not in `#sorted` yet. A transaction removes those of its draft at once. */
+  #unsorted: Cell[] = [];
   readonly #index: KeyIndex<Cell> = new KeyIndex();
   readonly #bySession: Map<number, Set<string>> = new Map();
   /** Copies of the store from which images (for snapshots) are still being made. */
   readonly #frozen: Set<FrozenStore> = new Set();
   #bytes = 0;
 
+  get #ordered(): SortedMap<string, Cell> {
+    this.#sortNewCells();
+    return this.#sorted;
+  }
+
   /** Number of keys. */
   get size(): number {
-    return this.#ordered.size;
+    return this.#sorted.size + this.#unsorted.length;
   }
 
   /** Sum of `countBytes` over all keys. */
@@ -53,7 +62,8 @@ export class Store {
     if (cell === undefined) {
       const newCell: Cell = { state: next };
       this.#index.set(next.key, newCell);
-      this.#ordered.set(next.key, newCell);
+      if (this.#unsorted.length === UNSORTED_MAX) this.#sortNewCells();
+      this.#unsorted.push(newCell);
     } else {
       this.#removeFromIndexes(cell.state);
       if (this.#frozen.size > 0) for (const frozen of this.#frozen) frozen.saveReplaced(cell, cell.state);
@@ -70,7 +80,9 @@ export class Store {
     if (cell === undefined) return;
     this.#removeFromIndexes(cell.state);
     this.#index.delete(key);
-    this.#ordered.delete(key);
+    const place = this.#unsorted.lastIndexOf(cell);
+    if (place < 0) this.#sorted.delete(key);
+    else this.#unsorted.splice(place, 1);
   }
 
   /** Like `entriesIn`, but yields only the present state of each key. */
@@ -105,6 +117,12 @@ export class Store {
     const frozen: FrozenStore = new FrozenStore(this.#ordered.clone(), revision, () => this.#frozen.delete(frozen));
     this.#frozen.add(frozen);
     return frozen;
+  }
+
+  #sortNewCells(): void {
+    if (this.#unsorted.length === 0) return;
+    for (const cell of this.#unsorted) this.#sorted.set(cell.state.key, cell);
+    this.#unsorted = [];
   }
 
   #removeFromIndexes(before: KeyState): void {

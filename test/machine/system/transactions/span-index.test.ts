@@ -41,3 +41,14 @@ test("a holder that is deleted or replaced frees its spans, and leaves those of 
   set("two", reading("x"));
   assert.deepEqual([find("a"), find("x"), [...index.values()].map(({ id }) => id)], ["four", "two", ["four", "two"]]);
 });
+
+test("a search for a wide span sees the keys that came and went since the last one", () => {
+  const { index, set, find } = indexOf({ a: writing("a"), b: writing("b") });
+  assert.equal(find("a-z"), "a b");
+  index.delete("a");
+  set("c", writing("c"));
+  assert.equal(find("a-z"), "b c");
+  for (const id of ["b", "c"]) index.delete(id);
+  set("d", writing("d"));
+  assert.equal(find("a-z"), "d");
+});

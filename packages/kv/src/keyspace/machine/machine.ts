@@ -13,7 +13,7 @@ import {
   type StateMachine,
   type Watcher,
 } from "@quorate/machine";
-import { hasKey, ROUTING_END, type Span } from "@quorate/ranges";
+import { hasKey, isOneKey, ROUTING_END, type Span } from "@quorate/ranges";
 import type { Command, Result, WatchRequest } from "../../machine/command.ts";
 import { History } from "../../machine/history.ts";
 import { KvRestore } from "../../machine/image.ts";
@@ -252,7 +252,9 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   #statesIn(span: Span): Iterable<KeyState> {
-    return this.#store.statesIn(span, "", false);
+    if (!isOneKey(span)) return this.#store.statesIn(span, "", false);
+    const state = this.#store.get(span.from);
+    return state === null ? [] : [state];
   }
 
   #readPage({ from, end, limit, flags }: PageQuery): PageAnswer {

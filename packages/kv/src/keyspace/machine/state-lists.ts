@@ -1,4 +1,5 @@
 /** The bytes of staged changes and of exports: a format number, a log time, a count, and that many keys with states. */
+import { copyOf } from "@quorate/base";
 import { ByteReader, ByteWriter } from "../../machine/bytes.ts";
 import { readState, writeState } from "../../machine/image.ts";
 import type { KeyState } from "../../machine/key-state.ts";
@@ -20,7 +21,7 @@ export function encodeStates(states: readonly KeyState[], logTimeMs: number): Ui
     writer.writeText(state.key);
     writeState(writer, state);
   }
-  return writer.getWritten().slice();
+  return copyOf(writer.getWritten(), 0, writer.length);
 }
 
 export function decodeStates(bytes: Uint8Array): { readonly states: readonly KeyState[]; readonly logTimeMs: number } {

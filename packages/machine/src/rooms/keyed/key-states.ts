@@ -61,6 +61,13 @@ export class KeyStates<State> {
     this.#index(key, facts);
   }
 
+  /** Like `restore`, for a key that may be stored. */
+  replace(key: string, stored: StoredKey<State> | undefined, facts: KeyFacts, bytes: Uint8Array): void {
+    if (stored !== undefined && this.cells.tryOverwrite(stored, facts, bytes)) return this.#reindex(key, stored, facts);
+    this.set(key, stored, undefined, false);
+    this.restore(key, facts, bytes);
+  }
+
   /**
    * Returns the keys to which `session` has sent commands. The keys are sorted, so that all
    * replicas handle them in the same order.

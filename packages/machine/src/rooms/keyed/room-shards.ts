@@ -8,8 +8,10 @@ import {
   checkText,
   checkTuple,
   compareKeys,
+  copyOf,
   decodeTuple,
   encodeTuple,
+  plainBytes,
 } from "@quorate/base";
 import {
   isOneKey,
@@ -111,10 +113,11 @@ export class RoomShards<State> implements Shardable<Shape> {
       const { state, dueMs } = next!;
       if (!wasDeleted && Object.is(state, first) && (stored === undefined || stored.dueMs === dueMs)) continue;
       const isAbsent = state === undefined || (wasDeleted && Object.is(state, this.#rooms.stateOf(undefined)));
-      const bytes = isAbsent ? null : new Uint8Array(this.#states.cells.codec.encode(state));
-      changes.push([key, wasDeleted, at.version, encodeDueMs(dueMs), bytes]);
+      const view = isAbsent ? null : this.#states.cells.codec.encode(state);
+      changes.push([key, wasDeleted, at.version, encodeDueMs(dueMs), view && copyOf(plainBytes(view), 0, view.length)]);
     }
-    const effects = [...drafts.values()].flatMap((draft) => draft.effects);
+    const effects: Effect[] = [];
+    for (const draft of drafts.values()) for (const effect of draft.effects) effects.push(effect);
     if (effects.length > 0) changes.push(["", false, 0, null, effectLists.encode(effects)]);
     return encodeTuple(changes);
   }
@@ -156,8 +159,8 @@ export class RoomShards<State> implements Shardable<Shape> {
       const stored = this.#states.get(key);
       // Sessions may have ended since the room was staged, so only now take them over.
       const { sessions = NO_SESSIONS, extras = NO_EXTRAS } = (wasDeleted ? undefined : stored) ?? {};
-      this.#states.set(key, stored, undefined, false);
-      if (bytes !== null) this.#states.restore(key, { dueMs, version, sessions, revision, extras }, bytes);
+      if (bytes === null) this.#states.set(key, stored, undefined, false);
+      else this.#states.replace(key, stored, { dueMs, version, sessions, revision, extras }, bytes);
       this.#rooms.wake(key);
     }
   }

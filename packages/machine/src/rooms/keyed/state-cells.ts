@@ -187,6 +187,17 @@ export class StateCells<State> {
   }
 
   /**
+   * Replaces the record of a key that `get` has just returned, if the key is idle and stays so. Its entry then needs no
+   * change. Returns false for any other key.
+   */
+  tryOverwrite({ key, handle, isListed }: StoredKey<State>, facts: KeyFacts, bytes: Uint8Array): boolean {
+    const cell = createStoredKey<State>(key, facts, handle);
+    if (isListed || !isIdle(cell)) return false;
+    this.#store(cell, facts, bytes);
+    return true;
+  }
+
+  /**
    * If this throws, the key still has its old content.
    *
    * @returns the key as the map has it, which retains no longer text.

@@ -49,6 +49,7 @@ export class Claims {
 
   /** Whether a transaction or a move must give way. */
   outrank(claimant: Claimant | null, accesses: readonly MachineAccess[]): boolean {
+    if (this.size === 0) return false;
     return this.#rivals(accesses).some(
       (rival) => claimant === null || (rival.id !== claimant.id && isOlder(rival, claimant)),
     );

@@ -34,6 +34,8 @@ export class RangesStep {
   readonly #state: RangesState;
   readonly #request: RequestId;
   readonly #staging: Staging;
+  /** The result of `decide`, which it must encode to know whether it may commit. */
+  #encodedCommit: Uint8Array | null = null;
 
   constructor(host: StepHost, state: RangesState, request: RequestId) {
     this.#host = host;
@@ -46,7 +48,8 @@ export class RangesStep {
   apply(command: RangesCommand): Settlement {
     const { position, calls } = this.#host;
     try {
-      const bytes = rangesResults.encode(this.#run(command));
+      const result = this.#run(command);
+      const bytes = this.#encodedCommit ?? rangesResults.encode(result);
       return { error: "", bytes, revision: position.revision, logTimeMs: position.logTimeMs };
     } catch (error) {
       if (error instanceof Aborted) return abortSettlement(error.abort, position.logTimeMs);
@@ -178,7 +181,8 @@ export class RangesStep {
   }
 
   #findOversize(result: RangesResult): LocalAbort | null {
-    const fits = rangesResults.encode(result).length <= this.#host.machines.resultBytesMax;
+    this.#encodedCommit = rangesResults.encode(result);
+    const fits = this.#encodedCommit.length <= this.#host.machines.resultBytesMax;
     return fits ? null : abortFor("TOO_LARGE", "its results are too large");
   }
 

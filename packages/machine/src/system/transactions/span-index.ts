@@ -15,7 +15,9 @@ interface Entry<H> extends Access {
 
 /** Most spans are single keys, so the wider ones are only scanned. */
 interface Entries<H> {
-  readonly byKey: SortedMap<string, readonly Entry<H>[]>;
+  readonly byKey: Map<string, readonly Entry<H>[]>;
+  /** The keys of `byKey`. Only a search for a wider span needs their order, so it is null until then. */
+  sorted: SortedMap<string, null> | null;
   wide: readonly Entry<H>[];
 }
 
@@ -57,22 +59,36 @@ export class SpanIndex<H extends Holder> {
     const entries = this.#holders.size === 0 ? undefined : this.#byMachine.get(machine);
     if (entries === undefined) return [];
     const found = entries.wide.filter((entry) => overlaps(entry.span, span));
-    if (isOneKey(span)) found.push(...(entries.byKey.get(span.from) ?? []));
-    else {
-      for (const [key, ofKey] of entries.byKey.entries(span.from)) {
+    if (isOneKey(span)) {
+      const ofKey = entries.byKey.get(span.from);
+      if (ofKey !== undefined) found.push(...ofKey);
+    } else {
+      for (const [key] of (entries.sorted ??= sortKeys(entries.byKey.keys())).entries(span.from)) {
         if (key >= span.end) break;
-        found.push(...ofKey);
+        found.push(...entries.byKey.get(key)!);
       }
     }
     return writes ? found : found.filter((entry) => entry.writes);
   }
 
   #update(machine: string, span: Span, change: (entries: readonly Entry<H>[]) => readonly Entry<H>[]): void {
-    const entries = this.#byMachine.get(machine) ?? { byKey: createSortedMap(compareKeys), wide: [] };
+    const entries = this.#byMachine.get(machine) ?? { byKey: new Map(), sorted: null, wide: [] };
     this.#byMachine.set(machine, entries);
     if (!isOneKey(span)) return void (entries.wide = change(entries.wide));
     const changed = change(entries.byKey.get(span.from) ?? []);
-    if (changed.length === 0) entries.byKey.delete(span.from);
-    else entries.byKey.set(span.from, changed);
+    if (changed.length > 0) {
+      entries.byKey.set(span.from, changed);
+      entries.sorted?.set(span.from, null);
+      return;
+    }
+    entries.byKey.delete(span.from);
+    entries.sorted?.delete(span.from);
+    if (entries.byKey.size === 0) entries.sorted = null;
   }
+}
+
+function sortKeys(keys: Iterable<string>): SortedMap<string, null> {
+  const sorted = createSortedMap<string, null>(compareKeys);
+  for (const key of keys) sorted.set(key, null);
+  return sorted;
 }
