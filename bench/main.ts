@@ -14,6 +14,7 @@
 // npm run bench -- killed-leader [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- ranges [--only PART,...] [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- spread [--mebibytes N] [--folder PATH] [--json]
+// npm run bench -- import [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
@@ -26,6 +27,7 @@ import { parseArgs } from "node:util";
 
 import { measureApp } from "./app.ts";
 import { applyCost } from "./apply.ts";
+import { measureImport } from "./bulk-import.ts";
 import { measureBusyGroups } from "./busy-groups.ts";
 import { THIS_CHECKOUT } from "./checkout.ts";
 import { runLoad } from "./cluster-load.ts";
@@ -153,6 +155,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       against: values.against,
     }),
   spread: () => measureSpread(folder, numberOr("mebibytes", 1_024)),
+  import: () => measureImport(folder, numberOr("keys", 1_000_000), valueBytes),
   "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
   sites: () =>
     measureSites({
