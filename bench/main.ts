@@ -18,7 +18,9 @@
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
-// npm run bench -- scale [--nodes N,...] [--rate CALLS_PER_NODE] [--groups N] [--warm-up N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- scale [--nodes N,...] [--cpu-percent N] [--groups PER_NODE] [--callers PER_NODE] [--warm-up N] [--seconds N] [--folder PATH] [--json]
+// npm run bench -- scale-work [--nodes N,...] [--groups PER_NODE] [--rate CALLS_PER_NODE] [--rest N] [--seconds N] [--json]
+// npm run bench -- scale-repair [--nodes N,...] [--groups PER_NODE] [--json]
 // npm run bench -- wal [--seconds N] [--folder PATH] [--json]
 // npm run bench -- start [--folder PATH] [--json]
 // npm run bench -- page [--seconds N] [--folder PATH] [--json]
@@ -45,8 +47,10 @@ import { measureRanges } from "./ranges.ts";
 import { measureRepair } from "./repair.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
 import { measureSilentLeader } from "./silent-leader.ts";
+import { measureNodeWork } from "./simulated/node-work.ts";
+import { measureRepairTime } from "./simulated/repair-time.ts";
 import { measureSites } from "./sites/acceptance.ts";
-import { projectNines } from "./sites/nines.ts";
+import { measurePauses } from "./sites/nines.ts";
 import { measureScale } from "./sites/scale.ts";
 import { measureSpread } from "./spread.ts";
 import { startTimes } from "./start.ts";
@@ -74,6 +78,7 @@ const { values, positionals } = parseArgs({
     rtt: { type: "string" },
     "load-seconds": { type: "string" },
     calls: { type: "string" },
+    "cpu-percent": { type: "string" },
     rate: { type: "string" },
     "warm-up": { type: "string" },
     only: { type: "string" },
@@ -168,7 +173,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       only: values.only?.split(",") ?? [],
     }),
   nines: () =>
-    projectNines({
+    measurePauses({
       folder,
       groups: numberOr("groups", 8),
       rttMs: numberOr("rtt", 80),
@@ -178,12 +183,22 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   scale: () =>
     measureScale({
       folder,
-      groups,
-      sizes: (values.nodes ?? "3,6,12").split(",").map(Number),
-      rate: numberOr("rate", 60),
-      warmUpSeconds: numberOr("warm-up", 20),
-      seconds: numberOr("seconds", 10),
+      sizes: sizesOr("3,6,12"),
+      groupsPerNode: numberOr("groups", 2),
+      callersPerNode: numberOr("callers", 512),
+      cpuPercent: numberOr("cpu-percent", 8),
+      warmUpSeconds: numberOr("warm-up", 4),
+      seconds: numberOr("seconds", 15),
     }),
+  "scale-work": () =>
+    measureNodeWork({
+      sizes: sizesOr("3,6,12,48,192"),
+      groupsPerNode: numberOr("groups", 2),
+      rate: numberOr("rate", 200),
+      idleSeconds: numberOr("rest", 15),
+      loadSeconds: numberOr("seconds", 0.5),
+    }),
+  "scale-repair": () => measureRepairTime({ sizes: sizesOr("6,12,24"), groupsPerNode: numberOr("groups", 4) }),
   wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
   page: () => pageCost(folder, seconds),
   start: async () => ({ milliseconds: await startTimes(folder) }),
@@ -191,6 +206,10 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
 
 function loadSizes(): Omit<Parameters<typeof runLoad>[0], "name" | "oneNode"> {
   return { callers: numberOr("callers", 256), connections: numberOr("connections", 8), seconds, valueBytes, folder };
+}
+
+function sizesOr(usual: string): readonly number[] {
+  return (values.nodes ?? usual).split(",").map(Number);
 }
 
 function roomsOptions(): RoomsOptions {

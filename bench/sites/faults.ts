@@ -1,13 +1,10 @@
 import { pause } from "../../packages/cli/src/load.ts";
 import type { LocalSites } from "./local-sites.ts";
 
-/** A kind of fault, with the rate and the duration that the projection assumes. */
+/** A kind of fault. */
 export interface Fault {
   readonly name: string;
   readonly per: "node" | "site" | "link";
-  readonly timesAYear: number;
-  /** How long the fault lasts. Counts as down only in a layout that does not survive it. */
-  readonly minutes: number;
   /** Begins the fault at a target of the kind `per`. Returns the function that ends it. */
   begin(cluster: LocalSites, target: string): Promise<() => Promise<void>>;
 }
@@ -34,11 +31,11 @@ function restart(isOrderly: boolean): Fault["begin"] {
 
 /** A machine or site that loses power resets no connection, so these faults freeze processes. */
 export const FAULTS: readonly Fault[] = [
-  { name: "kill", per: "node", timesAYear: 4, minutes: 1, begin: restart(false) },
-  { name: "silent node", per: "node", timesAYear: 2, minutes: 60, begin: actions("freeze", "resume") },
-  { name: "upgrade", per: "node", timesAYear: 12, minutes: 1, begin: restart(true) },
-  { name: "cut link", per: "link", timesAYear: 4, minutes: 30, begin: actions("cut", "mend") },
-  { name: "lost site", per: "site", timesAYear: 0.5, minutes: 240, begin: actions("freeze-site", "resume-site") },
+  { name: "kill", per: "node", begin: restart(false) },
+  { name: "silent node", per: "node", begin: actions("freeze", "resume") },
+  { name: "upgrade", per: "node", begin: restart(true) },
+  { name: "cut link", per: "link", begin: actions("cut", "mend") },
+  { name: "lost site", per: "site", begin: actions("freeze-site", "resume-site") },
 ];
 
 /** Returns all nodes, sites or links of a cluster, as the actions of the live page name them. */

@@ -1,10 +1,11 @@
-import { type AvailabilityMeter, ninesOf } from "../../packages/cli/src/availability.ts";
+import type { AvailabilityMeter } from "../../packages/cli/src/availability.ts";
 import { pause } from "../../packages/cli/src/load.ts";
+import { median } from "../median.ts";
 import { type Fault, FAULTS, targetsOf } from "./faults.ts";
 import { LocalSites, type LocalSitesOptions } from "./local-sites.ts";
 
-/** Options of {@link projectNines}. */
-export interface NinesOptions {
+/** Options of {@link measurePauses}. */
+export interface PauseOptions {
   readonly folder: string;
   readonly groups: number;
   readonly rttMs: number;
@@ -25,24 +26,20 @@ const INTERVAL_MS = 25;
 const UP_CALLS = 1_000 / INTERVAL_MS;
 /** If calls are still down after this time, the layout does not survive the fault. */
 const SURVIVED_MS_MAX = 25_000;
-const YEAR_SECONDS = 365.25 * 86_400;
 
 interface FaultResult {
   readonly layout: string;
   readonly fault: string;
   readonly rounds: number;
-  /** The rounds in which the outage lasted as long as the fault. They count with the assumed duration. */
+  /** The rounds in which the pause lasted as long as the fault. */
   readonly notSurvived: number;
-  readonly slowestMs: number;
-  readonly downSecondsEach: number;
-  readonly timesAYear: number;
+  /** Of the slowest call in each of the other rounds. */
+  readonly medianMs?: number;
+  readonly longestMs?: number;
 }
 
-/**
- * Projects the availability of each layout: the measured outage of each fault, times an assumed yearly rate. The
- * layouts run at the same time, because they mostly wait.
- */
-export async function projectNines(options: NinesOptions): Promise<object> {
+/** Measures how long each fault pauses the calls in each layout. The layouts run at the same time, because they mostly wait. */
+export async function measurePauses(options: PauseOptions): Promise<object> {
   const chosen = <T>(all: readonly T[], nameOf: (each: T) => string): readonly T[] => {
     const named = all.filter((each) => options.only.includes(nameOf(each)));
     return named.length > 0 ? named : all;
@@ -53,20 +50,14 @@ export async function projectNines(options: NinesOptions): Promise<object> {
   if (unknown !== undefined) throw new Error(`there is no layout or fault "${unknown}"`);
   const results = await Promise.all(layouts.map((layout) => measureLayout(layout, faults, options)));
   return {
-    note: "A projection, not a measurement. It leaves out faults that overlap, bugs, and mistakes of operators.",
     rttMs: options.rttMs,
-    assumed: faults.map(({ name, per, timesAYear, minutes }) => ({ fault: name, timesAYear, per, minutes })),
-    measured: results.flat(),
-    projected: results.map((rows, index) => {
-      const seconds = rows.reduce((sum, row) => sum + row.downSecondsEach * row.timesAYear, 0);
-      // No measurement can tell less than one down call from none.
-      const nines = ninesOf(Math.max(seconds, INTERVAL_MS / 1_000) / YEAR_SECONDS);
-      return { layout: layouts[index], downSecondsAYear: Number(seconds.toFixed(1)), nines };
-    }),
+    // Each group gets one call in this time, so its pause may be that much longer than its slowest call.
+    resolutionMs: INTERVAL_MS * (options.groups + 1),
+    pauses: results.flat(),
   };
 }
 
-async function measureLayout(layout: string, faults: readonly Fault[], options: NinesOptions): Promise<FaultResult[]> {
+async function measureLayout(layout: string, faults: readonly Fault[], options: PauseOptions): Promise<FaultResult[]> {
   const { folder, groups, rttMs, rounds } = options;
   await using cluster = await LocalSites.start({ folder, groups, rtt: rttMs, ...LAYOUTS[layout]! });
   const results: FaultResult[] = [];
@@ -82,15 +73,13 @@ async function measureLayout(layout: string, faults: readonly Fault[], options: 
       measured.push(result);
     }
     if (measured.length === 0) continue;
-    const seconds = measured.map(({ isSurvived, downMs }) => (isSurvived ? downMs / 1_000 : fault.minutes * 60));
+    const survivedMs = measured.filter(({ isSurvived }) => isSurvived).map(({ slowestMs }) => slowestMs);
     results.push({
       layout,
       fault: fault.name,
       rounds,
-      notSurvived: measured.filter(({ isSurvived }) => !isSurvived).length,
-      slowestMs: Math.max(...measured.map(({ slowestMs }) => slowestMs)),
-      downSecondsEach: Number((seconds.reduce((sum, each) => sum + each) / rounds).toFixed(3)),
-      timesAYear: fault.timesAYear * targets.length,
+      notSurvived: rounds - survivedMs.length,
+      ...(survivedMs.length === 0 ? {} : { medianMs: median(survivedMs), longestMs: Math.max(...survivedMs) }),
     });
   }
   return results;
@@ -98,8 +87,6 @@ async function measureLayout(layout: string, faults: readonly Fault[], options: 
 
 interface Round {
   readonly isSurvived: boolean;
-  /** The calls that were down, as the time in which they were sent. */
-  readonly downMs: number;
   readonly slowestMs: number;
 }
 
@@ -113,8 +100,8 @@ async function measureRound(cluster: LocalSites, fault: Fault, target: string): 
   await cluster.failBack();
   await cluster.untilWhole();
   await untilUp(meter);
-  const { down, slowestMs } = await meter.stop();
-  return { isSurvived, downMs: down * INTERVAL_MS, slowestMs };
+  const { slowestMs } = await meter.stop();
+  return { isSurvived, slowestMs };
 }
 
 /** Returns whether calls that are sent from now on are soon up. */
