@@ -42,7 +42,7 @@ interface DiskProgress {
  * - Proposed memberships, because they may be chosen at any time.
  */
 export class ActiveMemberships extends IgnoringObserver {
-  /** All chosen memberships, in ascending order of slots. */
+  /** All chosen memberships, in ascending order of timelines and slots. */
   readonly #chosen: ChosenMembers[] = [];
   /** The index of the first membership in `#chosen` that may still decide a slot. */
   #firstActive = 0;
@@ -91,7 +91,9 @@ export class ActiveMemberships extends IgnoringObserver {
       progress.seenMs = nowMs;
     }
     const { slot, members } = membership;
-    if (slot <= this.slot) return;
+    // A site that a failover has left behind may choose further slots, which the new timeline uses again.
+    const timelinesAhead = (members.timeline ?? 0) - (this.currentMembers?.timeline ?? 0);
+    if (timelinesAhead < 0 || (timelinesAhead === 0 && slot <= this.slot)) return;
     this.#chosen.push({ slot, members, learnedMs: nowMs });
     if (slot > 0) this.#coverage.hit("members changed");
     this.#proposed = this.#proposed.filter((one) => one.slot > slot);
