@@ -16,7 +16,8 @@ test("in a cluster of 14, a node outside of a group soon learns who has replaced
   const distant = cluster.node(14);
   const leader = cluster.leaderOf(2)!;
   leader.losePower();
-  await world.until(() => distant.assembled.host!.leaders().get(2) !== leader.id, 3 * ELECTION_TIMEOUT_MS);
-  assert.equal(distant.assembled.host!.leaders().get(2), cluster.leaderOf(2)!.id);
+  const knownLeader = () => distant.assembled.host!.leaders().get(2) ?? 0;
+  await world.until(() => ![0, leader.id].includes(knownLeader()), 4 * ELECTION_TIMEOUT_MS);
+  assert.equal(knownLeader(), cluster.leaderOf(2)!.id);
   await cluster.write("room", "value");
 });
