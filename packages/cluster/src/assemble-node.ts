@@ -391,6 +391,8 @@ export class AssembledNode {
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
       onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),
       onHistoryTooLong: (group, history, bytesMax) => void this.#historyTrimmer.trim(group, history, bytesMax),
+      onHistoryTooLarge: (group, history, bytesMax) =>
+        void this.#historyTrimmer.trim(group, history, bytesMax, "memory"),
       onFailed: (error) => (this.#failStart ?? hooks.onFailed)(error),
     });
   }

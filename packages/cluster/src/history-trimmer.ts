@@ -7,8 +7,10 @@ import type { WarningKind } from "./runtime/warnings.ts";
 const TIMEOUT_MS = 2_000;
 const WARNING_INTERVAL_MS = 600_000;
 
+type Shortage = "disk space" | "memory";
+
 /**
- * Shortens the histories that do not fit on the disk of this node. It does so by commands, so that all
+ * Shortens the histories that do not fit on the disk or into the memory of this node. It does so by commands, so that all
  * replicas drop the same revisions.
  */
 export class HistoryTrimmer {
@@ -23,7 +25,12 @@ export class HistoryTrimmer {
   }
 
   /** See `HostOptions.onHistoryTooLong`, which is also called again after a failure. */
-  async trim(group: number, { machine, bytes, planShortening }: MachineHistory, bytesMax: number): Promise<void> {
+  async trim(
+    group: number,
+    { machine, bytes, planShortening }: MachineHistory,
+    bytesMax: number,
+    shortage: Shortage = "disk space",
+  ): Promise<void> {
     const what = `the history of "${machine}" in group ${group}`;
     // A replica that cannot store entries does not see the effect of the last command.
     if (this.#running.has(what) || this.#trimmedAtBytes.get(what) === bytes) return;
@@ -36,19 +43,26 @@ export class HistoryTrimmer {
         }),
       );
       this.#trimmedAtBytes.set(what, bytes);
-      this.#warnRarely("history-shortened", what, "was shortened. Watches and scans that lag may fail with COMPACTED");
+      this.#warnRarely(
+        "history-shortened",
+        shortage,
+        what,
+        "was shortened. Watches and scans that lag may fail with COMPACTED",
+      );
     } catch (error) {
       const { message } = this.#node.bugs.triage("history trimmer", error);
-      this.#warnRarely("history-not-shortened", what, `could not be shortened: ${message}`);
+      this.#warnRarely("history-not-shortened", shortage, what, `could not be shortened: ${message}`);
     } finally {
       this.#running.delete(what);
     }
   }
 
-  #warnRarely(kind: WarningKind, what: string, outcome: string): void {
+  #warnRarely(kind: WarningKind, shortage: Shortage, what: string, outcome: string): void {
+    // A node with more data than memory shortens the histories of all its groups all the time.
+    const subject = kind + (shortage === "memory" ? "" : what);
     const nowMs = this.#node.clock.nowMs();
-    if (nowMs - (this.#warnedMs.get(kind + what) ?? -Infinity) < WARNING_INTERVAL_MS) return;
-    this.#warnedMs.set(kind + what, nowMs);
-    this.#node.warn(kind, `disk space is short, and ${what} ${outcome}`);
+    if (nowMs - (this.#warnedMs.get(subject) ?? -Infinity) < WARNING_INTERVAL_MS) return;
+    this.#warnedMs.set(subject, nowMs);
+    this.#node.warn(kind, `${shortage} is short, and ${what} ${outcome}`);
   }
 }

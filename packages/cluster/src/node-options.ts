@@ -43,7 +43,10 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly upgradesAutomatically: boolean;
   readonly skippedSteps?: readonly Pick<MachineCall, "group" | "slot" | "index">[] | undefined;
   readonly trustedGroups?: readonly number[] | undefined;
-  readonly hostLimits: Pick<HostOptions, "limits" | "walLimits" | "snapshotLimits" | "protocol" | "isMemoryFull">;
+  readonly hostLimits: Pick<
+    HostOptions,
+    "limits" | "walLimits" | "snapshotLimits" | "protocol" | "isMemoryFull" | "dataBytesMax" | "blockReadsMax"
+  >;
   readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
   readonly rangeLimits?: Partial<RangeLimits>;
   /** Returns for how many milliseconds the process has been busy. Without it, no group splits by load. */

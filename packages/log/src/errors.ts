@@ -106,6 +106,23 @@ export function memoryFull(group: number, node: number, request: RequestId): Quo
   );
 }
 
+/** Creates the error for a command that would have to read too much of its group from disk. */
+export function readsTooMuch(
+  group: number,
+  node: number,
+  bytes: number,
+  bytesMax: number,
+  request: RequestId,
+): QuorateError {
+  return new QuorateError(
+    "MEMORY_FULL",
+    "not-applied",
+    `the command would read about ${bytes} bytes of group ${group} from disk, and the memory of node ${node} allows ${bytesMax} for one command. Give its ranges a limit, or split it into several commands`,
+    { group, node, bytes, bytesMax },
+    request,
+  );
+}
+
 /**
  * Creates the error for a closing node that could not finish its last checkpoint within
  * `closeMsMax`.

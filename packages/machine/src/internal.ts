@@ -141,3 +141,15 @@ export { decodeSealed } from "./rooms/state/state-codec.ts";
 export type { AnswerPiece } from "./rooms/keyed/answer-pieces.ts";
 export { isRoomUpload, type RoomUpload, type RoomUploadResult } from "./rooms/keyed/room-uploads.ts";
 export { hookedKeyed } from "./rooms/keyed/keyed.ts";
+export { DueTable } from "./contract/rows/due-table.ts";
+export { countRow, decodeRowKey, encodeRowKey, noRows, type RowTotals } from "./contract/rows/row-bytes.ts";
+export { type LogRows, type RowCapture, type RowMachine } from "./contract/rows/row-machine.ts";
+export { RowTable } from "./contract/rows/row-table.ts";
+export {
+  type FrozenTable,
+  type Row,
+  type RowFiles,
+  ROWS_MISSING,
+  UnreadableRows,
+} from "./contract/rows/stored-rows.ts";
+export { splitImage } from "./compose/split-image.ts";

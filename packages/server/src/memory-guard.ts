@@ -11,6 +11,9 @@ export type MemoryLevel = "ok" | "low" | "full";
  */
 const LOW_SHARE = 0.6;
 const FULL_SHARE = 0.75;
+/** Above this share, rooms and keyspaces give way, and stay on disk. They keep the second share in any case. */
+const DATA_SHARE = 0.5;
+const DATA_SHARE_MIN = 0.1;
 /** A level ends this far below its beginning, so that it does not flap. */
 const HYSTERESIS = 0.03;
 /** The share of the heap for the decoded states of busy keys, while memory is fine and while it is not. */
@@ -28,6 +31,9 @@ export class MemoryGuard {
   readonly #memoryBytesMax: number;
   readonly #keyed: readonly (readonly [machine: string, memory: KeyMemory])[];
   readonly #emit: (event: NodeEvent) => void;
+  /** The host's estimate for its rooms and keyspaces: the last one, and that at the last full garbage collection. */
+  #dataBytes = 0;
+  #collectedDataBytes = 0;
 
   /** @param memoryBytesMax - see `MemoryLimits`. */
   constructor(
@@ -50,6 +56,13 @@ export class MemoryGuard {
     return this.#keyed.reduce((sum, [, memory]) => sum + memory.oversizedKeys, 0);
   }
 
+  /** See `HostOptions.dataBytesMax`. Each full garbage collection corrects the errors of the estimate. */
+  dataBytesMax(dataBytes: number): number {
+    const { usedBytes, limitBytes } = this.use;
+    this.#dataBytes = dataBytes;
+    return Math.max(DATA_SHARE_MIN * limitBytes, this.#collectedDataBytes + DATA_SHARE * limitBytes - usedBytes);
+  }
+
   status(): Readonly<Record<string, string | number>> {
     const { level, use, oversizedKeys } = this;
     return { memory: level, memoryBytes: use.usedBytes, memoryBytesMax: use.limitBytes, oversizedKeys };
@@ -61,7 +74,10 @@ export class MemoryGuard {
     this.check(performance.now());
     const timer = setInterval(() => this.check(performance.now()), CHECK_MS);
     // Fast writes can use up the rest of a small heap between two regular checks.
-    this.#meter.onCollected(() => this.check(performance.now()));
+    this.#meter.onCollected(() => {
+      this.#collectedDataBytes = this.#dataBytes;
+      this.check(performance.now());
+    });
     return () => {
       clearInterval(timer);
       this.#meter.close();
@@ -79,7 +95,10 @@ export class MemoryGuard {
     const level = this.#levelOf(this.use);
     // Only a collection tells garbage from state. V8 may start the next one too late to refuse
     // writes in time, or, on a node that refuses them, never.
-    if (level !== "ok" && this.#levelOf(this.#findTightestUse(present)) === "full") this.#meter.requestCollection();
+    const withGarbage = this.#findTightestUse(present);
+    if (level !== "ok" && this.#levelOf(withGarbage) === "full") this.#meter.requestCollection();
+    // V8 knows only the limit of its heap, and evicted rows are old garbage.
+    else if (withGarbage.usedBytes > withGarbage.limitBytes) this.#meter.requestCollection();
     if (level === this.level) return;
     this.level = level;
     this.#emit({ kind: `memory-${level}`, ...this.use });

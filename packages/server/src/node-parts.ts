@@ -188,7 +188,9 @@ export class NodeParts {
     const protocol = { ...ENGINE_DEFAULTS, electionTimeoutMs, heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT };
     const { arbiterTls: tls, arbiterToken: token } = this.#options;
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
-    const hostLimits = { limits, walLimits: limits, snapshotLimits: limits, protocol, isMemoryFull };
+    const dataBytesMax = (usedBytes: number): number => this.#memory?.dataBytesMax(usedBytes) ?? Infinity;
+    const memory = { isMemoryFull, dataBytesMax, blockReadsMax: findBlockReadsMax() };
+    const hostLimits = { limits, walLimits: limits, snapshotLimits: limits, protocol, ...memory };
     return assembleNode({
       disk: this.#observation.disk,
       transport: this.#observation.observeTransport(this.#transport),
@@ -365,4 +367,9 @@ export class NodeParts {
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };
   }
+}
+
+/** Reads leave two threads of Node's pool to the log. Otherwise, slow reads would delay the writes of all groups. */
+function findBlockReadsMax(): number {
+  return Math.max(1, (Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "") || 4) - 2);
 }

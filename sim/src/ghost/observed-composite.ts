@@ -6,8 +6,10 @@ import {
   type Composite,
   type FrozenMachine,
   type Image,
+  type LogRows,
   type MachineHistory,
   type Restore,
+  type RowFiles,
   type Settlement,
   type SupportedMachine,
   type Watcher,
@@ -154,8 +156,19 @@ export class ObservedComposite implements Required<Composite> {
     return this.inner.image();
   }
 
+  get rows(): LogRows | null {
+    return this.inner.rows ?? null;
+  }
+
   restore(): Restore<Composite> {
-    const inner = this.inner.restore();
+    return this.#observe(this.inner.restore());
+  }
+
+  restoreOver(files: RowFiles): Restore<Composite> {
+    return this.#observe(this.inner.restoreOver!(files));
+  }
+
+  #observe(inner: Restore<Composite>): Restore<Composite> {
     return {
       push: (chunk) => inner.push(chunk),
       end: () => new ObservedComposite(inner.end(), this.#observer),

@@ -30,6 +30,8 @@ export interface SortedMap<K, V> {
    */
   entriesReversed(highest?: K, reused?: (K | V)[], skipHighest?: boolean): IterableIterator<[K, V]>;
   clone(): SortedMap<K, V>;
+  /** Returns a map with the same keys, without comparing any. */
+  mapValues<R>(map: (value: V) => R): SortedMap<K, R>;
 }
 
 /**

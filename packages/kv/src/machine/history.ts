@@ -33,6 +33,8 @@ const DEPARTURE_BYTES = 512;
 export class History {
   /** For this long, a revision is kept even beyond `historyRevisionsMax`. */
   keepsMs = 0;
+  /** Whether replaced values count against `historyBytesMax`. Deletes could otherwise load all data from disk into here. */
+  limitsHeldBytes: () => boolean = () => false;
   readonly #changes: Changes = new Changes();
   /**
    * Deleted keys whose delete is still in the history. A read of a past revision finds each key
@@ -221,6 +223,7 @@ export class History {
       (this.#changes.revisions > limits.historyRevisionsMax &&
         (this.keepsMs === 0 || this.#changes.oldestLogTimeMs + this.keepsMs <= nowMs)) ||
       this.#changes.bytes > limits.historyBytesMax ||
+      (this.heldBytes > limits.historyBytesMax && this.#changes.revisions > 1 && this.limitsHeldBytes()) ||
       (limits.historyAgeMs !== 0 && this.#changes.oldestLogTimeMs + limits.historyAgeMs < nowMs)
     );
   }

@@ -4,6 +4,7 @@ import { ByteReader, ByteWriter, MoreBytesNeeded } from "./bytes.ts";
 import type { Change, ChangesView } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";
 import { type Departure, History } from "./history.ts";
+import { readState, writeState } from "./key-row.ts";
 import { createDeletedState, type KeyState } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
 import { type FrozenStore, Store } from "./store.ts";
@@ -18,12 +19,16 @@ import { type FrozenStore, Store } from "./store.ts";
  *   change    key, cause, state before, state after
  *   departure revision, log time, from, end, group, import    in order; only in keyspaces
  *   …         the items of `etcd/state.ts`                    only in `kv`, from version 3
+ *   counts    count of keys, their size                       only if the keys are apart
  *   end       count of keys, count of revisions               last, once
  *
  * Each state is written only once. A `change` item leaves out its `state before` if that is the
  * `state after` of the key's previous change in the stream. (It is not if a keyspace has imported
  * the key since.) It leaves out its `state after` if that is the present state of the key, which is
  * in a `key` item.
+ *
+ * From log version 5 on, the keys of a keyspace are apart from its image. Each state in a change is
+ * then written in full, because a replica that has read it from disk cannot tell that it is the same.
  */
 const BOUNDS_ITEM = 1;
 const KEY_ITEM = 2;
@@ -31,6 +36,7 @@ const REVISION_ITEM = 3;
 const CHANGE_ITEM = 4;
 const END_ITEM = 5;
 const DEPARTURE_ITEM = 6;
+const COUNTS_ITEM = 16;
 
 /**
  * How a change refers to a state of its key. `ABSENT`: the key did not exist. `KNOWN_STATE`: the
@@ -46,33 +52,6 @@ const CAUSES: readonly ChangeCause[] = ["command", "expired", "session-ended"];
 /** Items are encoded until the buffer has this many bytes. A single large value may exceed it. */
 const ENCODE_AHEAD_BYTES = 64 << 10;
 
-/** Stands in place of the expiry of a key with a lease. The id follows. */
-const LEASED = -1;
-
-export function writeState(writer: ByteWriter, state: KeyState): void {
-  writer.writeBytes(state.value);
-  writer.writeInteger(state.createRevision);
-  writer.writeInteger(state.modRevision);
-  writer.writeInteger(state.version);
-  writer.writeInteger(state.session);
-  writer.writeFloat(state.lease === undefined ? state.expiresAtMs : LEASED);
-  if (state.lease !== undefined) writer.writeText(state.lease);
-}
-
-export function readState(reader: ByteReader, key: string): KeyState {
-  const state = {
-    key,
-    value: reader.readBytes(),
-    createRevision: reader.readInteger(),
-    modRevision: reader.readInteger(),
-    version: reader.readInteger(),
-    session: reader.readInteger(),
-    expiresAtMs: reader.readFloat(),
-    before: null,
-  };
-  return state.expiresAtMs === LEASED ? Object.assign(state, { expiresAtMs: 0, lease: reader.readText() }) : state;
-}
-
 /** The image of the store at one revision. Creating it takes constant time, whatever the size of the store. */
 export function createKvImage(
   store: Store,
@@ -84,6 +63,18 @@ export function createKvImage(
   return new ItemImage(
     (writer) => encodeItems(writer, frozen, changes, departures, compactedTo, lastRevision, writeMoreItems(writer)),
     () => frozen.release(),
+  );
+}
+
+export function createImageWithoutKeys({ size, bytes }: Store, history: History): Image {
+  const { compactedTo, lastRevision } = history;
+  const [changes, departures] = [history.freeze(), [...history.departures]];
+  function* writeCounts(writer: ByteWriter): Generator<void, void, undefined> {
+    for (const integer of [COUNTS_ITEM, size, bytes]) writer.writeInteger(integer);
+    yield;
+  }
+  return new ItemImage((writer) =>
+    encodeItems(writer, { size }, changes, departures, compactedTo, lastRevision, writeCounts(writer)),
   );
 }
 
@@ -136,7 +127,7 @@ export class ItemImage implements Image {
 
 function* encodeItems(
   writer: ByteWriter,
-  store: FrozenStore,
+  store: FrozenStore | { readonly size: number },
   changes: ChangesView,
   departures: readonly Departure[],
   compactedTo: number,
@@ -147,7 +138,8 @@ function* encodeItems(
   writer.writeInteger(compactedTo);
   writer.writeInteger(lastRevision);
   yield;
-  for (const state of store.states()) {
+  const keys = "states" in store ? store : null;
+  for (const state of keys?.states() ?? []) {
     writer.writeInteger(KEY_ITEM);
     writer.writeText(state.key);
     writeState(writer, state);
@@ -162,8 +154,8 @@ function* encodeItems(
     yield;
     for (const change of record.changes) {
       const isKnown = writtenStates.get(change.key) === change.before;
-      writtenStates.set(change.key, change.after);
-      writeChange(writer, change, isKnown, store.get(change.key));
+      if (keys !== null) writtenStates.set(change.key, change.after);
+      writeChange(writer, change, isKnown, keys?.get(change.key) ?? null);
       yield;
     }
   }
@@ -205,7 +197,7 @@ function writeStateReference(writer: ByteWriter, state: KeyState | null, isKnown
 
 /** Rebuilds the store and its history from the chunks of an image, which may be cut at any byte. */
 export class KvRestore<M> implements Restore<M> {
-  readonly #store: Store = new Store();
+  readonly #store: Store;
   readonly #history: History;
   readonly #createMachine: (store: Store, history: History) => M;
   readonly #readOtherItem: (kind: number, reader: ByteReader) => boolean;
@@ -231,7 +223,9 @@ export class KvRestore<M> implements Restore<M> {
     limits: KvLimits,
     createMachine: (store: Store, history: History) => M,
     readOtherItem: (kind: number, reader: ByteReader) => boolean = () => false,
+    store: Store = new Store(),
   ) {
+    this.#store = store;
     this.#readOtherItem = readOtherItem;
     this.#history = new History(limits);
     this.#createMachine = createMachine;
@@ -289,6 +283,7 @@ export class KvRestore<M> implements Restore<M> {
     else if (kind === REVISION_ITEM) this.#readRevision(reader);
     else if (kind === CHANGE_ITEM) this.#readChange(reader);
     else if (kind === DEPARTURE_ITEM) this.#readDeparture(reader);
+    else if (kind === COUNTS_ITEM) this.#store.restoreCounts(reader.readInteger(), reader.readInteger());
     else if (kind === END_ITEM) this.#readEnd(reader);
     else if (!this.#readOtherItem(kind, reader)) throw corruptImage(`there is no item of kind ${kind}`);
   }

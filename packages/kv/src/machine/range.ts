@@ -33,6 +33,13 @@ export function toBounds({ kind, from, end }: KeyRange): Bounds {
   return { from, end: kind === "prefix" ? findPrefixEnd(from) : end };
 }
 
+/** Returns the part of `bounds` that follows `after` in the given order; all of it if `after` is empty. */
+export function boundsAfter({ from, end }: Bounds, after: string, descending: boolean): Bounds {
+  if (after === "") return { from, end };
+  if (descending) return { from, end: end === "" || after < end ? after : end };
+  return { from: after >= from ? `${after}\0` : from, end };
+}
+
 export function isInBounds(bounds: Bounds, key: string): boolean {
   return key >= bounds.from && (bounds.end === "" || key < bounds.end);
 }

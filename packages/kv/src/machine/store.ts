@@ -1,7 +1,9 @@
 import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
+import { DueTable, RowTable } from "@quorate/machine";
 import { KeyIndex } from "./key-index.ts";
+import { decodeKeyRow, encodeKeyRow } from "./key-row.ts";
 import { type KeyState, countBytes } from "./key-state.ts";
-import { type Bounds, entriesIn } from "./range.ts";
+import { type Bounds, boundsAfter, entriesIn } from "./range.ts";
 
 /**
  * Stores the present state of one key. When the key changes, only `state` is replaced, so the maps
@@ -9,13 +11,19 @@ import { type Bounds, entriesIn } from "./range.ts";
  */
 export interface Cell {
   state: KeyState;
+  /** Whether the key was used since the search for keys to evict last passed by. */
+  isRecent: boolean;
 }
 
 const UNSORTED_MAX = 64;
+/** The memory that a key takes besides `countBytes`. */
+const CELL_BYTES = 250;
 
 /** The present keys, with two indexes derived from them: keys by expiry and keys by session. */
 export class Store {
-  readonly expiry: DueKeys = new DueKeys();
+  readonly expiry: DueKeys | DueTable;
+  /** Null if all keys stay in memory. Otherwise, the maps below have only some of them. */
+  readonly rows: RowTable | null;
   /** `#ordered` and `#index` contain the same cells: one in key order, one for fast lookup. */
   readonly #sorted: SortedMap<string, Cell> = createSortedMap<string, Cell>(compareKeys);
   /** The newest cells, which are not in `#sorted` yet. A transaction removes those of its draft at once. */
@@ -24,7 +32,16 @@ export class Store {
   readonly #bySession: Map<number, Set<string>> = new Map();
   /** Copies of the store from which images (for snapshots) are still being made. */
   readonly #frozen: Set<FrozenStore> = new Set();
+  #size = 0;
   #bytes = 0;
+  /** The part of `#bytes` that is not in memory. */
+  #bytesOnDisk = 0;
+
+  /** @param expiry - lets the keys be on disk. They must have no sessions. */
+  constructor(expiry: DueTable | null = null) {
+    this.expiry = expiry ?? new DueKeys();
+    this.rows = expiry === null ? null : this.#createRows();
+  }
 
   get #ordered(): SortedMap<string, Cell> {
     this.#sortNewCells();
@@ -33,7 +50,7 @@ export class Store {
 
   /** Number of keys. */
   get size(): number {
-    return this.#sorted.size + this.#unsorted.length;
+    return this.#size;
   }
 
   /** Sum of `countBytes` over all keys. */
@@ -42,15 +59,25 @@ export class Store {
   }
 
   get(key: string): KeyState | null {
-    return this.#index.get(key)?.state ?? null;
+    return this.find(key)?.state ?? null;
   }
 
   /**
    * Returns the cell of a key, or undefined if the key is absent. A key keeps the same cell until
-   * it is deleted.
+   * it is deleted, or the step ends.
    */
   find(key: string): Cell | undefined {
-    return this.#index.get(key);
+    const cell = this.#index.get(key);
+    if (cell === undefined) return this.rows?.load(key) === true ? this.#index.get(key) : undefined;
+    cell.isRecent = true;
+    return cell;
+  }
+
+  /** Takes the counters from an image without keys. */
+  restoreCounts(size: number, bytes: number): void {
+    this.#size = size;
+    this.#bytes = bytes;
+    this.#bytesOnDisk = bytes;
   }
 
   /**
@@ -59,11 +86,10 @@ export class Store {
    * @param cell - the result of `find` for this key, if the caller has it already.
    */
   put(next: KeyState, cell: Cell | undefined = this.find(next.key)): void {
+    this.rows?.noteChange(next.key);
     if (cell === undefined) {
-      const newCell: Cell = { state: next };
-      this.#index.set(next.key, newCell);
-      if (this.#unsorted.length === UNSORTED_MAX) this.#sortNewCells();
-      this.#unsorted.push(newCell);
+      this.#addCell(next);
+      this.#size++;
     } else {
       this.#removeFromIndexes(cell.state);
       if (this.#frozen.size > 0) for (const frozen of this.#frozen) frozen.saveReplaced(cell, cell.state);
@@ -76,17 +102,29 @@ export class Store {
 
   /** Deletes a key, if it exists. */
   delete(key: string): void {
-    const cell = this.#index.get(key);
+    const cell = this.find(key);
     if (cell === undefined) return;
+    this.rows?.noteChange(cell.state.key);
     this.#removeFromIndexes(cell.state);
-    this.#index.delete(key);
-    const place = this.#unsorted.lastIndexOf(cell);
-    if (place < 0) this.#sorted.delete(key);
-    else this.#unsorted.splice(place, 1);
+    this.#removeCell(cell);
+    this.#size--;
   }
 
   /** Like `entriesIn`, but yields only the present state of each key. */
-  *statesIn(bounds: Bounds, after: string, descending: boolean): Generator<KeyState, void, undefined> {
+  statesIn(bounds: Bounds, after: string, descending: boolean): Generator<KeyState, void, undefined> {
+    if (this.rows === null || this.rows.isWhole) return this.#statesInMemory(bounds, after, descending);
+    const span = boundsAfter(bounds, after, descending);
+    if (span.end === `${span.from}\0`) return this.#stateOf(span.from);
+    return this.rows.merge(this.#statesInMemory(span, "", descending), span, descending, decodeKeyRow);
+  }
+
+  /** Unlike a scan, this skips the files whose filters exclude the key. */
+  *#stateOf(key: string): Generator<KeyState, void, undefined> {
+    const state = this.get(key);
+    if (state !== null) yield state;
+  }
+
+  *#statesInMemory(bounds: Bounds, after: string, descending: boolean): Generator<KeyState, void, undefined> {
     for (const [, cell] of entriesIn(this.#ordered, bounds, after, descending)) yield cell.state;
   }
 
@@ -111,12 +149,56 @@ export class Store {
    * Returns a frozen copy of the present state. Takes constant time, whatever the size of the
    * store: the ordered map is cloned by copy-on-write.
    *
-   * @param revision - the last revision that changed a key.
+   * @param revision - no key has changed after it. The lower it is, the fewer old states are kept.
    */
   freeze(revision: number): FrozenStore {
     const frozen: FrozenStore = new FrozenStore(this.#ordered.clone(), revision, () => this.#frozen.delete(frozen));
     this.#frozen.add(frozen);
     return frozen;
+  }
+
+  #createRows(): RowTable {
+    return new RowTable({
+      bytes: () => this.#bytes - this.#bytesOnDisk + CELL_BYTES * (this.#sorted.size + this.#unsorted.length),
+      overheadBytes: CELL_BYTES + 140,
+      keys: () => this.#ordered,
+      encode: (key) => encodeKeyRow(this.#index.get(key)?.state ?? null),
+      freeze: () => {
+        const frozen = this.freeze(Infinity);
+        return {
+          keys: () => frozen.keys(),
+          encode: (key) => encodeKeyRow(frozen.get(key)),
+          release: () => frozen.release(),
+        };
+      },
+      load: (key, row) => {
+        const state = decodeKeyRow(key, row);
+        this.#addCell(state);
+        this.#bytesOnDisk -= countBytes(state);
+      },
+      evict: (key) => {
+        const cell = this.#index.get(key)!;
+        if (cell.isRecent) return (cell.isRecent = false);
+        this.#removeCell(cell);
+        this.#bytesOnDisk += countBytes(cell.state);
+        return true;
+      },
+    });
+  }
+
+  #addCell(state: KeyState): void {
+    const cell: Cell = { state, isRecent: true };
+    this.#index.set(state.key, cell);
+    if (this.#unsorted.length === UNSORTED_MAX) this.#sortNewCells();
+    this.#unsorted.push(cell);
+  }
+
+  #removeCell(cell: Cell): void {
+    const { key } = cell.state;
+    this.#index.delete(key);
+    const place = this.#unsorted.lastIndexOf(cell);
+    if (place < 0) this.#sorted.delete(key);
+    else this.#unsorted.splice(place, 1);
   }
 
   #sortNewCells(): void {
@@ -170,6 +252,10 @@ export class FrozenStore {
     return cell === undefined ? null : this.#stateOf(cell);
   }
 
+  keys(): Iterable<string> {
+    return this.#ordered.keys();
+  }
+
   *states(): Generator<KeyState, void, undefined> {
     for (const [, cell] of this.#ordered.entries(undefined, [])) yield this.#stateOf(cell);
   }
@@ -179,7 +265,7 @@ export class FrozenStore {
    * freeze, because later states are not part of this copy.
    */
   saveReplaced(cell: Cell, state: KeyState): void {
-    if (state.modRevision <= this.#revision) this.#replacedStates.set(cell, state);
+    if (state.modRevision <= this.#revision && !this.#replacedStates.has(cell)) this.#replacedStates.set(cell, state);
   }
 
   /**

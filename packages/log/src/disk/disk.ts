@@ -63,6 +63,12 @@ export interface Disk {
    * method, a node notices that space is short only when a write fails.
    */
   measureFree?(done: (bytes: number) => void): void;
+  /**
+   * Like `open`, `DiskFile.read` and `close`, but blocks the process, and throws the error. It is for
+   * the rare block that a step needs and has not requested in time. Without this method, a node keeps
+   * all its data in memory.
+   */
+  readNow?: ((path: string, position: number, bytes: number) => Uint8Array) | undefined;
 }
 
 /**

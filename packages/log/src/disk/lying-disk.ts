@@ -29,5 +29,6 @@ export function withoutSync(disk: Disk, runLater: (run: () => void) => void): Di
       disk.open(path, (error, file) => done(error, error === null ? createLyingFile(file) : file));
     },
     rename: disk.rename.bind(disk),
+    readNow: disk.readNow?.bind(disk),
   };
 }

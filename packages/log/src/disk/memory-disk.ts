@@ -1,6 +1,6 @@
 import type { Disk, DiskFile, Done } from "./disk.ts";
-import { diskFailed, diskFull, folderInUse } from "./disk-errors.ts";
-import { canHit, type DiskFault, type DiskOperation, errorOf } from "./disk-fault.ts";
+import { diskFailed, diskFull, folderInUse, unreadable } from "./disk-errors.ts";
+import { canHit, type DiskFault, type DiskOperation, errorOf, IO_ERROR } from "./disk-fault.ts";
 import { MemoryFile, type SyncedBytes } from "./memory-file.ts";
 import { MemoryHandle } from "./memory-handle.ts";
 import { SECTOR_BYTES } from "./sector.ts";
@@ -311,6 +311,17 @@ export class MemoryDisk implements Disk {
       if (file === undefined) done(diskFailed("open", path, 0, "there is no such file"), NO_FILE);
       else done(null, this.#createHandle(path, file, processNumber));
     });
+  }
+
+  /** A fault of the kind `stall` has no effect here, because time cannot pass within a call. */
+  readNow(path: string, position: number, bytes: number): Uint8Array {
+    const operation: DiskOperation = { kind: "read", path, position, bytes };
+    const [file, fault] = [this.#files.get(path), this.#faultOf(operation)];
+    if (fault !== null && fault.kind !== "stall") throw errorOf(fault, operation);
+    if (file === undefined) throw diskFailed("open", path, 0, "there is no such file");
+    const unreadablePosition = file.firstUnreadableIn(position, bytes);
+    if (unreadablePosition >= 0) throw unreadable(path, unreadablePosition, IO_ERROR);
+    return file.read(position, bytes);
   }
 
   rename(from: string, to: string, done: Done): void {

@@ -34,6 +34,7 @@ export class RetryingDisk implements Disk {
    * error.
    */
   waitsForSpace = false;
+  readonly readNow: Disk["readNow"];
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #waiting = new Set<WaitingOperation>();
@@ -42,6 +43,7 @@ export class RetryingDisk implements Disk {
   constructor(disk: Disk, clock: Clock) {
     this.#disk = disk;
     this.#clock = clock;
+    this.readNow = disk.readNow?.bind(disk);
   }
 
   /**

@@ -33,7 +33,7 @@ export function createReplicaContext(
     limits,
     logBytes: () => wal.bytes,
     snapshotBytes: () => snapshots.fileBytes(group),
-    totalSnapshotBytes: () => snapshots.totalBytes,
+    totalSnapshotBytes: context.wholeSnapshotBytes,
     isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
   });
   return {
@@ -46,6 +46,7 @@ export function createReplicaContext(
     log,
     retention,
     snapshots: createReplicaSnapshots(context, group, retention),
+    rowStore: context.rowStore,
     rulings: folder.rulings,
     applied: folder.applied,
     skippedSteps,
@@ -87,12 +88,16 @@ function createReplicaSnapshots(
         if (snapshotReceiver.isReceiving(group)) done(error, undefined);
         else snapshotReceiver.abort(group, () => done(error, undefined));
       }),
-    read: (groupId, push, done) =>
-      snapshots.read(groupId, push, (error, head) => {
-        const latest = snapshots.latest(groupId);
+    read: (groupId, push, done, omitsRows) => {
+      const latest = snapshots.latest(groupId);
+      const end: typeof done = (error, head) => {
         if (error?.code === "LOG_CORRUPT" && latest !== null) snapshots.reportDamaged(latest, error);
         done(error, head);
-      }),
+      };
+      snapshots.read(groupId, push, end, omitsRows);
+    },
+    check: (groupId, done) => snapshots.check(groupId, done),
+    reportDamaged: (head, error) => snapshots.reportDamaged(head, error),
     latest: (groupId) => snapshots.latest(groupId),
     bytes: (groupId) => snapshots.fileBytes(groupId),
     readPart: (groupId, slot, position, done) => snapshotSender.readPart(groupId, slot, position, done),

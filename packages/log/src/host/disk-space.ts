@@ -1,6 +1,6 @@
-import type { MachineHistory } from "@quorate/machine";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { Wal } from "../wal/group-log.ts";
+import { limitHistories } from "./history-limit.ts";
 import type { HostOptions } from "./host-options.ts";
 
 /** Other programs use the disk too, so it is measured this often even if the log does not grow. */
@@ -60,19 +60,9 @@ export class DiskSpace {
     });
   }
 
-  /** Shortens all histories by the same factor, to half of the limit. */
   #limitHistories(): void {
-    const histories: (readonly [group: number, history: MachineHistory])[] = [];
-    for (const replica of this.#replicas())
-      for (const history of replica.histories) histories.push([replica.group, history]);
-    const bytes = histories.reduce((sum, [, history]) => sum + history.bytes, 0);
     // Dropping less than half a segment would end watches and scans, and free little.
     const bytesMax = Math.max(this.#options.walLimits.segmentBytes, this.#freeBytes) / 2;
-    if (bytes <= bytesMax) return;
-    for (const [group, history] of histories) {
-      // The short histories stay. Together they have at most a quarter of the limit.
-      if (4 * history.bytes * histories.length > bytesMax)
-        this.#options.onHistoryTooLong?.(group, history, (history.bytes * bytesMax) / (2 * bytes));
-    }
+    limitHistories(this.#replicas(), bytesMax, this.#options.onHistoryTooLong);
   }
 }

@@ -4,6 +4,7 @@ import type { CallbackQueue } from "../replica/callback-queue.ts";
 import type { HeardNodes } from "../replica/heard-nodes.ts";
 import type { KnownIdleTimes } from "../replica/log-clock.ts";
 import type { PeerDirectory } from "../replica/peer-directory.ts";
+import type { RowStore } from "../rows/row-store.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { DiskSpace } from "./disk-space.ts";
@@ -30,6 +31,9 @@ export interface GroupsContext extends SnapshotTransfers {
   wakeForSlot(group: number): void;
   readonly waves: Waves;
   readonly space: DiskSpace;
+  readonly rowStore: RowStore;
+  /** The size of the snapshots that a checkpoint of each group would write again. */
+  wholeSnapshotBytes(): number;
   /** Why no group can be opened any more; `null` while the host runs. */
   stopError(): QuorateError | null;
   /**

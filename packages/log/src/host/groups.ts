@@ -14,7 +14,7 @@ import type { Done } from "../disk/disk.ts";
 import { assertionFailed, leftGroup, limitsTooLow, logCorrupt, unreadableImage } from "../errors.ts";
 import { CheckpointQueue } from "../replica/checkpoint-queue.ts";
 import { AuditBudget } from "../replica/faults/audit-budget.ts";
-import { ImageReader } from "../replica/image-reader.ts";
+import { type ImageReader, readState } from "../replica/image-reader.ts";
 import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaStart } from "../replica/replica-context.ts";
@@ -178,26 +178,23 @@ export class Groups {
     if (head === null) {
       return this.#start(opening, identity, { composite: machine, slot: 0, orderState: FIRST_ORDER_STATE });
     }
-    const image = new ImageReader(machine.restore());
-    snapshots.read(
-      group,
-      (chunk) => image.push(chunk),
-      (error, readHead) => {
-        const stopReason = this.#context.stopError();
-        if (stopReason !== null) return this.#context.callbacks.refuse(opening.done, stopReason);
-        if (error?.code === "LOG_CORRUPT") {
-          snapshots.reportDamaged(head, error);
-          // If this is already the second unreadable copy of the same snapshot, the disk may be
-          // damaged where its file is stored. So request a newer snapshot, which is stored in
-          // another file.
-          const isSecond = this.#damagedSlots.get(group) === head.slot;
-          this.#damagedSlots.set(group, head.slot);
-          return this.#fetchSnapshot(opening, identity, head.slot + (isSecond ? 1 : 0));
-        }
-        if (error !== null) return this.#refuse(opening, error);
-        this.#startFromSnapshot(opening, identity, head, readHead, image);
-      },
-    );
+    readState({ group, snapshots, rowStore: this.#context.rowStore }, machine, (error, readHead, image) => {
+      const stopReason = this.#context.stopError();
+      if (stopReason !== null) return this.#context.callbacks.refuse(opening.done, stopReason);
+      if (error?.code === "LOG_CORRUPT") return this.#replaceDamaged(opening, identity, head, error);
+      if (error !== null) return this.#refuse(opening, error);
+      this.#startFromSnapshot(opening, identity, head, readHead, image);
+    });
+  }
+
+  #replaceDamaged(opening: GroupOpening, identity: Identity, head: SnapshotHead, error: QuorateError): void {
+    this.#context.folder.snapshots.reportDamaged(head, error);
+    // If this is already the second unreadable copy of the same snapshot, the disk may be
+    // damaged where its file is stored. So request a newer snapshot, which is stored in
+    // another file.
+    const isSecond = this.#damagedSlots.get(head.group) === head.slot;
+    this.#damagedSlots.set(head.group, head.slot);
+    this.#fetchSnapshot(opening, identity, head.slot + (isSecond ? 1 : 0));
   }
 
   /** All voters write the same snapshot, in place of the one that a failover has lost (standby rule 9). */
@@ -236,9 +233,15 @@ export class Groups {
     try {
       composite = image.end();
     } catch (thrown) {
+      if (image.files?.failure) return this.#replaceDamaged(opening, identity, readHead, image.files.failure);
       return this.#refuse(opening, unreadableImage(group, readHead.slot, thrown));
     }
-    this.#start(opening, identity, { composite, slot: readHead.slot, orderState: readHead.orderState });
+    this.#start(opening, identity, {
+      composite,
+      slot: readHead.slot,
+      orderState: readHead.orderState,
+      files: image.files,
+    });
   }
 
   /**

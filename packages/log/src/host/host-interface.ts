@@ -1,6 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { ReadCounts } from "../rows/block-reader.ts";
 import type { SnapshotProgress } from "../snapshot/receive.ts";
 import type { Relay } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
@@ -48,6 +49,8 @@ export interface HostStatus {
   readonly diskFull: boolean;
   /** See `HostOptions.isMemoryFull`. */
   readonly memoryFull: boolean;
+  /** Absent until the data folder is open. */
+  readonly data?: DataStatus;
   /**
    * Whether the log has lost records, so that records of promised ballots may be missing. This node
    * then never votes again in the affected groups, unless it gets a new disk.
@@ -137,4 +140,16 @@ export interface Host {
    * releases the data folder. Checkpoints that take longer than `closeMsMax` are aborted.
    */
   close(done: Done): void;
+}
+
+/** Where the data of a node is. The counters count from the start of the process. */
+export interface DataStatus extends Readonly<ReadCounts> {
+  /** The size of the newest snapshots of all groups. */
+  readonly diskBytes: number;
+  /** An estimate of the memory that rooms and keyspaces take, with the blocks that are cached. */
+  readonly memoryBytes: number;
+  /** The number of groups of which some rooms or keys are only on disk. */
+  readonly coldGroups: number;
+  /** The size of all files that checkpoints have written. */
+  readonly checkpointBytes: number;
 }

@@ -63,6 +63,16 @@ export interface HostOptions {
    */
   readonly onHistoryTooLong?: (group: number, history: MachineHistory, bytesMax: number) => void;
   /**
+   * Returns how much memory the rooms and keyspaces of the keyed groups may take, in bytes. The rest of
+   * them stays on disk. Called several times a second with an estimate of what they take now. By
+   * default, there is no limit.
+   */
+  readonly dataBytesMax?: (usedBytes: number) => number;
+  /** Like `onHistoryTooLong`, but while the data exceeds `dataBytesMax`. */
+  readonly onHistoryTooLarge?: (group: number, history: MachineHistory, bytesMax: number) => void;
+  /** How many blocks may be read at a time. The default is 2, which leaves two of Node's four threads to the log. */
+  readonly blockReadsMax?: number;
+  /**
    * The version of Node.js, such as `24.1.0`. With it, the node records its results and this version,
    * compares a replay with them, and tells the version to its peers. By default, it does none of this.
    */

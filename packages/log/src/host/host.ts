@@ -8,6 +8,7 @@ import { CallbackQueue } from "../replica/callback-queue.ts";
 import { Counters } from "../replica/counters.ts";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
+import { RowStore } from "../rows/row-store.ts";
 import type { Announcement, OldCopy, Relay } from "../transport/transport.ts";
 import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
@@ -20,12 +21,15 @@ import { SleepGuard } from "./sleep-guard.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 import { PeerDirectory } from "../replica/peer-directory.ts";
 import { ClusterFormation } from "./cluster-formation.ts";
+import { DataBudget } from "./data-budget.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { Groups } from "./groups.ts";
+import type { GroupsContext } from "./groups-context.ts";
 import { IdleTimes } from "./idle-times.ts";
 import { LogBudget } from "./log-budget.ts";
 import { MessageRouter } from "./message-router.ts";
 import { NodeWatch } from "./node-watch.ts";
+import { Scrubber } from "./scrubber.ts";
 import { createSnapshotTransfers, type SnapshotTransfers } from "./snapshot-transfers.ts";
 import type { Timelines } from "./timeline.ts";
 import { TimelineFence } from "./timeline-fence.ts";
@@ -124,6 +128,7 @@ class RunningHost implements Host {
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: wal?.isDiskFull ?? false,
       memoryFull: this.#isMemoryFull,
+      ...(parts === null ? {} : { data: parts.dataBudget.status }),
       hasLostPromises: this.#folder.log?.hasLostPromises ?? false,
       shortage: this.#disk.shortage?.message ?? "",
       faults: this.#folder.faults,
@@ -236,6 +241,8 @@ class RunningHost implements Host {
     this.#scheduleTick();
     this.#checkSpace();
     this.#parts?.replayBudget.requestCheckpoints();
+    this.#parts?.dataBudget.tick();
+    this.#parts?.scrubber.tick();
     this.#parts?.waves.release();
     this.#checkMemory();
     this.#schedule.tick();
@@ -419,6 +426,7 @@ class RunningHost implements Host {
     this.#disk.close();
     this.#cancelTick();
     this.#parts?.snapshotSender.close();
+    this.#parts?.rowStore.blocks.close();
     for (const replica of this.#replicas()) replica.end(error);
     for (const { done } of this.#pendingGroups.takeAll()) this.#callbacks.refuse(done, this.#endError());
     this.#options.transport.close();
@@ -427,6 +435,7 @@ class RunningHost implements Host {
 
 /** The parts of a host that exist once its data folder is open. */
 interface HostParts extends SnapshotTransfers {
+  readonly dataBudget: DataBudget;
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
   readonly fence: TimelineFence;
@@ -436,6 +445,8 @@ interface HostParts extends SnapshotTransfers {
   readonly nodeWatch: NodeWatch;
   readonly replayBudget: ReplayBudget;
   readonly router: MessageRouter;
+  readonly rowStore: RowStore;
+  readonly scrubber: Scrubber;
   readonly space: DiskSpace;
   readonly waves: Waves;
 }
@@ -465,9 +476,12 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   const { options, schedule, pendingGroups, stopError } = context;
   const waves = new Waves(folder.log.wal, (group) => schedule.wakeForSlot(group));
   const space: DiskSpace = new DiskSpace(options, folder.log.wal, () => groups.replicas.values());
+  const rowStore = new RowStore(options.disk, options.clock, folder.snapshots, options.blockReadsMax ?? 2);
   const shared = {
     waves,
     space,
+    rowStore,
+    wholeSnapshotBytes: (): number => folder.snapshots.totalBytes - budgets.dataBudget.coldBytes,
     ...context,
     folder,
     wake: () => schedule.wake(),
@@ -516,10 +530,36 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     nodeWatch,
     isWanted: (group) => pendingGroups.has(group),
   });
-  const logBudget = new LogBudget(options.clock, options.limits, folder, groups.replicas);
-  const replayBudget = new ReplayBudget(options.clock, options.limits, folder.snapshots, groups.replicas);
-  const budgets = { logBudget, replayBudget, space };
-  return { folder, formation, fence, groups, idleTimes, nodeWatch, router, waves, ...budgets, ...transfers };
+  const budgets = createBudgets(shared, groups.replicas);
+  return {
+    folder,
+    formation,
+    fence,
+    groups,
+    idleTimes,
+    nodeWatch,
+    router,
+    waves,
+    space,
+    rowStore,
+    ...budgets,
+    ...transfers,
+  };
+}
+
+/** Creates the parts that keep the log, the replay and the rows within their limits, and the files intact. */
+function createBudgets(
+  shared: Pick<GroupsContext, "options" | "folder" | "rowStore" | "wholeSnapshotBytes"> & { wakeAll(): void },
+  replicas: ReadonlyMap<number, GroupReplica>,
+): Pick<HostParts, "logBudget" | "replayBudget" | "dataBudget" | "scrubber"> {
+  const { options, folder } = shared;
+  const [{ clock, limits, seed }, { snapshots }] = [options, folder];
+  return {
+    logBudget: new LogBudget(clock, limits, folder, replicas, shared.wholeSnapshotBytes),
+    replayBudget: new ReplayBudget(clock, limits, snapshots, replicas),
+    dataBudget: new DataBudget({ ...shared, snapshots, replicas }),
+    scrubber: new Scrubber(clock, snapshots, replicas, random48Bits(seed, "scrubber")),
+  };
 }
 
 /**

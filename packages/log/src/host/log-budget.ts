@@ -15,7 +15,7 @@ const FULL_CHECKPOINT_MS = 5_000;
 
 /**
  * Keeps the log of all groups within its target size. This is `logBytesMax`, or the total size of
- * the newest snapshots if that is more. With a lower target, a large state would be written again
+ * the newest snapshots of the groups that are in memory, if that is more. With a lower target, a large state would be written again
  * and again just to remove a little of the log.
  *
  * All groups write to the same log segments, which are deleted in order. A segment that contains
@@ -32,6 +32,7 @@ export class LogBudget {
   readonly #clock: Clock;
   readonly #limits: LogLimits;
   readonly #folder: OpenedFolder;
+  readonly #snapshotBytes: () => number;
   readonly #replicas: ReadonlyMap<number, GroupReplica>;
   /**
    * By group: the slot up to which a checkpoint was last requested. The request is not repeated,
@@ -42,7 +43,15 @@ export class LogBudget {
   #copyAtMs: number;
   #checkpointAllAtMs = Infinity;
 
-  constructor(clock: Clock, limits: LogLimits, folder: OpenedFolder, replicas: ReadonlyMap<number, GroupReplica>) {
+  /** @param snapshotBytes - returns the size of the snapshots that a checkpoint of each group would write again. */
+  constructor(
+    clock: Clock,
+    limits: LogLimits,
+    folder: OpenedFolder,
+    replicas: ReadonlyMap<number, GroupReplica>,
+    snapshotBytes: () => number = () => folder.snapshots.totalBytes,
+  ) {
+    this.#snapshotBytes = snapshotBytes;
     this.#clock = clock;
     this.#copyAtMs = clock.nowMs() + CHECKPOINT_WAIT_MS;
     this.#limits = limits;
@@ -60,7 +69,7 @@ export class LogBudget {
     const nowMs = this.#clock.nowMs();
     if (wal.isDiskFull) this.#shrinkSnapshots(nowMs);
     else this.#checkpointAllAtMs = Infinity;
-    const isWithinTarget = wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#folder.snapshots.totalBytes;
+    const isWithinTarget = wal.bytes <= this.#limits.logBytesMax || wal.bytes <= this.#snapshotBytes();
     if (!wal.isDiskFull && !lacksSpace && isWithinTarget) {
       this.#copyAtMs = nowMs + CHECKPOINT_WAIT_MS;
       return;

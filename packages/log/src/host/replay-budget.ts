@@ -74,15 +74,20 @@ export class ReplayBudget {
     if (ms <= this.#limits.replayMsMax) return;
     const bytesPerMs = SNAPSHOT_BYTES_PER_MS * (this.#quietIntervals >= QUIET_INTERVALS ? REPLAY_COST : 1);
     for (const replica of this.#replicas.values())
-      if (replica.replayMs * bytesPerMs >= this.#snapshots.fileBytes(replica.group) + SNAPSHOT_BYTES_MIN)
+      if (replica.replayMs * bytesPerMs >= this.#costOf(replica) + SNAPSHOT_BYTES_MIN)
         replica.requestCheckpoint(replica.appliedTo);
+  }
+
+  /** A checkpoint of a cold replica writes little more than its changes. */
+  #costOf(replica: GroupReplica): number {
+    return replica.isCold ? 0 : this.#snapshots.fileBytes(replica.group);
   }
 
   #limitBytes(allBytes: number): void {
     let bytes = allBytes;
     let snapshotBytes = 0;
     const candidates = [...this.#replicas.values()].map((replica) => {
-      const costBytes = this.#snapshots.fileBytes(replica.group);
+      const costBytes = this.#costOf(replica);
       snapshotBytes += costBytes;
       return { replica, worth: replica.replayBytes / (costBytes + SNAPSHOT_BYTES_MIN) };
     });

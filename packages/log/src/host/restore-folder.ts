@@ -1,8 +1,9 @@
 import { QuorateError } from "@quorate/base";
-import type { Image } from "@quorate/machine";
+import { type Image, splitImage } from "@quorate/machine";
 import { ballotOf, type MembershipEpoch, type Members, roundOf } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
-import { writeSnapshotFile } from "../snapshot/snapshot-file.ts";
+import { writePart } from "../rows/write-part.ts";
+import { writeContent, writeSnapshotFile } from "../snapshot/snapshot-file.ts";
 import { snapshotPath } from "../snapshot/snapshot-format.ts";
 import { SnapshotReserve } from "../snapshot/snapshot-reserve.ts";
 import { WritePace } from "../snapshot/write-pace.ts";
@@ -55,17 +56,7 @@ export function beginRestore({ disk, identity, chunkBytes }: RestoreOptions, don
       const other = names.find((name) => !name.startsWith("LOCK_"));
       if (other !== undefined) return fail(createNotEmptyError(identity.node, other));
       done(null, {
-        write: (head, image, written) =>
-          writeSnapshotFile(
-            disk,
-            identity.cluster,
-            snapshotPath(head.group, head.slot),
-            head,
-            image,
-            new WritePace(chunkBytes),
-            new SnapshotReserve(disk, chunkBytes),
-            (error) => written(error, undefined),
-          ),
+        write: (head, image, written) => writeSnapshot({ disk, identity, chunkBytes }, head, image, written),
         finish: (finished) =>
           writeIdentity(disk, identity, (error) => {
             release();
@@ -75,6 +66,23 @@ export function beginRestore({ disk, identity, chunkBytes }: RestoreOptions, don
       });
     });
   });
+}
+
+/** An image with rows gets format 2, so that the node need not read them all when it starts. */
+function writeSnapshot(
+  { disk, identity, chunkBytes }: RestoreOptions,
+  head: SnapshotHead,
+  image: Image,
+  done: Done,
+): void {
+  const [path, pace] = [snapshotPath(head.group, head.slot), new WritePace(chunkBytes)];
+  const reserve = new SnapshotReserve(disk, chunkBytes);
+  const end = (error: QuorateError | null): void => done(error, undefined);
+  const split = splitImage(image);
+  if (split.tables.length === 0)
+    return writeSnapshotFile(disk, identity.cluster, path, head, split.image, pace, reserve, end);
+  const writes = writePart(identity.cluster, head, { ...split, merged: [], previous: null }, chunkBytes);
+  writeContent(disk, path, { group: head.group, writes, release: () => split.image.release() }, pace, reserve, end);
 }
 
 /**

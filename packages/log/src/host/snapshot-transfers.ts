@@ -39,10 +39,10 @@ export function createSnapshotTransfers(context: TransfersContext): SnapshotTran
     wakeGroup(group);
   };
   const onUnreadable = (group: number, slot: number, error: QuorateError): void => {
-    const head = snapshots.latest(group);
-    if (head?.slot !== slot) return;
-    snapshots.reportDamaged(head, error);
-    replica(group)?.requestCheckpoint(slot);
+    const [snapshot, own] = [snapshots.newest(group), replica(group)];
+    if (snapshot?.head.slot !== slot) return;
+    if (own?.failure === null) own.snapshotDamaged(snapshot, error);
+    else snapshots.reportDamaged(snapshot.head, error);
   };
   const snapshotSender = createSnapshotSender({
     snapshots,

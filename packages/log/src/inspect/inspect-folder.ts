@@ -4,8 +4,11 @@ import type { Disk, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { asReadOnly } from "../disk/read-only.ts";
 import { hasIdentityFile, type Identity, IDENTITY_FILE, loadIdentity } from "../host/identity.ts";
+import type { Reads } from "../snapshot/file-reads.ts";
 import { PARTIAL_SUFFIX } from "../snapshot/receive.ts";
-import { readSnapshotFile, UNFINISHED_SNAPSHOT_SUFFIX } from "../snapshot/snapshot-file.ts";
+import { checkFile, readOutline, type SnapshotFile } from "../snapshot/read-snapshot.ts";
+import { Snapshot } from "../snapshot/snapshot-chain.ts";
+import { readOpenFile, UNFINISHED_SNAPSHOT_SUFFIX } from "../snapshot/snapshot-file.ts";
 import { parseSnapshotName, SNAPSHOT_FOLDER } from "../snapshot/snapshot-format.ts";
 import { segmentPath, WAL_FOLDER } from "../wal/format.ts";
 import type { RecoveredPart, Recovery } from "../wal/recovered.ts";
@@ -40,6 +43,7 @@ class Inspection {
   readonly #done: Done<FolderReport>;
   readonly #segments: SegmentReport[] = [];
   readonly #snapshots: SnapshotReport[] = [];
+  readonly #chains = new Map<number, readonly Snapshot[]>();
   readonly #unfinishedFiles: string[] = [];
   readonly #faults: FolderFault[] = [];
   readonly #harmlessDamage: { readonly file: string; readonly offset: number; readonly why: string }[] = [];
@@ -172,21 +176,26 @@ class Inspection {
   #readSnapshot(path: string, cluster: string, next: Done): void {
     this.#disk.open(path, (openError, file) => {
       if (openError !== null) return next(openError, undefined);
-      readSnapshotFile(
-        file,
-        cluster,
-        () => undefined,
-        (error, head) => {
-          const { bytes } = file;
-          file.close((closeError) => {
-            if (error !== null) return this.#reportFault(error, () => next(null, undefined));
-            const { group, slot, revision, digest, membership } = head;
-            this.#snapshots.push({ file: path, bytes, group, slot, revision, digest, membership });
-            next(closeError, undefined);
-          });
-        },
-      );
+      readOpenFile(file, readCheckedFile(path, file.bytes, cluster), (error, found) => {
+        file.close((closeError) => {
+          if (error !== null) return this.#reportFault(error, () => next(null, undefined));
+          this.#addSnapshot(found);
+          next(closeError, undefined);
+        });
+      });
     });
+  }
+
+  /** The files of a group come in the order of their slots. */
+  #addSnapshot(file: SnapshotFile): void {
+    const { path, bytes, head } = file;
+    const { group, slot, revision, digest, membership } = head;
+    const older = this.#chains.get(group) ?? [];
+    const snapshot = Snapshot.link(file, older);
+    const why = "the snapshot builds on a file that is missing or damaged";
+    if (snapshot === null) return void this.#faults.push(createFault("LOG_CORRUPT", path, bytes, why));
+    this.#chains.set(group, [...older, snapshot]);
+    this.#snapshots.push({ file: path, bytes, group, slot, revision, digest, membership });
   }
 
   /** Finds problems that only show when log and snapshots are compared. */
@@ -240,6 +249,12 @@ class Inspection {
       faults: this.#faults,
     });
   }
+}
+
+function* readCheckedFile(path: string, bytes: number, cluster: string): Reads<SnapshotFile> {
+  const file = yield* readOutline(path, bytes, cluster);
+  yield* checkFile(file, cluster);
+  return file;
 }
 
 function createGroupReport(group: number, { facts, index, coveredTo }: RecoveredPart, unit: number): GroupReport {

@@ -129,6 +129,31 @@ class NodeDisk implements Disk {
     });
   }
 
+  readNow(path: string, position: number, bytes: number): Uint8Array {
+    const buffer = new Uint8Array(bytes);
+    let [descriptor, count] = [-1, 0];
+    try {
+      descriptor = this.#openNow(this.#path(path));
+      for (let read = -1; count < bytes && read !== 0; count += read)
+        read = fs.readSync(descriptor, buffer, count, bytes - count, position + count);
+    } catch (error) {
+      throw toDiskError("read", path, position + count, error as NodeJS.ErrnoException);
+    } finally {
+      if (descriptor >= 0) fs.closeSync(descriptor);
+      this.#reserve.refill();
+    }
+    return buffer.subarray(0, count);
+  }
+
+  #openNow(absolute: string): number {
+    try {
+      return fs.openSync(absolute, "r");
+    } catch (error) {
+      if (!isShortage(error as NodeJS.ErrnoException) || !this.#reserve.release()) throw error;
+      return fs.openSync(absolute, "r");
+    }
+  }
+
   rename(from: string, to: string, done: Done): void {
     const change = (changed: (error: FsErrorOrNull) => void): void =>
       fs.rename(this.#path(from), this.#path(to), changed);

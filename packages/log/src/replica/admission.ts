@@ -5,7 +5,7 @@ import type { Applier } from "./applier.ts";
 import type { Batcher } from "./batcher.ts";
 import type { EngineView } from "./engine-view.ts";
 import type { FullDiskPolicy } from "./full-disk.ts";
-import { findMemoryRefusal } from "./full-memory.ts";
+import { findMemoryRefusal, findReadRefusal } from "./full-memory.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
@@ -53,7 +53,10 @@ export class Admission {
       return overloaded(group, "waitingCommandsMax", waitingCommandsMax, request);
     if (this.#batcher.waitingBytes >= waitingBytesMax)
       return overloaded(group, "waitingBytesMax", waitingBytesMax, request);
-    if (!this.#context.directory.hasFullMemory) return null;
+    const { rows } = this.#applier.composite;
+    const readRefusal =
+      rows?.isWhole === false ? findReadRefusal(this.#context, rows.weigh(machine, command), request) : null;
+    if (readRefusal !== null || !this.#context.directory.hasFullMemory) return readRefusal;
     const { members } = this.#view.membership;
     return findMemoryRefusal(this.#context, members, this.#applier.composite, {
       request,

@@ -7,11 +7,12 @@ import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Applier } from "./applier.ts";
 import type { Counters } from "./counters.ts";
 import { type CapturedState, HeldSnapshots } from "./held-snapshots.ts";
-import { ImageReader } from "./image-reader.ts";
+import { type ImageReader, readState } from "./image-reader.ts";
 import type { Inbox } from "./inbox.ts";
 import type { MembershipHistory } from "./membership-history.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 import type { SnapshotRequests } from "./snapshot-requests.ts";
+import type { StoredRows } from "./stored-rows.ts";
 import type { Watches } from "./watches.ts";
 
 /**
@@ -30,6 +31,7 @@ export interface CheckpointParts {
   readonly applier: Applier;
   readonly membershipHistory: MembershipHistory;
   readonly snapshotRequests: SnapshotRequests;
+  readonly storedRows: StoredRows;
   readonly watches: Watches;
   readonly counters: Counters;
   /** Whether the state is torn or may be wrong, so that it must not be saved. */
@@ -133,7 +135,8 @@ export class Checkpoints {
     const { entriesSinceCheckpoint, bytesSinceCheckpoint, composite } = applier;
     if (this.#isRequested || this.held.frozen !== null) return true;
     if (entriesSinceCheckpoint === 0) return false;
-    const snapshotBytes = context.snapshots.bytes(context.group);
+    // A checkpoint of a cold replica writes little more than its changes.
+    const snapshotBytes = composite.rows?.isWhole === false ? 0 : context.snapshots.bytes(context.group);
     return (
       isCheckpointDue(entriesSinceCheckpoint, bytesSinceCheckpoint, snapshotBytes, context.limits) ||
       snapshotRequests.needsCheckpoint(composite.revision)
@@ -181,7 +184,8 @@ export class Checkpoints {
 
   #capture(head: SnapshotHead): CapturedState {
     const { composite } = this.#parts.applier;
-    return { head, image: composite.image(), formats: composite.describeFormats() };
+    const rows = composite.rows ? this.#parts.storedRows.capture() : null;
+    return { head, image: rows ?? composite.image(), formats: composite.describeFormats() };
   }
 
   /** Lets other groups take their checkpoints, if this one was waiting to begin its own. */
@@ -238,13 +242,11 @@ export class Checkpoints {
 
   #write({ head, image, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
     const { context } = this.#parts;
-    const abortableImage: Image = {
-      next: (bytesMax) => {
-        if (context.clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(context.group);
-        return image.next(bytesMax);
-      },
-      release: () => image.release(),
+    const check = (): void => {
+      if (context.clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(context.group);
     };
+    const abortableImage =
+      "imageFor" in image ? image.imageFor(this.#abortAtMs < Infinity, check) : abortable(image, check);
     this.writingTo = head.slot;
     context.snapshots.checkpoint(head, abortableImage, (error) => {
       this.writingTo = null;
@@ -280,21 +282,16 @@ export class Checkpoints {
       return;
     }
     this.#isInstalling = true;
-    const image = new ImageReader(applier.composite.restore());
-    context.snapshots.read(
-      context.group,
-      (chunk) => image.push(chunk),
-      (error, read) => {
-        inbox.add(() => {
-          this.#isInstalling = false;
-          // If the read failed, the file is damaged or was replaced. The peer will offer its
-          // snapshot again.
-          if (error !== null || read === null) counters.add("snapshot-unreadable");
-          else if (read.slot > applier.appliedTo) this.#replaceState(read, image);
-          this.#installNext();
-        });
-      },
-    );
+    readState(context, applier.composite, (error, read, image) => {
+      inbox.add(() => {
+        this.#isInstalling = false;
+        // If the read failed, the file is damaged or was replaced. The peer will offer its
+        // snapshot again.
+        if (error !== null || read === null) counters.add("snapshot-unreadable");
+        else if (read.slot > applier.appliedTo) this.#replaceState(read, image);
+        this.#installNext();
+      });
+    });
   }
 
   #replaceState(head: SnapshotHead, image: ImageReader): void {
@@ -303,9 +300,11 @@ export class Checkpoints {
     try {
       composite = image.end();
     } catch (thrown) {
+      if (image.files?.failure) return context.snapshots.reportDamaged(head, image.files.failure);
       return fail(unreadableImage(context.group, head.slot, thrown));
     }
     applier.replace(composite, head.slot, head.orderState);
+    if (composite.rows) this.#parts.storedRows.stateReplaced(image.files);
     membershipHistory.add(head.membership);
     this.#membersSlot = Math.max(this.#membersSlot, head.membership.slot);
     context.retention.snapshotInstalled(head.slot, head.membership);
@@ -340,6 +339,7 @@ export class Checkpoints {
       return counters.add("checkpoints");
     }
     snapshotRequests.refuseAll(error);
+    if (applier.composite.rows) this.#parts.storedRows.checkpointFailed(error);
     // The disk may have been full, so make the checkpoint due again. The next attempt starts after
     // `checkpointRetryMs`. The log keeps its entries until a checkpoint succeeds.
     counters.add(`checkpoint-failed-${error.code}`);
@@ -359,4 +359,14 @@ export class Checkpoints {
     const { revision, digest } = composite;
     return { group: context.group, slot: appliedTo, membership, orderState, revision, digest };
   }
+}
+
+function abortable(image: Image, check: () => void): Image {
+  return {
+    next: (bytesMax) => {
+      check();
+      return image.next(bytesMax);
+    },
+    release: () => image.release(),
+  };
 }

@@ -13,6 +13,7 @@ import type { PendingRequests } from "./pending-requests.ts";
 import type { Reads } from "./reads.ts";
 import type { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+import type { StoredRows } from "./stored-rows.ts";
 import type { Upgrades } from "./upgrades.ts";
 
 /** What `EngineRounds` needs from its replica. */
@@ -27,6 +28,7 @@ export interface RoundParts {
   readonly dispatcher: OutputDispatcher;
   readonly applier: Applier;
   readonly queue: ApplyQueue;
+  readonly storedRows: StoredRows;
   readonly logClock: LogClock;
   readonly entrySupplier: EntrySupplier;
   readonly upgrades: Upgrades;
@@ -80,7 +82,7 @@ export class EngineRounds {
   /** A leader that cannot apply its entries proposes no more. */
   get #mayPropose(): boolean {
     const { queue } = this.#parts;
-    return queue.failure === null && !queue.isDiverged;
+    return queue.failure === null && !queue.isDiverged && !queue.mustPause;
   }
 
   /**
@@ -106,7 +108,8 @@ export class EngineRounds {
     if (batcher.openBallot === 0) return Infinity;
     if (this.#stateDueSlot !== applier.appliedTo) {
       this.#stateDueSlot = applier.appliedTo;
-      this.#stateDueMs = applier.composite.dueMs();
+      const isReadable = applier.composite.rows?.isWhole !== false || this.#parts.storedRows.prefetchDueTimes();
+      this.#stateDueMs = isReadable ? applier.composite.dueMs() : Infinity;
     }
     return this.#stateDueMs;
   }

@@ -1,8 +1,11 @@
-import type { QuorateError } from "@quorate/base";
+import type { QuorateError, RequestId } from "@quorate/base";
 import type { BatchCommand, Composite } from "@quorate/machine";
 import type { Members } from "@quorate/paxos";
-import { memoryFull } from "../errors.ts";
+import { memoryFull, readsTooMuch } from "../errors.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+
+/** A command may always read this much. */
+const COMMAND_BYTES_MIN = 8 << 20;
 
 /**
  * Refuses a command that needs memory while that of a member is full. The leader decides this before
@@ -17,6 +20,16 @@ export function findMemoryRefusal(
   const node = findMemberWithFullMemory(context, members);
   if (node === 0 || !composite.needsMemory(request, machine, command)) return null;
   return memoryFull(context.group, node, request);
+}
+
+/** Refuses a command that would read more from disk than a batch may hold. Every replica and replay would block for it. */
+export function findReadRefusal(
+  { group, node, rowStore }: ReplicaContext,
+  bytes: number,
+  request: RequestId,
+): QuorateError | null {
+  const bytesMax = Math.max(COMMAND_BYTES_MIN, rowStore.blocks.heldBytesMax);
+  return bytes <= bytesMax ? null : readsTooMuch(group, node, Math.round(bytes), Math.round(bytesMax), request);
 }
 
 /**

@@ -14,6 +14,7 @@ import type {
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, noLeader, requestRefused } from "../errors.ts";
+import type { Snapshot } from "../snapshot/snapshot-chain.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
 import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
@@ -22,6 +23,7 @@ import type { ReplicaContext, ReplicaStart } from "./replica-context.ts";
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./log-clock.ts";
+import type { StoredRows } from "./stored-rows.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
@@ -75,6 +77,25 @@ export class GroupReplica implements Replica {
 
   get histories(): readonly MachineHistory[] {
     return this.#refusal === null ? (this.#parts.applier.composite.listHistories?.() ?? []) : [];
+  }
+
+  get storedRows(): StoredRows {
+    return this.#parts.storedRows;
+  }
+
+  /** Whether some of its rows are only on disk. */
+  get isCold(): boolean {
+    return this.#parts.storedRows.isCold;
+  }
+
+  /** Whether it runs, and its state is intact. */
+  get isServing(): boolean {
+    return this.#failure === null && !this.#parts.queue.isTorn && !this.#parts.queue.isDiverged;
+  }
+
+  /** The size of the chosen entries that it has not applied. */
+  get queuedBytes(): number {
+    return this.#parts.queue.bytes;
   }
 
   /** Why this replica serves no requests now; null if it does. */
@@ -311,6 +332,17 @@ export class GroupReplica implements Replica {
     this.#parts.checkpoints.request(slot);
   }
 
+  /** Takes a checkpoint, unless nothing was applied since the last one. */
+  saveChanges(): void {
+    const { checkpoints, applier } = this.#parts;
+    if (checkpoints.savedTo < applier.appliedTo && !checkpoints.isRequested) checkpoints.request(applier.appliedTo);
+  }
+
+  /** Reports that a file of a snapshot of this group cannot be read. */
+  snapshotDamaged(snapshot: Snapshot, error: QuorateError): void {
+    if (this.#failure === null) this.#parts.storedRows.reportDamage(snapshot, error);
+  }
+
   /**
    * Keeps the log entries above `slot` for a peer that is downloading the snapshot of that slot.
    */
@@ -429,6 +461,7 @@ export class GroupReplica implements Replica {
     entrySupplier.close();
     checkpoints.stopWaiting();
     checkpoints.held.close();
+    this.#parts.storedRows.forgetBlocks();
     inbox.close();
     this.#reportLeader();
     // The host must tell the other nodes that this replica no longer leads.

@@ -1,6 +1,7 @@
 import type { Image } from "@quorate/machine";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { ReplicaContext } from "./replica-context.ts";
+import type { CapturedRows } from "./stored-rows.ts";
 
 /** A backup that has not fetched its snapshot by then is taken to have failed. */
 const HOLD_MS = 3_600_000;
@@ -10,7 +11,7 @@ const NEXT_PART_MS = 60_000;
 /** The state at one slot, before it is written. */
 export interface CapturedState {
   readonly head: SnapshotHead;
-  readonly image: Image;
+  readonly image: Image | CapturedRows;
   /** See `Composite.describeFormats`. */
   readonly formats: string;
 }

@@ -1,11 +1,13 @@
 import { IdMap, QuorateError, reasonOf } from "@quorate/base";
-import { type Composite, KEY_RESERVED, type ReadLevel, type Reply } from "@quorate/machine";
+import { type Composite, KEY_RESERVED, type ReadLevel, type Reply, ROWS_MISSING } from "@quorate/machine";
 import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../errors.ts";
 import type { LogLimits } from "../limits.ts";
+import type { Reading } from "../rows/reading.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import type { ReplicaObserver } from "./replica-observer.ts";
+import type { StoredRows } from "./stored-rows.ts";
 
 interface PendingRead {
   readonly minRevision: number;
@@ -15,6 +17,8 @@ interface PendingRead {
   readonly arrivedMs: number;
   /** See `Composite.query`. */
   waitsUpTo: number;
+  /** Holds the blocks that the read has got, if the replica is cold. */
+  reading: Reading | null;
 }
 
 /**
@@ -38,6 +42,9 @@ export interface ReadContext {
   readonly group: number;
   readonly limits: LogLimits;
   readonly callbacks: CallbackQueue;
+  readonly storedRows: StoredRows;
+  /** Makes sure that the replica soon has a turn. */
+  readonly wake: () => void;
   composite(): Composite;
   appliedTo(): number;
   leader(): number;
@@ -71,6 +78,8 @@ export class Reads {
   /** Reads of reserved keys, and the revision at which they were last tried. */
   #blockedReads: PendingRead[] = [];
   #blockedRevision = 0;
+  /** Reads that wait for blocks. */
+  #coldReads: PendingRead[] = [];
   readonly #requestedRounds = new IdMap<ReadRound>();
   #confirmedRounds: ConfirmedRound[] = [];
   #count = 0;
@@ -107,6 +116,7 @@ export class Reads {
       done,
       arrivedMs: nowMs,
       waitsUpTo: level === "stale" ? 0 : Infinity,
+      reading: null,
     };
     switch (level) {
       case "linearizable":
@@ -151,6 +161,7 @@ export class Reads {
     if (this.#count === 0) return;
     this.#answeredBytes = 0;
     if (this.#blockedReads.length > 0) this.#retryBlockedReads(nowMs);
+    if (this.#coldReads.length > 0) this.#retryColdReads(nowMs);
     const staleReads = this.#staleReads;
     this.#staleReads = [];
     for (const read of staleReads) this.#reply(read);
@@ -171,6 +182,7 @@ export class Reads {
       ...this.#staleReads,
       ...this.#sessionReads,
       ...this.#blockedReads.splice(0),
+      ...this.#coldReads.splice(0),
       ...this.#requestedRounds.values().flatMap((round) => round.reads),
       ...this.#confirmedRounds.flatMap((round) => round.reads),
     ];
@@ -256,6 +268,20 @@ export class Reads {
     }
   }
 
+  #retryColdReads(nowMs: number): void {
+    for (const read of this.#coldReads.splice(0)) {
+      if (nowMs - read.arrivedMs >= this.#context.limits.readWaitMs) this.#refuse(read, ROWS_MISSING);
+      else if (read.reading?.isWaiting === true) this.#coldReads.push(read);
+      else this.#reply(read);
+    }
+  }
+
+  #queryCold(composite: Composite, read: PendingRead): Uint8Array {
+    const { storedRows, wake } = this.#context;
+    read.reading ??= storedRows.createReading(wake);
+    return storedRows.run(read.reading, () => composite.query(read.machine, read.query, read.waitsUpTo));
+  }
+
   #answerSessionReads(nowMs: number): void {
     if (this.#sessionReads.length === 0) return;
     const { group, limits } = this.#context;
@@ -279,8 +305,10 @@ export class Reads {
     const composite = this.#context.composite();
     let bytes: Uint8Array;
     try {
-      bytes = composite.query(read.machine, read.query, read.waitsUpTo);
+      if (composite.rows?.isWhole === false) bytes = this.#queryCold(composite, read);
+      else bytes = composite.query(read.machine, read.query, read.waitsUpTo);
     } catch (thrown) {
+      if (thrown === ROWS_MISSING) return void this.#coldReads.push(read);
       if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
       read.waitsUpTo = Math.min(read.waitsUpTo, composite.revision);
       return void this.#blockedReads.push(read);

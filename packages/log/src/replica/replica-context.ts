@@ -3,6 +3,9 @@ import type { Composite } from "@quorate/machine";
 import type { Members, OrderState, Sender } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { LogLimits } from "../limits.ts";
+import type { CheckpointImage } from "../rows/row-checkpoints.ts";
+import type { RowStore } from "../rows/row-store.ts";
+import type { SnapshotRows } from "../rows/snapshot-rows.ts";
 import type { Step } from "../transport/fault-messages.ts";
 import type { PeerMessage, SnapshotChunk } from "../transport/transport.ts";
 import type { GroupLog, SnapshotHead } from "../wal/group-log.ts";
@@ -23,9 +26,12 @@ export interface ReplicaSnapshots {
    * Writes a durable checkpoint, then allows the log to drop the entries that it covers. Always
    * releases `image`, even after an error.
    */
-  checkpoint(head: SnapshotHead, image: ReturnType<Composite["image"]>, done: Done): void;
+  checkpoint(head: SnapshotHead, image: CheckpointImage, done: Done): void;
   /** Reads the newest snapshot in chunks. `done` gets its header, or `null` if there is none. */
-  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>): void;
+  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>, omitsRows?: boolean): void;
+  /** See `Snapshots` for these two. */
+  check(group: number, done: Done<SnapshotHead | null>): void;
+  reportDamaged(head: SnapshotHead, error: QuorateError): void;
   /** The header of the newest snapshot; `null` if there is none. */
   latest(group: number): SnapshotHead | null;
   /** The size of the newest snapshot in bytes; 0 if there is none. */
@@ -52,7 +58,8 @@ export interface ReplicaContext {
   /** Keeps log entries below the newest checkpoint as long as lagging peers need them. */
   readonly retention: LogRetention;
   readonly snapshots: ReplicaSnapshots;
-  /** All groups of the node share it. */
+  /** All groups of the node share these. */
+  readonly rowStore: RowStore;
   readonly checkpointQueue: CheckpointQueue;
   readonly auditBudget: AuditBudget;
   readonly rulings: RulingFile;
@@ -123,4 +130,6 @@ export interface ReplicaStart {
   readonly composite: Composite;
   readonly slot: number;
   readonly orderState: OrderState;
+  /** The rows that `composite` reads from its snapshot. */
+  readonly files?: SnapshotRows | null;
 }

@@ -27,6 +27,7 @@ import { Reads } from "./reads.ts";
 import { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext, ReplicaStart } from "./replica-context.ts";
 import { SnapshotRequests } from "./snapshot-requests.ts";
+import { StoredRows } from "./stored-rows.ts";
 import { Upgrades } from "./upgrades.ts";
 import { Watches } from "./watches.ts";
 
@@ -54,6 +55,7 @@ export interface ReplicaParts {
   readonly queue: ApplyQueue;
   readonly audits: Audits;
   readonly repair: Repair;
+  readonly storedRows: StoredRows;
   readonly counters: Counters;
 }
 
@@ -75,7 +77,6 @@ export function createReplicaParts(
   const membershipHistory = new MembershipHistory(durable.memberships);
   const requests = new PendingRequests(callbacks);
   const digests = new Digests(limits.digestSlots);
-  const watches = new Watches(group, limits, callbacks);
   const handleAppliedEntry = (entry: Entry, tookEffect: boolean): void => {
     if (entry.kind === "members") checkpoints.membersApplied(entry.slot);
     if (entry.kind === "batch" && entry.origin === batcher.openBallot) batcher.batchApplied(tookEffect);
@@ -90,9 +91,11 @@ export function createReplicaParts(
     handleAppliedEntry,
   );
   if (start.slot > 0) applier.replace(start.composite, start.slot, start.orderState);
+  const storedRows = createStoredRows(context, applier, start, () => ({ repair, checkpoints }));
+  const watches = new Watches(group, limits, callbacks, storedRows);
   const audits = createAudits(context, view, applier, () => repair);
   const batcher = new Batcher(limits, audits.plan);
-  const reads = createReads(context, view, applier);
+  const reads = createReads(context, view, applier, storedRows);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
@@ -111,7 +114,20 @@ export function createReplicaParts(
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
-  const shared = { context, engine, view, inbox, batcher, requests, reads, watches, dispatcher, applier, fail };
+  const shared = {
+    context,
+    engine,
+    view,
+    inbox,
+    batcher,
+    requests,
+    reads,
+    watches,
+    dispatcher,
+    applier,
+    storedRows,
+    fail,
+  };
   const digestExchange = new DigestExchange(context, view, applier);
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
@@ -124,7 +140,7 @@ export function createReplicaParts(
 /** Creates the parts that apply entries to the state, save it and repair it. */
 function createStateKeepers(
   parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints" | "replayCheck"> &
-    Pick<ApplyQueueParts, "dispatcher"> &
+    Pick<ApplyQueueParts, "dispatcher" | "storedRows"> &
     Pick<CheckpointParts, "snapshotRequests" | "fail">,
   durable: DurableState,
 ): Pick<ReplicaParts, "checkpoints" | "queue" | "repair"> {
@@ -134,6 +150,7 @@ function createStateKeepers(
     context,
     applier,
     agreement,
+    storedRows: parts.storedRows,
     dispatcher,
     membershipHistory,
     onFailure: (failure) => repair.callFailed(failure),
@@ -157,6 +174,17 @@ function createStateKeepers(
   return { checkpoints, queue, repair };
 }
 
+function createStoredRows(
+  context: ReplicaContext,
+  applier: Applier,
+  start: ReplicaStart,
+  others: () => Pick<ReplicaParts, "repair" | "checkpoints">,
+): StoredRows {
+  const onLost = (error: QuorateError): void => others().repair.rowsLost(error);
+  const onDetached = (): void => others().checkpoints.request(applier.appliedTo);
+  return new StoredRows({ context, applier, onLost, onDetached }, start.files ?? null);
+}
+
 function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, repair: () => Repair): Audits {
   const audits: Audits = new Audits({
     context,
@@ -172,16 +200,19 @@ function createAudits(context: ReplicaContext, view: EngineView, applier: Applie
 function createIntake(context: ReplicaContext, queue: () => ApplyQueue): EntryIntake {
   return new EntryIntake({
     isLogNearlyFull: context.isLogNearlyFull,
-    hasWriteBacklog: () => context.hasWriteBacklog() || queue().bytes > context.limits.waitingBytesMax,
+    hasWriteBacklog: () =>
+      context.hasWriteBacklog() || queue().bytes > context.limits.waitingBytesMax || queue().isBehind,
   });
 }
 
 // The functions below copy single fields of the context. With thousands of groups, complete copies
 // would take several MiB.
 
-function createReads(context: ReplicaContext, view: EngineView, applier: Applier): Reads {
-  const { group, limits, callbacks, isLeaseValid, nextReadToken, observer } = context;
+function createReads(context: ReplicaContext, view: EngineView, applier: Applier, storedRows: StoredRows): Reads {
+  const { group, limits, callbacks, isLeaseValid, nextReadToken, observer, wake } = context;
   return new Reads({
+    storedRows,
+    wake,
     group,
     limits,
     callbacks,

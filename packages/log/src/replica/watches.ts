@@ -1,10 +1,12 @@
 import type { QuorateError } from "@quorate/base";
-import type { Composite, Watcher } from "@quorate/machine";
+import { type Composite, ROWS_MISSING, type Watcher } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
 import { cannotCatchUp, closed, overloaded, tooStale } from "../errors.ts";
 import type { LogLimits } from "../limits.ts";
+import type { Reading } from "../rows/reading.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import { queryError } from "./reads.ts";
+import type { StoredRows } from "./stored-rows.ts";
 
 /**
  * A replica serves no watches once it has requested the same chosen entry for this many
@@ -36,6 +38,8 @@ class LiveWatch implements Watcher<Uint8Array> {
   machineWatcher: Watcher<Uint8Array> | null = null;
   /** Whether the watcher's owner must be notified of new events at the end of the turn. */
   hasNewEvents = false;
+  /** Holds the blocks that the next pull needs. */
+  reading: Reading | null = null;
 
   constructor(watches: Watches, machine: string, wake: () => void) {
     this.#watches = watches;
@@ -52,8 +56,9 @@ class LiveWatch implements Watcher<Uint8Array> {
   pull(bytesMax: number): readonly Uint8Array[] {
     if (this.machineWatcher === null) throw closed("the watcher", "not-applied", null);
     try {
-      return this.machineWatcher.pull(bytesMax);
+      return this.#watches.pull(this, this.machineWatcher, bytesMax);
     } catch (thrown) {
+      if (thrown === ROWS_MISSING) return [];
       throw queryError(this.#machine, thrown);
     }
   }
@@ -76,6 +81,7 @@ export class Watches {
   readonly #group: number;
   readonly #limits: LogLimits;
   readonly #callbacks: CallbackQueue;
+  readonly #storedRows: StoredRows | null;
   readonly #liveWatches = new Set<LiveWatch>();
   readonly #urgentWatches = new Set<LiveWatch>();
   #pending: PendingWatch[] = [];
@@ -86,7 +92,8 @@ export class Watches {
   /** Whether the requests for `#missingSlot` have lasted for `MISSING_ENTRY_MS_MAX`. */
   #isOverdue = false;
 
-  constructor(group: number, limits: LogLimits, callbacks: CallbackQueue) {
+  constructor(group: number, limits: LogLimits, callbacks: CallbackQueue, storedRows: StoredRows | null = null) {
+    this.#storedRows = storedRows;
     this.#group = group;
     this.#limits = limits;
     this.#callbacks = callbacks;
@@ -170,6 +177,20 @@ export class Watches {
     const pending = this.#pending;
     this.#pending = [];
     for (const each of pending) this.#callbacks.refuse(each.done, error);
+  }
+
+  /** If the pull misses a block, the owner of the watch is notified when it has arrived. */
+  pull(watch: LiveWatch, watcher: Watcher<Uint8Array>, bytesMax: number): readonly Uint8Array[] {
+    const storedRows = this.#storedRows;
+    if (storedRows?.isCold !== true) return watcher.pull(bytesMax);
+    const reading = (watch.reading ??= storedRows.createReading(() =>
+      this.#callbacks.add(watch.wake, null, undefined),
+    ));
+    try {
+      return reading.isWaiting ? [] : storedRows.run(reading, () => watcher.pull(bytesMax));
+    } finally {
+      if (!reading.isWaiting) watch.reading = null;
+    }
   }
 
   removeWatch(watch: LiveWatch): void {

@@ -1,5 +1,5 @@
-import type { Image } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
+import type { CheckpointImage } from "../rows/row-checkpoints.ts";
 import type { GroupLog, SnapshotHead } from "../wal/group-log.ts";
 import type { Snapshots } from "./snapshots.ts";
 
@@ -41,7 +41,7 @@ export function isCheckpointDue(
 export function takeCheckpoint(
   stores: { readonly snapshots: Snapshots; readonly log: Pick<GroupLog, "trim"> },
   head: SnapshotHead,
-  image: Image,
+  image: CheckpointImage,
   done: Done,
 ): void {
   stores.snapshots.write(head, image, (error) => {

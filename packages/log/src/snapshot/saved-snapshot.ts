@@ -105,8 +105,8 @@ export function readSavedNotes(file: DiskFile, done: Done<readonly SavedPart[]>)
 }
 
 /**
- * Reads and checks one saved snapshot. `push` gets the state of the machines (the image) in chunks.
- * Discard the chunks unless `done` reports success, because a later part of the snapshot may be
+ * Reads and checks one saved snapshot. `push` gets the state of the machines (the image) in chunks,
+ * unless it is null. Discard the chunks unless `done` reports success, because a later part of the snapshot may be
  * damaged.
  *
  * Errors: `LOG_CORRUPT`, whose details contain the offset of the damage in the snapshot; `LOG_NEWER`.
@@ -114,7 +114,7 @@ export function readSavedNotes(file: DiskFile, done: Done<readonly SavedPart[]>)
 export function readSavedSnapshot(
   file: DiskFile,
   { note, offset }: SavedPart,
-  push: (chunk: Uint8Array) => void,
+  push: ((chunk: Uint8Array) => void) | null,
   done: Done<SavedSnapshot>,
 ): void {
   const path = note.parts === 1 ? file.path : `snapshot ${note.part} of ${note.parts} in ${file.path}`;

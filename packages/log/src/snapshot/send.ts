@@ -100,11 +100,7 @@ class ChunkSender implements SnapshotSender {
     const { snapshots } = this.#options;
     const isNewest = snapshots.latest(group)?.slot === message.slot;
     if (isNewest && message.position === snapshots.fileBytes(group)) {
-      return snapshots.read(
-        group,
-        () => undefined,
-        (error) => this.#stop(group, from, transfer, error),
-      );
+      return snapshots.check(group, (error) => this.#stop(group, from, transfer, error));
     }
     transfer.chunkSize.onRequest(message.position, transfer.activeMs);
     this.#read(group, message.slot, message.position, transfer.chunkSize.bytes, (error, chunk) => {

@@ -1,28 +1,29 @@
-import { QuorateError } from "@quorate/base";
+import { plainBytes, QuorateError } from "@quorate/base";
 import type { Image } from "@quorate/machine";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
-import { logCorrupt, logNewer, wrongCluster } from "../errors.ts";
-import { viewOf } from "../wal/format.ts";
+import { logCorrupt } from "../errors.ts";
+import type { Writes } from "../rows/write-part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
-import {
-  CHUNK_HEADER_BYTES,
-  chunkChecksum,
-  decodeHeader,
-  encodeChunkHeader,
-  encodeHeader,
-  HEADER_BYTES_MAX,
-  SNAPSHOT_VERSION,
-} from "./snapshot-format.ts";
+import { readerOf, type ReadFile, type Reads, runReads } from "./file-reads.ts";
+import { encodeImage, type Push } from "./image-chunks.ts";
+import { readOutline, readWhole, type SnapshotFile } from "./read-snapshot.ts";
 import type { SnapshotReserve } from "./snapshot-reserve.ts";
 import type { WritePace } from "./write-pace.ts";
 
 /** Suffix of the name of a snapshot file that is being written. */
 export const UNFINISHED_SNAPSHOT_SUFFIX = ".new";
 
-const NO_CHUNK = new Uint8Array(0);
-
 /** A file, or a part of one, that is only read. */
 export type ReadableFile = Pick<DiskFile, "path" | "bytes" | "read">;
+
+/** The bytes of a snapshot file, which are generated on demand. */
+export interface SnapshotContent<T> {
+  readonly group: number;
+  readonly writes: Writes<T>;
+  /** Called before each write. May throw to abort. */
+  check?(): void;
+  release(): void;
+}
 
 /**
  * Writes a snapshot file under a temporary name, syncs it, then renames it. So a file under a final
@@ -46,65 +47,91 @@ export function writeSnapshotFile(
   reserve: SnapshotReserve,
   done: Done<number>,
 ): void {
+  const writes = snapshotParts(cluster, head, image, pace.chunkBytes);
+  const content = { group: head.group, writes, release: () => image.release() };
+  writeContent(disk, path, content, pace, reserve, (error, written) => done(error, written?.bytes ?? 0));
+}
+
+/** The same as {@link writeSnapshotFile}, for any content. `done` also gets what its generator has returned. */
+export function writeContent<T>(
+  disk: Disk,
+  path: string,
+  content: SnapshotContent<T>,
+  pace: WritePace,
+  reserve: SnapshotReserve,
+  done: Done<{ readonly bytes: number; readonly value: T }>,
+): void {
   const unfinishedPath = path + UNFINISHED_SNAPSHOT_SUFFIX;
-  reserve.createFile(unfinishedPath, head.group, (createError, file) => {
+  const fail = (error: QuorateError): void => done(error, undefined as never);
+  reserve.createFile(unfinishedPath, content.group, (createError, file) => {
     if (createError !== null) {
-      image.release();
-      return done(createError, 0);
+      content.release();
+      return fail(createError);
     }
     const reservedBytes = file.bytes;
     const abort = (error: QuorateError): void => {
-      image.release();
-      reserve.discard(file, reservedBytes, () => done(error, 0));
+      content.release();
+      reserve.discard(file, reservedBytes, () => fail(error));
     };
-    const finish = (bytes: number): void => {
-      image.release();
+    const finish = (bytes: number, value: T): void => {
+      content.release();
       file.sync((syncError) => {
         file.close((closeError) => {
           const error = syncError ?? closeError;
-          if (error !== null) return disk.remove(unfinishedPath, () => done(error, 0));
+          if (error !== null) return disk.remove(unfinishedPath, () => fail(error));
           disk.rename(unfinishedPath, path, (renameError) => {
-            if (renameError === null) done(null, bytes);
-            else reserve.recycle(unfinishedPath, () => done(renameError, 0));
+            if (renameError === null) done(null, { bytes, value });
+            else reserve.recycle(unfinishedPath, () => fail(renameError));
           });
         });
       });
     };
-    const parts = snapshotParts(cluster, head, image, pace.chunkBytes);
-    const next = (position: number): void => {
-      let buffers: readonly Uint8Array[];
-      try {
-        buffers = takeParts(parts, pace.beginWrite());
-      } catch (thrown) {
-        if (thrown instanceof QuorateError) return abort(thrown);
-        const why = `its image could not be encoded: ${String(thrown)}`;
-        return abort(logCorrupt(unfinishedPath, position, why, thrown));
-      }
-      if (buffers.length === 0) {
-        return file.truncate(position, (error) => {
+    const next = (position: number): void =>
+      takeChunks(content, pace.beginWrite(), readerOf(disk), (thrown, buffers, last) => {
+        if (thrown?.error instanceof QuorateError) return abort(thrown.error);
+        if (thrown !== null) {
+          const why = `its image could not be encoded: ${String(thrown.error)}`;
+          return abort(logCorrupt(unfinishedPath, position, why, thrown.error));
+        }
+        const end = buffers.reduce((at, bytes) => at + bytes.length, position);
+        const proceed = (error: QuorateError | null): void => {
           if (error !== null) abort(error);
-          else finish(position);
-        });
-      }
-      const end = buffers.reduce((at, bytes) => at + bytes.length, position);
-      file.write(position, buffers, (error) => {
-        if (error !== null) abort(error);
-        else next(end);
+          else if (last === null) next(end);
+          else file.truncate(end, (endError) => (endError === null ? finish(end, last.value) : abort(endError)));
+        };
+        if (last !== null && buffers.length === 0) proceed(null);
+        else file.write(position, buffers, proceed);
       });
-    };
     next(0);
   });
 }
 
-/** Returns the buffers of the next `count` parts of a file, or of all parts that are left. */
-function takeParts(parts: Iterator<readonly Uint8Array[], void>, count: number): readonly Uint8Array[] {
+/** Generates the next `count` chunks of a file, or all that are left. `done` may run at once. */
+function takeChunks<T>(
+  { writes, check }: SnapshotContent<T>,
+  count: number,
+  read: ReadFile,
+  done: (thrown: { readonly error: unknown } | null, buffers: readonly Uint8Array[], end: { value: T } | null) => void,
+): void {
   const buffers: Uint8Array[] = [];
-  for (let taken = 0; taken < count; taken++) {
-    const part = parts.next();
-    if (part.done === true) break;
-    buffers.push(...part.value);
-  }
-  return buffers;
+  let taken = 0;
+  const resume = (bytes?: Uint8Array): void => {
+    for (; taken < count; taken++) {
+      let step: ReturnType<Writes<T>["next"]>;
+      try {
+        check?.();
+        step = bytes === undefined ? writes.next() : writes.next(plainBytes(bytes));
+      } catch (error) {
+        return done({ error }, buffers, null);
+      }
+      if (step.done === true) return done(null, buffers, step);
+      if ("path" in step.value)
+        return read(step.value, (error, next) => (error === null ? resume(next) : done({ error }, buffers, null)));
+      for (const buffer of step.value) buffers.push(buffer);
+    }
+    done(null, buffers, null);
+  };
+  resume();
 }
 
 /**
@@ -119,92 +146,36 @@ export function* snapshotParts(
   image: Image,
   chunkBytes: number,
 ): Generator<readonly Uint8Array[], void> {
-  const header = encodeHeader(cluster, head);
-  const decoded = decodeHeader(header, cluster);
-  if (decoded.state !== "whole") throw new RangeError("the head of the snapshot is too large for its header");
-  let { checksum } = decoded;
-  yield [header];
-  for (;;) {
-    const chunk = image.next(chunkBytes);
-    if (chunk?.length === 0) continue;
-    checksum = chunkChecksum(checksum, chunk ?? NO_CHUNK);
-    yield [encodeChunkHeader(chunk?.length ?? 0, checksum), chunk ?? NO_CHUNK];
-    if (chunk === null) return;
-  }
+  yield* encodeImage(cluster, head, image, chunkBytes);
 }
 
-/**
- * Reads and checks the header of a snapshot file. Errors: `LOG_CORRUPT`, `LOG_NEWER`,
- * `WRONG_CLUSTER`.
- */
-export function readSnapshotHead(
-  file: ReadableFile,
+/** Runs `reads` on an open file. */
+export function readOpenFile<T>(file: ReadableFile, reads: Reads<T>, done: Done<T>): void {
+  runReads(reads, ({ position, bytes }, next) => file.read(position, bytes, next), done);
+}
+
+/** Reads and checks a file that is a whole snapshot. See {@link readSnapshotFile}. */
+export function* readCompleteFile(
+  { path, bytes }: ReadableFile,
   cluster: string,
-  done: Done<{ readonly head: SnapshotHead; readonly bytes: number; readonly checksum: number }>,
-): void {
-  file.read(0, HEADER_BYTES_MAX, (error, bytes) => {
-    const fail = (failure: QuorateError): void => {
-      done(failure, undefined as never);
-    };
-    if (error !== null) return fail(error);
-    const headerInFile = decodeHeader(bytes, cluster);
-    switch (headerInFile.state) {
-      case "whole":
-        return done(null, headerInFile);
-      case "newer":
-        return fail(logNewer(file.path, headerInFile.version, SNAPSHOT_VERSION));
-      case "other cluster":
-        return fail(wrongCluster("another cluster", cluster));
-      case "damaged":
-        return fail(logCorrupt(file.path, 0, "the header of the snapshot is damaged"));
-    }
-  });
+  push: Push | null,
+): Reads<SnapshotFile> {
+  const file = yield* readOutline(path, bytes, cluster);
+  yield* readWhole([file], cluster, push);
+  return file;
 }
 
 /**
  * Reads a whole snapshot file. `push` gets the state of the machines (the image) in chunks, in
- * order. Discard the chunks unless `done` reports success, because a later part of the file may be
- * damaged. Errors: those of {@link readSnapshotHead}. The details of `LOG_CORRUPT` contain the
- * offset of the damage.
+ * order; with null, the file is only checked. Discard the chunks unless `done` reports success, because
+ * a later part of the file may be damaged. Errors: `LOG_CORRUPT`, whose details contain the offset of
+ * the damage; `LOG_NEWER`, `WRONG_CLUSTER`.
  */
 export function readSnapshotFile(
   file: ReadableFile,
   cluster: string,
-  push: (chunk: Uint8Array) => void,
+  push: Push | null,
   done: Done<SnapshotHead>,
 ): void {
-  const fail = (error: QuorateError): void => {
-    done(error, undefined as never);
-  };
-  readSnapshotHead(file, cluster, (headError, found) => {
-    if (headError !== null) return fail(headError);
-    // Read each chunk together with the header of the next chunk. This halves the number of reads.
-    const next = (position: number, header: Uint8Array, previousChecksum: number): void => {
-      if (header.length < CHUNK_HEADER_BYTES) return fail(logCorrupt(file.path, position, "the snapshot is cut short"));
-      const length = viewOf(header).getUint32(0, true);
-      const from = position + CHUNK_HEADER_BYTES;
-      if (from + length > file.bytes) return fail(logCorrupt(file.path, position, "the length of a chunk is damaged"));
-      file.read(from, length + CHUNK_HEADER_BYTES, (error, bytes) => {
-        if (error !== null) return fail(error);
-        const chunk = bytes.subarray(0, length);
-        const checksum = chunkChecksum(previousChecksum, chunk);
-        if (checksum !== viewOf(header).getUint32(4, true))
-          return fail(logCorrupt(file.path, position, "a chunk is damaged"));
-        if (length === 0) {
-          if (from === file.bytes) return done(null, found.head);
-          return fail(logCorrupt(file.path, from, "something follows the end of the snapshot"));
-        }
-        try {
-          push(chunk);
-        } catch (thrown) {
-          return fail(logCorrupt(file.path, position, `the image cannot be restored: ${String(thrown)}`, thrown));
-        }
-        next(from + length, bytes.slice(length), checksum);
-      });
-    };
-    file.read(found.bytes, CHUNK_HEADER_BYTES, (error, header) => {
-      if (error !== null) fail(error);
-      else next(found.bytes, header, found.checksum);
-    });
-  });
+  readOpenFile(file, readCompleteFile(file, cluster, push), (error, read) => done(error, read?.head));
 }

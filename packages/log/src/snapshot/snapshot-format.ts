@@ -6,8 +6,10 @@ import { alignUp, dataViewOf, getUint64, setUint64, segmentKey, viewOf } from ".
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { decodeEpoch, encodeEpoch } from "../wal/record-payload.ts";
 
-/** The format version that this code writes, and the newest that it reads. */
+/** The format version of a snapshot that consists of an image. */
 export const SNAPSHOT_VERSION = 1;
+/** The format version of a snapshot whose rows are in blocks, and the newest that this code reads. */
+export const ROWS_VERSION = 2;
 
 /** Folder of the snapshots, inside the data folder. */
 export const SNAPSHOT_FOLDER = "snapshot";
@@ -37,13 +39,13 @@ export function parseSnapshotName(name: string): { readonly group: number; reado
 }
 
 /** Encodes the file header, which precedes the first chunk. */
-export function encodeHeader(cluster: string, head: SnapshotHead): Uint8Array {
+export function encodeHeader(cluster: string, head: SnapshotHead, version: number = SNAPSHOT_VERSION): Uint8Array {
   const membership = encodeEpoch(head.membership);
   const bytes = new Uint8Array(alignUp(HEADER_PREFIX_BYTES + HEAD_BYTES_WITHOUT_MEMBERSHIP + membership.length, 8));
   const view = viewOf(bytes);
   const key = segmentKey(cluster, 0);
   view.setUint32(0, MAGIC, true);
-  view.setUint32(4, SNAPSHOT_VERSION, true);
+  view.setUint32(4, version, true);
   view.setUint32(8, key.clusterLow, true);
   view.setUint32(12, key.clusterHigh, true);
   view.setUint32(16, membership.length, true);
@@ -64,7 +66,13 @@ function headerChecksum(bytes: Uint8Array): number {
 
 /** Result of reading a file header. */
 export type DecodedHeader =
-  | { readonly state: "whole"; readonly head: SnapshotHead; readonly bytes: number; readonly checksum: number }
+  | {
+      readonly state: "whole";
+      readonly head: SnapshotHead;
+      readonly version: number;
+      readonly bytes: number;
+      readonly checksum: number;
+    }
   | { readonly state: "newer"; readonly version: number }
   | { readonly state: "other cluster" }
   | { readonly state: "damaged" };
@@ -79,7 +87,7 @@ export function decodeHeader(bytes: Uint8Array, cluster: string): DecodedHeader 
   const length = alignUp(HEADER_PREFIX_BYTES + HEAD_BYTES_WITHOUT_MEMBERSHIP + membershipBytes, 8);
   if (length > bytes.length || length > HEADER_BYTES_MAX) return { state: "damaged" };
   if (view.getUint32(20, true) !== headerChecksum(bytes.subarray(0, length))) return { state: "damaged" };
-  if (version > SNAPSHOT_VERSION) return { state: "newer", version };
+  if (version > ROWS_VERSION) return { state: "newer", version };
   const key = segmentKey(cluster, 0);
   if (view.getUint32(8, true) !== key.clusterLow || view.getUint32(12, true) !== key.clusterHigh) {
     return { state: "other cluster" };
@@ -98,7 +106,7 @@ export function decodeHeader(bytes: Uint8Array, cluster: string): DecodedHeader 
     revision: getUint64(view, HEADER_PREFIX_BYTES + 16),
     digest: view.getUint32(HEADER_PREFIX_BYTES + 36, true),
   };
-  return { state: "whole", head, bytes: length, checksum: view.getUint32(20, true) };
+  return { state: "whole", head, version, bytes: length, checksum: view.getUint32(20, true) };
 }
 
 /** Reused, because a new `DataView` would take more time than the checksum of a small chunk. */

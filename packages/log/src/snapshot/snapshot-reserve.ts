@@ -7,6 +7,10 @@ const RESERVE_FACTOR = 1.125;
 
 const RESERVE_SUFFIX = ".space";
 
+/** The file that the groups with snapshots of format 2 share, and the group under which it is listed. */
+const SHARED_RESERVE_NAME = "shared.space";
+const ALL_GROUPS = -1;
+
 const NO_BYTES = new Uint8Array(0);
 
 /**
@@ -16,14 +20,19 @@ const NO_BYTES = new Uint8Array(0);
 export class SnapshotReserve {
   readonly #disk: Disk;
   readonly #chunkBytes: number;
+  readonly #isShared: boolean;
   /**
    * The path of the unused file of each group. If there was no space to rename the file, it still
    * has the name that it had before.
    */
   readonly #paths = new Map<number, string>();
 
-  /** @param chunkBytes - the number of bytes to write at a time. */
-  constructor(disk: Disk, chunkBytes: number) {
+  /**
+   * @param chunkBytes - the number of bytes to write at a time.
+   * @param isShared - whether one file serves all groups.
+   */
+  constructor(disk: Disk, chunkBytes: number, isShared: boolean = false) {
+    this.#isShared = isShared;
     this.#disk = disk;
     this.#chunkBytes = chunkBytes;
   }
@@ -33,9 +42,14 @@ export class SnapshotReserve {
     return this.#paths.keys();
   }
 
+  has(group: number): boolean {
+    return this.#paths.has(this.#ownerOf(group));
+  }
+
   /** Notes the groups for which one of these files reserves space. */
   noteFiles(names: readonly string[]): void {
-    for (const group of names.map(parseReserveName)) if (group > 0) this.#paths.set(group, reservePath(group));
+    for (const group of names.map(parseReserveName))
+      if (group !== 0 && group === this.#ownerOf(Math.abs(group))) this.#paths.set(group, reservePath(group));
   }
 
   /** Forgets the file of `group`, because the caller deletes all files of the group. */
@@ -44,11 +58,12 @@ export class SnapshotReserve {
   }
 
   /**
-   * Creates the file `path` for a snapshot of `group`. If space is reserved for the group, the new
+   * Creates the file `path` for a snapshot of the group `user`. If space is reserved for it, the new
    * file takes it. The file then has that size and old content, and needs new disk space only if it
    * becomes longer. If there is no space to rename the reserved file, it stays reserved.
    */
-  createFile(path: string, group: number, done: Done<DiskFile>): void {
+  createFile(path: string, user: number, done: Done<DiskFile>): void {
+    const group = this.#ownerOf(user);
     const reservedPath = this.#paths.get(group);
     this.#paths.delete(group);
     if (reservedPath === undefined) return this.#disk.create(path, 0, () => NO_BYTES, done);
@@ -88,7 +103,7 @@ export class SnapshotReserve {
    * such a reserve, removes the file.
    */
   recycle(path: string, done: Done): void {
-    const group = groupOfFile(path.slice(SNAPSHOT_FOLDER.length + 1));
+    const group = this.#ownerOf(groupOfFile(path.slice(SNAPSHOT_FOLDER.length + 1)));
     if (group === 0 || this.#paths.has(group)) return this.#disk.remove(path, done);
     this.#disk.rename(path, reservePath(group), (error) => {
       if (error !== null && !hasChangedNothing(error)) return done(error, undefined);
@@ -102,7 +117,8 @@ export class SnapshotReserve {
    * is not even space for another snapshot of the same size, changes nothing: the log needs the rest
    * of the disk. Nobody can use the reserved space meanwhile.
    */
-  extend(group: number, snapshotBytes: number, done: () => void): void {
+  extend(user: number, snapshotBytes: number, done: () => void): void {
+    const group = this.#ownerOf(user);
     const path = reservePath(group);
     const reservedPath = this.#paths.get(group);
     // There was no space to rename the file, so there is none to extend it.
@@ -115,6 +131,10 @@ export class SnapshotReserve {
     };
     if (reservedPath === undefined) this.#disk.create(path, 0, () => NO_BYTES, onOpened);
     else this.#disk.open(path, onOpened);
+  }
+
+  #ownerOf(group: number): number {
+    return this.#isShared ? ALL_GROUPS : group;
   }
 
   #fill(group: number, file: DiskFile, snapshotBytes: number, done: () => void): void {
@@ -160,9 +180,10 @@ export function groupOfFile(name: string): number {
  * file.
  */
 export function parseReserveName(name: string): number {
+  if (name === SHARED_RESERVE_NAME) return ALL_GROUPS;
   return /^[1-9]\d*\.space$/.test(name) ? Number(name.slice(0, -RESERVE_SUFFIX.length)) : 0;
 }
 
 function reservePath(group: number): string {
-  return `${SNAPSHOT_FOLDER}/${group}${RESERVE_SUFFIX}`;
+  return `${SNAPSHOT_FOLDER}/${group === ALL_GROUPS ? SHARED_RESERVE_NAME : group + RESERVE_SUFFIX}`;
 }

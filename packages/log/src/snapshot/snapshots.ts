@@ -1,15 +1,21 @@
-import type { QuorateError } from "@quorate/base";
-import type { Image } from "@quorate/machine";
+import { QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";
+import { type CheckpointImage, RowCheckpoints, type RowsToSave } from "../rows/row-checkpoints.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { WalFault } from "../wal/recovered.ts";
+import { OpenReads, readerOf, type Reads, runReads } from "./file-reads.ts";
 import type { SnapshotLimits } from "./limits.ts";
-import { readSnapshotFile, readSnapshotHead, writeSnapshotFile } from "./snapshot-file.ts";
+import { readImage, readOutline, readWhole, type SnapshotFile } from "./read-snapshot.ts";
+import { Snapshot } from "./snapshot-chain.ts";
+import { readCompleteFile, readOpenFile, writeSnapshotFile } from "./snapshot-file.ts";
 import { parseSnapshotName, SNAPSHOT_FOLDER, snapshotPath } from "./snapshot-format.ts";
 import { groupOfFile, parseReserveName, SnapshotReserve } from "./snapshot-reserve.ts";
 import { WritePace } from "./write-pace.ts";
+
+/** A group may grow by this factor before its next full checkpoint, after which the shared reserve follows. */
+const GROWTH_FACTOR = 4 / 3;
 
 /** Options of {@link openSnapshots}. */
 export interface SnapshotsOptions {
@@ -47,25 +53,37 @@ export interface Snapshots {
   readonly reserve: SnapshotReserve;
   /**
    * Reports that the snapshot of `head` cannot be read because of `error`. This node then no longer
-   * uses it.
+   * uses it, except for the files that `keep` keeps for the state.
    */
   reportDamaged(head: SnapshotHead, error: QuorateError): void;
   /** Returns the header of the group's newest snapshot; `null` if there is none. */
   latest(group: number): SnapshotHead | null;
-  /** Returns the size of the group's newest snapshot file. 0 means that there is none. */
+  newest(group: number): Snapshot | null;
+  /**
+   * Keeps the files from which the state of the group reads its rows, or a restore that may become its
+   * state. Each call replaces the last one with the same purpose.
+   */
+  keep(group: number, purpose: "state" | "restore", snapshot: Snapshot | null): void;
+  /** Returns the size of the files of the group's newest snapshot. 0 means that there is none. */
   fileBytes(group: number): number;
   /** Total size of the newest snapshot files of all groups. */
   readonly totalBytes: number;
+  /** The size of all files that `write` has completed. */
+  readonly writtenBytes: number;
   /**
    * Writes a snapshot, then removes older ones. Throws if a snapshot of the group is already being
    * written. After an error, nothing has changed. The image is always released.
    */
-  write(head: SnapshotHead, image: Image, done: Done): void;
+  write(head: SnapshotHead, image: CheckpointImage, done: Done): void;
   /**
    * Reads the group's newest snapshot; the result is `null` if there is none. `push` gets the state
    * of the machines in chunks. Discard the chunks unless `done` reports success.
+   *
+   * @param omitsRows - whether to read only the image of a snapshot of format 2.
    */
-  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>): void;
+  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>, omitsRows?: boolean): void;
+  /** Like `read`, but only checks the files. */
+  check(group: number, done: Done<SnapshotHead | null>): void;
   /** Reads a part of the snapshot file of `slot`; the result is `null` if the file is gone. */
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void;
   /**
@@ -86,13 +104,6 @@ export interface Snapshots {
   remove(group: number, done: Done): void;
 }
 
-interface StoredSnapshot {
-  readonly head: SnapshotHead;
-  readonly bytes: number;
-  /** Number of current readers of the file. */
-  readers: number;
-}
-
 /**
  * Opens the snapshots folder. Keeps the newest snapshot of each group. Removes older snapshots and
  * unfinished files, except for one file per group, which reserves space for the next snapshot.
@@ -102,12 +113,13 @@ interface StoredSnapshot {
 export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>): void {
   const { disk, cluster } = options;
   const snapshots = new FolderSnapshots(options);
+  const files: SnapshotFile[] = [];
   const fail = (error: QuorateError): void => {
     done(error, snapshots);
   };
   disk.list(SNAPSHOT_FOLDER, (listError, names) => {
     if (listError !== null) return fail(listError);
-    snapshots.reserve.noteFiles(names);
+    snapshots.noteReserves(names);
     runInOrder(
       names.filter((name) => parseReserveName(name) === 0),
       (name, next) => {
@@ -119,9 +131,9 @@ export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>):
             return next(null, undefined);
           }
           if (openError !== null) return next(openError, undefined);
-          readSnapshotHead(file, cluster, (error, found) => {
+          readOpenFile(file, readOutline(path, file.bytes, cluster), (error, found) => {
             file.close(() => {
-              if (error === null) snapshots.addSnapshot(found.head, file.bytes);
+              if (error === null) files.push(found);
               else if (error.code === "LOG_CORRUPT") snapshots.reportDamagedFile(path, error);
               else return next(error, undefined);
               next(null, undefined);
@@ -131,6 +143,7 @@ export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>):
       },
       (error) => {
         if (error !== null) return fail(error);
+        snapshots.addFiles(files);
         snapshots.removeOlder(() => done(null, snapshots));
       },
     );
@@ -140,16 +153,24 @@ export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>):
 class FolderSnapshots implements Snapshots {
   readonly faults: WalFault[] = [];
   readonly #options: SnapshotsOptions;
-  /** Snapshots by group, in ascending order of slots. The last one is the newest. */
-  readonly #snapshots = new Map<number, StoredSnapshot[]>();
+  /** Snapshots by group, in ascending order of slots. The last one is the newest. Each has a file of its own. */
+  readonly #snapshots = new Map<number, Snapshot[]>();
+  /** See `keep`. */
+  readonly #kept = { state: new Map<number, Snapshot>(), restore: new Map<number, Snapshot>() };
   readonly #groupsWriting = new Set<number>();
+  /** The paths that a checkpoint or a received file is about to get. Two snapshots of a slot may have other bytes. */
+  readonly #claimedPaths = new Set<string>();
   /** Paths of the files that cannot be read. */
   readonly #damaged = new Set<string>();
+  readonly #rowCheckpoints: RowCheckpoints;
+  #imageBytesWritten = 0;
   readonly reserve: SnapshotReserve;
 
   constructor(options: SnapshotsOptions) {
+    const { disk, cluster, limits } = options;
     this.#options = options;
-    this.reserve = new SnapshotReserve(options.disk, options.limits.chunkBytes);
+    this.reserve = new SnapshotReserve(disk, limits.chunkBytes);
+    this.#rowCheckpoints = new RowCheckpoints(disk, cluster, limits.chunkBytes, this.reserve);
   }
 
   get groups(): ReadonlySet<number> {
@@ -157,12 +178,16 @@ class FolderSnapshots implements Snapshots {
     return new Set([...this.#snapshots.keys(), ...this.reserve.groups, ...damagedGroups]);
   }
 
+  newest(group: number): Snapshot | null {
+    return this.#snapshots.get(group)?.at(-1) ?? null;
+  }
+
   latest(group: number): SnapshotHead | null {
-    return this.#snapshots.get(group)?.at(-1)?.head ?? null;
+    return this.newest(group)?.head ?? null;
   }
 
   fileBytes(group: number): number {
-    return this.#snapshots.get(group)?.at(-1)?.bytes ?? 0;
+    return this.newest(group)?.bytes ?? 0;
   }
 
   get totalBytes(): number {
@@ -171,144 +196,215 @@ class FolderSnapshots implements Snapshots {
     return bytes;
   }
 
-  reportDamaged(head: SnapshotHead, error: QuorateError): void {
-    const snapshots = this.#snapshots.get(head.group) ?? [];
+  get writtenBytes(): number {
+    return this.#imageBytesWritten + this.#rowCheckpoints.writtenBytes;
+  }
+
+  keep(group: number, purpose: "state" | "restore", snapshot: Snapshot | null): void {
+    if (purpose === "state" && this.#kept.restore.get(group) === snapshot) this.#kept.restore.delete(group);
+    if (snapshot === null) this.#kept[purpose].delete(group);
+    else this.#kept[purpose].set(group, snapshot);
+  }
+
+  reportDamaged({ group, slot }: SnapshotHead, error: QuorateError): void {
+    const inUse = this.#kept.state.get(group)?.chain ?? [];
+    const dropped = this.#find(group, slot)?.chain.filter((one) => !inUse.includes(one)) ?? [];
+    const snapshots = this.#snapshots.get(group) ?? [];
+    const unusable = snapshots.filter(({ chain }) => chain.some((one) => dropped.includes(one)));
     this.#snapshots.set(
-      head.group,
-      snapshots.filter((one) => one.head.slot !== head.slot),
+      group,
+      snapshots.filter((one) => !unusable.includes(one)),
     );
-    this.reportDamagedFile(snapshotPath(head.group, head.slot), error);
+    for (const { head } of unusable) this.#damaged.add(snapshotPath(group, head.slot));
+    const { file } = error.detail;
+    this.#addFault(
+      typeof file === "string" && file.startsWith(SNAPSHOT_FOLDER) ? file : snapshotPath(group, slot),
+      error,
+    );
   }
 
   reportDamagedFile(path: string, error: QuorateError): void {
-    this.faults.push({ file: path, offset: Number(error.detail["offset"] ?? 0), why: "the snapshot is damaged" });
+    this.#addFault(path, error);
     this.#damaged.add(path);
   }
 
-  addSnapshot(head: SnapshotHead, bytes: number): void {
-    const snapshots = this.#snapshots.get(head.group) ?? [];
-    if (snapshots.some((one) => one.head.slot === head.slot)) return;
-    snapshots.push({ head, bytes, readers: 0 });
-    snapshots.sort((left, right) => left.head.slot - right.head.slot);
-    this.#snapshots.set(head.group, snapshots);
+  noteReserves(names: readonly string[]): void {
+    this.reserve.noteFiles(names);
+    this.#rowCheckpoints.sharedReserve.noteFiles(names);
   }
 
-  write(head: SnapshotHead, image: Image, done: Done): void {
+  /** Takes the files that an earlier process has left. */
+  addFiles(files: readonly SnapshotFile[]): void {
+    const unlinked: SnapshotFile[] = [];
+    for (const file of files.toSorted((one, other) => one.head.slot - other.head.slot)) {
+      const snapshot = Snapshot.link(file, this.#snapshots.get(file.head.group) ?? []);
+      if (snapshot === null) unlinked.push(file);
+      else this.#add(snapshot);
+    }
+    for (const { path, head, bytes } of unlinked) {
+      this.#damaged.add(path);
+      // Otherwise, that process has only ended while it removed old files.
+      if (head.slot > (this.latest(head.group)?.slot ?? 0))
+        this.faults.push({
+          file: path,
+          offset: bytes,
+          why: "the snapshot builds on a file that is missing or damaged",
+        });
+    }
+  }
+
+  write(head: SnapshotHead, image: CheckpointImage, done: Done): void {
     const { disk, cluster, limits, logBytes } = this.#options;
-    const path = snapshotPath(head.group, head.slot);
-    if (this.#groupsWriting.has(head.group))
-      throw new RangeError(`a snapshot of group ${head.group} is being written already`);
-    this.#groupsWriting.add(head.group);
-    const { group } = head;
+    const { group, slot } = head;
+    const path = snapshotPath(group, slot);
+    if (this.#groupsWriting.has(group)) throw new RangeError(`a snapshot of group ${group} is being written already`);
+    this.#groupsWriting.add(group);
+    const end = (error: QuorateError | null = null): void => {
+      this.#groupsWriting.delete(group);
+      done(error, undefined);
+    };
+    const existing = this.#find(group, slot);
+    const isSaved = existing !== undefined && (existing.hasRows || image.rows !== undefined);
+    if (isSaved || this.#claimedPaths.has(path)) {
+      image.release();
+      return this.#later(() => end(isSaved ? null : sameSlot(group, slot)));
+    }
+    this.#claimedPaths.add(path);
+    this.#kept.restore.delete(group);
     const pace = new WritePace(limits.chunkBytes, logBytes);
+    if (image.rows !== undefined) return this.#writeRows(head, image, image.rows, pace, end);
     writeSnapshotFile(disk, cluster, path, head, image, pace, this.reserve, (error, bytes) => {
-      const end = (): void => {
-        this.#groupsWriting.delete(group);
-        done(error, undefined);
-      };
-      if (error === null) this.#addNewest(head, bytes, () => this.reserve.extend(group, bytes, end));
-      else end();
+      this.#claimedPaths.delete(path);
+      if (error !== null) return end(error);
+      this.#imageBytesWritten += bytes;
+      this.#add(new Snapshot({ path, bytes, head, parts: [] }, null));
+      this.removeOlder(() => this.reserve.extend(group, bytes, () => end()));
     });
   }
 
-  #addNewest(head: SnapshotHead, bytes: number, done: () => void): void {
-    this.addSnapshot(head, bytes);
-    this.removeOlder(done);
+  #writeRows(
+    head: SnapshotHead,
+    image: CheckpointImage,
+    rows: RowsToSave,
+    pace: WritePace,
+    done: (error: QuorateError | null) => void,
+  ): void {
+    const path = snapshotPath(head.group, head.slot);
+    const release = retain(rows.base);
+    this.#rowCheckpoints.write(head, image, rows, pace, (error, snapshot) => {
+      release();
+      this.#claimedPaths.delete(path);
+      if (error !== null) return done(error);
+      const { previous } = snapshot;
+      if (previous !== null && this.#find(head.group, previous.head.slot) !== previous) {
+        this.#damaged.add(path);
+        return done(new QuorateError("TOO_STALE", "not-applied", `${path} builds on a file that is damaged`));
+      }
+      this.#add(snapshot);
+      rows.onSaved(snapshot);
+      this.removeOlder(() =>
+        previous === null ? this.#rowCheckpoints.reserveFor(this.#sharedBytesWanted, () => done(null)) : done(null),
+      );
+    });
   }
 
-  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>): void {
-    const head = this.latest(group);
-    if (head === null) {
-      // Listing the folder only makes `done` run in a later turn, as in all other cases. The list
-      // itself is not used.
-      this.#options.disk.list(SNAPSHOT_FOLDER, (error) => {
-        done(error, null);
-      });
-      return;
-    }
-    const release = this.retain(group, head.slot);
-    this.#withFile(snapshotPath(group, head.slot), (error, file, close) => {
-      const end = (failure: QuorateError | null): void => {
-        release();
-        close(() => {
-          done(failure, failure === null ? head : null);
-        });
-      };
-      if (error !== null) end(error);
-      else readSnapshotFile(file, this.#options.cluster, push, (readError) => end(readError));
+  get #sharedBytesWanted(): number {
+    const sizes = [...this.#snapshots.values()].map((all) => (all.at(-1)?.hasRows === true ? all.at(-1)!.bytes : 0));
+    return Math.min(
+      sizes.reduce((sum, bytes) => sum + bytes),
+      Math.ceil(GROWTH_FACTOR * Math.max(...sizes)),
+    );
+  }
+
+  read(
+    group: number,
+    push: (chunk: Uint8Array) => void,
+    done: Done<SnapshotHead | null>,
+    omitsRows: boolean = false,
+  ): void {
+    const { cluster } = this.#options;
+    this.#readNewest(
+      group,
+      (files) => (omitsRows ? readImage(files[0]!, cluster, push) : readWhole(files, cluster, push)),
+      done,
+    );
+  }
+
+  check(group: number, done: Done<SnapshotHead | null>): void {
+    this.#readNewest(group, (files) => readWhole(files, this.#options.cluster, null), done);
+  }
+
+  #readNewest(
+    group: number,
+    read: (files: readonly SnapshotFile[]) => Reads<void>,
+    done: Done<SnapshotHead | null>,
+  ): void {
+    const snapshot = this.newest(group);
+    if (snapshot === null) return this.#later((error) => done(error, null));
+    const release = retain(snapshot);
+    const files = new OpenReads(this.#options.disk);
+    runReads(read(snapshot.files), files.read, (error) => {
+      release();
+      files.close(() => done(error, error === null ? snapshot.head : null));
     });
   }
 
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void {
-    if (!this.#snapshots.get(group)?.some((one) => one.head.slot === slot)) {
-      this.#options.disk.list(SNAPSHOT_FOLDER, (error) => {
-        done(error, null);
-      });
-      return;
-    }
-    const release = this.retain(group, slot);
-    this.#withFile(snapshotPath(group, slot), (error, file, close) => {
-      if (error !== null) {
-        release();
-        return done(error, null);
-      }
-      const bytesTotal = file.bytes;
-      file.read(position, bytesMax, (readError, bytes) => {
-        release();
-        close(() => {
-          done(readError, readError === null ? { bytesTotal, bytes } : null);
+    const snapshot = this.#find(group, slot);
+    if (snapshot === undefined) return this.#later((error) => done(error, null));
+    const release = retain(snapshot);
+    readerOf(this.#options.disk)(snapshot.locate(position, bytesMax), (error, bytes) => {
+      release();
+      done(error, error === null ? { bytesTotal: snapshot.bytes, bytes } : null);
+    });
+  }
+
+  retain(group: number, slot: number): () => void {
+    return retain(this.#find(group, slot) ?? null);
+  }
+
+  adopt(file: DiskFile, group: number, slot: number, done: Done<SnapshotHead>): void {
+    const [{ path, bytes }, finalPath] = [file, snapshotPath(group, slot)];
+    const discard = (error: QuorateError): void => {
+      this.reserve.discard(file, bytes, () => done(error, undefined as never));
+    };
+    readOpenFile(file, readCompleteFile(file, this.#options.cluster, null), (readError, found) => {
+      if (readError !== null) return discard(readError);
+      const { head } = found;
+      if (head.group !== group || head.slot !== slot) return discard(misnamedSnapshot(path, head));
+      const snapshot = new Snapshot(
+        { ...found, path: finalPath, parts: found.parts.map((part) => ({ ...part, path: finalPath })) },
+        null,
+      );
+      file.sync((syncError) => {
+        if (syncError !== null) return discard(syncError);
+        // The replica has caught up by entries meanwhile.
+        if (this.#claimedPaths.has(finalPath) || this.#find(group, slot) !== undefined)
+          return discard(sameSlot(group, slot));
+        this.#claimedPaths.add(finalPath);
+        file.close(() => {
+          this.#options.disk.rename(path, finalPath, (renameError) => {
+            this.#claimedPaths.delete(finalPath);
+            if (renameError !== null) return this.reserve.recycle(path, () => done(renameError, undefined as never));
+            this.#add(snapshot);
+            // Do not reserve space for the next snapshot yet: the replica must install this one soon,
+            // because its peers keep the entries after it only for some seconds.
+            this.removeOlder(() => done(null, head));
+          });
         });
       });
     });
   }
 
-  retain(group: number, slot: number): () => void {
-    const snapshot = this.#snapshots.get(group)?.find((one) => one.head.slot === slot);
-    if (snapshot === undefined) return () => undefined;
-    snapshot.readers += 1;
-    let released = false;
-    return () => {
-      if (released) return;
-      released = true;
-      snapshot.readers -= 1;
-    };
-  }
-
-  adopt(file: DiskFile, group: number, slot: number, done: Done<SnapshotHead>): void {
-    const { path, bytes } = file;
-    const discard = (error: QuorateError): void => {
-      this.reserve.discard(file, bytes, () => done(error, undefined as never));
-    };
-    readSnapshotFile(
-      file,
-      this.#options.cluster,
-      () => undefined,
-      (readError, head) => {
-        if (readError !== null) return discard(readError);
-        if (head.group !== group || head.slot !== slot) return discard(misnamedSnapshot(path, head));
-        file.sync((syncError) => {
-          if (syncError !== null) return discard(syncError);
-          file.close(() => {
-            this.#options.disk.rename(path, snapshotPath(group, slot), (renameError) => {
-              // Do not reserve space for the next snapshot yet: the replica must install this one soon,
-              // because its peers keep the entries after it only for some seconds.
-              if (renameError === null) this.#addNewest(head, bytes, () => done(null, head));
-              else this.reserve.recycle(path, () => done(renameError, undefined as never));
-            });
-          });
-        });
-      },
-    );
-  }
-
   remove(group: number, done: Done): void {
-    this.#snapshots.delete(group);
+    for (const byGroup of [this.#snapshots, this.#kept.state, this.#kept.restore]) byGroup.delete(group);
     this.reserve.forget(group);
     this.#options.disk.list(SNAPSHOT_FOLDER, (error, names) => {
       if (error !== null) return done(error, undefined);
       const paths = names.filter((name) => groupOfFile(name) === group).map((name) => `${SNAPSHOT_FOLDER}/${name}`);
       for (const path of paths) this.#damaged.delete(path);
-      runInOrder(paths, (path, next) => this.#options.disk.remove(path, next), done);
+      // The newest file goes first, so that none is left without those on which it builds.
+      runInOrder(paths.reverse(), (path, next) => this.#options.disk.remove(path, next), done);
     });
   }
 
@@ -318,27 +414,42 @@ class FolderSnapshots implements Snapshots {
    * are complete.
    */
   removeOlder(done: () => void): void {
-    const older: StoredSnapshot[] = [];
+    const older: Snapshot[] = [];
     for (const [group, snapshots] of this.#snapshots) {
       const newest = snapshots.at(-1);
-      const remaining = snapshots.filter((one) => one === newest || one.readers > 0);
-      older.push(...snapshots.filter((one) => !remaining.includes(one)));
-      this.#snapshots.set(group, remaining);
-    }
-    this.#removeDamaged(() => {
-      runInOrder(
-        older,
-        ({ head, bytes }, next) => {
-          this.reserve.recycle(snapshotPath(head.group, head.slot), (error) => {
-            // If the group has left meanwhile, its files are gone.
-            const isCovered = (this.latest(head.group)?.slot ?? 0) > head.slot;
-            if (error !== null && isCovered) this.addSnapshot(head, bytes);
-            next(null, undefined);
-          });
-        },
-        done,
+      if (snapshots.length <= (newest?.files.length ?? 0)) continue;
+      const read = [
+        newest,
+        this.#kept.state.get(group),
+        this.#kept.restore.get(group),
+        ...snapshots.filter(({ readers }) => readers > 0),
+      ];
+      const needed = new Set(read.flatMap((one) => one?.chain ?? []));
+      older.push(...snapshots.filter((one) => !needed.has(one)).reverse());
+      this.#snapshots.set(
+        group,
+        snapshots.filter((one) => needed.has(one)),
       );
-    });
+    }
+    this.#removeDamaged(() =>
+      runInOrder(older, (snapshot, next) => this.#dispose(snapshot, () => next(null, undefined)), done),
+    );
+  }
+
+  #dispose(snapshot: Snapshot, done: () => void): void {
+    const { group, slot } = snapshot.head;
+    const path = snapshotPath(group, slot);
+    const end: Done = (error) => {
+      // If the group has left meanwhile, its files are gone.
+      if (error !== null && (this.latest(group)?.slot ?? 0) > slot) {
+        if (snapshot.hasRows) this.#damaged.add(path);
+        else this.#add(snapshot);
+      }
+      done();
+    };
+    if (this.newest(group)?.hasRows !== true) this.reserve.recycle(path, end);
+    else if (snapshot.previous === null) this.#rowCheckpoints.sharedReserve.recycle(path, end);
+    else this.#options.disk.remove(path, end);
   }
 
   /** Removes the damaged snapshots that the newest snapshot of their group covers. */
@@ -346,10 +457,7 @@ class FolderSnapshots implements Snapshots {
     const covered: string[] = [];
     for (const path of this.#damaged) {
       const { group, slot } = parseSnapshotName(path.slice(SNAPSHOT_FOLDER.length + 1))!;
-      const newestSlot = this.latest(group)?.slot ?? 0;
-      // If the slots are equal, an intact file has replaced the damaged one under the same name.
-      if (newestSlot === slot) this.#damaged.delete(path);
-      else if (newestSlot > slot) covered.push(path);
+      if ((this.latest(group)?.slot ?? 0) > slot && !this.#claimedPaths.has(path)) covered.push(path);
     }
     runInOrder(
       covered,
@@ -363,19 +471,40 @@ class FolderSnapshots implements Snapshots {
     );
   }
 
-  #withFile(
-    path: string,
-    use: (error: QuorateError | null, file: DiskFile, close: (then: () => void) => void) => void,
-  ): void {
-    this.#options.disk.open(path, (error, file) => {
-      use(error, file, (then) => {
-        if (error !== null) return then();
-        file.close(() => {
-          then();
-        });
-      });
-    });
+  #find(group: number, slot: number): Snapshot | undefined {
+    return this.#snapshots.get(group)?.find((one) => one.head.slot === slot);
   }
+
+  #add(snapshot: Snapshot): void {
+    const { group, slot } = snapshot.head;
+    const snapshots = this.#snapshots.get(group) ?? [];
+    this.#damaged.delete(snapshotPath(group, slot));
+    if (snapshots.some((one) => one.head.slot === slot)) return;
+    snapshots.push(snapshot);
+    snapshots.sort((left, right) => left.head.slot - right.head.slot);
+    this.#snapshots.set(group, snapshots);
+  }
+
+  #addFault(file: string, error: QuorateError): void {
+    this.faults.push({ file, offset: Number(error.detail["offset"] ?? 0), why: "the snapshot is damaged" });
+  }
+
+  /** Listing the folder only makes `done` run in a later turn, as in all other cases. The list itself is not used. */
+  #later(done: (error: QuorateError | null) => void): void {
+    this.#options.disk.list(SNAPSHOT_FOLDER, done);
+  }
+}
+
+function retain(snapshot: Snapshot | null): () => void {
+  if (snapshot !== null) snapshot.readers += 1;
+  return () => {
+    if (snapshot !== null) snapshot.readers -= 1;
+    snapshot = null;
+  };
+}
+
+function sameSlot(group: number, slot: number): QuorateError {
+  return new QuorateError("TOO_STALE", "not-applied", `group ${group} is getting another snapshot of slot ${slot}`);
 }
 
 function misnamedSnapshot(path: string, head: SnapshotHead): QuorateError {

@@ -19,6 +19,9 @@ import { checkDefinitions } from "./definitions.ts";
 import { digestReply, digestStep } from "../contract/digest.ts";
 import { EFFECTS_MACHINE, type EffectsCommand } from "../system/effects/messages.ts";
 import { OldLog } from "./first-release/log.ts";
+import { ComposedRows } from "./log-rows.ts";
+import type { LogRows } from "../contract/rows/row-machine.ts";
+import { type RowFiles, ROWS_MISSING } from "../contract/rows/stored-rows.ts";
 import { nextLogTimeMs } from "../contract/log-time.ts";
 import {
   type BatchPlace,
@@ -103,6 +106,7 @@ class ComposedMachine implements Composite {
   readonly #table: SessionTable;
   readonly #activeMachines: ActiveMachines;
   readonly #calls: MachineCalls;
+  readonly #rows: ComposedRows;
   /** Has the state until the first activations, if the first release began the log. */
   #oldLog: OldLog | null = null;
   /** The command of `RANGES_MACHINE` that runs now, or has failed. */
@@ -123,6 +127,8 @@ class ComposedMachine implements Composite {
     this.#table = machines.table;
     this.limits = namedLimits([{ name: SESSION_MACHINE, limits: machines.table.limits }, ...definitions]);
     this.#activeMachines = machines;
+    const imageWithoutRows = (): Image => compositeImage(this, machines, this.#noteImageFault);
+    this.#rows = new ComposedRows(machines, this.#calls, imageWithoutRows, this.#noteImageFault);
     this.revision = position.revision;
     this.logTimeMs = position.logTimeMs;
     this.digest = position.digest;
@@ -153,6 +159,10 @@ class ComposedMachine implements Composite {
     return this.#settings.onlyIfPresent;
   }
 
+  get rows(): LogRows | null {
+    return this.#activeMachines.rowTables.length === 0 ? null : this.#rows;
+  }
+
   step(batch: Uint8Array, reply: OnReply, place: BatchPlace = NOWHERE): void {
     const { logTimeMs, commands, activations } = decodeBatch(batch);
     this.logTimeMs = nextLogTimeMs(this.logTimeMs, logTimeMs);
@@ -169,11 +179,13 @@ class ComposedMachine implements Composite {
       for (const activation of remaining) this.#activate(activation);
       if (this.#activeMachines.hasLostAll) this.#notifyOfLoss(0, true);
       this.#clockStep();
+      this.#calls.requireRows();
       const failure = this.#calls.takePostponed();
       if (failure !== null) throw this.#resumable(failure, () => this.#applyCommands(commands, reply));
       this.#applyCommands(commands, reply);
       for (const { machine } of this.#activeMachines.all) machine.forgetUndo?.();
     } catch (thrown) {
+      this.#calls.requireRows();
       throw this.#calls.takePostponed() ?? thrown;
     } finally {
       replay.isInherited = false;
@@ -254,8 +266,8 @@ class ComposedMachine implements Composite {
       try {
         dueMs = Math.min(dueMs, ignoreRejection(machine.dueMs?.() ?? Infinity));
       } catch (error) {
-        // Outside of a step, even a lack of stack changes nothing.
-        this.#noteFault(definition.name, "dueMs", error);
+        // Outside of a step, even a lack of stack changes nothing. The host reports a damaged block.
+        if (error !== ROWS_MISSING) this.#noteFault(definition.name, "dueMs", error);
       }
     }
     return dueMs;
@@ -269,7 +281,7 @@ class ComposedMachine implements Composite {
   }
 
   image(): Image {
-    return compositeImage(this, this.#oldLog ?? this.#activeMachines, this.#noteImageFault);
+    return compositeImage(this, this.#oldLog ?? this.#activeMachines, this.#noteImageFault, this.#rows.tables);
   }
 
   freezeMachines(all: boolean): readonly FrozenMachine[] {
@@ -279,7 +291,8 @@ class ComposedMachine implements Composite {
       .map((active) => ({
         name: active.definition.name,
         image: createFaultReportingImage(active, this.#noteImageFault),
-        parts: active.machine.parts?.() ?? null,
+        parts: this.#rows.isWhole ? (active.machine.parts?.() ?? null) : null,
+        sums: this.#rows.freezeSums(active),
       }));
     if (!all) return machines;
     const { versions, timeline, locksFromMs } = this.#activeMachines;
@@ -297,13 +310,18 @@ class ComposedMachine implements Composite {
   }
 
   restore(): Restore<Composite> {
+    return this.restoreOver(null);
+  }
+
+  restoreOver(files: RowFiles | null): Restore<Composite> {
     const definitions = this.#definitions;
     const settings = this.#settings;
     const machines = new ActiveMachines(definitions, new SessionTable(this.#table.limits), settings.group);
     const oldLog = this.#createOldLog(machines.table);
-    return compositeRestore(machines, oldLog, (position) => {
+    return compositeRestore(machines, oldLog, (position, tableCount) => {
       const restored = new ComposedMachine(definitions, settings, machines, position);
       if (oldLog.all.length > 0) restored.#oldLog = oldLog;
+      restored.#rows.endRestore(files, tableCount);
       return restored;
     });
   }
@@ -330,6 +348,7 @@ class ComposedMachine implements Composite {
             );
         throw thrown;
       }
+      this.#calls.requireRows();
       const failure = this.#calls.takePostponed();
       if (failure !== null) throw this.#resumable(failure, () => this.#reply(settlement, commands.slice(index), reply));
       this.digest = digestReply(this.digest, command.request, settlement);
@@ -374,6 +393,7 @@ class ComposedMachine implements Composite {
     try {
       applyRest();
     } catch (thrown) {
+      this.#calls.requireRows();
       throw this.#calls.takePostponed() ?? thrown;
     } finally {
       this.#calls.end();

@@ -27,6 +27,8 @@ import { unencodableState } from "../contract/refusals.ts";
 import type { Session, SessionTable } from "../session/table.ts";
 import type { Image, Restore } from "../contract/state-machine.ts";
 import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
+import type { RowTable } from "../contract/rows/row-table.ts";
+import { encodeRowRecords, RowRecordReader } from "./row-records.ts";
 
 /**
  * An image contains the state of a log's machines and sessions as bytes. It is a list of records
@@ -35,6 +37,7 @@ import { MACHINE_NAME_LENGTH_MAX, VERSION_MAX } from "../contract/versions.ts";
  * - the head
  * - for each session, by ascending id: the session, then its settlements by ascending number
  * - for each machine: the chunks of its image, then an empty record
+ * - for each table whose rows are apart from these images: see `row-records.ts`
  *
  * If you change this layout, raise the version of the machine "session" (`SESSION_SUPPORT`), which
  * is part of every log.
@@ -104,6 +107,16 @@ export function machinesInHeadRecord(bytes: Uint8Array): readonly (readonly [nam
   return machines;
 }
 
+/** Returns how many of the records of an image come before its rows. */
+export function countRecordsBeforeRows(records: readonly Uint8Array[]): number {
+  const [, , , , , sessionCount, machines] = decodeHead(records[0]!);
+  let count = 1;
+  for (let left = sessionCount; left > 0; left--) count += 1 + decodeRecord(sessionCodec, records[count]!)[6];
+  for (let left = machines.filter(([name]) => name !== SESSION_MACHINE).length; left > 0; count++)
+    if (records[count]!.length === 0) left--;
+  return count;
+}
+
 type SessionTuple = readonly [
   id: number,
   nonce: number,
@@ -144,6 +157,7 @@ export function compositeImage(
   machines: Pick<ActiveMachines, "table" | "versions" | "all"> &
     Partial<Pick<ActiveMachines, "timeline" | "locksFromMs" | "hasLostAll">>,
   onFault: (machine: string, error: unknown) => void,
+  rowTables: readonly RowTable[] = [],
 ): Image {
   const { revision, logTimeMs, digest } = position;
   const { table, versions, all, timeline = 0, locksFromMs = 0, hasLostAll = false } = machines;
@@ -154,8 +168,13 @@ export function compositeImage(
     timeline === 0
       ? headCodec.encode([IMAGE_FORMAT, ...items])
       : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
-  return recordImage(encodeRecords(headRecord, sessions, images), () => {
-    for (const image of images) image.release();
+  const tables = rowTables.map((each) => ({ name: each.name, ...each.freezeAll() }));
+  function* encodeAll(): Generator<Uint8Array, void> {
+    yield* encodeRecords(headRecord, sessions, images);
+    for (const { name, rows } of tables) yield* encodeRowRecords(name, rows);
+  }
+  return recordImage(encodeAll(), () => {
+    for (const frozen of [...images, ...tables]) frozen.release();
   });
 }
 
@@ -220,17 +239,25 @@ function* encodeRecords(
 export function compositeRestore<M>(
   machines: ActiveMachines,
   oldLog: OldLog,
-  finish: (position: LogPosition) => M,
+  finish: (position: LogPosition, tableCount: number) => M,
 ): Restore<M> {
   const reader = new ImageReader(machines, oldLog);
   return recordRestore(
     (record) => reader.readRecord(record),
-    () => finish(reader.end()),
+    () => finish(reader.end(), reader.rows.tableCount),
   );
 }
 
 /** Reads the records in order, and keeps track of which kind of record must come next. */
 class ImageReader {
+  readonly rows: RowRecordReader = new RowRecordReader((name) => {
+    const table = this.#machines.rowTables[this.rows.tableCount];
+    if (table?.name !== name) throw corruptImage("something follows its last machine");
+    const { memory } = table;
+    // A row that must stay in memory is also in the image of its machine.
+    const known = memory.keys().clone();
+    return (key, value) => void (known.get(key) === undefined && memory.load(key, value));
+  });
   readonly #machines: ActiveMachines;
   readonly #oldLog: OldLog;
   readonly #table: SessionTable;
@@ -260,6 +287,7 @@ class ImageReader {
     if (this.#position === null || this.#sessionsLeft > 0 || this.#settlementsLeft > 0 || this.#sections.length > 0) {
       throw corruptImage("it is incomplete");
     }
+    if (this.rows.isWithinTable) throw corruptImage("it ends among its rows");
     return this.#position;
   }
 
@@ -307,7 +335,7 @@ class ImageReader {
 
   #readMachine(bytes: Uint8Array): void {
     const section = this.#sections[0];
-    if (section === undefined) throw corruptImage("something follows its last machine");
+    if (section === undefined) return this.rows.read(bytes);
     try {
       if (bytes.length > 0) {
         section.restore.push(bytes);

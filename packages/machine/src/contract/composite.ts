@@ -1,6 +1,8 @@
 import type { Code, RequestId } from "@quorate/base";
 import type { Activation } from "./batch.ts";
 import type { BatchPlace } from "./machine-calls.ts";
+import type { LogRows, RowSums } from "./rows/row-machine.ts";
+import type { RowFiles } from "./rows/stored-rows.ts";
 import type { Image, Restore, StateHistory, Watcher } from "./state-machine.ts";
 
 /**
@@ -43,6 +45,8 @@ export interface FrozenMachine {
   readonly image: Image;
   /** See `StateMachine.parts`; null if the machine has none. */
   readonly parts: Iterable<readonly [key: string, bytes: Uint8Array]> | null;
+  /** Stands for the rows that `image` leaves out. */
+  readonly sums?: RowSums | undefined;
 }
 
 /**
@@ -113,6 +117,10 @@ export interface Composite {
    * when it replaces this composite.
    */
   restore(): Restore<Composite>;
+  /** Like `restore`, for an image without its rows. The new composite reads them from `files` when it needs them. */
+  restoreOver?(files: RowFiles): Restore<Composite>;
+  /** Lets a host keep the rooms and keyspaces on disk; null or absent if this state must stay in memory. */
+  readonly rows?: LogRows | null;
   /** The machines and versions that this program supports. A node announces them to its peers. */
   readonly machines: readonly SupportedMachine[];
   /**

@@ -1,4 +1,5 @@
 import { describeThrown, isResourceFailure, nameRequest, QuorateError, type RequestId } from "@quorate/base";
+import { type RowFiles, UnreadableRows } from "./rows/stored-rows.ts";
 
 /** The functions of a machine that a log calls. */
 export const CALL_KINDS = [
@@ -99,6 +100,7 @@ export class MachineCalls {
   #count = 0;
   #postponed: CallFailure[] = [];
   skipped: readonly number[] = [];
+  rowFiles: Pick<RowFiles, "failure"> | null = null;
 
   constructor(group: number, tracer: CallTracer | null) {
     this.#tracer = tracer;
@@ -119,6 +121,7 @@ export class MachineCalls {
 
   /** Begins the next call of the batch. Returns false if it must be skipped. */
   begin(machine: string, during: MachineCall["during"], key: string, request: RequestId | null): boolean {
+    this.requireRows();
     this.#enter(++this.#count, machine, during, key, request);
     return this.skipped.length === 0 || !this.skipped.includes(this.#count);
   }
@@ -155,7 +158,14 @@ export class MachineCalls {
 
   /** Throws a `CallFailure` for the current call if `error` cannot become its result. */
   refuseResourceFailure(error: unknown): void {
+    this.requireRows();
     if (isResourceFailure(error)) throw new CallFailure(this.#call, error);
+  }
+
+  /** Machines catch errors in many places, so the log checks for itself that all rows could be read (rule 57). */
+  requireRows(): void {
+    if (this.rowFiles !== null && this.rowFiles.failure !== null)
+      throw new UnreadableRows(this.rowFiles.failure, this.#count);
   }
 
   #enter(index: number, machine: string, during: MachineCall["during"], key: string, request: RequestId | null): void {

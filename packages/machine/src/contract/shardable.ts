@@ -1,4 +1,5 @@
 import type { Span } from "@quorate/ranges";
+import type { RowMachine } from "./rows/row-machine.ts";
 import type { At, Shape } from "./shape.ts";
 
 /** Routing keys that a command uses. */
@@ -52,6 +53,8 @@ export interface Shardable<S extends Shape> {
   importSpan(span: Span, exported: Uint8Array, at: At): void;
   /** Deletes the keys of a span that another group owns now. Must not fail. */
   dropSpan(span: Span, forward: Forward, at: At): void;
+  /** Rooms and keyspaces have this, and so may be larger than the memory. It is not for other machines. */
+  readonly rows?: RowMachine;
 }
 
 /**

@@ -22,8 +22,10 @@ export const SESSION_MACHINE = "session";
  *   Clock steps complete a compaction of the key-value store.
  * - 4: Keyspaces take `compact`, and rooms are imported in pieces. A parameter of a reducer with a literal
  *   default gets no `room`.
+ * - 5: In keyed groups, the images of rooms and keyspaces leave their rows out, which may be on disk. Audits
+ *   compare sums of them. Replaced values count against the limit of the history of keyspaces.
  */
-export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 4 };
+export const SESSION_SUPPORT: SupportedMachine = { name: SESSION_MACHINE, versionMin: 1, versionMax: 5 };
 /** The first version of "session" in which the log calls `StateMachine.advanceFor`. */
 export const ADVANCES_FOR_COMMANDS_SINCE = 2;
 

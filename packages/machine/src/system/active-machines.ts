@@ -1,4 +1,5 @@
 import { type QuorateError, refuseAsync } from "@quorate/base";
+import { MAIN_GROUP } from "@quorate/ranges";
 import type { SupportedMachine } from "../contract/composite.ts";
 import { DATE_MACHINE } from "./date/date-machine.ts";
 import type { LogDate } from "./date/due-dates.ts";
@@ -6,6 +7,8 @@ import type { EffectsMachine } from "./effects/effects-machine.ts";
 import { EFFECTS_MACHINE } from "./effects/messages.ts";
 import { RANGES_MACHINE } from "./transactions/commands.ts";
 import type { RangesState } from "./transactions/ranges-state.ts";
+import { ROWS_SINCE } from "../contract/rows/row-machine.ts";
+import type { RowTable } from "../contract/rows/row-table.ts";
 import type { Shardable } from "../contract/shardable.ts";
 import { readWholeImage } from "../contract/record-image.ts";
 import { noMachine, unusableMachine } from "../contract/refusals.ts";
@@ -68,6 +71,8 @@ export class ActiveMachines implements MachineContext {
   readonly versions: Map<string, number> = new Map<string, number>();
   /** The machines, in the order in which they handle clock steps and ended sessions. */
   readonly all: ActiveMachine[] = [];
+  /** The tables whose rows are apart from the images of their machines, in the order of `all`. */
+  readonly rowTables: RowTable[] = [];
   readonly table: SessionTable;
   readonly group: number;
   /** The state of `RANGES_MACHINE`; null if the log does not have it. */
@@ -157,6 +162,7 @@ export class ActiveMachines implements MachineContext {
     const definition = this.#definitions.get(name);
     if (definition === undefined) {
       this.versions.set(name, version);
+      this.#setRowsApart();
       return null;
     }
     const restore = definition.restore(this, version);
@@ -176,6 +182,7 @@ export class ActiveMachines implements MachineContext {
     this.versions.set(name, version);
     const active = this.#byName.get(name);
     if (active !== undefined) active.version = version;
+    this.#setRowsApart();
     return active;
   }
 
@@ -212,5 +219,17 @@ export class ActiveMachines implements MachineContext {
     if (definition.name === EFFECTS_MACHINE) this.outbox = machine as unknown as EffectsMachine;
     if (definition.name === RANGES_MACHINE && "join" in machine)
       this.ranges = (machine.join as (log: this) => RangesState)(this);
+    this.#setRowsApart();
+  }
+
+  #setRowsApart(): void {
+    if (this.group === MAIN_GROUP || (this.versions.get(SESSION_MACHINE) ?? 0) < ROWS_SINCE) return;
+    for (const { definition, shardable } of this.all) {
+      for (const [name, table] of Object.entries(shardable?.rows?.tables ?? {})) {
+        if (table.isApart) continue;
+        table.name = `${definition.name}@${name}`;
+        this.rowTables.push(table);
+      }
+    }
   }
 }

@@ -7,6 +7,7 @@ const LOG_FOLDER = "wal/";
 /** Passes all calls on to another disk, and measures how long durable writes to the log take. */
 export class ObservedDisk implements Disk {
   readonly syncs: Histogram = new Histogram();
+  readonly readNow: Disk["readNow"];
   readonly #disk: Disk;
   #unfinishedWrites = 0;
   /**
@@ -19,6 +20,7 @@ export class ObservedDisk implements Disk {
 
   constructor(disk: Disk) {
     this.#disk = disk;
+    this.readNow = disk.readNow?.bind(disk);
   }
 
   /**

@@ -54,7 +54,7 @@ export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapsho
     const snapshots: SavedSnapshot[] = [];
     for (const part of await promiseOf<readonly SavedPart[]>((done) => readSavedNotes(openedFile, done))) {
       const chunks: Uint8Array[] = [];
-      const keep = onSnapshot === undefined ? (): void => undefined : (chunk: Uint8Array) => void chunks.push(chunk);
+      const keep = onSnapshot === undefined ? null : (chunk: Uint8Array) => void chunks.push(chunk);
       const snapshot = await promiseOf<SavedSnapshot>((done) => readSavedSnapshot(openedFile, part, keep, done));
       snapshots.push(snapshot);
       await onSnapshot?.(snapshot, chunks);

@@ -2,12 +2,14 @@ import { asKnobs } from "@quorate/base";
 import {
   type At,
   type Draft,
+  DueTable,
   type Forward,
   type Image,
   type MachineContext,
   type MachineDefinition,
   type Measured,
   refuse,
+  type RowMachine,
   type Shardable,
   type StateHistory,
   type StateMachine,
@@ -16,7 +18,7 @@ import {
 import { hasKey, isOneKey, ROUTING_END, type Span } from "@quorate/ranges";
 import type { Command, Result, WatchRequest } from "../../machine/command.ts";
 import { History } from "../../machine/history.ts";
-import { KvRestore } from "../../machine/image.ts";
+import { createImageWithoutKeys, KvRestore } from "../../machine/image.ts";
 import { countBytes, type KeyState } from "../../machine/key-state.ts";
 import { KV_LIMITS, type KvLimits } from "../../machine/limits.ts";
 import { KvMachine } from "../../machine/machine.ts";
@@ -36,6 +38,7 @@ import {
   type TenantsAnswer,
 } from "./messages.ts";
 import { toReason } from "./refusal-reason.ts";
+import { describeRows } from "./rows.ts";
 import { spansOfCommand, spansOfQuery } from "./spans.ts";
 import { decodeStates, encodeStates, listParts } from "./state-lists.ts";
 import { KeyspaceWatcher } from "./watcher.ts";
@@ -73,9 +76,14 @@ export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDef
     logVersionFor: ({ kind }) => (kind === "compact" ? COMPACTS_SINCE : 1),
     codecs: keyspaceCodecs,
     limits,
-    create: (context) => new KeyspaceMachine(new Store(), new History(limits), limits, context),
+    create: (context) => new KeyspaceMachine(new Store(new DueTable()), new History(limits), limits, context),
     restore: (context) =>
-      new KvRestore(limits, (store, history) => new KeyspaceMachine(store, history, limits, context)),
+      new KvRestore(
+        limits,
+        (store, history) => new KeyspaceMachine(store, history, limits, context),
+        undefined,
+        new Store(new DueTable()),
+      ),
     sharding: {
       spansOfCommand,
       spansOfQuery,
@@ -87,6 +95,7 @@ export function keyspaceMachine(given: Partial<KeyspaceLimits> = {}): MachineDef
 }
 
 class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<KeyspaceShape> {
+  readonly rows: RowMachine;
   readonly #store: Store;
   readonly #history: History;
   readonly #limits: KeyspaceLimits;
@@ -106,6 +115,8 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     this.#step = new Step(store, history, limits, context, 1);
     this.#watches = new Watches(history, limits.progressIntervalRevisions);
     this.#kv = new KvMachine(store, history, limits, context, this.#step, this.#watches);
+    this.rows = describeRows({ store, limits, shardable: this, reservedKeys: () => this.#reservedKeys() });
+    history.limitsHeldBytes = () => store.rows!.isApart;
   }
 
   apply(command: Command, at: At): Result {
@@ -164,7 +175,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
   }
 
   image(): Image {
-    return this.#kv.image();
+    return this.#store.rows!.isApart ? createImageWithoutKeys(this.#store, this.#history) : this.#kv.image();
   }
 
   parts(): Iterable<readonly [key: string, bytes: Uint8Array]> {
@@ -262,7 +273,7 @@ class KeyspaceMachine implements StateMachine<KeyspaceShape>, Shardable<Keyspace
     const span = this.#context.ranges?.clipToReadable(KEYSPACE_MACHINE, { from, end }, descending) ?? { from, end };
     const { entries, count, next } = collectPage(
       this.#store.statesIn(span, "", descending),
-      limit,
+      Math.min(limit || Infinity, this.#store.rows!.pageRowsMax),
       flags,
       this.#limits,
     );

@@ -1,7 +1,7 @@
 /** The bytes of staged changes and of exports: a format number, a log time, a count, and that many keys with states. */
 import { copyOf } from "@quorate/base";
 import { ByteReader, ByteWriter } from "../../machine/bytes.ts";
-import { readState, writeState } from "../../machine/image.ts";
+import { readState, writeState } from "../../machine/key-row.ts";
 import type { KeyState } from "../../machine/key-state.ts";
 
 const FORMAT = 1;

@@ -1,9 +1,11 @@
-import { CallFailure, type Composite, SESSION_MACHINE } from "@quorate/machine";
+import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
 import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
+import type { SnapshotRows } from "../../rows/snapshot-rows.ts";
 import type { Applier } from "../applier.ts";
 import type { MembershipHistory } from "../membership-history.ts";
 import type { OutputDispatcher } from "../output-dispatcher.ts";
 import type { ReplicaContext } from "../replica-context.ts";
+import type { StoredRows } from "../stored-rows.ts";
 import type { SkipAgreement } from "./skip-agreement.ts";
 
 /** From this version of "session" on, all members follow rule 28. */
@@ -19,15 +21,17 @@ const RETRY_MS_MAX = 60_000;
  * - `undecided`: this replica has renounced one of its calls.
  * - `torn`: one of its calls has failed, and the state must be rebuilt.
  * - `failed`: one of its calls has failed, and is retried later.
- * - `diverged`: the state differs from that of the peers (rule 29).
+ * - `diverged`: the state differs from that of the peers (rule 29), or its rows are damaged (rule 58).
+ * - `reading`: rows that it needs are being read from disk (rule 55).
  */
-export type Obstacle = "unconfirmed" | "undecided" | "torn" | "failed" | "diverged";
+export type Obstacle = "unconfirmed" | "undecided" | "torn" | "failed" | "diverged" | "reading";
 
 /** What `ApplyQueue` needs from its replica. */
 export interface ApplyQueueParts {
   readonly context: ReplicaContext;
   readonly applier: Applier;
   readonly agreement: SkipAgreement;
+  readonly storedRows: StoredRows;
   readonly dispatcher: OutputDispatcher;
   readonly membershipHistory: MembershipHistory;
   onFailure(failure: CallFailure): void;
@@ -81,6 +85,21 @@ export class ApplyQueue {
     this.#replacingTimeline = replaces ? this.#parts.context.timelineNumber() : null;
   }
 
+  /** Whether this replica must take no more commands for now, because its rows cannot follow them. */
+  get mustPause(): boolean {
+    const { applier, context } = this.#parts;
+    return Boolean(applier.composite.rows) && context.rowStore.isSavingBehind;
+  }
+
+  /** Whether it must take no more entries from its peers either. A group that does not wait for rows always may. */
+  get isBehind(): boolean {
+    return this.mustPause || (this.#isReading && this.#parts.context.rowStore.isApplyingBehind);
+  }
+
+  get #isReading(): boolean {
+    return Boolean(this.#parts.applier.composite.rows) && this.#parts.storedRows.isWaiting;
+  }
+
   add(chosen: readonly Entry[]): void {
     for (const entry of chosen) {
       if (entry.slot <= this.#parts.applier.appliedTo) continue;
@@ -101,6 +120,7 @@ export class ApplyQueue {
     const entry = this.next;
     if (entry?.kind !== "batch") return null;
     if (this.#parts.agreement.findUndecided(entry) !== undefined) return "undecided";
+    if (this.#isReading) return "reading";
     if (this.failure === null) return this.#mayRun(entry) ? null : "unconfirmed";
     const skipped = this.#parts.agreement.skippedIn(entry.slot);
     if (!skipped.includes(this.failure.call.index) && nowMs < this.retryAtMs) return "failed";
@@ -117,14 +137,22 @@ export class ApplyQueue {
    * @throws what `Composite.step` throws, except for a `CallFailure`.
    */
   run(nowMs: number): boolean {
-    const { applier, agreement, onSkipped } = this.#parts;
+    const { applier, agreement, storedRows, onSkipped } = this.#parts;
     const appliedBefore = applier.appliedTo;
     while (this.canApply(nowMs)) {
       const entry = this.next!;
       const skipped = agreement.skippedIn(entry.slot);
+      const needsRows = applier.composite.rows?.isWhole === false && entry.kind === "batch" && !this.isTorn;
+      if (needsRows && (!storedRows.prefetch(entry) || this.isDiverged)) break;
       try {
-        applier.apply(entry, skipped, this.isTorn ? this.failure!.resume : null);
+        if (needsRows) storedRows.runStep(() => applier.apply(entry, skipped));
+        else applier.apply(entry, skipped, this.isTorn ? this.failure!.resume : null);
       } catch (thrown) {
+        if (thrown instanceof UnreadableRows) {
+          this.isTorn = true;
+          agreement.noteInterruption(entry.slot, thrown.callIndex);
+          break;
+        }
         if (!(thrown instanceof CallFailure)) throw thrown;
         this.#noteFailure(entry, thrown, nowMs);
         break;
@@ -133,12 +161,14 @@ export class ApplyQueue {
       if (skipped.length > 0) onSkipped(entry.slot);
       if (entry.kind === "members") this.#noteMembership(entry);
     }
+    if (this.#isReading) storedRows.prefetchAhead(this.#entries, this.#firstIndex + 1);
     return applier.appliedTo > appliedBefore;
   }
 
   /** Replaces a torn state by one that was rebuilt up to the entry before the next. */
-  replaceTorn(composite: Composite): void {
+  replaceTorn(composite: Composite, files: SnapshotRows | null = null): void {
     this.#parts.applier.rewind(composite);
+    if (composite.rows) this.#parts.storedRows.stateReplaced(files);
     this.isTorn = false;
   }
 

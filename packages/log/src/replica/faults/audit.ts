@@ -41,8 +41,13 @@ export class Audit {
   read(bytesMax: number): number {
     const bytesBefore = this.bytes;
     while (this.#unread.length > 0 && this.bytes - bytesBefore < bytesMax) {
-      const { name, image } = this.#unread[0]!;
+      const { name, image, sums } = this.#unread[0]!;
       try {
+        if (sums?.totals === null) {
+          this.bytes += sums.read(bytesMax);
+          this.#checksum = crc32c(sums.totals ?? new Uint8Array(0));
+          continue;
+        }
         const chunk = image.next(CHUNK_BYTES);
         if (chunk !== null) {
           this.#checksum = crc32c(chunk, this.#checksum);
@@ -55,6 +60,7 @@ export class Audit {
         if (!(thrown instanceof QuorateError)) throw thrown;
       }
       image.release();
+      sums?.release();
       this.#unread.shift();
       this.#checksum = 0;
     }
@@ -74,7 +80,10 @@ export class Audit {
 
   /** Frees the frozen state. */
   release(): void {
-    for (const { image } of this.#unread) image.release();
+    for (const { image, sums } of this.#unread) {
+      image.release();
+      sums?.release();
+    }
     for (const keys of this.#keys.values()) keys.release();
     this.#keys.clear();
   }

@@ -25,6 +25,21 @@ export function takesSnapshot({ group, node }: Where): QuorateError {
   return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
 }
 
+/** Creates the error for the operator of a replica that cannot read rows, and for its callers while no peer has them. */
+export function rowsLost({ group, node }: Where, damage: QuorateError): QuorateError {
+  const { file = "a file", offset = 0 } = damage.detail;
+  const words =
+    `group ${group} is halted on node ${node}: ${String(file)} cannot be read at offset ${String(offset)}, and its data is not in memory. ` +
+    `The replica takes a snapshot from a peer. If no replica of the group is intact, restore a backup. Check the disk of this node`;
+  return new QuorateError("LOG_CORRUPT", "not-applied", words, { group, node, file, offset }, null, damage);
+}
+
+/** Creates the error for the callers of a replica whose peers have got ahead while it waits for its disk. */
+export function readsStalled({ group, node }: Where): QuorateError {
+  const words = `node ${node} has been waiting for data of group ${group} from its disk for seconds: ask another node`;
+  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+}
+
 /** A call at which a replica has waited for too long. */
 export interface StuckCall extends Step {
   readonly code: Code;

@@ -3,7 +3,8 @@ import type { Composite } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import { logCorrupt, unreadableImage } from "../../errors.ts";
 import { Applier } from "../applier.ts";
-import { ImageReader } from "../image-reader.ts";
+import { readState } from "../image-reader.ts";
+import type { SnapshotRows } from "../../rows/snapshot-rows.ts";
 import type { ReplicaContext } from "../replica-context.ts";
 
 /** What to rebuild. */
@@ -18,26 +19,26 @@ export interface Rebuild {
 }
 
 /** Builds the state after `slotTo` anew from the newest snapshot and the log, as a restart would. */
-export function rebuildState(context: ReplicaContext, rebuild: Rebuild, done: Done<Composite>): void {
-  const { group, snapshots } = context;
-  const image = new ImageReader(rebuild.composite.restore());
-  snapshots.read(
-    group,
-    (chunk) => image.push(chunk),
-    (error, head) => {
-      if (error !== null) return done(error, undefined as never);
-      let applier: Applier;
-      try {
-        if (head === null && rebuild.firstImage !== null) image.push(rebuild.firstImage);
-        const composite = image.end();
-        applier = new Applier(composite, ignore, ignore);
-        if (head !== null) applier.replace(composite, head.slot, head.orderState);
-      } catch (thrown) {
-        return done(unreadableImage(group, head?.slot ?? 0, thrown), undefined as never);
-      }
-      replay(context, rebuild, applier, done);
-    },
-  );
+export function rebuildState(
+  context: ReplicaContext,
+  rebuild: Rebuild,
+  done: (error: QuorateError | null, composite: Composite, files: SnapshotRows | null) => void,
+): void {
+  const { group } = context;
+  readState(context, rebuild.composite, (error, head, image) => {
+    const end: Done<Composite> = (failure, composite) => done(failure, composite, image.files);
+    if (error !== null) return end(error, undefined as never);
+    let applier: Applier;
+    try {
+      if (head === null && rebuild.firstImage !== null) image.push(rebuild.firstImage);
+      const composite = image.end();
+      applier = new Applier(composite, ignore, ignore);
+      if (head !== null) applier.replace(composite, head.slot, head.orderState);
+    } catch (thrown) {
+      return end(unreadableImage(group, head?.slot ?? 0, thrown), undefined as never);
+    }
+    replay(context, rebuild, applier, end);
+  });
 }
 
 function replay(context: ReplicaContext, rebuild: Rebuild, applier: Applier, done: Done<Composite>): void {

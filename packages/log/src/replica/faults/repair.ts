@@ -1,6 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import { type CallFailure, type Composite, readWholeImage } from "@quorate/machine";
 import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
+import type { SnapshotRows } from "../../rows/snapshot-rows.ts";
 import type { FaultMessage, Progress } from "../../transport/fault-messages.ts";
 import type { Checkpoints } from "../checkpoints.ts";
 import type { Counters } from "../counters.ts";
@@ -11,7 +12,15 @@ import type { MembershipHistory } from "../membership-history.ts";
 import type { Watches } from "../watches.ts";
 import type { ApplyQueue, Obstacle } from "./apply-queue.ts";
 import { DifferenceSearch, readDetails, type SearchParts } from "./difference-search.ts";
-import { callFailed, type Difference, diverged, stuckAtCall, takesSnapshot } from "./halt-errors.ts";
+import {
+  callFailed,
+  type Difference,
+  diverged,
+  readsStalled,
+  rowsLost,
+  stuckAtCall,
+  takesSnapshot,
+} from "./halt-errors.ts";
 import { rebuildState } from "./rebuild-state.ts";
 import type { ReplayCheck } from "./replay-check.ts";
 import type { SkipAgreement } from "./skip-agreement.ts";
@@ -21,6 +30,8 @@ const ASK_MS_MIN = 100;
 const ASK_MS_MAX = 1_000;
 /** Requests wait this long for the replicas to agree on a skip. Then they are refused. */
 const PATIENCE_MS = 1_000;
+/** A replica that has waited this long for the rows of one entry leaves the requests to its peers. */
+const READ_PATIENCE_MS = 2_000;
 /** A peer that has not answered for this long is not asked for a snapshot. */
 const HEARD_MS_MAX = 3_000;
 const REBUILD_RETRY_MS_MAX = 60_000;
@@ -54,6 +65,8 @@ class Wait {
   /** The rulings that the peers were told last. */
   toldRulings: unknown = null;
   isReported = false;
+  /** Until then, the wait needs no turn. */
+  quietToMs = 0;
 
   constructor(appliedTo: number, nowMs: number, askAtMs: number) {
     this.appliedTo = appliedTo;
@@ -77,6 +90,8 @@ export class Repair {
   readonly #firstImage: Uint8Array | null;
   #wait: Wait | null = null;
   #search: DifferenceSearch | null = null;
+  /** Why rows of the state cannot be read; null if they can. */
+  #damage: QuorateError | null = null;
   #lastSkipSlot = 0;
   #isRebuilding = false;
   #rebuildAtMs = 0;
@@ -97,7 +112,9 @@ export class Repair {
   get dueMs(): number {
     const wait = this.#wait;
     if (wait === null) return Infinity;
-    return this.halt === null ? wait.sinceMs : Math.min(wait.askAtMs, this.#search?.dueMs ?? Infinity);
+    return this.halt === null
+      ? Math.max(wait.sinceMs, wait.quietToMs)
+      : Math.min(wait.askAtMs, this.#search?.dueMs ?? Infinity);
   }
 
   /** A halted replica leaves the leadership to a peer that can serve. */
@@ -157,6 +174,19 @@ export class Repair {
     context.wake();
   }
 
+  /** Halts this replica because it cannot read rows (rule 58). May be called within a step. */
+  rowsLost(error: QuorateError): void {
+    const { context, queue, watches, counters } = this.#parts;
+    if (queue.isDiverged) return;
+    queue.isDiverged = true;
+    this.#damage = rowsLost(context, error);
+    this.#wait = null;
+    watches.closeAll();
+    counters.add("rows-lost");
+    context.report(this.#damage);
+    context.wake();
+  }
+
   snapshotInstalled(): void {
     const { queue, audits, digests, applier, counters } = this.#parts;
     if (queue.isDiverged || queue.failure !== null) counters.add("repairs");
@@ -164,6 +194,7 @@ export class Repair {
     audits.reset();
     digests.reset(applier.appliedTo, applier.composite.digest);
     this.#search = null;
+    this.#damage = null;
   }
 
   receive(from: Sender, message: FaultMessage): void {
@@ -196,9 +227,14 @@ export class Repair {
     const waitsForDisk = obstacle === "unconfirmed" && queue.isMemberAt(queue.next!);
     const wait = (this.#wait ??= new Wait(applier.appliedTo, nowMs, waitsForDisk ? nowMs + ASK_MS_MIN : nowMs));
     if (waitsForDisk && nowMs < wait.askAtMs) return;
+    wait.quietToMs = obstacle === "reading" ? wait.sinceMs + READ_PATIENCE_MS : 0;
+    if (nowMs < wait.quietToMs) return;
     this.#ask(wait, nowMs);
     if (waitsForDisk) return;
-    if (obstacle === "diverged") this.#handleDivergence(wait, nowMs);
+    if (this.#damage !== null) this.#handleDamage(wait, this.#damage, nowMs);
+    else if (obstacle === "diverged") this.#handleDivergence(wait, nowMs);
+    else if (obstacle === "reading")
+      this.halt = this.#canPeerLead(wait, nowMs) ? readsStalled(this.#parts.context) : null;
     else if (obstacle !== "unconfirmed" || nowMs - wait.sinceMs >= PATIENCE_MS)
       this.#handleStuckEntry(wait, obstacle, nowMs);
     const { view, context, engine } = this.#parts;
@@ -217,6 +253,7 @@ export class Repair {
     return voters.some(({ node }) => {
       const peer = wait.peers.get(node);
       if (peer === undefined || peer.progress.divergedAt > 0 || nowMs - peer.heardMs >= HEARD_MS_MAX) return false;
+      if (this.#damage !== null) return peer.progress.appliedTo >= wait.appliedTo;
       if (divergedAt === 0) return peer.progress.appliedTo > wait.appliedTo;
       // A peer without a majority may be about to halt, too.
       return peer.progress.agreedTo >= divergedAt || peer.heardMs - wait.sinceMs >= 2 * PATIENCE_MS;
@@ -273,7 +310,8 @@ export class Repair {
       appliedTo,
       ranFrom: Math.max(checkpoints.restoredTo, this.#lastSkipSlot),
       failedIndex: agreement.failedIndexIn(appliedTo + 1),
-      divergedAt: this.#search?.difference.slotTo ?? 0,
+      // Any later state repairs damage, so it claims the earliest slot.
+      divergedAt: this.#search?.difference.slotTo ?? (this.#damage === null ? 0 : 1),
       agreedTo: context.isTrusted ? appliedTo : audits.agreedTo,
       rulings: agreement.durableRulings,
     });
@@ -290,6 +328,17 @@ export class Repair {
     if (!search.isComplete) return;
     this.#report(wait);
     this.#wantSnapshot(wait, nowMs, ({ agreedTo }) => agreedTo >= search.difference.slotTo);
+  }
+
+  /** Unlike a divergence, damage needs no majority to say which state is right. */
+  #handleDamage(wait: Wait, damage: QuorateError, nowMs: number): void {
+    const { context, view, agreement, applier, queue } = this.#parts;
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    const hasSource = this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo > wait.appliedTo);
+    const mayFindSource = view.otherMembers.length > 0 && nowMs - wait.sinceMs < PATIENCE_MS;
+    this.halt = hasSource || mayFindSource ? takesSnapshot(context) : damage;
+    // The error may have passed.
+    if (!hasSource && !mayFindSource) this.#rebuild(nowMs);
   }
 
   #handleStuckEntry(wait: Wait, obstacle: Obstacle, nowMs: number): void {
@@ -362,25 +411,33 @@ export class Repair {
     if (this.#isRebuilding || nowMs < this.#rebuildAtMs) return;
     const { context, inbox, applier, queue, agreement } = this.#parts;
     const { composite, appliedTo: slotTo } = applier;
-    const isWanted = (): boolean => !inbox.isClosed && queue.isTorn && applier.appliedTo === slotTo;
+    const isWanted = (): boolean =>
+      !inbox.isClosed && (queue.isTorn || this.#damage !== null) && applier.appliedTo === slotTo;
     const skippedIn = (slot: number): readonly number[] => agreement.skippedIn(slot);
     this.#isRebuilding = true;
-    rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, (error, rebuilt) =>
+    const finish = (error: QuorateError | null, rebuilt: Composite, files: SnapshotRows | null): void =>
       inbox.add(() => {
         this.#isRebuilding = false;
-        if (isWanted()) this.#finishRebuild(error, rebuilt);
-      }),
-    );
+        if (isWanted()) this.#finishRebuild(error, rebuilt, files);
+      });
+    const begin = (error: QuorateError | null): void => {
+      if (error !== null || !isWanted()) finish(error, composite, null);
+      else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
+    };
+    if (this.#damage === null) begin(null);
+    else context.snapshots.check(context.group, begin);
   }
 
-  #finishRebuild(error: QuorateError | null, rebuilt: Composite): void {
+  #finishRebuild(error: QuorateError | null, rebuilt: Composite, files: SnapshotRows | null): void {
     const { context, queue, audits, watches, counters } = this.#parts;
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : context.clock.nowMs() + this.#rebuildRetryMs;
     if (error !== null) return;
     watches.closeAll();
-    queue.replaceTorn(rebuilt);
+    queue.replaceTorn(rebuilt, files);
+    if (this.#damage !== null) queue.isDiverged = false;
+    this.#damage = null;
     audits.plan.stateReplaced();
     counters.add("states-rebuilt");
   }

@@ -100,6 +100,11 @@ export class SkipAgreement {
     if (isTracked) this.#rule(rulings.filter((ruling) => !this.#mayHaveRunEarlier(ruling)));
   }
 
+  /** Notes that the calls of `slot` before `index` have run, so this replica must never renounce them. */
+  noteInterruption(slot: number, index: number): void {
+    if (!isBefore({ slot, index }, this.#failed)) this.#failed = { slot, index };
+  }
+
   /**
    * Takes over the rulings of a peer for calls that this replica has not got past. Call it only if
    * this replica cannot go on: otherwise it should try these calls itself.

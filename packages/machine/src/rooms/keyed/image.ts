@@ -1,4 +1,13 @@
-import { cbor, checkInt, checkTuple, concatenate, encodePreparedAsView, expectList } from "@quorate/base";
+import {
+  cbor,
+  checkInt,
+  checkList,
+  checkNullable,
+  checkTuple,
+  concatenate,
+  encodePreparedAsView,
+  expectList,
+} from "@quorate/base";
 import { corruptImage, recordImage, recordViewRestore } from "../../contract/record-image.ts";
 import type { Image, Restore } from "../../contract/state-machine.ts";
 import { decodeKeyHead, encodeKeyHead, type KeyHead } from "./key-head.ts";
@@ -14,13 +23,22 @@ import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
  *   or, if there are open uploads (from log version 4 on), these two and the uploads
  * - the initial state
  * - for each key, in key order: its head, then its state
+ *
+ * If the rows are apart (from log version 5 on), only the keys with sessions are listed. The first record
+ * then has a fourth item: the number of all keys in each version.
  */
 
 const checkCount = checkInt(0, Number.MAX_SAFE_INTEGER);
-const checkHead = checkTuple(checkCount, checkUpgradeProofs, checkOpenUploads);
+const checkHead = checkTuple(
+  checkCount,
+  checkUpgradeProofs,
+  checkOpenUploads,
+  checkNullable(checkList(checkTuple(checkCount, checkCount), Infinity)),
+);
 const headCodec = cbor((value) => {
-  const [count, proofs = [], uploads = []] = typeof value === "number" ? [value] : expectList(value, 3);
-  return checkHead([count, proofs, uploads]);
+  const [count, proofs = [], uploads = [], versions = null] =
+    typeof value === "number" ? [value] : expectList(value, 4);
+  return checkHead([count, proofs, uploads, versions]);
 });
 
 /** What an image has besides the keys. */
@@ -33,6 +51,22 @@ export interface KeyedHead {
 
 export function keyedImage<State>(head: KeyedHead, states: FrozenKeyStates<State>): Image {
   return recordImage(imageRecords(head, states), () => states.release());
+}
+
+export function keyedImageWithoutRows<State>({ initial, proofs, uploads }: KeyedHead, all: KeyStates<State>): Image {
+  const versions = [...all.versions].sort(([one], [other]) => one - other);
+  const pinned = all.pinned.clone();
+  const states = pinned.size === 0 ? null : all.cells.freeze();
+  function* records(): Generator<Uint8Array> {
+    yield encodePreparedAsView([pinned.size, proofs, uploads, versions]);
+    yield initial;
+    for (const key of pinned.keys()) {
+      const stored = states!.get(key)!;
+      yield encodeKeyHead(stored);
+      yield states!.bytesOf(stored);
+    }
+  }
+  return recordImage(records(), () => states?.release());
 }
 
 function* imageRecords<State>(
@@ -72,18 +106,20 @@ export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head
   let keysLeft = -1;
   let proofs: readonly UpgradeProof[] = [];
   let uploads: readonly OpenUpload[] = [];
+  let versions: readonly (readonly [version: number, count: number])[] | null = null;
   let initial: Uint8Array | null = null;
   let keyHead: KeyHead | null = null;
   let lastKey = "";
   return recordViewRestore(
     (bytes) => {
-      if (keysLeft < 0) [keysLeft, proofs, uploads] = headCodec.decode(bytes);
+      if (keysLeft < 0) [keysLeft, proofs, uploads, versions] = headCodec.decode(bytes);
       else if (initial === null) initial = bytes.slice();
       else if (keyHead === null) keyHead = decodeKeyHead(bytes);
       else {
         const { key } = keyHead;
         if (key <= lastKey || keysLeft === 0) throw corruptImage("its keys are out of order, or more than it says");
-        states.restore(key, keyHead, bytes);
+        if (versions === null) states.restore(key, keyHead, bytes);
+        else states.restorePinned(key, keyHead, bytes);
         keyHead = null;
         lastKey = key;
         keysLeft -= 1;
@@ -91,6 +127,10 @@ export function restoreKeyStates<State, M>(states: KeyStates<State>, make: (head
     },
     () => {
       if (keysLeft !== 0 || initial === null) throw corruptImage("it has fewer keys than it says");
+      for (const [version, count] of versions ?? []) {
+        states.versions.set(version, count);
+        states.size += count;
+      }
       return make({ initial, proofs, uploads });
     },
   );

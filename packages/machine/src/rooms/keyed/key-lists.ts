@@ -42,8 +42,9 @@ export function listOutdatedKeys<State>(
   let next = after;
   let scanned = 0;
   let bytes = 0;
+  const scannedMax = Math.min(SCANNED_KEYS_MAX, states.rows.pageRowsMax);
   for (const stored of countKeysBelow(states, version) === 0 ? [] : states.after(after)) {
-    if (keys.length === limit || bytes > OUTDATED_BYTES_MAX.value || scanned++ === SCANNED_KEYS_MAX)
+    if (keys.length === limit || bytes > OUTDATED_BYTES_MAX.value || scanned++ === scannedMax)
       return { kind: "outdated", version, counts, keys, next };
     next = stored.key;
     if (stored.version === version) continue;

@@ -28,11 +28,11 @@ export function readPage<State>(
   let next = after;
   let bytes = 0;
   let scanned = 0;
-  for (const stored of prefix > after ? states.cells.from(prefix) : states.after(after)) {
+  const scannedMax = Math.min(SCANNED_KEYS_MAX.value, states.rows.pageRowsMax);
+  for (const stored of prefix > after ? states.from(prefix) : states.after(after)) {
     const { key } = stored;
     if (!key.startsWith(prefix) || (reserved !== undefined && key >= reserved)) break;
-    if (rooms.length === limit || bytes > PAGE_BYTES_MAX.value || scanned++ === SCANNED_KEYS_MAX.value)
-      return { rooms, next };
+    if (rooms.length === limit || bytes > PAGE_BYTES_MAX.value || scanned++ === scannedMax) return { rooms, next };
     next = key;
     const position = positionOf(key);
     if (!positions.some(([from, end]) => from <= position && position < end)) continue;

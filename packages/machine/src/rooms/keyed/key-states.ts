@@ -1,28 +1,54 @@
-import { compareKeys, DueKeys } from "@quorate/base";
+import { compareKeys, createSortedMap, Knob, type SortedMap } from "@quorate/base";
+import { DueTable } from "../../contract/rows/due-table.ts";
+import { RowTable } from "../../contract/rows/row-table.ts";
+import { isDate } from "../../system/date/due-dates.ts";
 import { PositionIndex } from "./position-index.ts";
 import { logDueMs, NO_EXTRAS } from "./room-extras.ts";
+import { decodeRoomRow, roomMemoryOf } from "./room-rows.ts";
 import type { StateCells } from "./state-cells.ts";
 import { type KeyFacts, type KeyState, NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 
+/**
+ * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
+ * before the next command for their key.
+ */
+export const FIRED_MAX: Knob = new Knob("rooms.firedMax", 1_000);
+
 /** The states of all keys, with indexes derived from them: by due time, by session and by version. */
 export class KeyStates<State> {
-  readonly due: DueKeys = new DueKeys();
+  readonly timers: DueTable = new DueTable();
+  readonly dates: DueTable = new DueTable();
   /** The number of keys by the version in whose format they are stored. */
   readonly versions: Map<number, number> = new Map<number, number>();
+  /** The keys that are in memory. */
   readonly cells: StateCells<State>;
-  readonly byPosition: PositionIndex = new PositionIndex(() => this.cells.keys());
+  readonly rows: RowTable;
+  readonly byPosition: PositionIndex = new PositionIndex((key) => this.#namesAfter(key));
+  /** The keys with living sessions. They stay in memory, because one step changes all keys of a session. */
+  readonly pinned: SortedMap<string, true> = createSortedMap<string, true>(compareKeys);
+  size = 0;
   readonly #bySession = new Map<number, Set<string>>();
 
   constructor(cells: StateCells<State>) {
     this.cells = cells;
-  }
-
-  get size(): number {
-    return this.cells.size;
+    this.rows = new RowTable({ ...roomMemoryOf(cells, this.byPosition, detach), pinnedCount: () => this.pinned.size });
   }
 
   get(key: string): StoredKey<State> | undefined {
-    return this.cells.get(key);
+    return this.cells.get(key) ?? (this.rows.load(key) ? this.cells.get(key) : undefined);
+  }
+
+  prefetch(key: string): void {
+    if (!this.rows.isWhole) this.rows.prefetch(() => this.get(key));
+  }
+
+  /** Yields the keys from `first` on, in order. Those that are not in memory are only for `peek` and `sizeOf`. */
+  from(first: string): Iterable<StoredKey<State>> {
+    const { cells, rows } = this;
+    if (rows.isWhole) return cells.from(first);
+    return rows.merge(cells.from(first), { from: first, end: "" }, false, (key, row) =>
+      cells.scanned(key, ...decodeRoomRow(row)),
+    );
   }
 
   /** Returns the content of a key, which is decoded if need be. */
@@ -46,23 +72,34 @@ export class KeyStates<State> {
     if (next === undefined) return stored === undefined ? undefined : this.#delete(stored);
     if (stored === undefined) {
       const ownKey = detach(key);
+      this.rows.noteChange(ownKey);
       this.cells.add(ownKey, next);
       return this.#index(ownKey, next);
     }
     const { dueMs, version, sessions, extras } = stored;
+    const hasOtherFacts =
+      !Object.is(dueMs, next.dueMs) || sessions !== next.sessions || version !== next.version || extras !== next.extras;
+    if (!isSameState || hasOtherFacts || stored.revision !== next.revision) this.rows.noteChange(key, detach);
     const ownKey = this.cells.write(stored, next, isSameState);
-    if (dueMs !== next.dueMs || sessions !== next.sessions || version !== next.version || extras !== next.extras)
-      this.#reindex(ownKey, { dueMs, version, sessions, extras, revision: 0 }, next);
+    if (hasOtherFacts) this.#reindex(ownKey, { dueMs, version, sessions, extras, revision: 0 }, next);
   }
 
   /** Adds a key that is not stored, without decoding its state. */
   restore(key: string, facts: KeyFacts, bytes: Uint8Array): void {
+    this.rows.noteChange(key);
     this.cells.restore(key, facts, bytes);
     this.#index(key, facts);
   }
 
+  /** Adds a key with sessions from an image without rows. The counters and the other tables have it already. */
+  restorePinned(key: string, facts: KeyFacts, bytes: Uint8Array): void {
+    this.cells.restore(key, facts, bytes);
+    this.#indexSessions(key, NO_SESSIONS, facts.sessions);
+  }
+
   /** Like `restore`, for a key that may be stored. */
   replace(key: string, stored: StoredKey<State> | undefined, facts: KeyFacts, bytes: Uint8Array): void {
+    this.rows.noteChange(key, detach);
     if (stored !== undefined && this.cells.tryOverwrite(stored, facts, bytes)) return this.#reindex(key, stored, facts);
     this.set(key, stored, undefined, false);
     this.restore(key, facts, bytes);
@@ -78,16 +115,29 @@ export class KeyStates<State> {
 
   /** Yields the keys after `after`, in order. */
   *after(after: string): Generator<StoredKey<State>> {
-    for (const stored of this.cells.from(after)) if (stored.key !== after) yield stored;
+    for (const stored of this.from(after)) if (stored.key !== after) yield stored;
+  }
+
+  *#namesAfter(after: string): Generator<string> {
+    if (this.rows.isWhole) {
+      for (const [key] of this.cells.entries.entries(`${after}\0`, [])) yield key;
+      return;
+    }
+    const span = { from: `${after}\0`, end: "" };
+    const inMemory: Iterable<{ readonly key: string }> = this.cells.from(span.from);
+    for (const { key } of this.rows.merge(inMemory, span, false, (name) => ({ key: name }))) yield key;
   }
 
   #index(key: string, facts: KeyFacts): void {
+    this.size++;
     this.byPosition.add(key);
     this.#reindex(key, NO_FACTS, facts);
   }
 
   #delete(stored: StoredKey<State>): void {
+    this.rows.noteChange(stored.key, detach);
     this.cells.delete(stored);
+    this.size--;
     this.byPosition.delete(stored.key);
     this.#reindex(stored.key, stored, NO_FACTS);
   }
@@ -96,20 +146,25 @@ export class KeyStates<State> {
     const dueBeforeMs = logDueMs(before);
     const dueMs = logDueMs(next);
     if (dueBeforeMs !== dueMs) {
-      if (dueBeforeMs !== Infinity) this.due.remove(key, dueBeforeMs);
-      if (dueMs !== Infinity) this.due.add(key, dueMs);
+      if (dueBeforeMs !== Infinity) (isDate(dueBeforeMs) ? this.dates : this.timers).remove(key, dueBeforeMs);
+      if (dueMs !== Infinity) (isDate(dueMs) ? this.dates : this.timers).add(key, dueMs);
     }
     if (before.version !== next.version) {
       this.#countVersion(before.version, -1);
       this.#countVersion(next.version, 1);
     }
-    if (before.sessions === next.sessions) return;
-    for (const session of before.sessions) {
+    if (before.sessions !== next.sessions) this.#indexSessions(key, before.sessions, next.sessions);
+  }
+
+  #indexSessions(key: string, before: readonly number[], next: readonly number[]): void {
+    if (next.length > 0) this.pinned.set(key, true);
+    else this.pinned.delete(key);
+    for (const session of before) {
       const keys = this.#bySession.get(session)!;
       keys.delete(key);
       if (keys.size === 0) this.#bySession.delete(session);
     }
-    for (const session of next.sessions) {
+    for (const session of next) {
       const keys = this.#bySession.get(session);
       if (keys === undefined) this.#bySession.set(session, new Set([key]));
       else keys.add(key);

@@ -1,6 +1,5 @@
-import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, Knob, sameBytes } from "@quorate/base";
+import { cbor, checkBytes, checkList, checkTuple, isResourceFailure, sameBytes } from "@quorate/base";
 import { hasKey, routingKeyOfRoom, spanOfKey } from "@quorate/ranges";
-import { DATE_BASE_MS } from "../../system/date/due-dates.ts";
 import type { LogServices } from "../reducer/room.ts";
 import { StateWatches } from "../reducer/state-watches.ts";
 import type { TimedState, TimedReducer } from "../reducer/timed-reducer.ts";
@@ -21,8 +20,8 @@ import type {
   FullKeyedShape,
   RoomHooks,
 } from "./definition.ts";
-import { type KeyedHead, keyedImage, keyedParts } from "./image.ts";
-import type { KeyStates } from "./key-states.ts";
+import { type KeyedHead, keyedImage, keyedImageWithoutRows, keyedParts } from "./image.ts";
+import { FIRED_MAX, type KeyStates } from "./key-states.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
@@ -47,12 +46,6 @@ import {
   type UpgradeProof,
   type Upgrader,
 } from "./upgrade-proofs.ts";
-
-/**
- * Maximum number of timers that fire in one clock step. The others fire in later clock steps, or
- * before the next command for their key.
- */
-const FIRED_MAX = new Knob("rooms.firedMax", 1_000);
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -165,7 +158,10 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   needsMemory([key, command]: readonly [string, Command], at: At): boolean {
-    return key === "" ? !isRoomDeletion(command) : this.#weighGrowth(key, command, at) > 0;
+    if (key === "") return !isRoomDeletion(command);
+    const mayPin = at.session !== 0 && this.#reducer.handlesSessionEnd(at.version) && !this.#states.rows.isWhole;
+    const growth = this.#weighGrowth(key, command, at);
+    return growth > 0 || (growth === 0 && mayPin && this.#states.get(key)?.sessions.length === 0);
   }
 
   freesSpace([key, command]: readonly [string, Command], at: At): boolean {
@@ -188,16 +184,16 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
   }
 
   dueMs(): number {
-    const dueMs = this.#states.due.dueMs(this.#reservedTest());
-    if (dueMs === Infinity || !this.#context.date) return dueMs;
-    const [first] = this.#states.due.from(DATE_BASE_MS, this.#reservedTest());
-    return Math.min(dueMs, this.#reducer.inLogTime(first?.[0] ?? Infinity));
+    const isReserved = this.#reservedTest();
+    const dateMs = this.#states.dates.dueMs(isReserved);
+    const dueMs = Math.min(this.#states.timers.dueMs(isReserved), dateMs);
+    return dueMs === Infinity || !this.#context.date ? dueMs : Math.min(dueMs, this.#reducer.inLogTime(dateMs));
   }
 
   advance(at: At, enter?: EnterKey, postpone?: PostponeFailure): void {
-    const keys = this.#states.due.readDue(at.logTimeMs, FIRED_MAX.value, this.#reservedTest());
+    const keys = this.#states.timers.readDue(at.logTimeMs, FIRED_MAX.value, this.#reservedTest());
     if (this.#context.date) {
-      for (const [dueMs, key] of this.#states.due.from(DATE_BASE_MS, this.#reservedTest())) {
+      for (const [dueMs, key] of this.#states.dates.list(this.#reservedTest())) {
         if (keys.length === FIRED_MAX.value || !this.#reducer.isDue(dueMs, at)) break;
         keys.push(key);
       }
@@ -240,6 +236,8 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       apply: (state, command, ...rest) => this.#reducer.apply(state, command as Command, ...rest),
       proofs: () => neededProofs(this.#proofs, this.#states),
       addProofs: (proofs) => this.#addProofs(proofs),
+      requireUpgrades: () => requireUpgrades(this.#upgrader(), this.#proofs),
+      reservedTest: () => this.#reservedTest(),
       wake: (key) => {
         this.#watches.get(key)?.wake();
         this.#feed.noteChange(key, this.#states.get(key) === undefined);
@@ -341,6 +339,7 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
       proofs: neededProofs(this.#proofs, this.#states),
       uploads: this.#uploads.open,
     };
+    if (this.#states.rows.isApart) return keyedImageWithoutRows(head, this.#states);
     return keyedImage(head, this.#states.cells.freeze());
   }
 

@@ -82,3 +82,10 @@ export function roomOfRecord<State>(
   const extras = clockMs === null && ended.length === 0 ? NO_EXTRAS : { clockOffsetMs, ended };
   return { state, dueMs, version, sessions: NO_SESSIONS, revision, extras };
 }
+
+/** Returns the rooms that a command names. It need not have been checked. */
+export function roomsOfCommand(message: unknown): readonly string[] {
+  const [key, command] = message as readonly [unknown, Readonly<Record<string, unknown>>];
+  const rooms = key === "" ? [command["replaceRoom"], command["uploadRoom"], command["convert"]].flat() : [key];
+  return rooms.filter((room) => typeof room === "string");
+}

@@ -178,11 +178,15 @@ class FeedWatcher<State> {
     const events: FeedEvent[] = [...this.#resets].map(({ from, end }) => [this.#tag, "reset", from, end]);
     this.#resets.clear();
     let bytes = 0;
-    for (const event of this.#takeRooms()) {
-      events.push(event);
-      bytes += event[2].length + (event[3]?.length ?? 0);
-      if (bytes >= bytesMax) return events;
-    }
+    // The host wakes the reader when a missing block has arrived.
+    const isInMemory = this.#source.states.rows.attempt(() => {
+      for (const event of this.#takeRooms()) {
+        events.push(event);
+        bytes += event[2].length + (event[3]?.length ?? 0);
+        if (bytes >= bytesMax) return;
+      }
+    });
+    if (!isInMemory || (bytes > 0 && bytes >= bytesMax)) return events;
     const revision = revisionOf(this.#source);
     for (const mark of this.#marks) mark.revision = revision;
     this.#isComplete = true;
@@ -192,21 +196,17 @@ class FeedWatcher<State> {
   *#takeRooms(): Generator<Extract<FeedEvent, { 2: string }>> {
     const { states } = this.#source;
     const after = this.#scanAfter;
-    for (const stored of after === null
-      ? []
-      : this.#prefix > after
-        ? states.cells.from(this.#prefix)
-        : states.after(after)) {
+    for (const stored of after === null ? [] : this.#prefix > after ? states.from(this.#prefix) : states.after(after)) {
       if (!stored.key.startsWith(this.#prefix)) break;
-      if (stored.revision <= (this.#markOf(stored.key)?.revision ?? Infinity)) continue;
       this.#scanAfter = stored.key;
+      if (stored.revision <= (this.#markOf(stored.key)?.revision ?? Infinity)) continue;
       this.#changed.delete(stored.key);
       yield this.#describe(stored);
     }
     this.#scanAfter = null;
     for (const key of this.#changed) {
-      this.#changed.delete(key);
       const stored = states.get(key);
+      this.#changed.delete(key);
       yield stored === undefined ? [this.#tag, "deleted", key] : this.#describe(stored);
     }
   }

@@ -11,7 +11,7 @@ const SAMPLES_MAX = 2_048;
 const UNREAD_CHANGES_MAX = 200_000;
 const SCANNED_KEYS_MAX = 2_000;
 
-/** Finds the busiest and the largest rooms of one replica. It samples changes only while somebody asks. */
+/** Finds the busiest rooms of one replica, and the largest of those in memory. It samples changes only while somebody asks. */
 export class RoomRanking {
   #samples: (readonly [revision: number, key: string])[] = [];
   /** `#samples` has all changes after this revision. */
@@ -38,7 +38,7 @@ export class RoomRanking {
     const changes = new Map<string, number>();
     for (const [at, key] of this.#samples) if (at > from) changes.set(key, (changes.get(key) ?? 0) + weight);
     const sizes: [string, number][] = [];
-    for (const stored of states.after(after))
+    for (const stored of states.cells.from(`${after}\0`))
       if (sizes.push([stored.key, states.cells.sizeOf(stored)]) === SCANNED_KEYS_MAX) break;
     const next = sizes.length === SCANNED_KEYS_MAX ? sizes.at(-1)![0] : "";
     return { kind: "ranking", rooms: states.size, busiest: highest(changes), largest: highest(sizes), next };

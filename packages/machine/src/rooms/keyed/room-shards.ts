@@ -9,6 +9,7 @@ import {
   checkTuple,
   compareKeys,
   copyOf,
+  decodeCbor,
   decodeTuple,
   encodeTuple,
   plainBytes,
@@ -21,20 +22,24 @@ import {
   type Span,
   spanOfPositions,
 } from "@quorate/ranges";
-import { inLogTime } from "../../system/date/due-dates.ts";
+import { DATE_BASE_MS, inLogTime } from "../../system/date/due-dates.ts";
 import { type Effect, effectLists } from "../../system/effects/messages.ts";
+import type { RowMachine } from "../../contract/rows/row-machine.ts";
 import type { Draft, Measured, Shardable } from "../../contract/shardable.ts";
 import type { LogServices } from "../reducer/room.ts";
 import { decodeDueMs, encodeDueMs, type TimedState } from "../reducer/timed-reducer.ts";
 import type { At, Shape } from "../../contract/state-machine.ts";
 import { KEY_LENGTH_MAX, type RoomHooks } from "./definition.ts";
-import type { KeyStates } from "./key-states.ts";
+import { FIRED_MAX, type KeyStates } from "./key-states.ts";
+import { roomsOfCommand } from "./room-edits.ts";
 import { atInRoom, checkClockOffset, checkEnded, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
 import { NO_SESSIONS, type StoredKey } from "./stored-key.ts";
 import { checkUpgradeProofs, type UpgradeProof } from "./upgrade-proofs.ts";
 
 /** The rough memory of a room besides its key and state. */
 const ROOM_BYTES = 200;
+/** A walk over positions requests this many rooms from disk at a time. */
+const PREFETCHED_ROOMS = 512;
 /** Matches the bounds at which a range of rooms may begin or end. */
 const POSITION_BOUND = /^(?:|~|[0-9a-f]{4}\/)$/u;
 
@@ -78,6 +83,9 @@ export interface Rooms<State> {
   apply(state: State, command: unknown, at: At, key: string, dueMs?: number): readonly [TimedState<State>, unknown];
   proofs(): readonly UpgradeProof[];
   addProofs(proofs: readonly UpgradeProof[]): void;
+  /** Throws if this release cannot convert some of the rooms. */
+  requireUpgrades(): void;
+  reservedTest(): ((key: string) => boolean) | undefined;
   /** Wakes the watches of a key. */
   wake(key: string): void;
   /** Ends the watches of the keys in a span that the log no longer owns. */
@@ -97,12 +105,51 @@ interface RoomDraft<State> {
 
 /** Lets the rooms of one machine take part in transactions and moves. */
 export class RoomShards<State> implements Shardable<Shape> {
+  readonly rows: RowMachine;
   readonly #rooms: Rooms<State>;
   readonly #states: KeyStates<State>;
 
   constructor(rooms: Rooms<State>) {
     this.#rooms = rooms;
     this.#states = rooms.states;
+    this.rows = this.#describeRows();
+  }
+
+  #describeRows(): RowMachine {
+    const states = this.#states;
+    const prefetch = (key: string): void => (key === "" ? undefined : states.prefetch(key));
+    return {
+      tables: { rooms: states.rows, timers: states.timers.rows, dates: states.dates.rows },
+      onRestored: () => this.#rooms.requireUpgrades(),
+      sweep: () => (states.rows.isWhole ? undefined : states.byPosition.sweep()),
+      prefetchDue: (logTimeMs, dateMs) => {
+        states.timers.prefetch(logTimeMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
+        states.dates.prefetch(DATE_BASE_MS + dateMs, FIRED_MAX.value, prefetch, this.#rooms.reservedTest());
+      },
+      prefetchCommand: (command) => roomsOfCommand(decodeCbor(command)).forEach(prefetch),
+      prefetchSpan: (span, keysMax) => states.rows.prefetch(() => this.measure(span, keysMax, Infinity)),
+      prefetchChanges: (changes) => checkChanges(decodeTuple(changes)).forEach(([key]) => prefetch(key)),
+      prefetchImport: (_span, bytes) => {
+        const exported = this.#rooms.hooks === null ? bytes : checkHookedExport(decodeTuple(bytes))[1];
+        for (const [key] of checkExport(decodeTuple(exported))[2]) prefetch(key);
+      },
+      estimate: (span, keysMax, bytesMax) =>
+        states.rows.isWhole ? this.measure(span, keysMax, bytesMax) : this.#estimate(span, keysMax, bytesMax),
+      estimatedKeysMax: () => Infinity,
+    };
+  }
+
+  #estimate(span: Span, keysMax: number, bytesMax: number): Omit<Measured, "revision"> {
+    const roomBytes = ROOM_BYTES + this.#states.rows.meanRowBytes;
+    const { from, end } = positionsOfSpan(span);
+    let keys = 0;
+    for (let position = from; position < end; position++) {
+      const count = this.#states.byPosition.keysAt(position)?.length ?? 0;
+      if (count > 0 && (keys >= keysMax || keys * roomBytes >= bytesMax))
+        return { keys, bytes: keys * roomBytes, end: spanOfPositions({ from: position, end }).from };
+      keys += count;
+    }
+    return { keys, bytes: keys * roomBytes, end: span.end };
   }
 
   stage(at: At, run: (draft: Draft<Shape>) => void): Uint8Array {
@@ -185,8 +232,9 @@ export class RoomShards<State> implements Shardable<Shape> {
   }
 
   size(): Pick<Measured, "keys" | "bytes"> {
-    const { size, cells } = this.#states;
-    return { keys: size, bytes: size === 0 ? 0 : size * ROOM_BYTES + cells.bytes };
+    const { size, cells, rows } = this.#states;
+    const stateBytes = rows.isWhole ? cells.bytes : size * rows.meanRowBytes;
+    return { keys: size, bytes: size === 0 ? 0 : size * ROOM_BYTES + stateBytes };
   }
 
   findPinned(span: Span): Span | null {
@@ -260,13 +308,26 @@ export class RoomShards<State> implements Shardable<Shape> {
       return;
     }
     const { from, end } = positionsOfSpan(span);
-    for (let position = from; position < end; position++) {
+    for (let position = from, prefetchedTo = from; position < end; position++) {
       const keys = states.byPosition.keysAt(position);
       if (keys === undefined) continue;
+      if (position >= prefetchedTo && !states.rows.isWhole) prefetchedTo = this.#prefetchPositions(position, end);
       yield [
         spanOfPositions({ from: position, end: position + 1 }),
         keys.toSorted(compareKeys).map((key) => states.get(key)!),
       ];
     }
+  }
+
+  /** Returns the first position whose rooms it has not requested. */
+  #prefetchPositions(from: number, end: number): number {
+    let position = from;
+    for (let count = 0; position < end && count < PREFETCHED_ROOMS; position++) {
+      for (const key of this.#states.byPosition.keysAt(position) ?? []) {
+        this.#states.prefetch(key);
+        count++;
+      }
+    }
+    return position;
   }
 }

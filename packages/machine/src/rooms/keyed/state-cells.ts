@@ -7,6 +7,7 @@ import {
   type KeyFacts,
   type KeyState,
   loadKey,
+  NEVER_USED,
   stateLengthOf,
   type StoredKey,
   viewState,
@@ -40,6 +41,8 @@ export interface FrozenKeyStates<State> {
   readonly size: number;
   /** In key order. */
   keys(): IterableIterator<StoredKey<State>>;
+  names(): Iterable<string>;
+  get(key: string): StoredKey<State> | undefined;
   /** Returns the encoded state of one of `keys`, as a view that is valid until the next call or step. */
   bytesOf(stored: StoredKey<State>): Uint8Array;
   /** Until this is called, each change copies its key. */
@@ -90,6 +93,21 @@ class Decoded<State> implements BusyKey {
   }
 }
 
+/** The state of a key that a scan has found on disk. Most scans need only its size. */
+class Scanned<State> {
+  readonly bytes: Uint8Array;
+  readonly #codec: StateCodec<State>;
+
+  constructor(bytes: Uint8Array, codec: StateCodec<State>) {
+    this.bytes = bytes;
+    this.#codec = codec;
+  }
+
+  get state(): State {
+    return this.#codec.decode(this.bytes);
+  }
+}
+
 /**
  * Keeps the keys of one replica: busy ones decoded, and all others as bytes outside of the heap. A key
  * that is used only now and then is decoded for each use, and encoded again at once. So its objects die
@@ -125,8 +143,9 @@ export class StateCells<State> {
     return this.#usage.bytes + this.#usage.decodedWeight;
   }
 
-  keys(): Iterable<string> {
-    return this.#entries.keys();
+  /** Must not be changed. */
+  get entries(): SortedMap<string, unknown> {
+    return this.#entries;
   }
 
   get(key: string): StoredKey<State> | undefined {
@@ -165,11 +184,34 @@ export class StateCells<State> {
   }
 
   sizeOf({ handle, decoded }: StoredKey<State>): number {
+    if (decoded instanceof Scanned) return decoded.bytes.length;
     return handle === NO_HANDLE ? this.codec.weigh(decoded!.state) : stateLengthOf(this.#arena, handle);
   }
 
   copyBytes(stored: StoredKey<State>): Uint8Array {
     return new Uint8Array(this.#bytesOf(this.#arena, stored));
+  }
+
+  /** Returns a view, which is valid until the next call or change. */
+  viewBytes(stored: StoredKey<State>): Uint8Array {
+    return this.#bytesOf(this.#arena, stored);
+  }
+
+  /** Returns a key that is not in memory. It is only for `peek` and `sizeOf`. */
+  scanned(key: string, facts: KeyFacts, bytes: Uint8Array): StoredKey<State> {
+    const stored = createStoredKey<State>(key, facts);
+    stored.decoded = new Scanned(bytes, this.codec);
+    return stored;
+  }
+
+  /** Returns whether a key was used since the last call for it. */
+  takeUse(stored: StoredKey<State>): boolean {
+    const { decoded, usedSecond } = stored;
+    const wasUsed = decoded instanceof Decoded ? decoded.isRecent : usedSecond !== NEVER_USED;
+    if (decoded instanceof Decoded) decoded.isRecent = false;
+    else stored.usedSecond = NEVER_USED;
+    if (decoded === null) writeUsedSecond(this.#arena, stored);
+    return wasUsed;
   }
 
   /** Adds a key that is not stored. If this throws, nothing has changed. */
@@ -240,7 +282,12 @@ export class StateCells<State> {
     const entries = this.#entries.clone();
     const { view, release } = this.#arena.freeze();
     const bytesOf = (stored: StoredKey<State>): Uint8Array => this.#bytesOf(view, stored);
-    return { size: entries.size, keys: () => loadKeys(view, entries, ""), bytesOf, release };
+    const get = (key: string): StoredKey<State> | undefined => {
+      const entry = entries.get(key);
+      return entry === undefined ? undefined : loadKey(view, key, entry);
+    };
+    const names = (): Iterable<string> => entries.keys();
+    return { size: entries.size, keys: () => loadKeys(view, entries, ""), names, get, bytesOf, release };
   }
 
   #bytesOf(arena: ArenaView, { handle, decoded }: StoredKey<State>): Uint8Array {

@@ -46,11 +46,14 @@ const REVISION_AT = 24;
 const CLOCK_OFFSET_AT = 32;
 const STATE_AT = 40;
 
+/** The `usedSecond` of a key that has not been used. */
+export const NEVER_USED = -1_000_000;
+
 export function createStoredKey<State>(
   key: string,
   { dueMs, version, sessions, revision, extras }: KeyFacts,
   handle: number = NO_HANDLE,
-  usedSecond: number = -1_000_000,
+  usedSecond: number = NEVER_USED,
 ): StoredKey<State> {
   return { key, dueMs, version, sessions, revision, extras, handle, decoded: null, usedSecond, isListed: false };
 }

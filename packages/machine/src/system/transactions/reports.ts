@@ -85,12 +85,16 @@ function listSegments(
 ): SizedSpan[] {
   const shardable = shardableOf(machines, machine);
   const segments: SizedSpan[] = [];
-  let keysLeft = keysMax;
+  const { rows } = shardable;
+  const pageKeysMax = Math.min(keysMax, rows?.estimatedKeysMax() ?? Infinity);
+  let keysLeft = pageKeysMax;
   for (const span of spans) {
     if (!state.ownership.owns(machine, span)) throw wrongGroup(machine);
     for (let { from } = span; from < span.end; from = segments.at(-1)!.end) {
       if (keysLeft <= 0) return segments;
-      const { keys, bytes, end } = shardable.measure({ from, end: span.end }, keysMax, bytesEach);
+      const rest = { from, end: span.end };
+      const { keys, bytes, end } =
+        rows?.estimate(rest, pageKeysMax, bytesEach) ?? shardable.measure(rest, keysMax, bytesEach);
       segments.push({ from, end, keys, bytes: Math.ceil(bytes) });
       keysLeft -= Math.max(1, keys);
     }

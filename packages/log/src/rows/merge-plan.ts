@@ -1,0 +1,51 @@
+import { Knob } from "@quorate/base";
+import type { FrozenTable } from "@quorate/machine";
+import type { Part } from "./part.ts";
+
+/** A file is merged into the new one if it is at most this many times as large as what that has so far. */
+const MERGE_FACTOR = 3;
+/** A lookup may have to ask each file. */
+const FILES_MAX = new Knob("rows.filesMax", 7);
+/** A checkpoint is full once this share of the stored rows is replaced or deleted. */
+const DEAD_SHARE_MAX = 1 / 3;
+
+/**
+ * - `usual`: so that each row is rewritten about ten times, however large the group is.
+ * - `all`: frees the space of all replaced and deleted rows.
+ * - `least`: for a node that stops, or has no space for a merge.
+ */
+export type Merging = "usual" | "all" | "least";
+
+/**
+ * Returns how many files a checkpoint merges with the changed rows.
+ *
+ * @param files - the parts of each file, newest first.
+ */
+export function planMerge(
+  files: readonly (readonly Part[])[],
+  tables: readonly FrozenTable[],
+  merging: Merging,
+): number {
+  if (files.length === 0 || merging === "all") return files.length;
+  if (merging === "least") return files.length < 2 * FILES_MAX.value ? 0 : Math.floor(files.length / 2);
+  const liveBytes = sum(tables, ({ unchanged }) => unchanged.bytes);
+  if (liveBytes < (1 - DEAD_SHARE_MAX) * sum(files, rowBytesOf)) return files.length;
+  // Each part has an image, of which only the newest counts.
+  let bytes = files[0]![0]!.imageEnd + sum(tables, ({ changedBytes }) => changedBytes);
+  let count = 0;
+  for (const file of files) {
+    const partsLeft = sum(files.slice(count), ({ length }) => length);
+    if (sum(file, (part) => part.bytes) > MERGE_FACTOR * bytes && partsLeft < FILES_MAX.value) break;
+    bytes += rowBytesOf(file);
+    count++;
+  }
+  return count;
+}
+
+function rowBytesOf(parts: readonly Part[]): number {
+  return sum(parts, ({ tables }) => sum([...tables.values()], ({ rowBytes }) => rowBytes));
+}
+
+function sum<T>(items: readonly T[], valueOf: (item: T) => number): number {
+  return items.reduce((total, item) => total + valueOf(item), 0);
+}

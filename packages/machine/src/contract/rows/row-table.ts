@@ -1,0 +1,300 @@
+import { compareKeys, createSortedMap, type SortedMap } from "@quorate/base";
+import type { Span } from "@quorate/ranges";
+import { countRow, encodeRowKey, noRows, type RowTotals } from "./row-bytes.ts";
+import type { FrozenRows, FrozenTable, Row, RowFiles } from "./stored-rows.ts";
+
+/** The memory of an entry in the map of changed keys. */
+const MARK_BYTES = 40;
+/** `markSaved` takes about this many bytes of rows at a time. */
+const MARKED_BYTES = 64 << 10;
+/** A query ends its page after about this many bytes of rows, if it may have to read them. */
+const PAGE_BYTES = 2 << 20;
+
+/** The maps in which a machine keeps the rows of one table. */
+export interface RowMemory {
+  /** An estimate of the memory that they take. */
+  bytes(): number;
+  /** What a row takes in them besides its key and value. */
+  readonly overheadBytes: number;
+  keys(): SortedMap<string, unknown>;
+  /** Returns a view, which is valid until the next call or step. Equal rows must give equal bytes. */
+  encode(key: string): Uint8Array | undefined;
+  freeze(): FrozenRows;
+  /** Adds a row that the table has, without changing any counter or other table. Copies what it keeps. */
+  load(key: string, value: Uint8Array): void;
+  /** The reverse of `load`. Returns false if the row must stay, or was used since the last call. */
+  evict(key: string): boolean;
+  /** How many rows must stay. The default is none. */
+  pinnedCount?(): number;
+}
+
+/**
+ * Knows which rows of a table are in memory, and which have changed since its files were written. A key is looked up in
+ * memory first. If it is not there and has changed, it was deleted. Otherwise the files decide.
+ *
+ * Nothing here is replicated, and nothing here may affect a result.
+ */
+export class RowTable {
+  /** Set by the log, once images of the machine must leave the rows out. Empty before. */
+  name = "";
+  readonly memory: RowMemory;
+  #files: RowFiles | null = null;
+  /** The epoch of the last change of each key. Null stands for all rows, so a table without checkpoints pays nothing. */
+  #changed: SortedMap<string, number> | null = null;
+  /** The totals of the rows that are not in `#changed`. */
+  #unchanged: RowTotals = noRows();
+  /** Each checkpoint ends an epoch. The files have the changes up to `#savedEpoch`. */
+  #epoch = 1;
+  #savedEpoch = 0;
+  /** Where `markSaved` continues; null if it has nothing to do. */
+  #markFrom: string | null = null;
+  /** Memory has all rows below this key; null if it has all. */
+  #loadedTo: string | null = null;
+  #evictFrom = "";
+
+  constructor(memory: RowMemory) {
+    this.memory = memory;
+  }
+
+  get isApart(): boolean {
+    return this.name !== "";
+  }
+
+  get isWhole(): boolean {
+    return this.#loadedTo === null;
+  }
+
+  get loadedTo(): string | null {
+    return this.#loadedTo;
+  }
+
+  get changedCount(): number {
+    return (this.#changed ?? this.memory.keys()).size;
+  }
+
+  get hasUnmarked(): boolean {
+    return this.#markFrom !== null;
+  }
+
+  get memoryBytes(): number {
+    return this.memory.bytes() + MARK_BYTES * (this.#changed?.size ?? 0);
+  }
+
+  /** The part of `memoryBytes` that only a checkpoint can free. */
+  get changedBytes(): number {
+    return Math.min(this.memoryBytes, this.changedCount * (MARK_BYTES + this.#meanMemoryBytes));
+  }
+
+  /** The part of `memoryBytes` that `evict` may free. */
+  get evictableBytes(): number {
+    const pinnedBytes = (this.memory.pinnedCount?.() ?? 0) * this.#meanMemoryBytes;
+    return this.#files === null
+      ? 0
+      : Math.max(0, this.memory.bytes() - this.changedCount * this.#meanMemoryBytes - pinnedBytes);
+  }
+
+  /** What `memoryBytes` would be with all rows. */
+  get wholeBytes(): number {
+    const missing = this.isWhole ? 0 : Math.max(0, this.#unchanged.count + this.changedCount - this.memory.keys().size);
+    return this.memoryBytes + missing * (this.meanRowBytes + this.memory.overheadBytes);
+  }
+
+  /** The mean size of an encoded row. */
+  get meanRowBytes(): number {
+    const { count, bytes } = this.#unchanged;
+    const { changedCount } = this;
+    return Math.max(1, (bytes + changedCount * this.#meanChangeBytes) / Math.max(1, count + changedCount));
+  }
+
+  /** How many rows one page of a query may visit. */
+  get pageRowsMax(): number {
+    return this.isWhole ? Infinity : Math.ceil(PAGE_BYTES / this.meanRowBytes);
+  }
+
+  get #meanMemoryBytes(): number {
+    return this.memory.bytes() / Math.max(1, this.memory.keys().size);
+  }
+
+  get #meanChangeBytes(): number {
+    return Math.max(1, this.#meanMemoryBytes - this.memory.overheadBytes);
+  }
+
+  // ── for the machine ──
+
+  /** Loads the row of a key that is not in memory. Returns false if there is none. */
+  load(key: string): boolean {
+    if (this.#loadedTo === null || key < this.#loadedTo || this.#hasChanged(key)) return false;
+    const value = this.#files!.get(this.name, key);
+    if (value !== null) this.memory.load(key, value);
+    return value !== null;
+  }
+
+  /**
+   * Must be called before a row is added, changed or deleted. If the row exists, it must be in memory. If this throws,
+   * nothing has changed.
+   *
+   * @param copyKey - returns a key that retains no longer text.
+   */
+  noteChange(key: string, copyKey?: (key: string) => string): void {
+    const changed = this.#changed;
+    if (changed === null) return;
+    const epoch = changed.get(key);
+    if (epoch === this.#epoch) return;
+    const before = epoch === undefined ? this.memory.encode(key) : undefined;
+    changed.set(copyKey?.(key) ?? key, this.#epoch);
+    if (before !== undefined) countRow(this.#unchanged, encodeRowKey(key), before, -1);
+  }
+
+  /** Yields the rows of `span`: `inMemory`, and those that only the files have. It loads none. */
+  *merge<T extends { readonly key: string }>(
+    inMemory: Iterable<T>,
+    span: Span,
+    descending: boolean,
+    decode: (key: string, value: Uint8Array) => T,
+  ): Generator<T, void, undefined> {
+    const others = inMemory[Symbol.iterator]();
+    let other = others.next();
+    for (const [key, value] of this.#files!.scan(this.name, span, descending)) {
+      for (; other.done !== true && (descending ? other.value.key > key : other.value.key < key); other = others.next())
+        yield other.value;
+      if (other.done !== true && other.value.key === key) {
+        yield other.value;
+        other = others.next();
+      } else if (!this.#hasChanged(key)) yield decode(key, value);
+    }
+    for (; other.done !== true; other = others.next()) yield other.value;
+  }
+
+  /** Loads rows in key order, until it has passed `rowsMax` of them or `bytesMax`. */
+  loadMore(rowsMax: number, bytesMax: number = Infinity): void {
+    if (this.#loadedTo === null) return;
+    let [rows, bytes] = [0, 0];
+    for (const [key, value] of this.#files!.scan(this.name, { from: this.#loadedTo, end: "" }, false)) {
+      if (!this.#hasChanged(key) && this.memory.keys().get(key) === undefined) this.memory.load(key, value);
+      this.#loadedTo = `${key}\0`;
+      bytes += value.length;
+      if (++rows >= rowsMax || bytes >= bytesMax) return;
+    }
+    this.#loadedTo = null;
+  }
+
+  /** See `RowFiles.prefetch`. */
+  prefetch(read: () => unknown): void {
+    this.#files?.prefetch(read);
+  }
+
+  /** See `RowFiles.attempt`. */
+  attempt(read: () => unknown): boolean {
+    if (this.#files !== null) return this.#files.attempt(read);
+    read();
+    return true;
+  }
+
+  /** Returns how many bytes it may take to read up to `rowsMax` rows of `span` from the files. */
+  weigh(span: Span, rowsMax: number): number {
+    return this.isWhole ? 0 : Math.min(this.#files!.weigh(this.name, span), rowsMax * this.meanRowBytes);
+  }
+
+  // ── for the log ──
+
+  /** Lets a table that was just restored take its rows from `files`. */
+  attach(files: RowFiles): void {
+    this.#files = files;
+    this.#changed = createSortedMap(compareKeys);
+    this.#unchanged = { ...files.totalsOf(this.name) };
+    this.#loadedTo = this.#unchanged.count === 0 ? null : "";
+  }
+
+  /** Makes a whole table forget its files, so that the next checkpoint writes all rows. */
+  detach(): void {
+    this.#files = null;
+    this.#changed = null;
+    this.#unchanged = noRows();
+    this.#markFrom = null;
+  }
+
+  freeze(): FrozenTable {
+    const rows = this.memory.freeze();
+    const changed = this.#changed?.clone() ?? rows;
+    return {
+      name: this.name,
+      unchanged: { ...this.#unchanged },
+      changedBytes: this.changedCount * this.#meanChangeBytes,
+      *changes() {
+        for (const key of changed.keys()) yield [key, rows.encode(key) ?? null];
+      },
+      release: () => rows.release(),
+    };
+  }
+
+  /** Returns all rows as they are now. They must be read before a checkpoint replaces the files. */
+  freezeAll(): { readonly rows: Iterable<Row>; release(): void } {
+    const [rows, changed] = [this.memory.freeze(), this.#changed?.clone()];
+    const stored = this.isWhole ? [] : this.#files!.scanAside(this.name);
+    return { rows: listAllRows(rows, stored, (key) => changed?.get(key) !== undefined), release: () => rows.release() };
+  }
+
+  /** Freezes the table for a checkpoint. `onSaved` must get its files once they are durable. */
+  capture(): FrozenTable & { onSaved(files: RowFiles): void } {
+    const epoch = this.#epoch++;
+    this.#changed ??= this.memory.keys().mapValues(() => epoch);
+    const onSaved = (files: RowFiles): void => {
+      this.#files = files;
+      this.#savedEpoch = epoch;
+      this.#markFrom = "";
+    };
+    return { ...this.freeze(), onSaved };
+  }
+
+  /** Counts rows as unchanged that the files have by now, so that they may leave memory. Returns the work, in bytes. */
+  markSaved(bytesMax: number): number {
+    let bytes = 0;
+    while (this.#markFrom !== null && bytes < bytesMax) {
+      const changed = this.#changed!;
+      const marks = takePairs(changed, this.#markFrom, Math.ceil(MARKED_BYTES / (MARK_BYTES + this.#meanMemoryBytes)));
+      this.#markFrom = marks.length === 0 ? null : `${marks.at(-1)![0]}\0`;
+      for (const [key, epoch] of marks) {
+        bytes += this.memory.overheadBytes;
+        if (epoch > this.#savedEpoch) continue;
+        const value = this.memory.encode(key);
+        if (value !== undefined) countRow(this.#unchanged, encodeRowKey(key), value);
+        changed.delete(key);
+        bytes += value?.length ?? 0;
+      }
+    }
+    return bytes;
+  }
+
+  /** Visits the next rows in memory by the CLOCK algorithm, and drops those that may go. Returns their number. Not for steps. */
+  evict(visits: number): number {
+    if (this.#files === null) return 0;
+    const rows = takePairs(this.memory.keys(), this.#evictFrom, visits);
+    this.#evictFrom = rows.length < visits ? "" : `${rows.at(-1)![0]}\0`;
+    for (const [key] of rows) {
+      if (this.#hasChanged(key) || !this.memory.evict(key)) continue;
+      if (this.#loadedTo === null || key < this.#loadedTo) this.#loadedTo = key;
+    }
+    return rows.length;
+  }
+
+  #hasChanged(key: string): boolean {
+    return this.#changed!.get(key) !== undefined;
+  }
+}
+
+/** Copies pairs, so that the caller may change the map. */
+function takePairs<V>(map: SortedMap<string, V>, from: string, count: number): [string, V][] {
+  const pairs: [string, V][] = [];
+  for (const pair of map.entries(from)) if (pairs.push(pair) >= count) break;
+  return pairs;
+}
+
+function* listAllRows(rows: FrozenRows, stored: Iterable<Row>, hasChanged: (key: string) => boolean): Generator<Row> {
+  const keys = rows.keys()[Symbol.iterator]();
+  let next = keys.next();
+  for (const row of stored) {
+    for (; next.done !== true && next.value < row[0]; next = keys.next()) yield [next.value, rows.encode(next.value)!];
+    if (next.value !== row[0] && !hasChanged(row[0])) yield row;
+  }
+  for (; next.done !== true; next = keys.next()) yield [next.value, rows.encode(next.value)!];
+}

@@ -1,0 +1,60 @@
+/** What machines, logs and hosts need from each other to keep rows on disk (rules 54 to 58). */
+import { QuorateError } from "@quorate/base";
+import type { Span } from "@quorate/ranges";
+import type { RowTotals } from "./row-bytes.ts";
+
+export type Row = readonly [key: string, value: Uint8Array];
+
+/** Thrown by `RowFiles` for a block that is on its way into memory, or damaged. No machine may turn it into a result. */
+export const ROWS_MISSING: QuorateError = new QuorateError(
+  "OVERLOADED",
+  "not-applied",
+  "the data could not be read from disk in time: try again",
+);
+
+/** A step has needed a row that cannot be read. The state is torn, and the calls from `callIndex` on have no result. */
+export class UnreadableRows extends QuorateError {
+  readonly callIndex: number;
+
+  constructor(failure: QuorateError, callIndex: number) {
+    super("LOG_CORRUPT", "unknown", failure.message, failure.detail, null, failure);
+    this.callIndex = callIndex;
+  }
+}
+
+/** The rows of a log as they were at a checkpoint. The values are views, and an empty `end` of a span is no bound. */
+export interface RowFiles {
+  /** Why a block could not be read; null if all could. A step that has needed it has no valid results. */
+  readonly failure: QuorateError | null;
+  totalsOf(table: string): RowTotals;
+  get(table: string, key: string): Uint8Array | null;
+  scan(table: string, span: Span, descending: boolean): Iterable<Row>;
+  /** Yields all rows past the cache. Damage makes it throw, and has no other effect. */
+  scanAside(table: string): Iterable<Row>;
+  /** Returns the size of the rows in `span`, rounded down. Reads nothing. */
+  weigh(table: string, span: Span): number;
+  /** Lets `read` request its missing blocks. Does nothing in a step, which cannot wait for them. */
+  prefetch(read: () => unknown): void;
+  /** Returns false if `read` has stopped at a missing block. */
+  attempt(read: () => unknown): boolean;
+}
+
+/** The rows that a table has in memory at one moment. */
+export interface FrozenRows {
+  /** In ascending order. */
+  keys(): Iterable<string>;
+  /** Returns a view, which is valid until the next call or step. */
+  encode(key: string): Uint8Array | undefined;
+  release(): void;
+}
+
+/** A table at one moment: the rows that its files may lack, and the totals of all others. */
+export interface FrozenTable {
+  readonly name: string;
+  readonly unchanged: Readonly<RowTotals>;
+  /** An estimate of the size of `changes`. */
+  readonly changedBytes: number;
+  /** In ascending order. Null deletes the row. Each value is valid until the next one, or the next step. */
+  changes(): Iterable<readonly [key: string, value: Uint8Array | null]>;
+  release(): void;
+}
