@@ -8,9 +8,11 @@ import {
   type RestoredFolder,
   restoredHead,
 } from "@quorate/log";
+import { compose } from "@quorate/machine";
 import { ballotOf } from "@quorate/paxos";
 import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
-import { head, TextImage } from "../snapshot/images.ts";
+import { words } from "../memory-cluster.ts";
+import { head } from "../snapshot/images.ts";
 import { Turns } from "../turns.ts";
 import { breakDisk, diskOf, mendDisk } from "./fakes.ts";
 
@@ -27,7 +29,7 @@ function createFolder(...files: string[]) {
 test("a folder is claimed until its identity completes it, and is then never restored over", () => {
   const { turns, disk, begin } = createFolder("LOCK_1");
   const folder = begin();
-  turns.finish((done) => folder.write(head(5), new TextImage(5, 10), done));
+  turns.finish((done) => folder.write(head(5), compose([words]).image(), done));
   assert.throws(begin, { code: "FOLDER_IN_USE" });
   assert.ok(!disk.paths().includes("identity"));
   turns.finish((done) => folder.finish(done));

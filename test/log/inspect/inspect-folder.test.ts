@@ -189,7 +189,7 @@ test("a log or a snapshot of a newer format is refused by name and version", () 
     const disk = folder();
     const bytes = disk.bytes(path);
     const view = new DataView(bytes.buffer);
-    view.setUint32(4, 2, true);
+    view.setUint32(4, path.startsWith("wal") ? 2 : 3, true);
     if (path.startsWith("wal")) view.setUint32(28, crc32c(bytes, 0, 0, 28), true);
     else {
       const header = bytes.subarray(0, 72 + Math.ceil(view.getUint32(16, true) / 8) * 8);

@@ -17,7 +17,8 @@ test("a header with a matching checksum must also have the magic number, a known
   assertCases(stateWith, [
     [[4, 1], "whole"],
     [[0, 1], "damaged"],
-    [[4, 2], "newer"],
+    [[4, 2], "whole"],
+    [[4, 3], "newer"],
     [[8, 1], "other cluster"],
     [[12, 1], "other cluster"],
     [[16, 1_000], "damaged"],

@@ -12,6 +12,7 @@ function statesOf(versions: readonly number[], size = 1) {
     ),
     after: (after: string) => stored.filter(({ key }) => key > after),
     cells: { sizeOf: () => size },
+    rows: { pageRowsMax: Infinity },
   };
 }
 
@@ -31,6 +32,7 @@ test("a page of outdated keys ends at its limit, above 256 KiB, or after 20,000 
 test("a client of an older release never gets an empty page before the last one", () => {
   const states = {
     after: (after: string) => (after === "" ? [...Array(20_000).fill({ key: "a" }), { key: "b" }] : [{ key: "b" }]),
+    rows: { pageRowsMax: Infinity },
   };
   const ranges = { unmovedPositions: () => [[positionOf("b"), positionOf("b") + 1]], listBlocked: () => [] };
   assert.deepEqual(listKeys("m", states, ranges, { after: "", limit: 9 }), { kind: "list", keys: ["b"], more: false });

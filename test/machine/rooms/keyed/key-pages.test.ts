@@ -74,7 +74,8 @@ test("a page has the states or the answers that it asks for", () => {
 });
 
 test("a page scans at most 20,000 rooms", () => {
+  const rows = { pageRowsMax: Infinity };
   const pageOf = (count: number) =>
-    readPage("m", { after: () => Array(count).fill({ key: "a" }) }, null, { ...PAGE, positions: [] });
+    readPage("m", { after: () => Array(count).fill({ key: "a" }), rows }, null, { ...PAGE, positions: [] });
   assert.deepEqual([pageOf(20_000).next, pageOf(20_001).next], [null, "a"]);
 });

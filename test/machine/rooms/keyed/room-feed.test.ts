@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { decodeCbor } from "@quorate/base";
 import { fromReducer, keyed } from "@quorate/machine";
 import { positionOf, POSITIONS } from "@quorate/ranges";
+import { RowTable } from "../../../../packages/machine/src/contract/rows/row-table.ts";
 import { RoomFeed } from "../../../../packages/machine/src/rooms/keyed/room-feed.ts";
 import { decide, Group, recorder, sliceOf, write } from "../../keyed-group.ts";
 
@@ -150,7 +151,8 @@ test("many rooms cannot be watched while rooms store no revision", () => {
 /** A feed without rooms, whose revision the test sets. */
 function emptyFeed() {
   const position = { revision: 0 };
-  const feed = new RoomFeed({ name: "m", context: { position }, states: { after: () => [], get: () => undefined } });
+  const states = { after: () => [], get: () => undefined, rows: new RowTable({}) };
+  const feed = new RoomFeed({ name: "m", context: { position }, states });
   const watch = (revision: number) =>
     feed.watch({ tag: 0, prefix: "", marks: [[0, POSITIONS, revision]] }, () => undefined);
   return { feed, position, watch, firstKindOf: (watcher) => watcher.pull(1)[0][1] };

@@ -7,8 +7,7 @@ function statesOf(count: number) {
   const keys = Array.from({ length: count }, (_, index) => ({ key: `${index}`.padStart(4, "0") }));
   return {
     size: count,
-    after: (after: string) => keys.filter(({ key }) => key > after),
-    cells: { sizeOf: ({ key }) => Number(key) },
+    cells: { from: (from: string) => keys.filter(({ key }) => key >= from), sizeOf: ({ key }) => Number(key) },
   };
 }
 

@@ -131,7 +131,7 @@ test("a frozen copy keeps the state of a busy key that changes again, and of one
     [...frozen.keys()].map((stored) => Buffer.from(frozen.bytesOf(stored)).toString()),
     ["second", "first"],
   );
-  assert.deepEqual([read("a"), [...cells.keys()]], ["third", ["a"]]);
+  assert.deepEqual([read("a"), [...cells.entries.keys()]], ["third", ["a"]]);
 });
 
 test("a key that was looked up before it became busy is read and written as it is now", () => {
