@@ -1,3 +1,4 @@
+import type { QuorateError } from "@quorate/base";
 import type { Disk, DiskFile } from "../disk/disk.ts";
 import { type SuiteCheck, suiteCheck } from "./check.ts";
 
@@ -15,6 +16,15 @@ function bytesOf(text: string): Uint8Array {
 
 function areEqualBytes(left: Uint8Array, right: Uint8Array): boolean {
   return left.length === right.length && left.every((byte, index) => byte === right[index]);
+}
+
+function errorOf(run: () => unknown): QuorateError | null {
+  try {
+    run();
+    return null;
+  } catch (thrown) {
+    return thrown as QuorateError;
+  }
 }
 
 /**
@@ -234,6 +244,24 @@ export const DISK_CHECKS: readonly SuiteCheck<DiskSubject>[] = [
               );
             }),
           );
+        }),
+      );
+    },
+  ),
+  suiteCheck(
+    "readNow, if the disk has it, returns only existing bytes, and throws for a missing file",
+    ({ disk }, { ok, fails, must, pass }) => {
+      const readNow = disk.readNow?.bind(disk);
+      if (readNow === undefined) return pass();
+      disk.create(
+        "a/one",
+        10,
+        fill,
+        ok(() => {
+          must(areEqualBytes(readNow("a/one", 3, 2), Uint8Array.of(3, 4)), "other bytes were read");
+          must(areEqualBytes(readNow("a/one", 8, 10), Uint8Array.of(8, 9)), "not the last two bytes");
+          must(readNow("a/one", 50, 10).length === 0, "bytes beyond the end");
+          fails("LOG_FAILED", pass)(errorOf(() => readNow("a/nothing", 0, 1)));
         }),
       );
     },
