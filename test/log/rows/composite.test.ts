@@ -1,0 +1,315 @@
+import assert from "node:assert/strict";
+import { afterEach, beforeEach, test } from "node:test";
+import { encodeCbor, lowerKnobs } from "@quorate/base";
+import { keyspaceMachine } from "@quorate/kv";
+import { type Composite, fromReducer, keyed, UnreadableRows } from "@quorate/machine";
+import { KEYSPACE_MACHINE, POSITIONS, spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
+import fc from "fast-check";
+import { Audit } from "../../../packages/log/src/replica/faults/audit.ts";
+import { readState } from "../../../packages/log/src/replica/image-reader.ts";
+import { StoredRows } from "../../../packages/log/src/replica/stored-rows.ts";
+import { RowStore } from "../../../packages/log/src/rows/row-store.ts";
+import { put, remove } from "../../kv/keyspace/group.ts";
+import { decide, reserve, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
+import { imageBytes, repliesOf, restored } from "../../machine/log-of-machines.ts";
+import { mailer, MailGroup } from "../../machine/system/effects/mail.ts";
+import { Folder } from "../snapshot/folder.ts";
+import { head } from "../snapshot/images.ts";
+
+let restoreKnobs: () => void;
+beforeEach(() => {
+  restoreKnobs = lowerKnobs({ "rows.blockBytes": 100, "rows.indexedBlocks": 3, "rows.smallBytesMax": 0 });
+});
+afterEach(() => restoreKnobs());
+
+const release = { version: 2, versionMin: 1, versionFor: () => 1, upgrade: (state) => ({ ...state, isNew: true }) };
+const sessionEnded = (state, session) => ({ ...state, seen: `${state.seen}<ended ${session}>` });
+const keyspace = keyspaceMachine();
+const VERSIONS = {
+  session: 5,
+  "quorate.ranges": 2,
+  "quorate.date": 1,
+  "quorate.effects": 1,
+  [KEYSPACE_MACHINE]: 1,
+  rooms: 1,
+  social: 1,
+};
+
+/** A replica that evicts rows and has no cache. It gets the batches and queries of a whole one, and must agree with it. */
+class ColdReplica {
+  readonly folder = new Folder();
+  readonly #rowStore = new RowStore(this.folder.disk, this.folder.turns, this.folder.snapshots, 2);
+  readonly #applier: { composite: Composite };
+  readonly #stored: StoredRows;
+  readonly #whole: Composite;
+  #slot = 10;
+
+  constructor(whole: Composite) {
+    const context = { group: 1, rowStore: this.#rowStore, snapshots: this.folder.snapshots, isDiskFull: () => false };
+    const wakes = { wake: () => undefined, wakeForSlot: () => undefined };
+    this.#whole = whole;
+    this.#applier = { composite: restored(whole) };
+    this.#stored = new StoredRows({ context: { ...context, ...wakes }, applier: this.#applier, onLost() {} }, null);
+    this.#rowStore.blocks.limitTo(0);
+  }
+
+  get composite(): Composite {
+    return this.#applier.composite;
+  }
+
+  get unforeseenReads(): number {
+    return this.#rowStore.blocks.counts.unforeseenReads;
+  }
+
+  /** From now on, each step and query of the whole replica is repeated here. */
+  follow(): void {
+    const whole = this.#whole;
+    const [step, query] = [whole.step.bind(whole), whole.query.bind(whole)];
+    whole.step = (batch, reply) => {
+      const expected = repliesOf({ step }, batch);
+      assert.deepEqual(this.#step(batch), expected);
+      for (const settlement of expected) reply(null, settlement);
+    };
+    whole.query = (...parameters) => {
+      const expected = query(...parameters);
+      assert.deepEqual(this.composite.query(...parameters), expected);
+      return expected;
+    };
+  }
+
+  checkpoint(): void {
+    const image = this.#stored.capture()!.imageFor(false, () => undefined);
+    this.folder.turns.finish((done) => this.folder.snapshots.write(head(++this.#slot), image, done));
+  }
+
+  evict(): void {
+    for (const table of this.composite.rows!.tables) {
+      table.markSaved(Infinity);
+      // The first visit may only take the second chance of a row.
+      table.evict(Infinity);
+      table.evict(Infinity);
+    }
+  }
+
+  restart(): void {
+    this.checkpoint();
+    const context = { group: 1, rowStore: this.#rowStore, snapshots: this.folder.snapshots };
+    const image = this.folder.turns.finish((done) =>
+      readState(context, this.composite, (error, _head, read) => done(error, read)),
+    );
+    this.#applier.composite = image.end();
+    this.#stored.stateReplaced(image.files);
+  }
+
+  load(): void {
+    this.#stored.load();
+    this.folder.turns.run();
+  }
+
+  compare(): void {
+    const states = [this.composite, this.#whole];
+    const [cold, whole] = states.map((composite) => {
+      const audit = new Audit(1, composite, true, 0);
+      audit.read(Infinity);
+      audit.release();
+      return { digests: audit.digests, image: imageBytes(composite.image()) };
+    });
+    assert.deepEqual(cold, whole);
+  }
+
+  #step(bytes: Uint8Array) {
+    const { unforeseenReads } = this;
+    let replies;
+    while (!this.#stored.prefetch({ bytes })) this.folder.turns.run();
+    this.#stored.runStep(() => (replies = repliesOf(this.composite, bytes)));
+    while (!this.#stored.prefetchDueTimes()) this.folder.turns.run();
+    assert.equal(this.composite.dueMs(), this.#whole.dueMs());
+    assert.equal(this.unforeseenReads, unforeseenReads, "the prefetch has missed a row");
+    return replies;
+  }
+}
+
+function createGroup(group: number) {
+  const machines = [
+    keyspace,
+    keyed(fromReducer({ ...mailer, ...release })),
+    keyed(fromReducer({ ...mailer, ...release, name: "social", sessionEnded, sessionEndedSince: 1 })),
+  ];
+  const whole = new MailGroup({ group, machines, versions: VERSIONS });
+  return { whole, cold: new ColdReplica(whole.composite) };
+}
+
+const TENANTS = ["a", "b", "c"].map((tenant) => tenantPrefix("space", tenant));
+const KEYS = TENANTS.flatMap((prefix) => [..."01234567"].map((name) => prefix + name));
+const ROOMS = [..."abcdefghijk", "\0", "😀", "\uffff"];
+
+/** Two groups, between which rooms and tenants move. Each public method is one operation. */
+class Pair {
+  readonly #groups = [2, 3].map(createGroup);
+  /** The index of the group that has a room or a tenant, if it has moved. */
+  readonly #owners = new Map<string, number>();
+  #reserved: { whole: MailGroup; id: string }[] = [];
+  #lastId = 0;
+
+  constructor() {
+    for (const { cold } of this.#groups) cold.follow();
+    for (const key of KEYS) this.change(key, put(key, "1"));
+    for (const room of ROOMS) for (const machine of ["rooms", "social"]) this.call(machine, room, "x", 5);
+    this.cold("restart");
+  }
+
+  change(key: string, command): void {
+    this.#ownerOf(key.slice(0, -1)).send(KEYSPACE_MACHINE, keyspace.codecs.command.encode(command));
+  }
+
+  /** With `ttlMs`, the call has a session of its own. */
+  call(machine: string, room: string, command, ttlMs: number | null): void {
+    const group = this.#ownerOf(machine + room);
+    if (ttlMs === null) group.call(room, command, group.session, machine);
+    else group.log.call(group.log.open(1_000 + 100 * ttlMs), 1, machine, encodeCbor([room, command]));
+  }
+
+  pass(ms: number): void {
+    for (const { whole } of this.#groups) {
+      whole.log.pass(ms);
+      whole.setDate(9_000 + whole.log.nowMs);
+    }
+  }
+
+  deliver(): void {
+    for (const { whole } of this.#groups) for (const delivery of whole.deliveries()) whole.effect(delivery);
+  }
+
+  upgrade(convert: readonly string[]): void {
+    const { whole } = this.#groups[0]!;
+    if (whole.composite.versions.get("rooms") === 1) for (const each of this.#groups) each.whole.activate({ rooms: 2 });
+    whole.call("", { convert });
+  }
+
+  transact(isCoordinator: boolean, room: string, command, key: string, keyCommand): void {
+    const [whole, id] = [this.#ownerOf(`rooms${room}`), `attempt ${++this.#lastId}`];
+    const parts = [
+      write(room, command),
+      write("", null, { index: 1, address: KEYSPACE_MACHINE, command: keyspace.codecs.command.encode(keyCommand) }),
+      { kind: "read", index: 2, machine: KEYSPACE_MACHINE, span: spanOfKey(key), keys: 1, revision: whole.revision },
+    ];
+    const attempt = { id, coordinator: isCoordinator ? whole.id : 9, beganAt: whole.revision, patienceMs: 2_000 };
+    whole.run((isCoordinator ? decide : reserve)(id, parts, { attempt }));
+    if (!isCoordinator) this.#reserved.push({ whole, id });
+  }
+
+  resolve(commits: boolean): void {
+    for (const { whole, id } of this.#reserved.splice(0)) whole.run(resolve(id, commits ? 1 : 0));
+  }
+
+  move(machine: string, name: string): void {
+    this.resolve(true);
+    const isTenant = machine === KEYSPACE_MACHINE;
+    const owned = isTenant ? name : machine + name;
+    const from = this.#owners.get(owned) ?? 0;
+    const slice = isTenant ? { machine, span: spanOfPrefix(name) } : sliceOf(name, machine);
+    this.#groups[from]!.whole.move(slice, this.#groups[1 - from]!.whole, `move ${++this.#lastId}`);
+    this.#owners.set(owned, 1 - from);
+  }
+
+  read(tenant: string, room: string): void {
+    this.resolve(true);
+    const page = { kind: "page", ...spanOfPrefix(tenant), limit: 0, flags: 0 };
+    this.#ownerOf(tenant).composite.query(KEYSPACE_MACHINE, keyspace.codecs.query.encode(page));
+    const group = this.#ownerOf(`rooms${room}`);
+    group.state(room);
+    group.ask({ kind: "outdated", after: "", limit: 5 });
+    if (this.#owners.size > 0) return;
+    group.ask({ kind: "page", positions: [[0, POSITIONS]], prefix: "", after: room, limit: 5, content: "records" });
+  }
+
+  cold(...names: ("checkpoint" | "evict" | "restart" | "load" | "compare")[]): void {
+    for (const { cold } of this.#groups) for (const name of names) cold[name]();
+  }
+
+  #ownerOf(name: string): MailGroup {
+    return this.#groups[this.#owners.get(name) ?? 0]!.whole;
+  }
+}
+
+const tenant = fc.constantFrom(...TENANTS);
+const room = fc.constantFrom(...ROOMS);
+const machine = fc.constantFrom("rooms", "social");
+const ms = fc.integer({ min: 1, max: 30 });
+const roomCommand = fc.oneof(
+  fc.constantFrom("y", "look", "delete", "refuse"),
+  ms,
+  ms.map((each) => ({ dateMs: 9_000 + 50 * each })),
+  room.map((to) => ({ to, say: "mail" })),
+);
+const keyAndCommand = fc.tuple(fc.constantFrom(...KEYS), ms).chain(([key, ttlMs]) => {
+  const range = { kind: "prefix", from: key.slice(0, -1), end: "" };
+  const when = [{ kind: "version", range, operator: "<", operand: 3 }];
+  const read = { kind: "range", range, after: key, limit: 3, flags: ttlMs % 2 === 0 ? 0 : 16 };
+  return fc.tuple(
+    fc.constant(key),
+    fc.constantFrom(put(key, "7"), put(key, "8", 10 * ttlMs), remove(key, `${key}\0`), remove(key, `${range.from}6`), {
+      kind: "transaction",
+      when,
+      operations: [{ kind: "increment", key, by: 1 }],
+      otherwise: [read, { kind: "delete", range, limit: 2, flags: 1 }],
+    }),
+  );
+});
+
+function operation(weight: number, name: keyof Pair, ...parameters: fc.Arbitrary<unknown>[]) {
+  return { weight, arbitrary: fc.tuple(fc.constant(name), ...parameters) };
+}
+
+const operations = fc.oneof(
+  { weight: 5, arbitrary: keyAndCommand.map((pair) => ["change", ...pair]) },
+  {
+    weight: 2,
+    arbitrary: fc.tuple(fc.boolean(), room, roomCommand, keyAndCommand).map((all) => ["transact", ...all.flat()]),
+  },
+  operation(6, "call", machine, room, roomCommand, fc.option(ms, { freq: 2 })),
+  operation(3, "pass", fc.constantFrom(5, 100, 1_000)),
+  operation(1, "deliver"),
+  operation(1, "upgrade", fc.array(room, { maxLength: 3 })),
+  operation(1, "resolve", fc.boolean()),
+  operation(1, "move", machine, room),
+  operation(1, "move", fc.constant(KEYSPACE_MACHINE), tenant),
+  operation(1, "read", tenant, room),
+  operation(4, "cold", fc.constant("checkpoint"), fc.constant("evict")),
+  operation(3, "cold", fc.constantFrom("checkpoint", "evict", "restart", "load", "compare")),
+);
+
+test("a cold replica has the results, images and audit digests of a whole one, and foresees all reads of its steps", () => {
+  fc.assert(
+    fc.property(fc.array(operations, { maxLength: 80, size: "max" }), (all) => {
+      const pair = new Pair();
+      for (const [name, ...parameters] of all) pair[name](...parameters);
+      pair.cold("compare", "restart", "compare");
+    }),
+    { seed: 1, numRuns: 40 },
+  );
+});
+
+const KEY = KEYS[0]!;
+for (const { what, address, command, passMs = 0 } of [
+  { what: "a room", address: "rooms", command: encodeCbor(["a", "look"]) },
+  { what: "a key", address: KEYSPACE_MACHINE, command: keyspace.codecs.command.encode(put(KEY, "2")) },
+  { what: "a range", address: KEYSPACE_MACHINE, command: keyspace.codecs.command.encode(remove(KEY, `${KEY}z`)) },
+  { what: "a room that is due", address: "rooms", command: encodeCbor(["new", "x"]), passMs: 100 },
+]) {
+  test(`rule 57: a step that cannot read ${what} throws, and gives no reply from there on`, () => {
+    const { whole, cold } = createGroup(2);
+    cold.follow();
+    whole.call("a", 50);
+    whole.send(KEYSPACE_MACHINE, keyspace.codecs.command.encode(put(KEY, "1")));
+    cold.restart();
+    whole.call("new", "x");
+    whole.log.nowMs += passMs;
+    cold.folder.fail("read");
+    const inMemory = ["rooms", encodeCbor(["new", "x"])] as const;
+    const replies: unknown[] = [];
+    const batch = whole.batchOf(inMemory, [address, command], inMemory);
+    assert.throws(() => cold.composite.step(batch, (request) => replies.push(request)), UnreadableRows);
+    assert.equal(replies.length, passMs === 0 ? 1 : 0);
+  });
+}
