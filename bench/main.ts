@@ -15,6 +15,7 @@
 // npm run bench -- ranges [--only PART,...] [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- spread [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- import [--keys N] [--value-bytes N] [--folder PATH] [--json]
+// npm run bench -- disk [--only keys-1024,keys-100,rooms] [--nodes N] [--mebibytes N] [--against CHECKOUT] [--seconds N] [--load-seconds N] [--folder PATH] [--json]
 // npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
@@ -33,6 +34,7 @@ import { measureImport } from "./bulk-import.ts";
 import { measureBusyGroups } from "./busy-groups.ts";
 import { THIS_CHECKOUT } from "./checkout.ts";
 import { runLoad } from "./cluster-load.ts";
+import { measureDisk } from "./disk/acceptance.ts";
 import { measureDrains } from "./drain.ts";
 import { engineRates } from "./engine.ts";
 import { measureIdleGroups } from "./idle-groups.ts";
@@ -161,6 +163,16 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
     }),
   spread: () => measureSpread(folder, numberOr("mebibytes", 1_024)),
   import: () => measureImport(folder, numberOr("keys", 1_000_000), valueBytes),
+  disk: () =>
+    measureDisk({
+      folder,
+      nodes: numberOr("nodes", 3),
+      dataBytes: numberOr("mebibytes", 2_560) * MEBI,
+      only: values.only?.split(",") ?? [],
+      seconds,
+      loadSeconds: numberOr("load-seconds", 600),
+      against: values.against === undefined ? undefined : resolve(values.against),
+    }),
   "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
   sites: () =>
     measureSites({
