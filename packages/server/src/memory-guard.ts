@@ -104,8 +104,9 @@ export class MemoryGuard {
     this.#emit({ kind: `memory-${level}`, ...this.use });
   }
 
+  /** Rooms and keyspaces give way first, so only what must stay in memory counts. */
   #levelOf({ usedBytes, limitBytes }: MemoryUse): MemoryLevel {
-    const share = usedBytes / limitBytes;
+    const share = (usedBytes - Math.max(0, this.#collectedDataBytes - DATA_SHARE_MIN * limitBytes)) / limitBytes;
     if (share >= FULL_SHARE - (this.level === "full" ? HYSTERESIS : 0)) return "full";
     return share >= LOW_SHARE - (this.level === "ok" ? 0 : HYSTERESIS) ? "low" : "ok";
   }

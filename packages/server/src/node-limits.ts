@@ -13,8 +13,8 @@ import { RANGE_LIMITS, type RangeLimits } from "@quorate/placement";
 /** The limit for the memory of a node. */
 export interface MemoryLimits {
   /**
-   * The memory that the process may use for its heap and its buffers, in bytes. The node warns at 60 %
-   * of it, and refuses writes that need memory at 75 %. The same holds for the heap alone, and for the
+   * The memory that the process may use for its heap and its buffers, in bytes. Above half of it, rooms and
+   * keyspaces stay on disk. If other things take more, the node warns at 60 %, and refuses writes that need memory at 75 %. The same holds for the heap alone, and for the
    * memory of the machine or container. The default is 0: idle keys of keyed machines then count
    * against the size of the heap.
    */
@@ -26,6 +26,9 @@ export interface MemoryLimits {
  * clients.
  */
 export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimits & MemoryLimits & Partial<RangeLimits>;
+
+/** By default, the cache of the log takes at most this share of `memoryBytesMax`. */
+const LOG_CACHE_SHARE = 1 / 32;
 
 const { connectionsPerAddressMax, inFlightBytesMax } = NET_LIMITS;
 
@@ -61,5 +64,7 @@ export function nodeLimits(overrides: Readonly<Record<string, number>>): NodeLim
         `limit ${name}: ${String(value)} is not a number of 0 or more`,
       );
   }
-  return { ...NODE_LIMITS, ...overrides };
+  const { memoryBytesMax = 0 } = overrides;
+  const cacheBytesMax = Math.min(NODE_LIMITS.cacheBytesMax, Math.ceil(memoryBytesMax * LOG_CACHE_SHARE) || Infinity);
+  return { ...NODE_LIMITS, cacheBytesMax, ...overrides };
 }

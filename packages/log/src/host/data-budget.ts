@@ -80,10 +80,10 @@ export class DataBudget {
     const cold = groups.filter(({ replica }) => replica.isCold);
     this.coldBytes = sum(cold, ({ fileBytes }) => fileBytes);
     this.#coldGroups = cold.length;
-    this.#rowBytes = sumOfTables(groups, ({ memoryBytes }) => memoryBytes);
+    const running = groups.filter(({ replica }) => replica.isServing);
+    this.#rowBytes = sumOfTables(running, ({ memoryBytes }) => memoryBytes);
     const bytesMax = options.dataBytesMax?.(this.#rowBytes + rowStore.blocks.bytes) ?? Infinity;
     rowStore.blocks.limitTo(bytesMax);
-    const running = groups.filter(({ replica }) => replica.isServing);
     const fits = sumOfTables(groups, ({ wholeBytes }) => wholeBytes) <= SHARES.whole * bytesMax;
     const hasUnmarked = markSaved(running);
     const hasExcess = this.#evict(running, bytesMax - rowStore.blocks.bytes);
@@ -112,7 +112,7 @@ export class DataBudget {
   #evict(groups: readonly Group[], bytesMax: number): boolean {
     if (this.#rowBytes <= bytesMax) return false;
     const tables = groups.flatMap((group) => group.tables);
-    const spareBytes = tables.map(({ evictableBytes }) => evictableBytes);
+    const spareBytes = tables.map(({ memoryBytes, changedBytes }) => memoryBytes - changedBytes);
     const largestBytes = spareBytes.reduce((most, bytes) => Math.max(most, bytes), 0);
     const largest = tables.filter((_table, index) => spareBytes[index]! > largestBytes / 4);
     const bytesBefore = this.#rowBytes;

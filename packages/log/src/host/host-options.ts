@@ -64,7 +64,7 @@ export interface HostOptions {
   readonly onHistoryTooLong?: (group: number, history: MachineHistory, bytesMax: number) => void;
   /**
    * Returns how much memory the rooms and keyspaces of the keyed groups may take, in bytes. The rest of
-   * them stays on disk. Called several times a second with an estimate of what they take now. By
+   * them stays on disk. Called several times a second with an estimate of what they take now and could free. By
    * default, there is no limit.
    */
   readonly dataBytesMax?: (usedBytes: number) => number;

@@ -76,21 +76,15 @@ export class RowTable {
     return this.#markFrom !== null;
   }
 
+  /** Without the rows that must stay. */
   get memoryBytes(): number {
-    return this.memory.bytes() + MARK_BYTES * (this.#changed?.size ?? 0);
+    const pinnedBytes = (this.memory.pinnedCount?.() ?? 0) * this.#meanMemoryBytes;
+    return Math.max(0, this.memory.bytes() - pinnedBytes) + MARK_BYTES * (this.#changed?.size ?? 0);
   }
 
-  /** The part of `memoryBytes` that only a checkpoint can free. */
+  /** The part of `memoryBytes` that only a checkpoint can free. `evict` may free the rest. */
   get changedBytes(): number {
     return Math.min(this.memoryBytes, this.changedCount * (MARK_BYTES + this.#meanMemoryBytes));
-  }
-
-  /** The part of `memoryBytes` that `evict` may free. */
-  get evictableBytes(): number {
-    const pinnedBytes = (this.memory.pinnedCount?.() ?? 0) * this.#meanMemoryBytes;
-    return this.#files === null
-      ? 0
-      : Math.max(0, this.memory.bytes() - this.changedCount * this.#meanMemoryBytes - pinnedBytes);
   }
 
   /** What `memoryBytes` would be with all rows. */
