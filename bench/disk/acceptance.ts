@@ -23,7 +23,8 @@ export interface DiskOptions {
 
 const MEBI = 1 << 20;
 const LIMITS = { memoryBytesMax: 256 * MEBI, logBytesMax: 256 * MEBI, splitBytes: 64 * MEBI };
-const CAP_KIB = 512 * 1_024;
+/** 512 MiB, and the stacks of the 16 threads of the pool, which `ulimit -d` counts although they are never used. */
+const CAP_KIB = (512 + 16 * 8) * 1_024;
 const KEY_BYTES = 9;
 const CALLERS = 256;
 /** So many reads reach every group. */

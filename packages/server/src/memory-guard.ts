@@ -97,8 +97,9 @@ export class MemoryGuard {
     // writes in time, or, on a node that refuses them, never.
     const withGarbage = this.#findTightestUse(present);
     if (level !== "ok" && this.#levelOf(withGarbage) === "full") this.#meter.requestCollection();
-    // V8 knows only the limit of its heap, and evicted rows are old garbage.
-    else if (withGarbage.usedBytes > withGarbage.limitBytes) this.#meter.requestCollection();
+    // Evicted rows are old garbage, and V8 knows only the limit of its heap.
+    else if (this.#dataBytes > 0 && withGarbage.usedBytes > FULL_SHARE * withGarbage.limitBytes)
+      this.#meter.requestCollection();
     if (level === this.level) return;
     this.level = level;
     this.#emit({ kind: `memory-${level}`, ...this.use });

@@ -8,6 +8,8 @@ const MEBI = 1024 * 1024;
 /** After a requested garbage collection, the next one waits this many times as long as it took. */
 const COLLECTION_PAUSE_FACTOR = 20;
 const COLLECTION_PAUSE_MS_MIN = 1_000;
+/** V8 frees the dead buffers within this time after a full collection, even if cores are scarce. */
+const SWEEP_MS = 300;
 /** By default, a semi-space is this many times smaller than the old generation, up to a limit. Node 24 has V8 13. */
 const SEMI_SPACE =
   Number.parseInt(process.versions.v8) >= 13
@@ -47,11 +49,15 @@ export interface MemoryMeter {
 
 export function createMemoryMeter(): MemoryMeter {
   let live = takeSample();
+  /** The buffers since the last collection. They count as live once V8 has had time to free the dead ones. */
+  let unswept: { readonly bytes: number; readonly untilMs: number } | null = null;
   let nextCollectionMs = 0;
   let collected = (): void => undefined;
   const observer = new PerformanceObserver((list) => {
     if (!list.getEntries().some(isFullCollection)) return;
-    live = takeSample();
+    const { heapBytes, externalBytes } = takeSample();
+    live = { heapBytes, externalBytes: live.externalBytes };
+    unswept = { bytes: externalBytes, untilMs: unswept?.untilMs ?? performance.now() + SWEEP_MS };
     collected();
   });
   observer.observe({ entryTypes: ["gc"] });
@@ -73,6 +79,9 @@ export function createMemoryMeter(): MemoryMeter {
     read() {
       const present = takeSample();
       // V8 frees memory for a while after the collection has ended.
+      unswept &&= { ...unswept, bytes: Math.min(unswept.bytes, present.externalBytes) };
+      if (unswept !== null && performance.now() >= unswept.untilMs)
+        [live, unswept] = [{ ...live, externalBytes: unswept.bytes }, null];
       live = {
         heapBytes: Math.min(live.heapBytes, present.heapBytes),
         externalBytes: Math.min(live.externalBytes, present.externalBytes),

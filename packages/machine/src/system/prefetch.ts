@@ -48,8 +48,10 @@ function prefetchStep(machines: ActiveMachines, step: RangesCommand): void {
         else rowsOf(machines, part.address)?.prefetchCommand(part.command);
       }
       return;
-    case "reserve-slice":
-      return rowsOf(machines, step.slice.machine)?.prefetchSpan(step.slice.span, Infinity);
+    case "reserve-slice": {
+      const shardable = machines.find(step.slice.machine)?.shardable;
+      return shardable?.findPinned && shardable.rows?.prefetchSpan(step.slice.span, Infinity);
+    }
     case "import": {
       const exported = concatenate([...(machines.ranges?.uploads.get(step.attempt.id)?.pieces ?? []), step.rest]);
       return rowsOf(machines, step.slice.machine)?.prefetchImport(step.slice.span, exported);
