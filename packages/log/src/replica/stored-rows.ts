@@ -73,6 +73,7 @@ export class StoredRows {
   /** Must be called when another composite has become the state. */
   stateReplaced(files: SnapshotRows | null): void {
     this.use(files);
+    this.#parts.context.rowStore.removeUnused();
     this.#prefetch = this.#dueTimes = this.#loading = null;
   }
 

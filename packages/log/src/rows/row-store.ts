@@ -41,4 +41,9 @@ export class RowStore {
   keep(group: number, files: SnapshotRows | null): void {
     this.#snapshots.keep(group, "state", files?.snapshot ?? null);
   }
+
+  /** Removes the files of a state that was replaced. They may be damaged, and the next checkpoint may be far off. */
+  removeUnused(): void {
+    this.#snapshots.removeOlder(() => undefined);
+  }
 }

@@ -64,6 +64,8 @@ export interface Snapshots {
    * state. Each call replaces the last one with the same purpose.
    */
   keep(group: number, purpose: "state" | "restore", snapshot: Snapshot | null): void;
+  /** Removes the files that are no longer needed. `write` and `adopt` do this themselves. */
+  removeOlder(done: () => void): void;
   /** Returns the size of the files of the group's newest snapshot. 0 means that there is none. */
   fileBytes(group: number): number;
   /** Total size of the newest snapshot files of all groups. */
