@@ -26,12 +26,15 @@ export class GroupClient {
   }
 
   write(bytes: number): void {
-    this.#number += 1;
-    this.#call(this.#session, this.#number, "count", encodeCbor("x".repeat(bytes)));
+    this.send("count", encodeCbor("x".repeat(bytes)));
+  }
+
+  send(machine: string, command: Uint8Array): Reply {
+    return this.#call(this.#session, ++this.#number, machine, command);
   }
 
   #call(session: number, number: number, machine: string, command: Uint8Array): Reply {
-    for (;;) {
+    for (const endMs = this.#cluster.time.nowMs + 60_000; this.#cluster.time.nowMs < endMs;) {
       const answers: (Reply | QuorateError)[] = [];
       const leader = this.#replicas().find((replica) => replica.state().openBallot !== 0);
       leader?.submit({ session, number }, number - 1, machine, command, (error, reply) => answers.push(error ?? reply));
@@ -42,5 +45,6 @@ export class GroupClient {
       if (answer !== undefined && answer.code !== "NO_LEADER" && answer.code !== "DISK_FULL") throw answer;
       if (answer !== undefined) this.#cluster.time.run(20);
     }
+    throw new Error("no leader has taken the request for a minute");
   }
 }
