@@ -486,7 +486,10 @@ class FolderSnapshots implements Snapshots {
   }
 
   #addFault(file: string, error: QuorateError): void {
-    this.faults.push({ file, offset: Number(error.detail["offset"] ?? 0), why: "the snapshot is damaged" });
+    const offset = Number(error.detail["offset"] ?? 0);
+    // A file that stays in use fails again at each attempt to send or to merge it.
+    if (!this.faults.some((fault) => fault.file === file && fault.offset === offset))
+      this.faults.push({ file, offset, why: "the snapshot is damaged" });
   }
 
   /** Listing the folder only makes `done` run in a later turn, as in all other cases. The list itself is not used. */
