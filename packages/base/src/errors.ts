@@ -158,8 +158,8 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
     "Free space on that disk, or delete data. The node then accepts writes again by itself. Reads always work.",
   ],
   MEMORY_FULL: [
-    "The command needs memory, and the memory of a node is full.",
-    "Delete data, or restart the node with more memory. Reads, locks and commands that need no memory still work.",
+    "The command needs memory, and the memory of a node is full. Or it would read too much from disk at once.",
+    "Restart the node with more memory, or delete data that stays in memory. Reads, locks and commands that need no memory still work. Split a command that reads too much.",
   ],
   TOO_LARGE: ["The request or its result is larger than a limit.", "Split the command, or read in several parts."],
   BAD_COMMAND: [
@@ -229,7 +229,7 @@ const MEANINGS: { readonly [C in Code]: readonly [meaning: string, action: strin
   ],
   LOG_CORRUPT: [
     "Bytes of the log or of a snapshot are damaged.",
-    "Restart the node, so that it repairs them from other nodes. If it cannot, replace it as a member.",
+    "Restart the node if it has stopped. It repairs them from other nodes once it reads them. If it cannot, replace it as a member. If no replica is intact, restore a backup.",
   ],
   LOG_NEWER: [
     "A newer release wrote the log or the snapshot.",

@@ -95,7 +95,9 @@ function summarize(report: FolderReport): string {
   const groupTexts = groups.map(
     ({ group, slotFrom, slotTo }) => `; group ${group}: votes in slots ${slotFrom} to ${slotTo}`,
   );
-  const snapshotTexts = snapshots.map(({ group, slot }) => `; snapshot of group ${group} to slot ${slot}`);
+  // The files of a group come in the order of their slots.
+  const newestSlots = new Map(snapshots.map(({ group, slot }) => [group, slot]));
+  const snapshotTexts = [...newestSlots].map(([group, slot]) => `; snapshot of group ${group} to slot ${slot}`);
   return `${nodeText}${segments} segments, ${units} write units, ${records} records${groupTexts.join("")}${snapshotTexts.join("")}`;
 }
 
@@ -129,9 +131,12 @@ function printReport(report: FolderReport): void {
       `group ${one.group}: promised ${showBallot(one.promised)}, snapshot to slot ${one.base}, chosen at least to slot ${one.chosenTo}, ${votes}${voters}`,
     );
   }
-  for (const { file, slot, revision, digest, bytes, membership } of snapshots) {
+  for (const { file, slot, previousSlot, revision, digest, bytes, membership } of snapshots) {
     const voters = membership.members.voters.map(({ node }) => node).join(" ");
-    print(`${file}: slot ${slot}, revision ${revision}, digest ${hex(digest)}, ${bytes} bytes, voters ${voters}`);
+    const changes = previousSlot === 0 ? "" : ` (changes since slot ${previousSlot})`;
+    print(
+      `${file}: slot ${slot}${changes}, revision ${revision}, digest ${hex(digest)}, ${bytes} bytes, voters ${voters}`,
+    );
   }
   print("");
   printFindings(report);

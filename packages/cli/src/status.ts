@@ -7,6 +7,7 @@ import { type CommonOptions, withCluster } from "./options.ts";
 import { printJson, printMessage, printTable } from "./output.ts";
 import { explainMissingLeader, type NodeAnswer } from "./quorum.ts";
 import { isLeftBehind, requireOneCluster } from "./rivals.ts";
+import { showBytes } from "./units.ts";
 
 const COLUMNS = ["node", "pid", "role", "ballot", "chosen", "applied", "revision", "digest", "logBytes"] as const;
 
@@ -21,8 +22,11 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
       const rows = answers.map((answer) => [
         answer.endpoint,
         ...COLUMNS.map((column) => answer[column] ?? (column === "role" ? answer.state! : "-")),
+        ...[answer["dataBytes"], answer["cacheBytes"]].map((bytes) =>
+          bytes === undefined ? "-" : showBytes(Number(bytes)),
+        ),
       ]);
-      printTable(["endpoint", ...COLUMNS], rows);
+      printTable(["endpoint", ...COLUMNS, "dataOnDisk", "cache"], rows);
       for (const line of [
         ...differencesIn(answers),
         ...haltsIn(answers),
@@ -30,6 +34,7 @@ export function addStatus(program: Command, withCommon: (command: Command) => Co
         ...rangeProblemsIn(answers),
         ...backgroundProblemsIn(answers),
         ...lostVotesIn(answers),
+        ...diskProblemsIn(answers),
         ...memoryProblemsIn(answers),
         ...missingCopiesIn(answers),
         ...unresolvedPeersIn(answers),
@@ -144,13 +149,25 @@ function unresolvedPeersIn(answers: readonly NodeAnswer[]): readonly string[] {
   );
 }
 
+function diskProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
+  return answers.flatMap(({ node, diskFull, checkpointError = "", damagedPlaces = 0, damage }) => [
+    ...(diskFull === 1 ? [`the disk of node ${node} is full: free some space, or delete data`] : []),
+    ...(checkpointError === "" ? [] : [`node ${node} cannot save a checkpoint: ${checkpointError}`]),
+    ...(damagedPlaces === 0
+      ? []
+      : [
+          `node ${node} has found damage since its start (places: ${damagedPlaces}), first in ${damage}. Check its disk`,
+        ]),
+  ]);
+}
+
 function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   const inMebibytes = (bytes: unknown): number => Math.round(Number(bytes) / 2 ** 20);
   return answers.flatMap(({ node, memory = "ok", memoryBytes, memoryBytesMax, oversizedKeys = 0 }) => {
     const use = `node ${node} uses ${inMebibytes(memoryBytes)} of ${inMebibytes(memoryBytesMax)} MiB of memory`;
     const effect = `${memory === "full" ? ", so" : ". At 75 %,"} writes that need more are refused`;
     return [
-      ...(memory === "ok" ? [] : [`${use}${effect}: delete data, or give it more memory`]),
+      ...(memory === "ok" ? [] : [`${use}${effect}: give it more memory, or delete data that stays in memory`]),
       ...(oversizedKeys === 0
         ? []
         : [`node ${node} has ${oversizedKeys} keys that are too large to read; see its log`]),

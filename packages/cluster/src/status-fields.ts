@@ -1,6 +1,6 @@
 import { nameNodes, RELEASE } from "@quorate/base";
 import type { ReplicaReport, StatusFields } from "@quorate/client";
-import type { Host, PendingUpgrade, Replica } from "@quorate/log";
+import type { Host, HostStatus, PendingUpgrade, Replica } from "@quorate/log";
 import type { SupportedMachine } from "@quorate/machine";
 import { findGroupsLackingVoters } from "@quorate/placement";
 import { joinNodeIds } from "@quorate/sdk";
@@ -35,6 +35,7 @@ export function statusFields(
     state: hostStatus?.state ?? "starting",
     logBytes: hostStatus?.walBytesWritten ?? 0,
     logDiskBytes: hostStatus?.walBytes ?? 0,
+    ...dataFields(hostStatus?.data),
     diskFull: hostStatus?.diskFull === true ? 1 : 0,
     shortage: hostStatus?.shortage ?? "",
     missing: hostStatus?.missing.join(" ") ?? "",
@@ -75,6 +76,20 @@ export function statusFields(
     checkpointError: status.checkpointError?.message ?? "",
     halt: status.halt?.message ?? "",
     error: status.error?.code ?? "",
+  };
+}
+
+function dataFields(data: HostStatus["data"]): StatusFields {
+  if (data === undefined) return {};
+  const { diskBytes, memoryBytes, coldGroups, coldReads, coldReadMs, unforeseenReads, checkpointBytes } = data;
+  return {
+    dataBytes: diskBytes,
+    cacheBytes: Math.round(memoryBytes),
+    coldGroups,
+    coldReads,
+    coldReadMs: Math.round(coldReadMs),
+    unforeseenReads,
+    checkpointBytes,
   };
 }
 

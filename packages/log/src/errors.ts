@@ -100,7 +100,7 @@ export function memoryFull(group: number, node: number, request: RequestId): Quo
   return new QuorateError(
     "MEMORY_FULL",
     "not-applied",
-    `group ${group} refuses writes that need memory, because the memory of node ${node} is full. Delete data, or restart the node with more memory; writes resume by themselves`,
+    `group ${group} refuses writes that need memory, because the memory of node ${node} is full. Restart the node with more memory, or delete data that stays in memory, such as keys of kv; writes resume by themselves`,
     { group, node },
     request,
   );
@@ -220,7 +220,7 @@ export function logCorrupt(file: string, offset: number, why: string, cause?: un
   return new QuorateError(
     "LOG_CORRUPT",
     "not-applied",
-    `${file} is damaged at offset ${offset}: ${why}. The node stopped. Keep a copy of the folder for inspection. Then remove the ` +
+    `${file} is damaged at offset ${offset}: ${why}. If the node cannot repair that, keep a copy of the folder for inspection. Then remove the ` +
       `node from the cluster, and let it join again with an empty folder`,
     { file, offset },
     null,

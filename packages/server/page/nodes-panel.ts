@@ -214,10 +214,13 @@ function showFacts({ role, facts }: Card, node: ObservedNode, cluster: ObservedC
   const lag = isLeader
     ? ""
     : ` · ${slotsBehind <= 3 ? "up to date" : `${slotsBehind.toLocaleString("en")} slots behind`}`;
+  const inMebibytes = (bytes: number): string => `${(bytes / BYTES_PER_MIB).toFixed(0)} MiB`;
+  const { logDiskBytes, dataBytes = 0, cacheBytes = 0 } = report;
+  const data = `${inMebibytes(logDiskBytes + dataBytes)} on disk${cacheBytes < BYTES_PER_MIB ? "" : `, ${inMebibytes(cacheBytes)} cached`}`;
   const etcd = report.etcdClients === undefined ? "" : ` · etcd clients: ${report.etcdClients}`;
   setText(
     facts,
-    `${report.site === undefined ? "" : `${report.site} · `}ballot ${report.ballot ?? "–"}${lag} · ${(report.logDiskBytes / BYTES_PER_MIB).toFixed(0)} MiB on disk${etcd}`,
+    `${report.site === undefined ? "" : `${report.site} · `}ballot ${report.ballot ?? "–"}${lag} · ${data}${etcd}`,
   );
 }
 

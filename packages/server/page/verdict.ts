@@ -91,11 +91,12 @@ function findProblems(id: number, report: Readonly<Record<string, string | numbe
   if (report["diskFull"] === 1)
     problems.push(`Node ${id}: the disk is full. Free some space; writes resume by themselves.`);
   if (report["memory"] === "low") problems.push(`Node ${id}: memory is running low.`);
-  if (report["memory"] === "full") problems.push(`Node ${id}: the memory is full. Delete data, or give it more.`);
+  if (report["memory"] === "full")
+    problems.push(`Node ${id}: the memory is full. Give it more, or delete data that stays in memory.`);
   if (report["shortage"]) problems.push(`Node ${id} lacks ${report["shortage"]}.`);
   if (report["vote"] === "lost") problems.push(`Node ${id} lost its record of votes. Replace it: quorate member.`);
   if (report["damagedPlaces"])
-    problems.push(`Node ${id}: part of the log was unreadable: ${report["damage"]}. Check the disk.`);
+    problems.push(`Node ${id} has found damage since its start, first in ${report["damage"]}. Check its disk.`);
   if (report["checkpointError"]) problems.push(`Node ${id} cannot save a checkpoint: ${report["checkpointError"]}`);
   if (report["machineErrors"]) problems.push(`Node ${id}: a state machine failed: ${report["machineError"]}`);
   if (report["groupProblem"])

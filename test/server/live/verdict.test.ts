@@ -72,3 +72,9 @@ test("the verdict says why a node refuses requests", () => {
   const { mood, problems } = judgeNodes(3, [{}, { halt: "its state differs" }, { halt: "" }]);
   assert.deepEqual([mood, problems], ["warn", ["Node 2 refuses requests: its state differs"]]);
 });
+
+test("the verdict is not good on a node that has found damage", () => {
+  const { mood, problems } = judgeNodes(3, [{}, { damagedPlaces: 1, damage: "a.snap at offset 8" }, {}]);
+  assert.equal(mood, "warn");
+  assert.deepEqual(problems, ["Node 2 has found damage since its start, first in a.snap at offset 8. Check its disk."]);
+});

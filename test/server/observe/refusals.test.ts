@@ -16,7 +16,7 @@ test("a reached limit is a warning, but conflicts and moved keys are not", (t) =
     observation.requests.observe(replica as never, null).read("stale", 0, "kv", NO_BYTES, nothing);
   }
   observation.start({
-    host: { status: () => ({ diskFull: false, differences: [] }) },
+    host: { status: () => ({ diskFull: false, differences: [], faults: [] }) },
     transport: { status: () => [] },
     replica: () => null,
     counters: () => ({}),

@@ -19,6 +19,19 @@ export interface ReplicaReport {
   readonly logBytes: number;
   /** Size of the log in bytes, with the reserved disk space. */
   readonly logDiskBytes: number;
+  /** Size of the newest snapshots of all groups. Earlier releases lack this field and the next six. */
+  readonly dataBytes?: number;
+  /** An estimate of the memory that rooms and keyspaces take. */
+  readonly cacheBytes?: number;
+  /** Number of groups of which some rooms or keys are only on disk. */
+  readonly coldGroups?: number;
+  /** The reads of such data since the process started, and the time that they took in all. */
+  readonly coldReads?: number;
+  readonly coldReadMs?: number;
+  /** The further reads that blocked the process. */
+  readonly unforeseenReads?: number;
+  /** Bytes that checkpoints have written since the process started. */
+  readonly checkpointBytes?: number;
   /** 1 while writes wait for disk space; else 0. */
   readonly diskFull: number;
   /** `low`: the node uses 60 % of `memoryBytesMax`. `full`: 75 %, so writes that need memory are refused. */
@@ -34,7 +47,7 @@ export interface ReplicaReport {
   readonly etcdProblem?: string;
   /** The nodes that this node waits for while the cluster is being formed, separated by spaces. */
   readonly missing: string;
-  /** Number of places in the log that could not be read when the process started. */
+  /** Number of unreadable places that this process has found in the data folder, including repaired ones. */
   readonly damagedPlaces: number;
   /** Description of the first damaged place; empty if there is none. */
   readonly damage: string;

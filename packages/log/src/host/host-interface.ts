@@ -63,8 +63,8 @@ export interface HostStatus {
    */
   readonly shortage: string;
   /**
-   * Parts of the data folder that were unreadable at the start, although they had been synced. Each
-   * group repairs its data from its peers.
+   * Parts of the data folder that this process could not read, although they had been synced. Each
+   * group repairs its data. The list keeps the parts that are repaired.
    */
   readonly faults: readonly WalFault[];
   /**

@@ -195,7 +195,8 @@ class Inspection {
     const why = "the snapshot builds on a file that is missing or damaged";
     if (snapshot === null) return void this.#faults.push(createFault("LOG_CORRUPT", path, bytes, why));
     this.#chains.set(group, [...older, snapshot]);
-    this.#snapshots.push({ file: path, bytes, group, slot, revision, digest, membership });
+    const previousSlot = snapshot.previous?.head.slot ?? 0;
+    this.#snapshots.push({ file: path, bytes, group, slot, previousSlot, revision, digest, membership });
   }
 
   /** Finds problems that only show when log and snapshots are compared. */

@@ -99,13 +99,15 @@ export interface GroupReport {
   readonly memberships: readonly MembershipEpoch[];
 }
 
-/** A snapshot that was read completely. */
+/** A file of a snapshot that was read completely. */
 export interface SnapshotReport {
   readonly file: string;
   readonly bytes: number;
   readonly group: number;
   /** The snapshot includes all slots up to this one. */
   readonly slot: number;
+  /** The file has only the changes since the file of this slot; 0 if it needs no other. */
+  readonly previousSlot: number;
   readonly revision: number;
   readonly digest: number;
   /** The membership in force after that slot. */

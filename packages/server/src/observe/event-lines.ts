@@ -36,7 +36,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "damage-found": {
     level: "warn",
     text: ({ places, first }) =>
-      `found ${places} damaged places in the data folder, the first: ${first}. The other nodes repair the lost data. Check the disk`,
+      `found ${places} damaged places in the data folder, the first: ${first}. The node repairs them if it or another node still has the data. Check the disk`,
   },
   "vote-lost": {
     level: "error",
@@ -63,12 +63,12 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "memory-low": {
     level: "warn",
     text: (use) =>
-      `${describeMemory(use)}. At 75 %, writes that need more are refused: delete data, add nodes, or restart it with ${MORE_MEMORY[use.limit]}`,
+      `${describeMemory(use)}. At 75 %, writes that need more are refused: delete data that stays in memory, add nodes, or restart it with ${MORE_MEMORY[use.limit]}`,
   },
   "memory-full": {
     level: "error",
     text: (use) =>
-      `${describeMemory(use)}, so writes that need more are refused: delete data, or restart it with ${MORE_MEMORY[use.limit]}`,
+      `${describeMemory(use)}, so writes that need more are refused: delete data that stays in memory, or restart it with ${MORE_MEMORY[use.limit]}`,
   },
   "memory-ok": { level: "info", text: describeMemory },
   "keys-need-attention": { level: "warn", text: ({ machine, what }) => `state machine ${machine}: ${what}` },

@@ -1,5 +1,5 @@
 import { RELEASE } from "@quorate/base";
-import type { Host, Replica, ReplicaState } from "@quorate/log";
+import type { Host, HostStatus, Replica, ReplicaState } from "@quorate/log";
 import type { ClientPort, PeerTransport } from "@quorate/net";
 import { findGroupsLackingVoters, LAG_SLOTS_MAX } from "@quorate/placement";
 import type { GroupCounts, RangeCounts, NodeTransactions } from "@quorate/cluster";
@@ -81,6 +81,14 @@ function histogramSamples(
 /** Returns a function that reads a value from the replica of the main group. */
 function fromReplica(read: (state: ReturnType<Replica["state"]>) => number): Metric["read"] {
   return ({ replica }) => (replica === null ? [] : singleSample(read(replica.state())));
+}
+
+/** Returns a function that reads a figure of the node's data. There is none until the data folder is open. */
+function fromData(read: (data: NonNullable<HostStatus["data"]>) => number): Metric["read"] {
+  return ({ host }) => {
+    const { data } = host.status();
+    return data === undefined ? [] : singleSample(read(data));
+  };
 }
 
 /** Returns a function that reads a value from the standby replicas of the groups that this node leads. */
@@ -287,6 +295,55 @@ export const METRICS: readonly Metric[] = [
     type: "gauge",
     help: "1 if the disk has no space for the log, so that the node refuses writes, otherwise 0.",
     read: ({ host }) => flagSample(host.status().diskFull),
+  },
+  {
+    name: "quorate_data_bytes",
+    type: "gauge",
+    help: "Size of the newest snapshots of all groups on this node.",
+    read: fromData(({ diskBytes }) => diskBytes),
+  },
+  {
+    name: "quorate_cache_bytes",
+    type: "gauge",
+    help: "Estimate of the memory that rooms and keyspaces take, with cached blocks.",
+    read: fromData(({ memoryBytes }) => memoryBytes),
+  },
+  {
+    name: "quorate_cold_groups",
+    type: "gauge",
+    help: "Groups of which some rooms or keys are only on the disk of this node.",
+    read: fromData(({ coldGroups }) => coldGroups),
+  },
+  {
+    name: "quorate_cold_reads_total",
+    type: "counter",
+    help: "Reads of such rooms and keys from disk, during which the node went on working.",
+    read: fromData(({ coldReads }) => coldReads),
+  },
+  {
+    name: "quorate_cold_read_seconds_total",
+    type: "counter",
+    help: "Time that these reads have taken, without the wait for a free thread.",
+    read: fromData(({ coldReadMs }) => coldReadMs / 1_000),
+  },
+  {
+    name: "quorate_unforeseen_reads_total",
+    type: "counter",
+    help: "Reads of rooms and keys from disk that have blocked the process.",
+    read: fromData(({ unforeseenReads }) => unforeseenReads),
+  },
+  {
+    name: "quorate_checkpoint_bytes_total",
+    type: "counter",
+    help: "Bytes that the checkpoints of all groups have written.",
+    read: fromData(({ checkpointBytes }) => checkpointBytes),
+  },
+  {
+    name: "quorate_damaged_blocks_total",
+    type: "counter",
+    help: "Unreadable places that this process has found in its data folder, including repaired ones.",
+    // `data.damagedBlocks` lacks what the scrubber, a checkpoint, a transfer or the start has found.
+    read: ({ host }) => singleSample(host.status().faults.length),
   },
   {
     name: "quorate_memory_used_bytes",

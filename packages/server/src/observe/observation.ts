@@ -1,4 +1,4 @@
-import type { Disk, Host, Replica, ReplicaObserver, SnapshotHead, Transport } from "@quorate/log";
+import type { Disk, Host, HostStatus, Replica, ReplicaObserver, SnapshotHead, Transport } from "@quorate/log";
 import type { PeerTransport } from "@quorate/net";
 import { type Entry, type Members, nodeOf, type Output } from "@quorate/paxos";
 import { LeaderChanges } from "./leader-changes.ts";
@@ -70,6 +70,7 @@ export class Observation implements ReplicaObserver, TransportObserver {
   #versions: ReadonlyMap<string, number> | null = null;
   #checkpointBeganMs = 0;
   #isDiskFull = false;
+  #reportedFaultCount = 0;
   /** The differences between the settings of this node and of others at the last poll, in words. */
   #differences: ReadonlySet<string> = new Set();
   readonly #openPeers = new Set<number>();
@@ -99,13 +100,8 @@ export class Observation implements ReplicaObserver, TransportObserver {
 
   /** Reports problems that an operator must fix. Called once, when the node has started. */
   reportStartProblems(host: Host, replica: Replica, endpoint: string): void {
-    const { faults } = host.status();
     const { damage, role } = replica.state();
-    const [first] = faults;
-    if (first !== undefined) {
-      const place = `${first.file} at offset ${first.offset}: ${first.why}`;
-      this.emit({ kind: "damage-found", places: faults.length, first: place });
-    }
+    this.#reportNewFaults(host.status().faults);
     if (damage.abstains) this.emit({ kind: "vote-lost" });
     if (role === "removed") this.emit({ kind: "not-a-member", endpoint });
   }
@@ -120,7 +116,8 @@ export class Observation implements ReplicaObserver, TransportObserver {
   }
 
   #check({ host, replica, transport, counters, certificateEndsMs }: PolledNode): void {
-    const { diskFull, state, differences } = host.status();
+    const { diskFull, state, differences, faults } = host.status();
+    this.#reportNewFaults(faults);
     if (diskFull !== this.#isDiskFull) this.emit({ kind: diskFull ? "disk-full" : "disk-has-space" });
     this.#isDiskFull = diskFull;
     for (const what of differences) if (!this.#differences.has(what)) this.emit({ kind: "nodes-differ", what });
@@ -140,6 +137,14 @@ export class Observation implements ReplicaObserver, TransportObserver {
       if (!ORDINARY_REFUSALS.has(code)) this.#reportRefusals(code, count, nowMs);
     for (const [name, count] of Object.entries(counters()))
       if (name.startsWith("refused-")) this.#reportRefusals(name, count, nowMs);
+  }
+
+  #reportNewFaults(faults: HostStatus["faults"]): void {
+    const first = faults[this.#reportedFaultCount];
+    if (first === undefined) return;
+    const places = faults.length - this.#reportedFaultCount;
+    this.#reportedFaultCount = faults.length;
+    this.emit({ kind: "damage-found", places, first: `${first.file} at offset ${first.offset}: ${first.why}` });
   }
 
   #checkCertificate(endsMs: number | null, nowMs: number): void {

@@ -17,6 +17,7 @@ import {
   type Difference,
   diverged,
   readsStalled,
+  replacesRows,
   rowsLost,
   stuckAtCall,
   takesSnapshot,
@@ -336,7 +337,7 @@ export class Repair {
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
     const hasSource = this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo > wait.appliedTo);
     const mayFindSource = view.otherMembers.length > 0 && nowMs - wait.sinceMs < PATIENCE_MS;
-    this.halt = hasSource || mayFindSource ? takesSnapshot(context) : damage;
+    this.halt = hasSource || mayFindSource ? replacesRows(context) : damage;
     // The error may have passed.
     if (!hasSource && !mayFindSource) this.#rebuild(nowMs);
   }
