@@ -7,6 +7,7 @@ const PROTOCOLS = [
   { prefix: "rule", topic: "consensus", page: "protocol-paxos.md", anchor: "rule-by-rule" },
   { prefix: "rule", topic: "transactions", page: "protocol-transactions.md", anchor: "rule-by-rule" },
   { prefix: "rule", topic: "effects", page: "protocol-effects.md", anchor: "rule-by-rule" },
+  { prefix: "rule", topic: "storage", page: "protocol-storage.md", anchor: "rule-by-rule" },
   { prefix: "standby rule", topic: "standby", page: "protocol-standby.md", anchor: "falling-back" },
   { prefix: "deploy rule", topic: "applications", page: "protocol-applications.md", anchor: "deploy-rules" },
   { prefix: "actor rule", topic: "actors", page: "protocol-actors.md", anchor: "actor-rules" },
