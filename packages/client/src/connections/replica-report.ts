@@ -21,7 +21,7 @@ export interface ReplicaReport {
   readonly logDiskBytes: number;
   /** Size of the newest snapshots of all groups. Earlier releases lack this field and the next six. */
   readonly dataBytes?: number;
-  /** An estimate of the memory that rooms and keyspaces take. */
+  /** An estimate of the memory that rooms and keyspaces take, without those that must stay in memory. */
   readonly cacheBytes?: number;
   /** Number of groups of which some rooms or keys are only on disk. */
   readonly coldGroups?: number;

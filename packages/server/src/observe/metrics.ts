@@ -305,7 +305,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_cache_bytes",
     type: "gauge",
-    help: "Estimate of the memory that rooms and keyspaces take, with cached blocks.",
+    help: "Estimate of the memory that rooms, keyspaces and their blocks take, without what must stay in memory.",
     read: fromData(({ memoryBytes }) => memoryBytes),
   },
   {
@@ -354,7 +354,7 @@ export const METRICS: readonly Metric[] = [
   {
     name: "quorate_memory_limit_bytes",
     type: "gauge",
-    help: "That limit. The node warns at 60 % of it, and refuses writes that need memory at 75 %.",
+    help: "That limit. The node warns at 60 % of it, and refuses writes that need memory at 75 %. The cache counts for at most 10 %.",
     read: ({ memory }) => singleSample(memory.use.limitBytes),
   },
   {
