@@ -73,7 +73,8 @@ export function statusFields(
     versions: [...status.versions, ...keyedVersions].map(([name, version]) => `${name} ${version}`).join(", "),
     supportedVersions: status.machines.map(supportedVersions).join(", "),
     upgrade: upgrade === null ? "" : describeUpgrade(upgrade),
-    checkpointError: status.checkpointError?.message ?? "",
+    checkpointError:
+      [status, ...keyedStates].find((state) => state.checkpointError !== null)?.checkpointError?.message ?? "",
     halt: status.halt?.message ?? "",
     error: status.error?.code ?? "",
   };

@@ -531,20 +531,8 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     isWanted: (group) => pendingGroups.has(group),
   });
   const budgets = createBudgets(shared, groups.replicas);
-  return {
-    folder,
-    formation,
-    fence,
-    groups,
-    idleTimes,
-    nodeWatch,
-    router,
-    waves,
-    space,
-    rowStore,
-    ...budgets,
-    ...transfers,
-  };
+  const resources = { folder, waves, space, rowStore, ...budgets };
+  return { ...resources, formation, fence, groups, idleTimes, nodeWatch, router, ...transfers };
 }
 
 /** Creates the parts that keep the log, the replay and the rows within their limits, and the files intact. */

@@ -44,6 +44,7 @@ class Inspection {
   readonly #segments: SegmentReport[] = [];
   readonly #snapshots: SnapshotReport[] = [];
   readonly #chains = new Map<number, readonly Snapshot[]>();
+  readonly #unlinked: SnapshotFile[] = [];
   readonly #unfinishedFiles: string[] = [];
   readonly #faults: FolderFault[] = [];
   readonly #harmlessDamage: { readonly file: string; readonly offset: number; readonly why: string }[] = [];
@@ -192,8 +193,7 @@ class Inspection {
     const { group, slot, revision, digest, membership } = head;
     const older = this.#chains.get(group) ?? [];
     const snapshot = Snapshot.link(file, older);
-    const why = "the snapshot builds on a file that is missing or damaged";
-    if (snapshot === null) return void this.#faults.push(createFault("LOG_CORRUPT", path, bytes, why));
+    if (snapshot === null) return void this.#unlinked.push(file);
     this.#chains.set(group, [...older, snapshot]);
     const previousSlot = snapshot.previous?.head.slot ?? 0;
     this.#snapshots.push({ file: path, bytes, group, slot, previousSlot, revision, digest, membership });
@@ -201,6 +201,12 @@ class Inspection {
 
   /** Finds problems that only show when log and snapshots are compared. */
   #finish(): void {
+    for (const { path, bytes, head } of this.#unlinked) {
+      // Then the node has only ended while it removed old files.
+      if (head.slot < (this.#chains.get(head.group)?.at(-1)?.head.slot ?? 0)) continue;
+      const why = "the snapshot builds on a file that is missing or damaged";
+      this.#faults.push(createFault("LOG_CORRUPT", path, bytes, why));
+    }
     for (const { group, base, hasLeft } of this.#groups) {
       if (hasLeft) continue;
       const coveredTo = Math.max(0, ...this.#snapshots.filter((one) => one.group === group).map(({ slot }) => slot));

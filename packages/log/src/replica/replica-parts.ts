@@ -114,20 +114,8 @@ export function createReplicaParts(
   const dispatcher = new OutputDispatcher(log, membershipHistory, send, context.wakeForSlot);
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
-  const shared = {
-    context,
-    engine,
-    view,
-    inbox,
-    batcher,
-    requests,
-    reads,
-    watches,
-    dispatcher,
-    applier,
-    storedRows,
-    fail,
-  };
+  const requestParts = { inbox, batcher, requests, reads, watches };
+  const shared = { context, engine, view, ...requestParts, dispatcher, applier, storedRows, fail };
   const digestExchange = new DigestExchange(context, view, applier);
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);

@@ -19,7 +19,6 @@ export interface ReadCounts {
   coldReadMs: number;
   /** The reads that have blocked the process, because they had not been requested in time. */
   unforeseenReads: number;
-  damagedBlocks: number;
 }
 
 export interface BlockWaiter {
@@ -37,7 +36,7 @@ interface Load {
 
 /** Reads and caches the blocks of all groups of a node. */
 export class BlockReader {
-  readonly counts: ReadCounts = { coldReads: 0, coldReadMs: 0, unforeseenReads: 0, damagedBlocks: 0 };
+  readonly counts: ReadCounts = { coldReads: 0, coldReadMs: 0, unforeseenReads: 0 };
   /** Each lookup needs these, so they do not compete with blocks of rows. */
   readonly indexBlocks: BlockCache = new BlockCache();
   readonly rowBlocks: BlockCache = new BlockCache();

@@ -66,7 +66,6 @@ export class SnapshotRows implements RowFiles, BlockSource {
   /** Ignores a part that a checkpoint has replaced meanwhile. */
   reportUnreadable(part: Part, error: QuorateError): void {
     if (this.failure !== null || !this.#parts.includes(part)) return;
-    this.#reader.counts.damagedBlocks++;
     this.failure = error;
     this.onFailure(error);
   }

@@ -78,7 +78,11 @@ function* writeTable(path: string, table: FrozenTable, content: PartContent, out
   }
   const { totals } = changes;
   if (isFull && (written.count !== totals.count || written.sum !== totals.sum))
-    throw logCorrupt(path, output.position, `the rows of ${table.name} on disk are not those of the state`);
+    throw logCorrupt(
+      content.merged[0]?.path ?? path,
+      0,
+      `the rows of ${table.name} on disk are not those of the state`,
+    );
   return { totals, ...writer.finish() };
 }
 

@@ -342,7 +342,6 @@ export const METRICS: readonly Metric[] = [
     name: "quorate_damaged_blocks_total",
     type: "counter",
     help: "Unreadable places that this process has found in its data folder, including repaired ones.",
-    // `data.damagedBlocks` lacks what the scrubber, a checkpoint, a transfer or the start has found.
     read: ({ host }) => singleSample(host.status().faults.length),
   },
   {
