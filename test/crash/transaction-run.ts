@@ -6,12 +6,14 @@ import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { connect, type Quorate, startTestCluster, type TestCluster } from "quorate";
 
 import { quorate } from "../quorate/command.ts";
+import { Archive, MEMORY_BYTES_MAX } from "./archive.ts";
 import { killUntil } from "./kills.ts";
 import { ListAppends } from "./list-appends.ts";
 import { Transfers } from "./transfers.ts";
 
 const TELLERS = 6;
 const APPENDERS = 4;
+const ARCHIVISTS = 2;
 const AUDIT_PAUSE_MS = 1_000;
 /** How long the groups may take to finish what dead nodes have left. */
 const CLEAN_UP_MS = 10_000;
@@ -20,22 +22,25 @@ const PLACES = [
   ["--keyspace", "lists"],
   ["--machine", "accounts"],
   ["--keyspace", "ledger"],
+  ["--keyspace", "archive"],
 ];
 
 /**
  * Runs transfers and list appends on three processes for `seconds`, while nodes are killed and ranges
- * split and merge. Then judges what the callers saw.
+ * split and merge, and the data exceeds the memory. Then judges what the callers saw.
  */
 export async function transactionRun(seconds: number, folder: string, random: () => number) {
   const machines = [new URL("../../examples/bank/bank.mjs", import.meta.url)];
-  const cluster = await startTestCluster({ folder, machines, groups: 3 });
+  const cluster = await startTestCluster({ folder, machines, groups: 3, limits: { memoryBytesMax: MEMORY_BYTES_MAX } });
   const clients = Array.from({ length: 3 }, () => connect(cluster.endpoints));
   const q = clients[0]!;
   try {
     const transfers = new Transfers(random);
     const appends = new ListAppends(random);
+    const archive = new Archive(random);
     const moves = { split: 0, merge: 0, failed: 0 };
     await transfers.open(q);
+    await archive.fill(q);
     const endMs = performance.now() + seconds * 1_000;
     const repeat = async (work: (turn: number) => Promise<void>) => {
       for (let turn = 0; performance.now() < endMs; turn++) await work(turn);
@@ -46,6 +51,7 @@ export async function transactionRun(seconds: number, folder: string, random: ()
       killUntil(cluster, endMs, random),
       ...each(TELLERS, (client) => transfers.transfer(client)),
       ...each(APPENDERS, (client, index) => appends.run(client, index)),
+      ...each(ARCHIVISTS, (client) => archive.passPoint(client)),
       repeat(() => pause(AUDIT_PAUSE_MS).then(() => transfers.audit(q))),
       repeat(async (turn) => {
         moves[await moveRange(cluster, turn)]++;
@@ -67,8 +73,12 @@ export async function transactionRun(seconds: number, folder: string, random: ()
       listsChecked: appends.history.length,
       verdict,
       unfinished,
+      archiveWrites: archive.acknowledged,
+      ...(await measureData(cluster)),
     };
     const complaints = [...(await transfers.judge(q)), ...anomalies.map((anomaly) => JSON.stringify(anomaly))];
+    complaints.push(...(await archive.judge(q)));
+    if (report.dataMiB < 3 * report.cacheMiB) complaints.push("the data was less than three times the cache");
     if (unfinished > 0) complaints.push(`${unfinished} intents, outcomes, claims or uploads are left`);
     if (report.acknowledged < seconds * 10) complaints.push("fewer than 10 transactions a second were acknowledged");
     if (report.kills < Math.floor(seconds / 10)) complaints.push("fewer than one kill in 10 seconds");
@@ -78,6 +88,14 @@ export async function transactionRun(seconds: number, folder: string, random: ()
     await Promise.all(clients.map((client) => client.close()));
     await cluster.stop();
   }
+}
+
+/** Returns the sums of all nodes. */
+async function measureData({ endpoints }: TestCluster) {
+  const { stdout } = await quorate(["status", "--json", "--endpoints", endpoints.join(",")]);
+  const nodes: Record<string, number>[] = JSON.parse(stdout);
+  const mebibytesOf = (field: string) => Math.round(nodes.reduce((sum, node) => sum + node[field]!, 0) / 2 ** 20);
+  return { dataMiB: mebibytesOf("dataBytes"), cacheMiB: mebibytesOf("cacheBytes") };
 }
 
 /** Splits each place, then merges each. A command that moved nothing counts as failed. */
