@@ -135,6 +135,7 @@ export const KNOBS: Values = {
   etcd: { historyMs: [1, 300], pullBytes: [1, 500], progressMs: [20, 200] },
   history: { chunkChangesMax: [1, 3] },
   tables: { buildRecords: [1, 3] },
+  heartbeats: { allCloseMax: [1] },
 };
 
 /** Limits by their full names, such as `log.readsMax`. */

@@ -32,7 +32,8 @@ class Watcher {
       replica: (group) => ({
         hearLeader: (_from, { logOffsetMs }, clockMs) => void this.endedMs.set(group, clockMs + logOffsetMs),
       }),
-      directory: { nodes: [3 - node] },
+      directory: { nodes: [3 - node], announcementOf: () => null },
+      replicas: () => [],
       sender: () => this.sender,
       greet: () => void this.greetings++,
       wakeGroup: (group) => this.#woken.add(group),

@@ -88,6 +88,7 @@ test("an announcement tells of full memory, and whether its timeline is open", (
     { diskLow: true },
     { logExhausted: true },
     { nodeJs: "24.1.0" },
+    { rareHeartbeats: true },
     ...timelines,
   ])
     assert.deepEqual(transmit(announcement(fields)), announcement(fields));

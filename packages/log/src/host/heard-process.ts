@@ -4,13 +4,15 @@ import type { LeaderClaim } from "../transport/transport.ts";
 import type { HostOptions } from "./host-options.ts";
 import type { OwnClaims } from "./own-claims.ts";
 
+/** Heartbeat intervals between two rare heartbeats. By default that is less than a second, so their link needs no ping. */
+export const RARE_INTERVALS = 16;
+
 /** The state of a process of another node, as its heartbeats have reported it. */
 export class HeardProcess implements HeardNode {
   readonly from: Sender;
   clockMs: number = -Infinity;
   heardMs: number;
   isAlive = true;
-  silentMsMax: number;
   /**
    * The other process numbers the changes of its claims. This map includes all changes up to number
    * `version`.
@@ -21,10 +23,21 @@ export class HeardProcess implements HeardNode {
   knownVersion = 0;
   /** Whether the other process has confirmed a heartbeat of this one. */
   hasConfirmed = false;
+  /** Whether this node shares no group with the other one, and so tolerates rare heartbeats. */
+  isDistant = false;
+  /** `NodeHeartbeat.allowsRare` of the last heartbeat from the other process. */
+  allowsRare = false;
+  /** When the last heartbeat was sent to it, if that allowed rare ones; otherwise -Infinity. */
+  allowedRareMs: number = -Infinity;
   /** The previous process of the same node. Late messages from it must be ignored. */
   readonly previousLife: number;
   readonly #ownClaims: OwnClaims;
   readonly #timeout: ElectionTimeout;
+  #timeoutMs: number;
+  /** The part of the present silence that does not count towards the timeout. */
+  #slackMs = 0;
+  /** One rare heartbeat may be lost. */
+  readonly #distantSlackMs: number;
 
   constructor(
     from: Sender,
@@ -38,7 +51,19 @@ export class HeardProcess implements HeardNode {
     this.heardMs = nowMs;
     this.#ownClaims = ownClaims;
     this.#timeout = new ElectionTimeout(electionTimeoutMs, heartbeatMs);
-    this.silentMsMax = electionTimeoutMs;
+    this.#timeoutMs = electionTimeoutMs;
+    this.#distantSlackMs = 2 * RARE_INTERVALS * heartbeatMs;
+  }
+
+  get silentMsMax(): number {
+    return this.#slackMs + this.#timeoutMs;
+  }
+
+  /** For a process that is no longer distant, the timeout begins now, because it must first learn of the change. */
+  setDistant(isDistant: boolean, nowMs: number): void {
+    if (isDistant === this.isDistant) return;
+    this.isDistant = isDistant;
+    this.#slackMs = isDistant ? this.#distantSlackMs : Math.min(this.#slackMs, nowMs - this.heardMs);
   }
 
   confirmedBallot(group: number): Ballot {
@@ -48,7 +73,8 @@ export class HeardProcess implements HeardNode {
   /** Records that a heartbeat has arrived. Returns whether the process was not alive before. */
   hear(nowMs: number): boolean {
     const wasAlive = this.isAlive;
-    this.#timeout.recordSilence(nowMs - this.heardMs, nowMs);
+    this.#timeout.recordSilence(nowMs - this.heardMs - this.#slackMs, nowMs);
+    this.#slackMs = this.isDistant ? this.#distantSlackMs : 0;
     this.heardMs = nowMs;
     this.isAlive = true;
     return !wasAlive;
@@ -64,11 +90,11 @@ export class HeardProcess implements HeardNode {
    */
   checkSilence(nowMs: number, stalledMs: number): boolean {
     if (!this.isAlive) return false;
-    if (stalledMs > this.silentMsMax) {
+    if (stalledMs > this.#timeoutMs) {
       this.#timeout.recordSilence(stalledMs, nowMs);
       this.heardMs = nowMs;
     }
-    this.silentMsMax = this.#timeout.timeoutAt(nowMs);
+    this.#timeoutMs = this.#timeout.timeoutAt(nowMs);
     this.isAlive = nowMs - this.heardMs < this.silentMsMax;
     return !this.isAlive;
   }

@@ -464,7 +464,8 @@ interface HostPartsContext {
 function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostParts {
   const { options, schedule, pendingGroups, stopError } = context;
   const waves = new Waves(folder.log.wal, (group) => schedule.wakeForSlot(group));
-  const space: DiskSpace = new DiskSpace(options, folder.log.wal, () => groups.replicas.values());
+  const replicas = (): Iterable<GroupReplica> => groups.replicas.values();
+  const space: DiskSpace = new DiskSpace(options, folder.log.wal, replicas);
   const shared = {
     waves,
     space,
@@ -487,7 +488,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
       return intact.map((replica) => replica.measureIdleTime());
     },
   });
-  const nodeWatch: NodeWatch = new NodeWatch({ ...shared, greet: (node) => idleTimes.tell(node) });
+  const nodeWatch: NodeWatch = new NodeWatch({ ...shared, replicas, greet: (node) => idleTimes.tell(node) });
   const transfers = createSnapshotTransfers({
     ...shared,
     snapshots: folder.snapshots,
@@ -544,6 +545,7 @@ function createAnnouncement(
     addresses: [],
     diskFull,
     ...(memoryFull ? { memoryFull } : {}),
+    rareHeartbeats: true,
   };
 }
 

@@ -1,9 +1,11 @@
+import { Knob } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { HeardNode, HeardNodes } from "../replica/heard-nodes.ts";
 import type { PeerDirectory } from "../replica/peer-directory.ts";
 import type { LeaderClaim, NodeHeartbeat } from "../transport/transport.ts";
-import { HeardProcess } from "./heard-process.ts";
+import { findCloseNodes, type GroupMembers } from "./close-nodes.ts";
+import { HeardProcess, RARE_INTERVALS } from "./heard-process.ts";
 import type { HostOptions } from "./host-options.ts";
 import { OwnClaims } from "./own-claims.ts";
 
@@ -11,7 +13,8 @@ import { OwnClaims } from "./own-claims.ts";
 export interface NodeWatchContext {
   readonly options: Pick<HostOptions, "clock" | "transport" | "protocol">;
   readonly life: number;
-  readonly directory: Pick<PeerDirectory, "nodes">;
+  readonly directory: Pick<PeerDirectory, "nodes" | "announcementOf">;
+  replicas(): Iterable<GroupMembers>;
   replica(group: number): Pick<GroupReplica, "hearLeader"> | undefined;
   sender(): Sender;
   /** Called for each heartbeat of a new process of `node`, until it is known to hear this process. */
@@ -29,6 +32,8 @@ export interface NodeSilence {
 
 /** The group id of messages that belong to no group. */
 const NO_GROUP = 0;
+/** In a cluster of at most so many nodes, all are close. */
+const ALL_CLOSE_MAX = new Knob("heartbeats.allCloseMax", 12);
 
 /**
  * Exchanges heartbeats with all other nodes, even if no group is busy. A heartbeat says which
@@ -36,6 +41,8 @@ const NO_GROUP = 0;
  *
  * The heartbeats replace those of idle groups (rule 27). Each group gets a turn when another node
  * falls silent, is heard again or has been restarted, or when a claim for the group has changed.
+ *
+ * In a large cluster, two nodes that share no group exchange heartbeats rarely, unless a claim has changed.
  */
 export class NodeWatch implements HeardNodes {
   version = 0;
@@ -44,6 +51,8 @@ export class NodeWatch implements HeardNodes {
   readonly #ownClaims = new OwnClaims();
   /** By node: the newest process of that node from which this process has heard. */
   readonly #heard = new Map<number, HeardProcess>();
+  /** The processes that were not distant at the last heartbeat; null in a small cluster. */
+  #close: readonly HeardProcess[] | null = null;
   #sentMs = -Infinity;
   /** When the last turn began; -Infinity before the first one. */
   #turnMs = -Infinity;
@@ -70,6 +79,7 @@ export class NodeWatch implements HeardNodes {
     if (!heardProcess.hasConfirmed) this.#context.greet(from.node);
     heardProcess.hasConfirmed ||= message.heardLife === life;
     heardProcess.knownVersion = message.heardLife === life ? message.heardVersion : 0;
+    heardProcess.allowsRare = message.allowsRare === true;
     if (message.base <= heardProcess.version && heardProcess.version < message.version) {
       for (const claim of message.claims) this.#changeClaim(heardProcess, claim);
       heardProcess.version = message.version;
@@ -87,7 +97,8 @@ export class NodeWatch implements HeardNodes {
     this.stalledMs = this.#turnMs === -Infinity ? 0 : nowMs - this.#turnMs;
     this.#turnMs = nowMs;
     let hasChanged = this.stalledMs > this.#context.options.protocol.electionTimeoutMs;
-    for (const heardProcess of this.#heard.values())
+    // The cost of a turn must not grow with the cluster, so distant processes are checked once for each heartbeat.
+    for (const heardProcess of (this.#isHeartbeatDue(nowMs) ? null : this.#close) ?? this.#heard.values())
       if (heardProcess.checkSilence(nowMs, this.stalledMs)) hasChanged = true;
     if (hasChanged) this.version += 1;
     return hasChanged;
@@ -122,11 +133,18 @@ export class NodeWatch implements HeardNodes {
 
   /** Sends heartbeats if they are due. */
   send(nowMs: number): void {
-    const { options, directory, sender } = this.#context;
-    if (nowMs - this.#sentMs < options.protocol.heartbeatMs) return;
+    const { options, directory, sender, replicas } = this.#context;
+    if (!this.#isHeartbeatDue(nowMs)) return;
     this.#sentMs = nowMs;
     const from = sender();
-    for (const node of directory.nodes) options.transport.send(NO_GROUP, from, [node], this.#heartbeatTo(node, nowMs));
+    const closeNodes = this.#heard.size >= ALL_CLOSE_MAX.value ? findCloseNodes(from.node, replicas()) : null;
+    for (const node of directory.nodes) {
+      const pace = this.#choosePace(node, closeNodes?.has(node) ?? true, nowMs);
+      if (pace === "skip") continue;
+      const heartbeat = this.#heartbeatTo(node, nowMs);
+      options.transport.send(NO_GROUP, from, [node], pace === "rare" ? { ...heartbeat, allowsRare: true } : heartbeat);
+    }
+    this.#close = closeNodes === null ? null : [...this.#heard.values()].filter(({ isDistant }) => !isDistant);
   }
 
   /** Returns, for each node that this process has heard from, how long it has sent no heartbeat. */
@@ -195,6 +213,29 @@ export class NodeWatch implements HeardNodes {
   #reportClaim({ from, clockMs, claims }: HeardProcess, group: number): void {
     const claim = claims.get(group);
     if (claim !== undefined) this.#context.replica(group)?.hearLeader(from, claim, clockMs);
+  }
+
+  #isHeartbeatDue(nowMs: number): boolean {
+    return nowMs - this.#sentMs >= this.#context.options.protocol.heartbeatMs;
+  }
+
+  /**
+   * Returns how often this node needs the heartbeats of `node`, or `skip` if none is due for it. Either of two nodes
+   * makes the heartbeats of both frequent, so they need not agree on the members of any group.
+   */
+  #choosePace(node: number, isClose: boolean, nowMs: number): "frequent" | "rare" | "skip" {
+    const { options, directory } = this.#context;
+    const peer = this.#heard.get(node);
+    if (peer === undefined) return "frequent";
+    const { isDistant, allowedRareMs } = peer;
+    peer.setDistant(!isClose && directory.announcementOf(node, peer.from.incarnation)?.rareHeartbeats === true, nowMs);
+    if (peer.isDistant !== isDistant) this.version += 1;
+    const allowsRare =
+      peer.isDistant && peer.isAlive && peer.hasConfirmed && peer.knownVersion === this.#ownClaims.version;
+    if (allowsRare && peer.allowsRare && nowMs - allowedRareMs < RARE_INTERVALS * options.protocol.heartbeatMs)
+      return "skip";
+    peer.allowedRareMs = allowsRare ? nowMs : -Infinity;
+    return allowsRare ? "rare" : "frequent";
   }
 
   #heartbeatTo(node: number, nowMs: number): NodeHeartbeat {

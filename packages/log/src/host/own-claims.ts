@@ -21,6 +21,11 @@ export class OwnClaims {
   readonly #claims = new Map<number, { readonly version: number; readonly claim: LeaderClaim }>();
   #version = 0;
 
+  /** The number of the last change. */
+  get version(): number {
+    return this.#version;
+  }
+
   /**
    * Stores the present claim for a group if it has changed. A node leads only once in each ballot
    * (rule 3). So if the ballot is the same, only the membership can have changed.

@@ -149,6 +149,8 @@ export interface Announcement {
   readonly clusterId?: number;
   /** See `HostOptions.nodeJs`. */
   readonly nodeJs?: string;
+  /** Set if the node can decode `NodeHeartbeat.allowsRare`. Older releases cannot. */
+  readonly rareHeartbeats?: true;
 }
 
 /** A node's statement that it leads a group and accepts commands (that it is the _open_ leader). */
@@ -199,6 +201,8 @@ export interface NodeHeartbeat {
    * this number.
    */
   readonly heardVersion: number;
+  /** Set if the sender needs the receiver's heartbeats only rarely (rule 27). */
+  readonly allowsRare?: boolean;
 }
 
 /**

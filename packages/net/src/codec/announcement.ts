@@ -21,6 +21,7 @@ export function encodeAnnouncement({
   timeline,
   clusterId,
   nodeJs,
+  rareHeartbeats,
 }: Announcement): readonly Tuple[] {
   return [
     ["machines", machines.map(({ name, versionMin, versionMax }) => [name, versionMin, versionMax])],
@@ -34,6 +35,7 @@ export function encodeAnnouncement({
     ...(timeline === undefined ? [] : [["timeline", [timeline.number, timeline.id, timeline.isOpen]]]),
     ...(clusterId === undefined ? [] : [["clusterId", clusterId]]),
     ...(nodeJs === undefined ? [] : [["nodeJs", nodeJs]]),
+    ...(rareHeartbeats === true ? [["rareHeartbeats", true]] : []),
   ];
 }
 
@@ -73,6 +75,7 @@ export function decodeAnnouncement(value: unknown): Announcement {
     ...(fields.has("timeline") ? { timeline: readTimeline(fields.get("timeline")) } : {}),
     ...(fields.has("clusterId") ? { clusterId: readNatural(fields.get("clusterId")) } : {}),
     ...(fields.has("nodeJs") ? { nodeJs: readText(fields.get("nodeJs")) } : {}),
+    ...(fields.get("rareHeartbeats") === true ? { rareHeartbeats: true } : {}),
   };
 }
 

@@ -8,6 +8,7 @@ import {
   expectBytes,
   listField,
   objectField,
+  optionalField,
   unionField,
 } from "@quorate/base";
 import { type Announcement, type LeaderClaim, type PeerMessage, type Ruling, RULING_STATES } from "@quorate/log";
@@ -245,6 +246,7 @@ const tupleMessageConversion = unionField<Exclude<PeerMessage, Announcement>>({
       claims: claimsField,
       heardLife: checkIdentity,
       heardVersion: readNatural,
+      allowsRare: optionalField(checkBoolean),
     },
   ],
 });
