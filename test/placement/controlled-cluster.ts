@@ -4,11 +4,13 @@ import type { CatalogState } from "@quorate/catalog";
 import type { HeldLock } from "@quorate/lock";
 import {
   type AskNode,
+  briefReportRequestCodec,
   type ControllerClient,
   forwardedRequestCodec,
   nodeReportCodec,
   type PlacementStatus,
   stepCodec,
+  toBriefReport,
   TOPICS,
 } from "@quorate/placement";
 import { TestTime } from "../log/test-time.ts";
@@ -26,6 +28,8 @@ export class ControlledCluster {
   acquisitions = 0;
   /** How many reports the nodes have made. */
   reports = 0;
+  /** How many silences these reports had. */
+  silences = 0;
   /** Number of clients that the controllers have not closed. */
   openClients = 0;
   /** Nodes that run and send heartbeats, but do not answer the controllers. */
@@ -105,7 +109,9 @@ export class ControlledCluster {
     if (topic === TOPICS.report) {
       this.reports++;
       const { report } = this.model.view().nodes.find((each) => each.node === node)!;
-      return Promise.resolve(nodeReportCodec.encode(report!));
+      const sent = content.length === 0 ? report! : toBriefReport(report!, briefReportRequestCodec.decode(content));
+      this.silences += sent.silences.length;
+      return Promise.resolve(nodeReportCodec.encode(sent));
     }
     if (topic === TOPICS.forward) {
       const request = forwardedRequestCodec.decode(content);

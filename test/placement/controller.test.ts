@@ -133,6 +133,46 @@ test("a node that only the controller cannot reach keeps its replicas, and hands
   assert.ok(!isLeading());
 });
 
+const SIXTEEN = { zones: Array.from({ length: 16 }, () => ""), groups: GROUPS };
+
+/** Returns a large cluster whose nodes have run for longer than a repair waits, and a node with replicas. */
+async function startSixteen(): Promise<{ cluster: ControlledCluster; node: number; voters: number }> {
+  const cluster = new ControlledCluster(SIXTEEN);
+  await cluster.run(10 * MINUTE);
+  const { node } = cluster.model.groups[0]!.members.voters.find((voter) => voter.node !== cluster.holder)!;
+  return { cluster, node, voters: countVotersOn(cluster, node) };
+}
+
+test("a large cluster reports only the silences of a dead node, whose replicas are replaced no sooner than usual", async () => {
+  const { cluster, node, voters } = await startSixteen();
+  assert.equal(cluster.silences, 0);
+  cluster.model.stop(cluster.nodeOf(node));
+  cluster.kill(node);
+  await cluster.run(MINUTE);
+  cluster.reports = cluster.silences = 0;
+  await cluster.run(3 * MINUTE);
+  assert.equal(cluster.silences, cluster.reports);
+  assert.equal(countVotersOn(cluster, node), voters);
+  assert.ok(cluster.model.groups.every(({ members }) => members.nonVoters.length === 0));
+  await cluster.run(10 * MINUTE);
+  assert.equal(countVotersOn(cluster, node), 0);
+});
+
+test("in a large cluster, a node that stops answering causes no step in the first round", async () => {
+  const { cluster, node } = await startSixteen();
+  const stepsBefore = cluster.model.done.length;
+  cluster.unanswered.add(node);
+  await cluster.run(MINUTE);
+  assert.deepEqual(cluster.model.done.slice(stepsBefore), []);
+});
+
+test("in a large cluster, a node that only the controller cannot reach keeps its replicas", async () => {
+  const { cluster, node, voters } = await startSixteen();
+  cluster.brokenLink = [cluster.holder, node];
+  await cluster.run(20 * MINUTE);
+  assert.equal(countVotersOn(cluster, node), voters);
+});
+
 test("a controller goes on after errors, and says what is wrong", async () => {
   const cluster = new ControlledCluster(FIVE);
   await cluster.run(MINUTE);

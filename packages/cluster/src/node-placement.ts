@@ -3,6 +3,7 @@ import { catalogMachine } from "@quorate/catalog";
 import type { Host } from "@quorate/log";
 import type { SupportedMachine } from "@quorate/machine";
 import {
+  briefReportRequestCodec,
   explainedGroupCodec,
   findMissingMachine,
   forwardedRequestCodec,
@@ -15,6 +16,7 @@ import {
   RoundTripMeter,
   type Step,
   stepCodec,
+  toBriefReport,
   TOPICS,
   type View,
 } from "@quorate/placement";
@@ -130,9 +132,12 @@ export class NodePlacement implements NodePart {
 
   /** Answers the requests of controllers and operators, by topic. */
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
-    [TOPICS.report]: () => {
-      if (this.#reporter !== null) return nodeReportCodec.encode(this.#reporter.report());
-      throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#context.node} does not serve yet`);
+    [TOPICS.report]: (content) => {
+      if (this.#reporter === null)
+        throw new QuorateError("NOT_FORMED", "not-applied", `node ${this.#context.node} does not serve yet`);
+      const report = this.#reporter.report();
+      if (content.length === 0) return nodeReportCodec.encode(report);
+      return nodeReportCodec.encode(toBriefReport(report, decodeContent(briefReportRequestCodec, content)));
     },
     [TOPICS.step]: (content) => this.#startStep(decodeContent(stepCodec, content)),
     [TOPICS.placement]: (content) =>

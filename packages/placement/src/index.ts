@@ -51,6 +51,7 @@ export {
   type SizedRange,
   type SurveyRequest,
 } from "./ranges/report.ts";
+export { briefReportRequestCodec, toBriefReport } from "./messages/brief-report.ts";
 export { membersField, membershipField } from "./messages/membership.ts";
 export { type StandbyGroupReport, type StandbyReport, standbyReportCodec } from "./messages/standby-report.ts";
 export { describeFailover, describeStandby, type StandbyStatus } from "./standby/standby-status.ts";

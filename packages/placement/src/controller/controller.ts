@@ -11,7 +11,7 @@ import { findEmptiedNodes } from "../removal.ts";
 import type { Plan, Step } from "../view.ts";
 import { NodeRequests } from "./node-requests.ts";
 import { PlanPause } from "./plan-pause.ts";
-import { type AskNode, type CatalogClient, readView, TOPICS } from "./read-cluster.ts";
+import { type AskNode, type CatalogClient, TOPICS } from "./read-cluster.ts";
 
 /** Only the controller that holds this lock plans and sends steps. */
 export const CONTROLLER_LOCK = "quorate/placement";
@@ -177,7 +177,7 @@ export class PlacementController {
     const { clock, repairAfterMs } = this.#options;
     if (await pause.lasts(clock.nowMs(), () => catalogClient.read("without-groups", STALE_READ))) return;
     const catalog = await catalogClient.read(null, TIME_LIMIT);
-    const view = requests.addTo(await readView(catalog, requests.ask, repairAfterMs));
+    const view = await requests.readView(catalog, repairAfterMs);
     const { steps: plannedSteps, notes } = plan(view);
     const nowMs = clock.nowMs();
     const steps = plannedSteps.map((step): SentStep => ({ step, sentMs: nowMs, refusal: NO_ANSWER }));

@@ -1,10 +1,15 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, Knob, QuorateError } from "@quorate/base";
+import type { CatalogState } from "@quorate/catalog";
 import { SILENT_AFTER_MS } from "../limits.ts";
+import { briefReportRequestCodec } from "../messages/brief-report.ts";
 import { forwardedRequestCodec } from "../messages/forwarded-request.ts";
 import { Nodes } from "../nodes.ts";
 import { findOutage } from "../outage.ts";
 import type { NodeReport, View } from "../view.ts";
-import { type AskNode, TOPICS } from "./read-cluster.ts";
+import { type AskNode, readView, TOPICS } from "./read-cluster.ts";
+
+/** In a cluster of at most so many nodes, the controller always asks for whole reports. */
+const WHOLE_REPORTS_MAX = new Knob("controller.wholeReportsMax", 12);
 
 /**
  * Sends the requests of a controller to nodes, and remembers for how long each node has not
@@ -26,6 +31,8 @@ export class NodeRequests {
   readonly #starting = new Set<number>();
   /** For each node that has started, and has not been stable since: when it first answered. */
   readonly #unstableSinceMs = new Map<number, number>();
+  /** The nodes at which a request has failed since the last reports were asked for, even if another node then helped. */
+  readonly #doubted = new Set<number>();
   /** The reports in the last view. */
   #reports: readonly NodeReport[] = [];
 
@@ -50,8 +57,31 @@ export class NodeRequests {
     }
   };
 
+  /**
+   * Asks all nodes for their reports. Whole ones would together grow with the square of the nodes, so a large cluster
+   * sends brief ones. But a node without a report counts as dead if no report has its silence. So if the brief ones
+   * lack such a silence, all nodes are asked again.
+   */
+  async readView(catalog: CatalogState, repairAfterMs: number | undefined): Promise<View> {
+    const read = async (content: Uint8Array): Promise<View> => {
+      this.#doubted.clear();
+      const view = await readView(catalog, (node, topic) => this.ask(node, topic, content), repairAfterMs);
+      for (const { node, state, report } of view.nodes)
+        if (state !== "removed" && report === null) this.#doubted.add(node);
+      return view;
+    };
+    const present = catalog.nodes.filter(({ state }) => state !== "removed");
+    // The plan for a standby reads the members that non-voters report.
+    if (present.length > WHOLE_REPORTS_MAX.value && catalog.standby === undefined) {
+      const doubted = [...this.#doubted];
+      const view = await read(briefReportRequestCodec.encode(doubted));
+      if ([...this.#doubted].every((node) => doubted.includes(node))) return this.#addTo(view);
+    }
+    return this.#addTo(await read(new Uint8Array(0)));
+  }
+
   /** Returns the view with `ViewedNode.unansweredMs` and `ViewedNode.unstableMs`. */
-  addTo(view: View): View {
+  #addTo(view: View): View {
     const nowMs = this.#clock.nowMs();
     this.#reports = view.nodes.flatMap(({ report }) => report ?? []);
     const nodes = view.nodes.map((node) => {
@@ -80,6 +110,7 @@ export class NodeRequests {
     try {
       return await this.#ask(node, topic, content);
     } catch (error) {
+      this.#doubted.add(node);
       const helper = isUnanswered(error) ? this.#findHelper(node) : null;
       if (helper === null) throw error;
       const request = forwardedRequestCodec.encode({ node, topic, content });

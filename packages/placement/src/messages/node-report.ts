@@ -44,7 +44,7 @@ const groupField: Conversion<GroupReport> = objectField<GroupReport>({
   canVote: checkBoolean,
 });
 
-/** Encodes the answer to the node request `report`. The request has no content. */
+/** Encodes the answer to the node request `report`. The request has no content, or that of `briefReportRequestCodec`. */
 export const nodeReportCodec: Codec<NodeReport> = messageCodec(
   objectField<NodeReport>({
     node: nodeId,
