@@ -305,6 +305,14 @@ test("the timer runs from the last heartbeat of a silent node, for as long as th
   assertWithin(election.dueMs, 9_000, 10_000);
 });
 
+test("the pause between rare heartbeats does not make the timeout grow", () => {
+  const { core, follow, report } = createNode();
+  follow();
+  report(10, { silentMsMax: 1_900, slackMs: 1_600 });
+  follow(800);
+  assert.equal(core.currentElectionTimeoutMs, 300);
+});
+
 test("the timeout grows with the silences of a leader that turn out to be delays", () => {
   const timeoutAfter = (steps: (node: ReturnType<typeof createNode>) => unknown) => {
     const node = createNode();

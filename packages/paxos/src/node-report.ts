@@ -20,6 +20,8 @@ export interface NodeReport {
   readonly isAlive: boolean;
   /** How long the process may be silent before the host no longer considers it alive. */
   readonly silentMsMax: number;
+  /** The part of `silentMsMax` that is no delay, because the process sends heartbeats only rarely. The default is 0. */
+  readonly slackMs?: number;
   /**
    * The ballot in which the process claims to be the open leader of this group; 0 if it does not.
    */

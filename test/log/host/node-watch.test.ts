@@ -4,6 +4,7 @@ import type { NodeHeartbeat, PeerMessage, Transport } from "@quorate/log";
 import { ENGINE_DEFAULTS, type Sender } from "@quorate/paxos";
 import { NodeWatch } from "../../../packages/log/src/host/node-watch.ts";
 import { seededRandom } from "../../seeded-random.ts";
+import { majorityOf } from "../../paxos/nodes.ts";
 import { TestTime } from "../test-time.ts";
 
 /** One process that watches one other node. */
@@ -30,6 +31,7 @@ class Watcher {
       },
       life,
       replica: (group) => ({
+        members: majorityOf(1, 2),
         hearLeader: (_from, { logOffsetMs }, clockMs) => void this.endedMs.set(group, clockMs + logOffsetMs),
       }),
       directory: { nodes: [3 - node], announcementOf: () => null },

@@ -4,8 +4,10 @@ import type { LeaderClaim } from "../transport/transport.ts";
 import type { HostOptions } from "./host-options.ts";
 import type { OwnClaims } from "./own-claims.ts";
 
-/** Heartbeat intervals between two rare heartbeats. By default that is less than a second, so their link needs no ping. */
-export const RARE_INTERVALS = 16;
+/** The longest pause between rare heartbeats. After a second, the link is pinged, and placement takes a node for silent. */
+export const RARE_MS = 800;
+/** One rare heartbeat may be lost. */
+const DISTANT_SLACK_MS = 2 * RARE_MS;
 
 /** The state of a process of another node, as its heartbeats have reported it. */
 export class HeardProcess implements HeardNode {
@@ -13,6 +15,8 @@ export class HeardProcess implements HeardNode {
   clockMs: number = -Infinity;
   heardMs: number;
   isAlive = true;
+  /** The part of the present silence that does not count towards the timeout. */
+  slackMs = 0;
   /**
    * The other process numbers the changes of its claims. This map includes all changes up to number
    * `version`.
@@ -34,10 +38,6 @@ export class HeardProcess implements HeardNode {
   readonly #ownClaims: OwnClaims;
   readonly #timeout: ElectionTimeout;
   #timeoutMs: number;
-  /** The part of the present silence that does not count towards the timeout. */
-  #slackMs = 0;
-  /** One rare heartbeat may be lost. */
-  readonly #distantSlackMs: number;
 
   constructor(
     from: Sender,
@@ -52,18 +52,17 @@ export class HeardProcess implements HeardNode {
     this.#ownClaims = ownClaims;
     this.#timeout = new ElectionTimeout(electionTimeoutMs, heartbeatMs);
     this.#timeoutMs = electionTimeoutMs;
-    this.#distantSlackMs = 2 * RARE_INTERVALS * heartbeatMs;
   }
 
   get silentMsMax(): number {
-    return this.#slackMs + this.#timeoutMs;
+    return this.slackMs + this.#timeoutMs;
   }
 
   /** For a process that is no longer distant, the timeout begins now, because it must first learn of the change. */
   setDistant(isDistant: boolean, nowMs: number): void {
     if (isDistant === this.isDistant) return;
     this.isDistant = isDistant;
-    this.#slackMs = isDistant ? this.#distantSlackMs : Math.min(this.#slackMs, nowMs - this.heardMs);
+    this.slackMs = isDistant ? DISTANT_SLACK_MS : Math.min(this.slackMs, nowMs - this.heardMs);
   }
 
   confirmedBallot(group: number): Ballot {
@@ -73,8 +72,8 @@ export class HeardProcess implements HeardNode {
   /** Records that a heartbeat has arrived. Returns whether the process was not alive before. */
   hear(nowMs: number): boolean {
     const wasAlive = this.isAlive;
-    this.#timeout.recordSilence(nowMs - this.heardMs - this.#slackMs, nowMs);
-    this.#slackMs = this.isDistant ? this.#distantSlackMs : 0;
+    this.#timeout.recordSilence(nowMs - this.heardMs - this.slackMs, nowMs);
+    this.slackMs = this.isDistant ? DISTANT_SLACK_MS : 0;
     this.heardMs = nowMs;
     this.isAlive = true;
     return !wasAlive;

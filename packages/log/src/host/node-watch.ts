@@ -1,11 +1,11 @@
-import { Knob } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { HeardNode, HeardNodes } from "../replica/heard-nodes.ts";
 import type { PeerDirectory } from "../replica/peer-directory.ts";
 import type { LeaderClaim, NodeHeartbeat } from "../transport/transport.ts";
 import { findCloseNodes, type GroupMembers } from "./close-nodes.ts";
-import { HeardProcess, RARE_INTERVALS } from "./heard-process.ts";
+import { MAIN_GROUP } from "./failure-scope.ts";
+import { HeardProcess, RARE_MS } from "./heard-process.ts";
 import type { HostOptions } from "./host-options.ts";
 import { OwnClaims } from "./own-claims.ts";
 
@@ -15,7 +15,7 @@ export interface NodeWatchContext {
   readonly life: number;
   readonly directory: Pick<PeerDirectory, "nodes" | "announcementOf">;
   replicas(): Iterable<GroupMembers>;
-  replica(group: number): Pick<GroupReplica, "hearLeader"> | undefined;
+  replica(group: number): Pick<GroupReplica, "hearLeader" | "members"> | undefined;
   sender(): Sender;
   /** Called for each heartbeat of a new process of `node`, until it is known to hear this process. */
   greet(node: number): void;
@@ -32,8 +32,6 @@ export interface NodeSilence {
 
 /** The group id of messages that belong to no group. */
 const NO_GROUP = 0;
-/** In a cluster of at most so many nodes, all are close. */
-const ALL_CLOSE_MAX = new Knob("heartbeats.allCloseMax", 12);
 
 /**
  * Exchanges heartbeats with all other nodes, even if no group is busy. A heartbeat says which
@@ -51,7 +49,7 @@ export class NodeWatch implements HeardNodes {
   readonly #ownClaims = new OwnClaims();
   /** By node: the newest process of that node from which this process has heard. */
   readonly #heard = new Map<number, HeardProcess>();
-  /** The processes that were not distant at the last heartbeat; null in a small cluster. */
+  /** The processes that were not distant at the last heartbeat; null if all are close. */
   #close: readonly HeardProcess[] | null = null;
   #sentMs = -Infinity;
   /** When the last turn began; -Infinity before the first one. */
@@ -133,11 +131,11 @@ export class NodeWatch implements HeardNodes {
 
   /** Sends heartbeats if they are due. */
   send(nowMs: number): void {
-    const { options, directory, sender, replicas } = this.#context;
+    const { options, directory, sender, replica, replicas } = this.#context;
     if (!this.#isHeartbeatDue(nowMs)) return;
     this.#sentMs = nowMs;
     const from = sender();
-    const closeNodes = this.#heard.size >= ALL_CLOSE_MAX.value ? findCloseNodes(from.node, replicas()) : null;
+    const closeNodes = findCloseNodes(from.node, replica(MAIN_GROUP)?.members, replicas());
     for (const node of directory.nodes) {
       const pace = this.#choosePace(node, closeNodes?.has(node) ?? true, nowMs);
       if (pace === "skip") continue;
@@ -232,8 +230,7 @@ export class NodeWatch implements HeardNodes {
     if (peer.isDistant !== isDistant) this.version += 1;
     const allowsRare =
       peer.isDistant && peer.isAlive && peer.hasConfirmed && peer.knownVersion === this.#ownClaims.version;
-    if (allowsRare && peer.allowsRare && nowMs - allowedRareMs < RARE_INTERVALS * options.protocol.heartbeatMs)
-      return "skip";
+    if (allowsRare && peer.allowsRare && nowMs + options.protocol.heartbeatMs - allowedRareMs <= RARE_MS) return "skip";
     peer.allowedRareMs = allowsRare ? nowMs : -Infinity;
     return allowsRare ? "rare" : "frequent";
   }

@@ -7,10 +7,11 @@ export interface HeardNode {
   readonly from: Sender;
   /** The monotonic clock of that process in its newest heartbeat, in milliseconds. */
   readonly clockMs: number;
-  /** See `NodeReport` for these three fields. */
+  /** See `NodeReport` for these four fields. */
   readonly heardMs: number;
   readonly isAlive: boolean;
   readonly silentMsMax: number;
+  readonly slackMs: number;
   /** By group: the claim of that process that it leads the group. */
   readonly claims: ReadonlyMap<number, LeaderClaim>;
   /**
@@ -57,7 +58,7 @@ export class NodeReports {
     this.#version = this.#heardNodes.version;
     const reports: NodeReport[] = [];
     for (const heardNode of this.#heardNodes.all()) {
-      const { from, clockMs, heardMs, isAlive, silentMsMax, claims } = heardNode;
+      const { from, clockMs, heardMs, isAlive, silentMsMax, slackMs, claims } = heardNode;
       const claim = claims.get(this.#group);
       if (claim !== undefined) this.#logClock.hear(from, claim, clockMs);
       reports.push({
@@ -67,6 +68,7 @@ export class NodeReports {
         heardMs,
         isAlive,
         silentMsMax,
+        slackMs,
         claimedBallot: claim?.ballot ?? 0,
         membersSlot: claim?.membersSlot ?? 0,
         confirmedBallot: heardNode.confirmedBallot(this.#group),

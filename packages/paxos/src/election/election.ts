@@ -66,6 +66,8 @@ export class Election {
   private readonly claim: FollowedClaim;
   /** How long the leader's node may be silent before the host no longer considers it alive. */
   private nodeSilentMsMax = 0;
+  /** `NodeReport.slackMs` of the leader's node. */
+  private nodeSlackMs = 0;
   /** Whether the host considered the leader's node silent at the last report. */
   private isNodeSilent = false;
   private readonly core: Core;
@@ -96,7 +98,7 @@ export class Election {
   onLeaderMessage({ node, life }: Peer, ballot: Ballot): void {
     const { core } = this;
     this.claim.follow(ballot, life);
-    if (this.leader === node) core.electionTimeout.recordSilence(core.nowMs - this.leaderHeardMs, core.nowMs);
+    if (this.leader === node) this.recordSilence(core.nowMs - this.leaderHeardMs);
     else {
       this.rememberSilentLeader();
       core.events.push({ kind: "leader-changed", leader: node, ballot });
@@ -123,15 +125,15 @@ export class Election {
     else if (this.claim.isValid) this.onClaimRepeated(report);
   }
 
-  private onClaimRepeated({ heardMs, isAlive, silentMsMax }: NodeReport): void {
-    const { core } = this;
+  private onClaimRepeated({ heardMs, isAlive, silentMsMax, slackMs = 0 }: NodeReport): void {
     const wasNodeSilent = this.isNodeSilent;
     this.isNodeSilent = !isAlive;
     this.nodeSilentMsMax = silentMsMax;
+    this.nodeSlackMs = slackMs;
     if (heardMs <= this.leaderHeardMs || (this.isLeaderLost && !isAlive)) return;
     // The host reports when the node falls silent. If it has not done so, heartbeats have arrived
     // regularly since the last report, so do not record that time as a silence.
-    if (wasNodeSilent) core.electionTimeout.recordSilence(heardMs - this.leaderHeardMs, core.nowMs);
+    if (wasNodeSilent) this.recordSilence(heardMs - this.leaderHeardMs);
     this.leaderHeardMs = heardMs;
     if (isAlive) {
       this.isLeaderLost = false;
@@ -158,7 +160,11 @@ export class Election {
   onMessageFrom(node: number): void {
     if (node !== this.silentLeader) return;
     this.silentLeader = 0;
-    this.core.electionTimeout.recordSilence(this.core.nowMs - this.silentLeaderHeardMs, this.core.nowMs);
+    this.recordSilence(this.core.nowMs - this.silentLeaderHeardMs);
+  }
+
+  private recordSilence(silentMs: number): void {
+    this.core.electionTimeout.recordSilence(silentMs - this.nodeSlackMs, this.core.nowMs);
   }
 
   /**
