@@ -1,7 +1,7 @@
 import { type Clock, Knob, QuorateError } from "@quorate/base";
 import type { CatalogState } from "@quorate/catalog";
 import { SILENT_AFTER_MS } from "../limits.ts";
-import { briefReportRequestCodec } from "../messages/brief-report.ts";
+import { briefReportRequestCodec, findUnreported, lacksMainMembers } from "../messages/brief-report.ts";
 import { forwardedRequestCodec } from "../messages/forwarded-request.ts";
 import { Nodes } from "../nodes.ts";
 import { findOutage } from "../outage.ts";
@@ -31,10 +31,12 @@ export class NodeRequests {
   readonly #starting = new Set<number>();
   /** For each node that has started, and has not been stable since: when it first answered. */
   readonly #unstableSinceMs = new Map<number, number>();
-  /** The nodes at which a request has failed since the last reports were asked for, even if another node then helped. */
+  /** The nodes whose silences the next reports must have: they sent no report, or a direct request to them failed. */
   readonly #doubted = new Set<number>();
   /** The reports in the last view. */
   #reports: readonly NodeReport[] = [];
+  /** The nodes whose silences these reports have; null for all. */
+  #listed: readonly number[] | null = [];
 
   constructor(self: number, ask: AskNode, clock: Clock) {
     this.#self = self;
@@ -59,25 +61,31 @@ export class NodeRequests {
 
   /**
    * Asks all nodes for their reports. Whole ones would together grow with the square of the nodes, so a large cluster
-   * sends brief ones. But a node without a report counts as dead if no report has its silence. So if the brief ones
-   * lack such a silence, all nodes are asked again.
+   * sends brief ones. If these lack something that the plan needs, all nodes are asked again.
    */
   async readView(catalog: CatalogState, repairAfterMs: number | undefined): Promise<View> {
-    const read = async (content: Uint8Array): Promise<View> => {
+    const read = async (listed: readonly number[] | null): Promise<View> => {
+      const content = listed === null ? new Uint8Array(0) : briefReportRequestCodec.encode(listed);
       this.#doubted.clear();
       const view = await readView(catalog, (node, topic) => this.ask(node, topic, content), repairAfterMs);
-      for (const { node, state, report } of view.nodes)
-        if (state !== "removed" && report === null) this.#doubted.add(node);
+      for (const node of findUnreported(view)) this.#doubted.add(node);
       return view;
     };
     const present = catalog.nodes.filter(({ state }) => state !== "removed");
     // The plan for a standby reads the members that non-voters report.
-    if (present.length > WHOLE_REPORTS_MAX.value && catalog.standby === undefined) {
-      const doubted = [...this.#doubted];
-      const view = await read(briefReportRequestCodec.encode(doubted));
-      if ([...this.#doubted].every((node) => doubted.includes(node))) return this.#addTo(view);
+    if (present.length <= WHOLE_REPORTS_MAX.value || catalog.standby !== undefined) {
+      this.#listed = null;
+      return this.#addTo(await read(null));
     }
-    return this.#addTo(await read(new Uint8Array(0)));
+    const doubted = [...this.#doubted];
+    const brief = await read(doubted);
+    const isEnough = [...this.#doubted].every((node) => doubted.includes(node)) && !lacksMainMembers(brief);
+    const view = isEnough ? brief : await read(null);
+    // No helper was known for these nodes, so only the links to them may be broken.
+    for (const node of this.#sinceMs.keys())
+      if (this.#listed?.includes(node) === false) this.#sinceMs.set(node, this.#clock.nowMs());
+    this.#listed = isEnough ? doubted : null;
+    return this.#addTo(view);
   }
 
   /** Returns the view with `ViewedNode.unansweredMs` and `ViewedNode.unstableMs`. */
