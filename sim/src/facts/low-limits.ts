@@ -136,6 +136,7 @@ export const KNOBS: Values = {
   history: { chunkChangesMax: [1, 3] },
   tables: { buildRecords: [1, 3] },
   heartbeats: { allCloseMax: [1] },
+  relays: { pingingNodesMax: [1] },
   controller: { wholeReportsMax: [1] },
 };
 

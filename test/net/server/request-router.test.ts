@@ -17,7 +17,12 @@ function setUp() {
   const [relayed, results] = [[], []];
   const carrier = { relay: (_node, message) => relayed.push(message), queued: 0, queuedBytes: () => carrier.queued };
   const options = { cluster: "c", node: 1, clock, seed: 1, limits: { relayedEventBytesMax: MIB }, accept: ignore };
-  const router = new RequestRouter({ ...options, carrier: () => carrier, counters: createCounters() });
+  const router = new RequestRouter({
+    ...options,
+    endpoints: new Map(),
+    carrier: () => carrier,
+    counters: createCounters(),
+  });
   const own = new PromptReplica();
   const routed = router.wrapReplica(own, 1);
   let number = 0;

@@ -150,7 +150,7 @@ class WebSocketClientPort implements ClientPort {
       counters,
     );
     const accept = (make: MakeSocket): void => this.acceptNode(make);
-    const routing = { cluster, node, clock, counters, limits: this.#limits, accept };
+    const routing = { cluster, node, endpoints, clock, counters, limits: this.#limits, accept };
     this.#router = relays === undefined ? null : new RequestRouter({ ...relays, ...routing });
     this.#context = {
       self: { cluster, node, credential },

@@ -12,6 +12,8 @@ export interface NodeLinkOptions {
   /** A random number, different at each start. */
   readonly seed: number;
   readonly sockets: Pick<RelaySockets, "open">;
+  /** In a large cluster, the pings of idle connections would be a load for the controllers and the main leader. */
+  readonly isClusterLarge: () => boolean;
 }
 
 /**
@@ -38,6 +40,9 @@ export class NodeLink {
   /** Callbacks that wait until the connection is open, or the attempt to open it has failed. */
   #waiting: ((link: Link | null) => void)[] = [];
   #isCheckScheduled = false;
+  #usedMs = 0;
+  /** Whether the connection is no longer pinged. It may have ended unnoticed, so the next request waits for a pong. */
+  #isResting = false;
 
   constructor(options: NodeLinkOptions) {
     const { cluster, node, clock, seed, sockets } = options;
@@ -66,7 +71,10 @@ export class NodeLink {
   /** Calls `use` with the open connection, or with null if the node cannot be reached now. */
   whenOpen(use: (link: Link | null) => void): void {
     const link = this.#link;
-    if (link.isOpen) return use(link);
+    this.#usedMs = this.#options.clock.nowMs();
+    if (link.isOpen && !this.#isResting) return use(link);
+    if (link.isOpen && this.#waiting.length === 0)
+      link.ask((id) => ({ kind: "ping", id }), { received: () => this.#resumeWaiting(link), lost: () => undefined });
     if (link.state === "idle") {
       if (this.#options.clock.nowMs() < link.dialFromMs) return use(null);
       link.dial();
@@ -77,8 +85,12 @@ export class NodeLink {
 
   #resumeWaiting(link: Link | null): void {
     const callbacks = this.#waiting;
+    const mustRedial = link === null && this.#isResting;
     this.#waiting = [];
-    for (const use of callbacks) use(link);
+    this.#isResting = false;
+    for (const use of callbacks)
+      if (mustRedial) this.whenOpen(use);
+      else use(link);
   }
 
   /**
@@ -87,11 +99,13 @@ export class NodeLink {
   #scheduleCheck(): void {
     if (this.#isCheckScheduled) return;
     this.#isCheckScheduled = true;
-    const { clock } = this.#options;
+    const { clock, isClusterLarge } = this.#options;
     clock.after(LINK_LIMITS.pingMs, () => {
       this.#isCheckScheduled = false;
       const nowMs = clock.nowMs();
-      this.#link.checkSilence(nowMs);
+      const isIdle = this.#link.isOpen && !this.#link.isBusy;
+      this.#isResting ||= isIdle && nowMs - this.#usedMs >= LINK_LIMITS.silenceMs && isClusterLarge();
+      if (!isIdle || !this.#isResting) this.#link.checkSilence(nowMs);
       this.#link.closeIfUnused(nowMs);
       if (this.#link.state !== "idle") this.#scheduleCheck();
     });

@@ -1,4 +1,4 @@
-import { type Code, type Outcome, QuorateError } from "@quorate/base";
+import { type Code, Knob, type Outcome, QuorateError } from "@quorate/base";
 import type { ResponseHandler, ServerFrame } from "@quorate/client";
 import type { Done, Relay } from "@quorate/log";
 import type { Counters } from "../counters.ts";
@@ -9,11 +9,16 @@ import { RelayedEvents } from "./relayed-events.ts";
 import { RelaySockets, type RelaySocketsOptions } from "./relay-sockets.ts";
 import { RoutedReplica, type RoutingContext } from "./routed-replica.ts";
 
+/** In a cluster of at most so many nodes, idle connections between them are pinged. */
+const PINGING_NODES_MAX = new Knob("relays.pingingNodesMax", 12);
+
 /** Options of {@link RequestRouter}. */
 export interface RequestRouterOptions extends RelaySocketsOptions {
   readonly cluster: string;
   /** The id of this node. */
   readonly node: number;
+  /** See `ClientPortOptions.endpoints`. */
+  readonly endpoints: ReadonlyMap<number, string>;
   readonly counters: Counters;
   readonly limits: Pick<NetLimits, "relayedEventBytesMax">;
 }
@@ -33,13 +38,14 @@ export class RequestRouter {
     const { cluster, node, clock, seed, carrier, counters, limits } = options;
     const sockets = new RelaySockets(options);
     this.#sockets = sockets;
+    const isClusterLarge = (): boolean => options.endpoints.size > PINGING_NODES_MAX.value;
     this.#context = {
       node,
       clock,
       linkTo: (other) => {
         let link = this.#links.get(other);
         if (link === undefined) {
-          link = new NodeLink({ cluster, node: other, clock, seed, sockets });
+          link = new NodeLink({ cluster, node: other, clock, seed, sockets, isClusterLarge });
           this.#links.set(other, link);
         }
         return link;
