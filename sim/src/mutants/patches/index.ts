@@ -71,6 +71,7 @@ import { tokenNotWithdrawn } from "./69-token-not-withdrawn.ts";
 import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 import { statesNotCompared } from "./71-states-not-compared.ts";
 import { readForgotten } from "./72-read-forgotten.ts";
+import { largeClusterBugs } from "./73-large-cluster.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
@@ -155,6 +156,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...stepSkippedEarly,
   ...statesNotCompared,
   ...readForgotten,
+  ...largeClusterBugs,
   ...siteBugs,
   ...standbyBugs,
   ...registerBugs,
