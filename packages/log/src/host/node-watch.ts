@@ -96,7 +96,8 @@ export class NodeWatch implements HeardNodes {
     this.#turnMs = nowMs;
     let hasChanged = this.stalledMs > this.#context.options.protocol.electionTimeoutMs;
     // The cost of a turn must not grow with the cluster, so distant processes are checked once for each heartbeat.
-    for (const heardProcess of (this.#isHeartbeatDue(nowMs) ? null : this.#close) ?? this.#heard.values())
+    const close = this.#close;
+    for (const heardProcess of close === null || this.#isHeartbeatDue(nowMs) ? this.#heard.values() : close)
       if (heardProcess.checkSilence(nowMs, this.stalledMs)) hasChanged = true;
     if (hasChanged) this.version += 1;
     return hasChanged;
