@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -103,19 +103,28 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
         assert.ok(nodes.log.includes(`"node":${id},"event":"snapshot-received"`), `node ${id} got no snapshot`);
       assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
 
-      await t.test("the commands of the old release work with the new nodes", async () => {
+      await t.test("the commands of the old release work with the new nodes, except for its backup", async () => {
         await nodes.run(old, "kv", "put", "greeting", "Grüße");
         assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
         assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
         assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
         for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
-        await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
+        await assert.rejects(nodes.run(old, "snapshot", "save", join(folder, "backup.snap")), /LOG_NEWER/u);
       });
 
       await t.test("all acknowledged writes are there after all nodes have crashed", async () => {
         await nodes.killAll();
         await Promise.all([1, 2, 3].map((id) => nodes.start(id, PRESENT)));
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
+      });
+
+      await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
+        await nodes.stop(1, "SIGTERM");
+        const listFiles = () => ["snapshot", "wal"].flatMap((name) => readdirSync(join(folder, "1", name)));
+        const before = listFiles();
+        assert.ok(before.includes("shared.space"), "no snapshot has format 2");
+        await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
+        assert.deepEqual(listFiles(), before);
       });
     },
   );

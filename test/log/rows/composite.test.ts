@@ -208,7 +208,13 @@ class Pair {
     const owned = isTenant ? name : machine + name;
     const from = this.#owners.get(owned) ?? 0;
     const slice = isTenant ? { machine, span: spanOfPrefix(name) } : sliceOf(name, machine);
-    this.#groups[from]!.whole.move(slice, this.#groups[1 - from]!.whole, `move ${++this.#lastId}`);
+    try {
+      this.#groups[from]!.whole.move(slice, this.#groups[1 - from]!.whole, `move ${++this.#lastId}`);
+    } catch (error) {
+      // A command that has found a key reserved goes first, so the slice was not reserved.
+      if (error.code === "WRONG_GROUP") return;
+      throw error;
+    }
     this.#owners.set(owned, 1 - from);
   }
 

@@ -57,11 +57,12 @@ async function write(q: Quorate, names: readonly string[], word: string): Promis
   );
 }
 
-async function assertData(q: Quorate): Promise<void> {
+async function assertColdData(q: Quorate, { endpoints }: Processes): Promise<void> {
   for (const [name, value] of expected) {
     assert.equal((await q.keyspace("cold").get(name, OPTIONS))?.text, value);
     assert.equal((await q.keyed(rooms).at(name).read(null, OPTIONS)).note, value);
   }
+  assert.equal((await q.client.status(`ws://${endpoints[0]}`)).coldGroups, 1);
 }
 
 async function run(...args: string[]): Promise<void> {
@@ -72,7 +73,7 @@ async function run(...args: string[]): Promise<void> {
 async function assertRestores(file: string, cluster: string): Promise<void> {
   await run("snapshot", "verify", file);
   await run("snapshot", "restore", file, "--data", join(folder, cluster), "--cluster", cluster, "--nodes", "1");
-  await withNode(cluster, LITTLE_MEMORY, "SIGTERM", assertData);
+  await withNode(cluster, LITTLE_MEMORY, "SIGTERM", assertColdData);
 }
 
 const listSnapshots = (): string[] => readdirSync(snapshots).filter((name) => /^2-\d+\.snap$/u.test(name));
