@@ -93,7 +93,7 @@ export class Placement {
   lastLossMs: number = -Infinity;
   /** Whether all replicas are where they should be, so that no more changes are needed (P4). */
   isSettled = false;
-  /** The sizes of the groups at that time (`describeSizes`). */
+  /** The sizes of the groups shortly before that time (`describeSizes`). */
   settledSizes: string | null = null;
   /** Whether the simulator loses all further steps of the controllers. */
   areStepsLost = false;

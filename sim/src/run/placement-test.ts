@@ -58,7 +58,11 @@ export async function testPlacement(
   const findProblem = (): Misplacement | null =>
     placed.map((group) => findMisplacement(healed, group)).find((problem) => problem !== null) ?? null;
   let nextCheckMs = healedMs;
+  // A checkpoint may have changed a size since the last plan, so remember the sizes that this plan has surely seen.
+  const sizes: { readonly atMs: number; readonly text: string }[] = [];
   await runUntil(healedMs + PLACED_MS_MAX, () => {
+    if (sizes.length === 0 || time.nowMs - sizes.at(-1)!.atMs >= CHECK_EVERY_MS)
+      sizes.push({ atMs: time.nowMs, text: describeSizes(world) });
     if (time.nowMs < nextCheckMs || !isQuiet()) return false;
     nextCheckMs = time.nowMs + CHECK_EVERY_MS;
     // A node that registers later gives the controllers new work.
@@ -76,7 +80,7 @@ export async function testPlacement(
     return world.report(isActive ? "P4" : "P5", `${PLACED_MS_MAX} ms after healing, ${what}`);
   }
   placement.isSettled = true;
-  placement.settledSizes = describeSizes(world);
+  placement.settledSizes = (sizes.findLast(({ atMs }) => atMs <= time.nowMs - REPAIR_AFTER_MS) ?? sizes[0]!).text;
 }
 
 /**
