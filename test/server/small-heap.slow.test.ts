@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, test } from "node:test";
+import { after, test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { connect, freePorts, operation, type Quorate } from "quorate";
 import { BIN } from "../quorate/command.ts";
@@ -34,20 +34,6 @@ interface Load {
 const PATIENT = { timeoutMs: 60_000 };
 const upTo = (count: number): number[] => Array.from({ length: count }, (_none, index) => index);
 const LOADS: Record<string, Load> = {
-  "many rooms": {
-    write: (q, index) => q.keyed(rooms).at(`room-${index}`).call("x".repeat(200_000), PATIENT),
-    clear: (q, count) =>
-      Promise.all(upTo(count).map((index) => q.keyed(rooms).at(`room-${index}`).call(null, PATIENT))),
-  },
-  "busy rooms": {
-    write: (q, index) =>
-      q
-        .keyed(busy)
-        .at(`room-${index >> 3}`)
-        .call(index, PATIENT),
-    clear: (q, count) =>
-      Promise.all(upTo(count >> 3).map((index) => q.keyed(busy).at(`room-${index}`).call(null, PATIENT))),
-  },
   "a machine without keys": {
     write: (q, index) => q.machine(plain).call(index, PATIENT),
     clear: (q) => q.machine(plain).call(null, PATIENT),
@@ -65,41 +51,72 @@ const LOADS: Record<string, Load> = {
   },
 };
 
+/** Returns a client, and the means to kill and restart its only node, whose heap has 80 MB. */
+async function startNode(t: TestContext, name: string) {
+  const [port] = await freePorts(1);
+  const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
+  const options = [...serve, "--data", join(folder, name), "--machine", file];
+  let log = "";
+  const start = async () => {
+    const child = spawn(process.execPath, ["--max-old-space-size=80", BIN, ...options]);
+    t.after(() => child.kill("SIGKILL"));
+    child.stderr.on("data", (bytes) => (log += bytes));
+    await Promise.race([once(child.stdout, "data"), once(child, "close").then(() => assert.fail(log))]);
+    return child;
+  };
+  const first = await start();
+  const q = connect([`127.0.0.1:${port}`]);
+  t.after(() => q.close());
+  const isAccepted = (call: Promise<unknown>) =>
+    call.then(
+      () => true,
+      (error) => error.code !== "MEMORY_FULL" && assert.fail(`${error.message}\n${log}`),
+    );
+  const restart = async () => {
+    first.kill("SIGKILL");
+    await once(first, "close");
+    await start();
+  };
+  return { q, isAccepted, restart, log: () => log };
+}
+
 for (const [name, { write, clear }] of Object.entries(LOADS)) {
   test(
     `a heap that is filled by ${name}: the node refuses, restarts, and accepts writes once data is deleted`,
     { timeout: 300_000 },
     async (t) => {
-      const [port] = await freePorts(1);
-      const serve = ["serve", "--cluster", "heap", "--id", "1", "--peers", `1=127.0.0.1:${port}`, "--groups", "2"];
-      const options = [...serve, "--data", join(folder, name), "--machine", file];
-      let log = "";
-      const start = async () => {
-        const child = spawn(process.execPath, ["--max-old-space-size=80", BIN, ...options]);
-        t.after(() => child.kill("SIGKILL"));
-        child.stderr.on("data", (bytes) => (log += bytes));
-        await Promise.race([once(child.stdout, "data"), once(child, "close").then(() => assert.fail(log))]);
-        return child;
-      };
-      const first = await start();
-      const q = connect([`127.0.0.1:${port}`]);
-      t.after(() => q.close());
-      const isAccepted = (call: Promise<unknown>) =>
-        call.then(
-          () => true,
-          (error) => error.code !== "MEMORY_FULL" && assert.fail(`${error.message}\n${log}`),
-        );
+      const { q, isAccepted, restart, log } = await startNode(t, name);
       let count = 0;
       while (await isAccepted(write(q, count))) count++;
-      first.kill("SIGKILL");
-      await once(first, "close");
-      assert.match(log, /memory-full/);
-      await start();
+      await restart();
+      assert.match(log(), /memory-full/);
       await clear(q, count);
       // A refused probe costs less than a refused write of the load.
       while (!(await isAccepted(q.kv.put("probe", "", PATIENT))));
       while (!(await isAccepted(write(q, 0))));
-      assert.doesNotMatch(log, /Warning/);
+      assert.doesNotMatch(log(), /Warning/);
     },
   );
+}
+
+/** Each load has 160 MB. */
+for (const { name, machine, count, roomOf, commandOf, length } of [
+  {
+    name: "many rooms",
+    machine: rooms,
+    count: 800,
+    roomOf: String,
+    commandOf: () => "x".repeat(200_000),
+    length: 200_000,
+  },
+  { name: "busy rooms", machine: busy, count: 400, roomOf: (index) => `${index >> 3}`, commandOf: Number, length: 8 },
+]) {
+  test(`${name} that exceed the heap go to disk, and are there after a crash`, { timeout: 300_000 }, async (t) => {
+    const { q, isAccepted, restart, log } = await startNode(t, name);
+    const room = (index: number) => q.keyed(machine).at(roomOf(index));
+    for (const index of upTo(count)) while (!(await isAccepted(room(index).call(commandOf(index), PATIENT))));
+    await restart();
+    for (const index of [0, count / 2, count - 1]) assert.equal((await room(index).read(null, PATIENT)).length, length);
+    assert.doesNotMatch(log(), /Warning/);
+  });
 }
