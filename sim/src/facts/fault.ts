@@ -82,6 +82,9 @@ export const FAULT_KINDS = [
   "time-jump",
   "final-error",
   "session-end",
+  "row-read-stall",
+  "row-read-error",
+  "row-rot",
 ] as const;
 
 /** One of the {@link FAULT_KINDS}. */
@@ -89,6 +92,9 @@ export type FaultKind = (typeof FAULT_KINDS)[number];
 
 /** The kinds that only scenarios have. The faults `workload` and `site` are defined by their parts. */
 export const SCENARIO_KINDS: readonly FaultKind[] = FAULT_KINDS.slice(FAULT_KINDS.indexOf("late-step"));
+
+/** The kinds that only scenarios with data on disk have. */
+export const ROW_KINDS: readonly FaultKind[] = FAULT_KINDS.slice(FAULT_KINDS.indexOf("row-read-stall"));
 
 /** The kinds that can strike in any cluster. The others need the operators, machines or clients of one kind of run. */
 export const FAULT_FAMILIES: Readonly<

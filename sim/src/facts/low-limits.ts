@@ -5,6 +5,7 @@ import type { SessionLimits } from "@quorate/machine";
 import type { NetLimits } from "@quorate/net";
 import type { EngineLimits } from "@quorate/paxos";
 import type { RangeLimits } from "@quorate/placement";
+import { DATA_LIMITS } from "./data-limits.ts";
 
 interface Limits {
   readonly log: LogLimits;
@@ -144,6 +145,10 @@ export type LowLimits = Readonly<Record<string, number>>;
 export const LOW_VALUES: ReadonlyMap<string, readonly number[]> = byFullName(LOW_LIMITS);
 /** The same for scenarios, which have these limits and more. */
 export const ALL_LOW_VALUES: typeof LOW_VALUES = byFullName(LOW_LIMITS, SCENARIO_LIMITS, KNOBS);
+
+export function isKnownLimit(name: string): boolean {
+  return ALL_LOW_VALUES.has(name) || Object.hasOwn(DATA_LIMITS, name);
+}
 
 function byFullName(...tables: readonly (Table | Values)[]): typeof LOW_VALUES {
   const parts = tables.flatMap((table) => Object.entries(table as Values));

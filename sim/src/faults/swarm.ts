@@ -3,6 +3,7 @@ import { hashText, keyedBits, keyedFraction, Purpose } from "../facts/keyed-rand
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS, type FaultKind, SCENARIO_KINDS } from "../facts/fault.ts";
 import { LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
+import { dataLimitsOf } from "../facts/data-limits.ts";
 import { aimOf, withAim } from "./aims.ts";
 import { type Draws, evenDraws, independentDraws } from "./draws.ts";
 import { type Scale, scaleOf } from "./scale.ts";
@@ -306,6 +307,12 @@ const FORMING_TIMEOUTS = 3;
  * and others, "Swarm testing", 2012).
  */
 export function configOf(seed: number, options: ConfigOptions): RunConfig {
+  const config = aimedConfigOf(seed, options);
+  if (config.groups === 1 || options.isPlain === true) return config;
+  return { ...config, lowLimits: { ...config.lowLimits, ...dataLimitsOf(seed) } };
+}
+
+function aimedConfigOf(seed: number, options: ConfigOptions): RunConfig {
   const draws = options.seconds === 0 ? evenDraws(seed) : independentDraws(seed);
   let config = plainConfigOf(seed, draws, options);
   let { aim } = options;

@@ -13,6 +13,7 @@ import * as moment from "./moment.ts";
 import { newcomerRemoved } from "./newcomer.ts";
 import * as partition from "./partition.ts";
 import * as restart from "./rolling-restart.ts";
+import * as rows from "./rows.ts";
 import * as sessions from "./sessions.ts";
 import * as steps from "./steps.ts";
 import { type Fault, type FaultKind, hitsLeader } from "../facts/fault.ts";
@@ -99,6 +100,9 @@ export const FAULTS: Readonly<Record<FaultKind, ModelFault>> = {
   workload: { strike: () => MISSED, describe: () => "a fault of a workload strikes" },
   site: { strike: () => MISSED, describe: () => "a fault of a site strikes" },
   "time-jump": clock.timeJump,
+  "row-read-stall": rows.rowReadStall,
+  "row-read-error": rows.rowReadError,
+  "row-rot": rows.rowRot,
 };
 
 /** Returns the duration of a fault in milliseconds of true time. */

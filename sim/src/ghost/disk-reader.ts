@@ -141,24 +141,26 @@ export class FileReader implements DiskReader {
   }
 
   newestSnapshot(node: number): SnapshotOnDisk | null {
-    let newest: SnapshotOnDisk | null = null;
-    for (const path of this.#run.filePaths(node)) {
-      if (!this.isSnapshot(path) || !this.#run.isReadable(node, path)) continue;
-      const head = checkWholeSnapshot(this.#cluster, path, this.#run.durableContent(node, path));
-      if (head !== null && head.slot > (newest?.slot ?? 0)) newest = head;
+    for (const path of this.#run.filePaths(node).toSorted().reverse()) {
+      const head = this.isSnapshot(path) ? this.#readSnapshot(node, path, null) : null;
+      if (head !== null) return head;
     }
-    return newest;
+    return null;
   }
 
   imageOf(node: number, slot: number): readonly Uint8Array[] | null {
-    for (const path of this.#run.filePaths(node)) {
-      if (!this.isSnapshot(path)) continue;
-      const chunks: Uint8Array[] = [];
-      const push = (chunk: Uint8Array): unknown => chunks.push(chunk);
-      const head = checkWholeSnapshot(this.#cluster, path, this.#run.durableContent(node, path), push);
-      if (head !== null && head.slot === slot) return chunks;
-    }
-    return null;
+    const path = `snapshot/${this.#group}-${String(slot).padStart(16, "0")}.snap`;
+    const chunks: Uint8Array[] = [];
+    return this.#readSnapshot(node, path, (chunk) => chunks.push(chunk)) === null ? null : chunks;
+  }
+
+  /** Reads a file and those on which it builds. Returns null if one is missing or damaged. */
+  #readSnapshot(node: number, path: string, push: ((chunk: Uint8Array) => void) | null): SnapshotOnDisk | null {
+    const paths = this.#run.filePaths(node);
+    const contentOf = (each: string): Uint8Array | null =>
+      paths.includes(each) && this.#run.isReadable(node, each) ? this.#run.durableContent(node, each) : null;
+    const content = contentOf(path);
+    return content === null ? null : checkWholeSnapshot(this.#cluster, path, content, push, contentOf);
   }
 
   readonly #isOfGroup = ({ group }: { readonly group: number }): boolean => group === this.#group;

@@ -25,6 +25,8 @@ export interface StepObserver {
   upgraded?(): void;
   /** Called when a watch opens or closes. */
   watchChanged?(machine: string, watch: object, isOpen: boolean): void;
+  /** Returns whether to leave out a prefetch, so that the step must read its rows itself. */
+  readonly omitsPrefetch?: () => boolean;
 }
 
 /** The state machines of one replica, wrapped so that each step is reported. */
@@ -32,6 +34,7 @@ export class ObservedComposite implements Required<Composite> {
   readonly inner: Composite;
   readonly #observer: StepObserver;
   #versionsTotal: number;
+  #rows: LogRows | null = null;
 
   constructor(inner: Composite, observer: StepObserver) {
     this.inner = inner;
@@ -157,7 +160,9 @@ export class ObservedComposite implements Required<Composite> {
   }
 
   get rows(): LogRows | null {
-    return this.inner.rows ?? null;
+    const { rows = null } = this.inner;
+    const { omitsPrefetch } = this.#observer;
+    return rows === null || omitsPrefetch === undefined ? rows : (this.#rows ??= omitting(rows, omitsPrefetch));
   }
 
   restore(): Restore<Composite> {
@@ -174,6 +179,22 @@ export class ObservedComposite implements Required<Composite> {
       end: () => new ObservedComposite(inner.end(), this.#observer),
     };
   }
+}
+
+function omitting(rows: LogRows, omitsPrefetch: () => boolean): LogRows {
+  return {
+    get tables() {
+      return rows.tables;
+    },
+    get isWhole() {
+      return rows.isWhole;
+    },
+    prefetch: (batch) => (omitsPrefetch() ? undefined : rows.prefetch(batch)),
+    weigh: (machine, command) => rows.weigh(machine, command),
+    capture: () => rows.capture(),
+    detach: () => rows.detach(),
+    sweep: () => rows.sweep(),
+  };
 }
 
 function sumOfVersions({ versions }: Composite): number {

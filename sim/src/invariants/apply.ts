@@ -2,6 +2,7 @@ import type { SnapshotHead } from "@quorate/log";
 import type { Composite, SupportedMachine } from "@quorate/machine";
 import type { DurableState, Entry, Member, Output } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
+import { readLiveImage } from "../ghost/live-image.ts";
 import { showCommand, showOutcome } from "../facts/show-message.ts";
 import { describeDifference, type OwnedImage } from "../ghost/state-difference.ts";
 import type { SettledRequest } from "../ghost/step-outcomes.ts";
@@ -37,7 +38,6 @@ const FINAL_HASH_DISTANCE_MIN = 256;
  * 128 bytes of state.
  */
 const STATE_BYTES_PER_SLOT = 128;
-const IMAGE_CHUNK_BYTES = 64 * 1024;
 /**
  * Number of slots whose whole state is kept, so that a report can describe a difference. Replicas
  * usually reach a slot soon after each other. For older slots, only the hash is kept.
@@ -125,7 +125,8 @@ export class ApplyChecker extends Checker {
    * {@link snapshotTaken} later compares the saved bytes with this state.
    */
   override snapshotBegun(id: number, { slot }: SnapshotHead, composite: Composite): void {
-    this.#compareImage("D3", slot, imageOf(`node ${id}`, chunksOf(composite)));
+    const image = this.#readState(id, `node ${id}`, composite);
+    if (image !== null) this.#compareImage("D3", slot, image);
   }
 
   /**
@@ -143,7 +144,8 @@ export class ApplyChecker extends Checker {
    */
   #checkRestoredState(id: number, slot: number, composite: Composite): void {
     this.#compare("E1", { node: id, composite, results: [] }, slot);
-    const restored = imageOf(`node ${id}, restored from a snapshot,`, chunksOf(composite));
+    const restored = this.#readState(id, `node ${id}, restored from a snapshot,`, composite);
+    if (restored === null) return;
     const savedImage = this.ghost.imageOf(id, slot);
     if (savedImage !== null) this.#checkImagesAreEqual("E1", slot, restored, imageOf("the snapshot", savedImage));
     this.#compareImage("E1", slot, restored);
@@ -196,12 +198,21 @@ export class ApplyChecker extends Checker {
   #compareState(node: number, slot: number, composite: Composite): void {
     const isFirst = !this.#images.has(slot);
     if (isFirst && slot < this.#nextHashSlot) return;
-    const image = imageOf(`node ${node}`, chunksOf(composite));
+    const image = this.#readState(node, `node ${node}`, composite);
+    if (image === null) return;
     this.#compareImage("D3", slot, image);
     if (isFirst) {
       this.#nextHashSlot = slot + Math.max(this.#hashDistanceMin, Math.ceil(image.bytes / STATE_BYTES_PER_SLOT));
       this.#hashDistanceMin = Math.min(2 * this.#hashDistanceMin, FINAL_HASH_DISTANCE_MIN);
     }
+  }
+
+  /** Checks E9. Returns null if rows of the state cannot be read. */
+  #readState(id: number, owner: string, composite: Composite): StateImage | null {
+    const image = readLiveImage(composite);
+    if (image instanceof Uint8Array) return imageOf(owner, [image]);
+    if (!this.ghost.node(id).isDamaged) this.report("E9", `${owner} cannot read its rows: ${image.message}`);
+    return null;
   }
 
   /** Compares the state after a slot with that of the first replica that reached the slot. */
@@ -226,12 +237,6 @@ function describeCounters(slot: number, found: Summary, first: Summary): string 
   const show = ({ node, revision, logTimeMs, digest }: Summary): string =>
     `node ${node} has revision ${revision}, log time ${logTimeMs} ms and digest ${digest}`;
   return `${show(found)} after slot ${slot}, but ${show(first)}`;
-}
-
-function* chunksOf(composite: Composite): Generator<Uint8Array, void> {
-  const image = composite.image();
-  for (let chunk = image.next(IMAGE_CHUNK_BYTES); chunk !== null; chunk = image.next(IMAGE_CHUNK_BYTES)) yield chunk;
-  image.release();
 }
 
 function imageOf(owner: string, image: Iterable<Uint8Array>): StateImage {

@@ -71,7 +71,7 @@ export class SnapshotChecker extends Checker {
         `node ${id} installs a snapshot of slot ${head.slot} whose header has ${headerContent}, but ${shownState}`,
       );
     }
-    if (head.slot > node.disk.snapshotTo) {
+    if (head.slot > (node.isDamaged ? node.everDurable : node.disk).snapshotTo) {
       this.report(
         "E2",
         `node ${id} installs a snapshot of slot ${head.slot} that is not durable: the newest one on its disk is of slot ${node.disk.snapshotTo}`,

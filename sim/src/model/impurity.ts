@@ -1,9 +1,10 @@
 import type { PeerMessage, SnapshotHead } from "@quorate/log";
-import { type Composite, readWholeImage } from "@quorate/machine";
+import type { Composite } from "@quorate/machine";
 import type { DurableState, Entry, Member, Sender } from "@quorate/paxos";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Coverage } from "../facts/coverage.ts";
 import { IgnoringObserver } from "../facts/observer.ts";
+import { readLiveImage } from "../ghost/live-image.ts";
 import { hookNextApply } from "./apply-hook.ts";
 
 /** These compare a replica with the first one that reached a slot, which may have been the impure one. */
@@ -66,7 +67,8 @@ export class Impurity extends IgnoringObserver {
 
   /** Describes how the states of these nodes differ; empty if they are equal, byte for byte. */
   explainDifference(nodes: readonly number[]): string {
-    const images = nodes.map((node) => readWholeImage(this.#states.get(node)!.image()));
+    const images = nodes.map((node) => readLiveImage(this.#states.get(node)!));
+    if (!images.every((image) => image instanceof Uint8Array)) return `${this.#description}, and rows are unreadable`;
     const [first] = images;
     const other = images.findIndex(
       (image) => image.length !== first!.length || image.some((byte, index) => byte !== first![index]),

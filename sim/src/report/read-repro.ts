@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { LOCK_OPERATIONS, STORE_OPERATIONS } from "../facts/operations.ts";
 import { FAULT_KINDS } from "../facts/fault.ts";
-import { ALL_LOW_VALUES } from "../facts/low-limits.ts";
+import { isKnownLimit } from "../facts/low-limits.ts";
 import { configOf } from "../faults/swarm.ts";
 import { INVARIANTS } from "../facts/catalogue.ts";
 import { PLANTED_BUGS, QUORUMS, type RunConfig } from "../facts/config.ts";
@@ -92,8 +92,7 @@ function parseRepro(text: string, file: string): Repro {
   const { lowLimits = {}, moment = "", ticksPerTimeout = 1 } = fields;
   must(Number(ticksPerTimeout) >= 1, `"config.ticksPerTimeout" must be a number of 1 or more`);
   must(
-    isObject(lowLimits) &&
-      Object.entries(lowLimits).every(([name, value]) => ALL_LOW_VALUES.has(name) && Number(value) >= 0),
+    isObject(lowLimits) && Object.entries(lowLimits).every(([name, value]) => isKnownLimit(name) && Number(value) >= 0),
     `"config.lowLimits" must have known limits, each a number of 0 or more`,
   );
   must(typeof moment === "string", `"config.moment" must be a text`);

@@ -1,5 +1,6 @@
 import { quorateUnderTest } from "../clients/quorate-under-test.ts";
 import type { SystemUnderTest } from "../clients/program.ts";
+import { setKnobs } from "../facts/data-limits.ts";
 import type { Fault } from "../facts/fault.ts";
 import type { RunConfig } from "../facts/config.ts";
 import type { Observer } from "../facts/observer.ts";
@@ -37,6 +38,9 @@ export async function runOnce(
     return runScenario(findScenario(config.plan.scenario), config, seed, schedule, observers);
   const promises = new PromiseWatch();
   const restore = setTraps();
+  // The other limits of such a run are options, which differ between its processes.
+  const knobs = Object.entries(config.lowLimits ?? {}).filter(([name]) => name.startsWith("rows."));
+  const resetKnobs = setKnobs(Object.fromEntries(knobs));
   try {
     systemUnderTest.begin();
     const world = new VirtualWorld({ seed, limitMs: Infinity });
@@ -52,5 +56,6 @@ export async function runOnce(
     restore();
     promises.stop();
     await nextTask();
+    resetKnobs();
   }
 }

@@ -1,6 +1,7 @@
 /** Draws the scenario of a seed, its workloads and its faults, each independently of the others. */
 import type { Plan, RunConfig } from "../facts/config.ts";
-import { type Fault, FAULT_FAMILIES, type FaultKind, SCENARIO_KINDS } from "../facts/fault.ts";
+import { type Fault, FAULT_FAMILIES, type FaultKind, ROW_KINDS, SCENARIO_KINDS } from "../facts/fault.ts";
+import { dataLimitsOf, hasDataOnDisk } from "../facts/data-limits.ts";
 import { ALL_LOW_VALUES, type LowLimits } from "../facts/low-limits.ts";
 import { evenDraws } from "../faults/draws.ts";
 import { scheduleOf } from "../faults/schedule.ts";
@@ -85,7 +86,8 @@ export function caseOf(seed: number, plan: Plan, meetings: readonly Meeting[] = 
   const traps = random.below(3) === 0 ? [] : TRAP_KINDS.filter((kind) => allowed.includes(kind));
   // The parts' own faults are half of all.
   const own = parts.flatMap(({ always = [] }) => always);
-  const others = [...general, ...traps];
+  const lowLimits = lowLimitsOf(seed, parts);
+  const others = [...general, ...traps, ...(hasDataOnDisk(lowLimits) ? rowKindsOf(seed, parts) : [])];
   const kinds = [...others, ...(own.length === 0 ? [] : others.map((_, index) => own[index % own.length]!)), ...own];
   const gapMs = Math.max(random.pick([60, 120, 250]), ...parts.map((part) => part.gapMs ?? 0));
   const aimed = meetings.flatMap(([step, kind], index) =>
@@ -109,7 +111,7 @@ export function caseOf(seed: number, plan: Plan, meetings: readonly Meeting[] = 
     gapMs,
     valueBytes: 0,
     wire: !used.some((kind) => OBJECT_KINDS.has(kind)),
-    lowLimits: lowLimitsOf(seed, parts),
+    lowLimits,
     plan,
   };
   return { config, schedule };
@@ -124,7 +126,13 @@ function lowLimitsOf(seed: number, parts: readonly FaultWishes[]): LowLimits {
     const isLow = random.fraction() < share && !kept.some((start) => name.startsWith(start));
     return isLow ? [[name, random.pick(values)] as const] : [];
   });
-  return Object.fromEntries(lowered);
+  const onDisk = Object.entries(dataLimitsOf(seed)).filter(([name]) => !kept.some((start) => name.startsWith(start)));
+  return Object.fromEntries([...lowered, ...onDisk]);
+}
+
+function rowKindsOf(seed: number, parts: readonly FaultWishes[]): readonly FaultKind[] {
+  const isExcluded = (kind: FaultKind): boolean => parts.some(({ excludes = [] }) => excludes.includes(kind));
+  return ROW_KINDS.filter((kind) => new Random(seed, kind).below(2) === 0 && !isExcluded(kind));
 }
 
 /** Returns the events that the runs of a plan can reach. */

@@ -1,6 +1,6 @@
-import { lowerKnobs } from "@quorate/base";
 import type { InvariantId } from "../facts/catalogue.ts";
 import type { Plan, RunConfig } from "../facts/config.ts";
+import { setKnobs } from "../facts/data-limits.ts";
 import type { Fault, FaultKind } from "../facts/fault.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { Step } from "../facts/steps.ts";
@@ -184,7 +184,7 @@ export async function runScenario(
   observers: readonly Observer[] = [],
 ): Promise<RunResult> {
   const restore = setTraps();
-  const resetKnobs = lowerKnobs(config.lowLimits ?? {});
+  const resetKnobs = setKnobs(config.lowLimits ?? {});
   try {
     return await new ScenarioRun(config, seed, schedule, observers).complete(scenario);
   } finally {

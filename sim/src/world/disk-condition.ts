@@ -42,6 +42,11 @@ export class DiskCondition {
     return this.#damageFoundBy > 0 && process >= this.#damageFoundBy;
   }
 
+  /** Whether there is damage that only a later process than this one will find. */
+  hasUnfoundDamage(process: number): boolean {
+    return process < this.#damageFoundBy;
+  }
+
   /** Collects the errors that the state of the machine may cause in the next process. */
   processStarts({ hasLastRelease, failsSync }: StartingMachine): void {
     const expectedErrors = this.#expectedErrors;

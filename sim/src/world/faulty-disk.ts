@@ -2,6 +2,7 @@ import { type DiskOperation, MemoryDisk, SECTOR_BYTES } from "@quorate/log";
 import { keyedBits, keyedFraction, Purpose, hashText } from "../facts/keyed-random.ts";
 import type { Observer } from "../facts/observer.ts";
 import type { Coverage } from "../facts/coverage.ts";
+import { isCheckerReading } from "../ghost/live-image.ts";
 import { DiskDamage } from "./disk-damage.ts";
 import type { Process } from "./process.ts";
 import type { RollingHash } from "./rolling-hash.ts";
@@ -22,6 +23,12 @@ export interface SpaceShortage {
   readonly freeBytes: number;
   /** Whether overwriting needs free space too, as on a copy-on-write file system. */
   readonly copiesOnWrite: boolean;
+}
+
+/** What happens to a share of the reads of some files. A synchronous read cannot stall. */
+export interface ReadFault {
+  readonly kind: "error" | "stall";
+  readonly share: number;
 }
 
 /** The machine that contains the disk. */
@@ -60,6 +67,9 @@ export class FaultyDisk {
   /** For each file: when the last operation that was scheduled for it completes. */
   readonly #completedMs = new Map<string, number>();
   #operations = 0;
+  #reads = 0;
+  /** The active faults of reads, each with the files that it hits. */
+  readonly #readFaults = new Map<ReadFault, (path: string) => boolean>();
   /** The latest write to the log. */
   #logWrite: DiskOperation | null = null;
   /** For each active fault that leaves little space: the maximum size of all files together. */
@@ -115,6 +125,7 @@ export class FaultyDisk {
 
   processEnded(): void {
     this.damage.processEnded();
+    this.#readFaults.clear();
     this.#failingPath = "";
   }
 
@@ -176,6 +187,24 @@ export class FaultyDisk {
     };
   }
 
+  /** Spoils reads of matching files, until the process ends or the returned function is called. */
+  spoilReads(matches: (path: string) => boolean, fault: ReadFault): () => void {
+    this.#readFaults.set(fault, matches);
+    if (fault.kind === "error") this.#world.observer.diskDamaged(this.#owner.id);
+    return () => {
+      this.#readFaults.delete(fault);
+      for (const completes of this.#stalledOperations.splice(0)) completes();
+    };
+  }
+
+  #hitsRead(kind: ReadFault["kind"], path: string): boolean {
+    for (const [fault, matches] of this.#readFaults) {
+      if (fault.kind !== kind || !matches(path)) continue;
+      if (keyedFraction(this.#world.seed, Purpose.diskDelay, -this.#owner.id, ++this.#reads) < fault.share) return true;
+    }
+    return false;
+  }
+
   #createMemoryDisk(): MemoryDisk {
     return this.#connectObservers(new MemoryDisk({ runLater: (run, operation) => this.#schedule(run, operation) }));
   }
@@ -187,6 +216,7 @@ export class FaultyDisk {
       this.damage.synced(path);
     };
     disk.fault = (operation) => {
+      if (isCheckerReading()) return null;
       const { kind, path, position, bytes } = operation;
       if (kind === "write") {
         this.#world.observer.writeIssued(this.#owner.id, path, position, bytes);
@@ -197,6 +227,7 @@ export class FaultyDisk {
       // The sync that was to fail has not run if its write found no space.
       if (kind === "sync" && path === this.#failingPath) this.#failingPath = "";
       if (this.#shortages > 0) return { kind: "shortage", position: 0 };
+      if (kind === "read" && this.#hitsRead("error", path)) return { kind: "error", position: 0 };
       if (kind !== "sync" || !(this.#syncToFail?.(path) ?? false)) return null;
       this.#syncToFail = null;
       this.#failingPath = path;
@@ -241,7 +272,8 @@ export class FaultyDisk {
             }
           : run;
     const completeUnlessStalled = (): void => {
-      if (this.#stalls > 0) this.#stalledOperations.push(completeUnlessStalled);
+      if (this.#stalls > 0 || (kind === "read" && this.#hitsRead("stall", path)))
+        this.#stalledOperations.push(completeUnlessStalled);
       else if (process === this.#owner.process) process?.enter(complete);
     };
     world.time.at(atMs, completeUnlessStalled);

@@ -3,6 +3,7 @@ import type { Dial } from "@quorate/client";
 import { type AssembledNode, assembleNode, type NodeHooks } from "@quorate/cluster";
 import { createPeerTransportOver, type PeerTransport } from "@quorate/net";
 import type { CoverageEvent } from "../facts/coverage.ts";
+import { CHECKPOINT_ENTRIES_MAX, dataBytesMaxOf } from "../facts/data-limits.ts";
 import { keyedSeed, Purpose } from "../facts/keyed-random.ts";
 import { hostLimitsOf, mergeOptions, type NodeOptions, type NodeOptionsSource } from "./node-options.ts";
 import { NodeReplicas, servedOf } from "./node-replicas.ts";
@@ -51,6 +52,7 @@ export class NodeProcess {
     this.replicas = new NodeReplicas(machine, clock);
     const { limits, engineLimits, electionTimeoutMs, peerLimits = {}, guard: _guard, ...options } = this.options;
     const { cluster: name = cluster.name, initialNodes = [id], isMemoryFull = (): boolean => false } = options;
+    const { hostLimits = { ...hostLimitsOf(limits, electionTimeoutMs, engineLimits), isMemoryFull } } = options;
     const endpointsOf = (ids: readonly number[]): Map<number, string> =>
       new Map(ids.map((peer) => [peer, cluster.endpointOf(peer)]));
     process.onReached = (moment) => cluster.reached(machine, moment);
@@ -89,9 +91,9 @@ export class NodeProcess {
       machines: [],
       skippedRequests: [],
       upgradesAutomatically: true,
-      hostLimits: { ...hostLimitsOf(limits, electionTimeoutMs, engineLimits), isMemoryFull },
       portLimits: {},
       ...options,
+      hostLimits: withDataOnDisk(hostLimits, () => dataBytesMaxOf(world.seed, address, world.nowMs)),
       hooks: this.#createHooks(),
     });
     this.started = this.node.start().then(() => void (this.hasStarted = true));
@@ -144,4 +146,11 @@ export class NodeProcess {
       onGroupFailed: (error) => this.fail(error, "onGroupFailed"),
     };
   }
+}
+
+type HostLimits = NonNullable<NodeOptions["hostLimits"]>;
+
+function withDataOnDisk({ limits, ...others }: HostLimits, dataBytesMax: () => number): HostLimits {
+  const checkpointEntries = Math.min(limits.checkpointEntries, CHECKPOINT_ENTRIES_MAX.value);
+  return { dataBytesMax, ...others, limits: { ...limits, checkpointEntries } };
 }

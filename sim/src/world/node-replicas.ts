@@ -1,6 +1,9 @@
 import type { Clock } from "@quorate/base";
 import type { Replica, ReplicaOptions } from "@quorate/log";
+import type { RowTable } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
+import { OMITTED_PERCENT } from "../facts/data-limits.ts";
+import { keyedBits, Purpose } from "../facts/keyed-random.ts";
 import { isStep, nameCommand } from "../facts/steps.ts";
 import { ObservedComposite } from "../ghost/observed-composite.ts";
 import { ObservedReplica } from "./observed-replica.ts";
@@ -43,6 +46,11 @@ export class NodeReplicas {
     return this.#ownWatches.get(group)?.size ?? 0;
   }
 
+  /** The tables of all replicas that serve. */
+  get tables(): readonly RowTable[] {
+    return [...this.#serving.keys()].flatMap((group) => this.#observed.get(group)!.state?.rows?.tables ?? []);
+  }
+
   /** See `NodeHooks.beforeOpen`. */
   beforeOpen(options: ReplicaOptions): ReplicaOptions {
     const { id, cluster } = this.#node;
@@ -59,6 +67,8 @@ export class NodeReplicas {
         // After a failed step, the replica may apply earlier slots again to rebuild its state.
         if (slot === highestSlot) cluster.observer.settled(id, request, settlement, revisionBefore, group);
       },
+      omitsPrefetch: () =>
+        keyedBits(cluster.world.seed, Purpose.program, id, group, slot) % 100 < OMITTED_PERCENT.value,
       watchChanged: (name, watch, isOpen) => {
         if (isOpen && WATCHED_BY_NODES.test(name)) ownWatches.add(watch);
         else ownWatches.delete(watch);

@@ -12,6 +12,8 @@ export class ObservedReplica implements ReplicaObserver {
   #leader = 0;
   /** The ballot in which the node leads and accepts requests; 0 if it does not. */
   openBallot = 0;
+  /** The machines after the last entry or snapshot. */
+  state: Composite | null = null;
   #promised = 0;
   #chosenTo = 0;
 
@@ -22,6 +24,7 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   began(self: Member, life: number, durable: DurableState, composite: Composite): void {
+    this.state = composite;
     this.#observer.replicaBegan(this.#node, self, life, durable, composite, this.#group);
   }
 
@@ -48,6 +51,7 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   applied(entry: Entry, tookEffect: boolean, composite: Composite): void {
+    this.state = composite;
     this.#observer.applied(this.#node, entry, tookEffect, composite, this.#group);
   }
 
@@ -60,6 +64,7 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   installed(head: SnapshotHead, composite: Composite, engine: Pick<Engine, "copy">): void {
+    this.state = composite;
     this.#observer.snapshotInstalled(this.#node, head, composite, this.#group);
     const promiseMessage = probePromise(engine, this.#node, head);
     if (promiseMessage !== null) this.#observer.promiseProbed(this.#node, head.slot, promiseMessage, this.#group);

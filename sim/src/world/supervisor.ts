@@ -1,5 +1,5 @@
 import type { Code, QuorateError } from "@quorate/base";
-import type { MemoryDisk, ReplicaState } from "@quorate/log";
+import { checkWholeSnapshot, type MemoryDisk, type ReplicaState } from "@quorate/log";
 import { DiskCondition } from "./disk-condition.ts";
 import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "./disk-copy.ts";
 import type { Process } from "./process.ts";
@@ -102,6 +102,13 @@ export class Supervisor {
   /** Flips bits in synced data. Does nothing if nothing was synced. */
   flipSyncedBits(randomBits: number): void {
     if (this.#node.disk.damage.flipSyncedBits(randomBits)) this.#recordDamage();
+  }
+
+  /** Flips a bit in a snapshot. The running process must find and repair that. */
+  rotRows(path: string, randomBits: number): void {
+    const { disk, startCount } = this.#node;
+    disk.memory.flipBit(path, (randomBits >>> 3) % disk.memory.bytes(path).length, randomBits % 8);
+    this.#recordDamage(this.#condition.hasUnfoundDamage(startCount) ? startCount + 1 : startCount);
   }
 
   /** Makes a synced block unreadable. Does nothing if nothing was synced. */
@@ -226,8 +233,8 @@ export class Supervisor {
     });
   }
 
-  #recordDamage(): void {
-    this.#condition.damaged(this.#node.startCount + 1);
+  #recordDamage(foundBy: number = this.#node.startCount + 1): void {
+    this.#condition.damaged(foundBy);
     this.#node.cluster.observer.diskDamaged(this.#node.id);
     this.watch();
   }
@@ -254,8 +261,22 @@ export class Supervisor {
     // The block stays unreadable. It may contain a vote, which the next process could not read. So
     // the operator replaces the disk.
     if (condition.hasBadBlock) return this.rejoin();
+    if (this.#hasDamagedSnapshot()) return;
     condition.repaired();
     dataLossGuard.repaired(node);
+  }
+
+  /** A start reads only a part of a snapshot with rows, so the node may find such damage much later. */
+  #hasDamagedSnapshot(): boolean {
+    const { cluster, disk, replicas } = this.#node;
+    const paths = disk.memory.paths();
+    const contentOf = (path: string): Uint8Array | null => (paths.includes(path) ? disk.memory.bytes(path) : null);
+    return replicas.some(({ group }) => {
+      const newest = paths.findLast((path) => path.startsWith(`snapshot/${group}-`) && path.endsWith(".snap"));
+      return (
+        newest !== undefined && checkWholeSnapshot(cluster.name, newest, contentOf(newest)!, null, contentOf) === null
+      );
+    });
   }
 
   #scheduleRestart(code: Code): void {

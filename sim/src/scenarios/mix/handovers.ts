@@ -11,6 +11,7 @@ import type { Entry } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { combineObservers, IgnoringObserver, type Observer } from "../../facts/observer.ts";
 import { nameCommand } from "../../facts/steps.ts";
+import { isCold, readLiveImage } from "../../ghost/live-image.ts";
 import { commandsOf, timelineOf } from "../../ghost/value.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { Random } from "../random.ts";
@@ -79,10 +80,11 @@ export class Handovers extends IgnoringObserver {
     const steps = commands.map(({ machine, command }) => nameCommand(machine, command));
     let index = 0;
     twin.step(bytes, () => this.#followCommand(twin, steps[index]!, commands[index++]!), { slot, skipped: [] });
-    const hasDiverged = twin.digest !== live.digest || twin.dueMs() !== live.dueMs();
+    const hasDiverged = twin.digest !== live.digest || (!isCold(live) && twin.dueMs() !== live.dueMs());
     const step = hasDiverged ? "" : this.#pickStep(timelineOf(bytes) > 0 ? ["takeover"] : steps);
     if (step === null) return;
-    const image = readWholeImage(live.image());
+    const image = readLiveImage(live);
+    if (!(image instanceof Uint8Array)) return;
     const earlier = `a snapshot that has applied the batches up to ${place}`;
     if (hasDiverged) this.#compare("E6", earlier, live, twin);
     this.#report("E6", earlier, findLoss({ image }, { image: readWholeImage(twin.image()) }, null));
@@ -154,12 +156,24 @@ export class Handovers extends IgnoringObserver {
   }
 
   #compare(invariant: "E6" | "E8", what: string, giver: Composite, receiver: Composite, excused?: RegExp): void {
+    const [from, to] = [giver, receiver].map(toWhole);
+    if (!from || !to) return;
     const deliveries = this.#deliveries.slice(-DELIVERIES_VIEWED);
-    this.#report(invariant, what, findLoss(viewOf(giver, deliveries), viewOf(receiver, deliveries), excused ?? null));
+    this.#report(invariant, what, findLoss(viewOf(from, deliveries), viewOf(to, deliveries), excused ?? null));
     if (invariant === "E8") this.#run.hit(excused === CHANGED_BY_RESTORE ? "restore compared" : "takeover compared");
   }
 
   #report(invariant: "E6" | "E7" | "E8", what: string, loss: string | null): void {
     if (loss !== null) this.#run.fail(invariant, `${what} has changed the state: ${loss}`);
   }
+}
+
+/** A view of a cold state would change its cache, so this returns a copy of it; null if its rows are damaged. */
+function toWhole(state: Composite): Composite | null {
+  if (!isCold(state)) return state;
+  const image = readLiveImage(state);
+  if (!(image instanceof Uint8Array)) return null;
+  const restore = state.restore();
+  restore.push(image);
+  return restore.end();
 }

@@ -12,6 +12,7 @@ import type { ScenarioRun, Strikes } from "../scenario.ts";
 import { ON_PURPOSE } from "../workloads/deployed-app.ts";
 import { WORKLOADS } from "../workloads/index.ts";
 import { attempt, eventually, PATIENT, type Target, type Workload } from "../workloads/workload.ts";
+import { ColdGroups } from "./cold-groups.ts";
 import { GroupGhost } from "./group-ghost.ts";
 import { Handovers } from "./handovers.ts";
 import { Load } from "./load.ts";
@@ -43,6 +44,7 @@ export class Mix {
   /** Clients that outlive a load. */
   readonly #clients: VirtualClient[] = [];
   #cluster: VirtualCluster | null = null;
+  #coldGroups: ColdGroups | null = null;
   #load: Load | null = null;
   #loadEndMs = 0;
   #loadCount = 0;
@@ -88,6 +90,7 @@ export class Mix {
     this.#cluster = cluster;
     cluster.observe(this.ghost);
     this.handovers = new Handovers(run, cluster);
+    this.#coldGroups = new ColdGroups(run, cluster);
     if (this.mover === "planner")
       for (const node of cluster.nodes)
         node.configure({
@@ -140,10 +143,12 @@ export class Mix {
   async verify(): Promise<void> {
     if (this.workloads.length === 0) return;
     await this.settle();
+    this.#coldGroups!.damageAllButOne();
     const reader = this.#connect();
     for (const workload of this.workloads) await workload.verify(reader);
     if (this.mover === "operator") await this.#checkCatalog(reader);
     for (const { process } of this.#clients) process.end();
+    await this.#coldGroups!.verify();
   }
 
   /** Ends all clients and checks, because the cluster is about to lose acknowledged writes. */

@@ -14,7 +14,6 @@ import {
   type KeyHead,
   machinesOf,
   type PendingEffect,
-  readWholeImage,
 } from "@quorate/machine";
 import { ALL_KEYS, hasKey, KEYSPACE_MACHINE, routingKeyOfRoom, type Span } from "@quorate/ranges";
 import { showData } from "../../facts/show-data.ts";
@@ -106,17 +105,15 @@ export function readKeys(log: ActiveMachines, { from, end }: Span): KeyTuple[] {
   }
 }
 
-/** Returns the rooms of a span, from the image of their machine. */
+/** Returns the rooms of a span. The state must have all rows in memory. */
 export function readRooms(log: ActiveMachines, machine: string, span: Span): (KeyHead & { state: Uint8Array })[] {
-  const image = readWholeImage(log.get(machine).machine.image());
-  const lengths = new DataView(image.buffer, image.byteOffset);
-  const records: Uint8Array[] = [];
-  for (let at = 0; at < image.length;) records.push(image.subarray(at + 4, (at += 4 + lengths.getUint32(at, true))));
-  return records
-    .flatMap((head, index) =>
-      index < 2 || index % 2 === 1 ? [] : { ...decodeKeyHead(head), state: records[index + 1]! },
-    )
-    .filter(({ key }) => hasKey(span, routingKeyOfRoom(key)));
+  const { memory } = log.get(machine).shardable!.rows!.tables["rooms"]!;
+  const keys = [...memory.keys().keys()].filter((key) => hasKey(span, routingKeyOfRoom(key)));
+  return keys.map((key) => {
+    const row = memory.encode(key)!.slice();
+    const stateFrom = 4 + new DataView(row.buffer).getUint32(0, true);
+    return { ...decodeKeyHead(row.subarray(4, stateFrom)), key, state: row.subarray(stateFrom) };
+  });
 }
 
 export function listEffects(log: ActiveMachines, after: number = 0): PendingEffect[] {

@@ -1,5 +1,6 @@
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
+import { COLD_EVENTS } from "../mix/cold-groups.ts";
 import { GroupGhost } from "../mix/group-ghost.ts";
 import { Mix, MIX_STEPS } from "../mix/mix.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
@@ -38,6 +39,7 @@ export const oneSite: Scenario = {
     "repair interrupted",
     "copy verified",
     "logs cut at known states",
+    ...COLD_EVENTS,
   ],
   run: (run) => new OneSiteRun(run).complete(),
 };

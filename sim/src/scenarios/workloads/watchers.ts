@@ -27,7 +27,8 @@ export class KeysWatcher {
 
   get #mayCompact(): boolean {
     return (
-      this.#run.world.time.skippedMs > 0 || this.#run.hasLow("keyspace.history", "keyspace.retention", "keyspace.heavy")
+      this.#run.world.time.skippedMs > 0 ||
+      this.#run.hasLow("keyspace.history", "keyspace.retention", "keyspace.heavy", "rows.workingBytesMin")
     );
   }
 

@@ -1,0 +1,29 @@
+import { QuorateError } from "@quorate/base";
+import { type Composite, readWholeImage } from "@quorate/machine";
+
+let isReading = false;
+
+/** Whether a checker is reading from a disk. No fault may hit such a read, or be triggered by it. */
+export function isCheckerReading(): boolean {
+  return isReading;
+}
+
+/** Whether some rows of a state are only on disk. A checker must then read it by `readLiveImage` alone. */
+export function isCold({ rows }: Composite): boolean {
+  return rows?.isWhole === false;
+}
+
+/** Returns the image of a replica's state, or why its rows cannot be read. The replica notices nothing. */
+export function readLiveImage(composite: Composite): Uint8Array | QuorateError {
+  isReading = true;
+  const image = composite.image();
+  try {
+    return readWholeImage({ next: (bytesMax) => image.next(bytesMax), release: () => undefined });
+  } catch (thrown) {
+    if (isCold(composite) && thrown instanceof QuorateError && "file" in thrown.detail) return thrown;
+    throw thrown;
+  } finally {
+    image.release();
+    isReading = false;
+  }
+}
