@@ -111,7 +111,8 @@ export class DataBudget {
   /** Takes from the tables with the most unchanged rows, so that small groups stay whole. Returns whether it must go on. */
   #evict(groups: readonly Group[], bytesMax: number): boolean {
     if (this.#rowBytes <= bytesMax) return false;
-    const tables = groups.flatMap((group) => group.tables);
+    // A table without rows may still take memory, and must not shield smaller ones.
+    const tables = groups.flatMap((group) => group.tables).filter(({ memory }) => memory.keys().size > 0);
     const spareBytes = tables.map(({ memoryBytes, changedBytes }) => memoryBytes - changedBytes);
     const largestBytes = spareBytes.reduce((most, bytes) => Math.max(most, bytes), 0);
     const largest = tables.filter((_table, index) => spareBytes[index]! > largestBytes / 4);
