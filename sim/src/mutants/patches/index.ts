@@ -78,6 +78,7 @@ import { lossBugs } from "./190-losses.ts";
 import { effectBugs } from "./200-effects.ts";
 import { deployBugs } from "./220-deploys.ts";
 import { etcdBugs } from "./240-etcd.ts";
+import { rowBugs } from "./250-rows.ts";
 import { siteBugs } from "./140-sites.ts";
 import { standbyBugs } from "./150-standby.ts";
 
@@ -164,4 +165,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...effectBugs,
   ...deployBugs,
   ...etcdBugs,
+  ...rowBugs,
 ];
