@@ -58,17 +58,13 @@ export class NodeReplicas {
     cluster.groupOpens(group);
     const observer = new ObservedReplica(id, group, cluster.observer);
     this.#observed.set(group, observer);
-    let [slot, highestSlot] = [0, 0];
     const ownWatches = new Set<object>();
     this.#ownWatches.set(group, ownWatches);
     const machine = new ObservedComposite(options.machine, {
-      began: (_bytes, next) => (highestSlot = Math.max(highestSlot, (slot = next))),
-      settled: (request, settlement, revisionBefore) => {
-        // After a failed step, the replica may apply earlier slots again to rebuild its state.
-        if (slot === highestSlot) cluster.observer.settled(id, request, settlement, revisionBefore, group);
-      },
+      began: (_bytes, slot) => (observer.step = { slot, outcomes: [] }),
+      settled: (...outcome) => observer.step.outcomes.push(outcome),
       omitsPrefetch: () =>
-        keyedBits(cluster.world.seed, Purpose.program, id, group, slot) % 100 < OMITTED_PERCENT.value,
+        keyedBits(cluster.world.seed, Purpose.program, id, group, observer.step.slot) % 100 < OMITTED_PERCENT.value,
       watchChanged: (name, watch, isOpen) => {
         if (isOpen && WATCHED_BY_NODES.test(name)) ownWatches.add(watch);
         else ownWatches.delete(watch);

@@ -1,5 +1,6 @@
+import type { RequestId } from "@quorate/base";
 import type { ReplicaObserver, SnapshotHead } from "@quorate/log";
-import type { Composite } from "@quorate/machine";
+import type { Composite, Settlement } from "@quorate/machine";
 import type { DurableState, Engine, Entry, Member, Output } from "@quorate/paxos";
 import type { Observer } from "../facts/observer.ts";
 import { probePromise } from "./probe-promise.ts";
@@ -14,6 +15,11 @@ export class ObservedReplica implements ReplicaObserver {
   openBallot = 0;
   /** The machines after the last entry or snapshot. */
   state: Composite | null = null;
+  /** The step that began last. Its outcomes count only once its entry is applied: it may be torn, or part of a rebuild. */
+  step: { readonly slot: number; readonly outcomes: [RequestId, Settlement, revisionBefore: number][] } = {
+    slot: 0,
+    outcomes: [],
+  };
   #promised = 0;
   #chosenTo = 0;
 
@@ -52,6 +58,8 @@ export class ObservedReplica implements ReplicaObserver {
 
   applied(entry: Entry, tookEffect: boolean, composite: Composite): void {
     this.state = composite;
+    if (this.step.slot === entry.slot)
+      for (const outcome of this.step.outcomes.splice(0)) this.#observer.settled(this.#node, ...outcome, this.#group);
     this.#observer.applied(this.#node, entry, tookEffect, composite, this.#group);
   }
 

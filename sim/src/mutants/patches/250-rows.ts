@@ -15,7 +15,7 @@ export const rowBugs: readonly Mutant[] = [
   bug("252", "workloads", ["X3", "D5"], "A step goes on after it could not read a row.", [
     "machine/src/contract/machine-calls.ts",
     "throw new UnreadableRows(this.rowFiles.failure, this.#count);",
-    "return;",
+    "void new UnreadableRows(this.rowFiles.failure, this.#count);",
   ]),
   bug("253", "workloads", ["E2"], "A file of a snapshot is removed while a newer one builds on it.", [
     "log/src/snapshot/snapshots.ts",
