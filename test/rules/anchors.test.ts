@@ -8,7 +8,8 @@ import { BUGS } from "../paxos/explore/bugs.ts";
 import { REMOVALS } from "./removals.ts";
 import { typeErrorsOf } from "./type-errors.ts";
 
-const RULES = 29;
+/** Those of consensus and of storage. */
+const RULES = [...Array.from({ length: 29 }, (_, index) => index + 1), 54, 55, 56, 57, 58];
 
 test("each place at which a rule is taken out, or a bug of the explorer planted, occurs exactly once in the sources", () => {
   const wrong = [...REMOVALS, ...BUGS]
@@ -28,7 +29,7 @@ test("the sources compile without each rule and with each planted bug, so that n
 
 test("every rule has a removal, and every removal a test that is there", () => {
   const rules = new Set(REMOVALS.map(({ rule }) => rule));
-  const missing = Array.from({ length: RULES }, (_, index) => index + 1).filter((rule) => !rules.has(rule));
+  const missing = RULES.filter((rule) => !rules.has(rule));
   assert.deepEqual(missing, []);
   const lost = REMOVALS.map((removal) => removal.test).filter(
     (file) => !existsSync(fileURLToPath(new URL(`../../${file}`, import.meta.url))),

@@ -2,9 +2,10 @@ import { ENGINE } from "./engine.ts";
 import { FAULTY_MACHINES } from "./faults.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
 import type { Removal } from "./removal.ts";
+import { ROWS } from "./rows.ts";
 import { SESSIONS } from "./sessions.ts";
 
 /** All removals, sorted by rule. */
-export const REMOVALS: readonly Removal[] = [...ENGINE, ...SESSIONS, ...IDLE_GROUPS, ...FAULTY_MACHINES].sort(
+export const REMOVALS: readonly Removal[] = [...ENGINE, ...SESSIONS, ...IDLE_GROUPS, ...FAULTY_MACHINES, ...ROWS].sort(
   (one, other) => one.rule - other.rule,
 );

@@ -1,0 +1,56 @@
+import type { Removal } from "./removal.ts";
+
+const TABLE = "machine/src/contract/rows/row-table.ts";
+const MODEL = "test/log/rows/model.test.ts";
+const COMPOSITE = "test/log/rows/composite.test.ts";
+const COLD_GROUPS = "test/log/host/cold-groups.test.ts";
+
+type Change = readonly [file: string, anchor: string, replacement: string];
+
+function removal(rule: number, without: string, test: string, [file, anchor, replacement]: Change): Removal {
+  return { rule, without, patches: [{ file: `packages/${file}`, anchor, replacement }], test };
+}
+
+/** Removals of rules 54 to 58, which deal with data on disk. */
+export const ROWS: readonly Removal[] = [
+  removal(54, "a changed row leaves the memory", MODEL, [
+    TABLE,
+    "this.#hasChanged(key) || !this.memory.evict(key)",
+    "!this.memory.evict(key)",
+  ]),
+  removal(54, "every checkpoint drops deletions", MODEL, [
+    "log/src/rows/write-part.ts",
+    "value !== null || !isFull",
+    "value !== null",
+  ]),
+  removal(54, "a file is removed while a newer one builds on it", MODEL, [
+    "log/src/snapshot/snapshots.ts",
+    "one?.chain ?? []",
+    "one ?? []",
+  ]),
+  removal(55, "a batch does not wait for its rows", COLD_GROUPS, [
+    "log/src/replica/faults/apply-queue.ts",
+    "(!storedRows.prefetch(entry) || this.isDiverged)",
+    "this.isDiverged",
+  ]),
+  removal(56, "an audit leaves out the changed rows", COMPOSITE, [
+    "machine/src/compose/log-rows.ts",
+    "if (value !== null) countRow(totals, encodeRowKey(key), value);",
+    'if (value !== null && key === "") countRow(totals, encodeRowKey(key), value);',
+  ]),
+  removal(57, "a step goes on without a row that it cannot read", COMPOSITE, [
+    "machine/src/contract/machine-calls.ts",
+    "throw new UnreadableRows(this.rowFiles.failure, this.#count);",
+    "void new UnreadableRows(this.rowFiles.failure, this.#count);",
+  ]),
+  removal(58, "a damaged replica never checks its files again", COLD_GROUPS, [
+    "log/src/replica/faults/repair.ts",
+    "if (!hasSource && !mayFindSource) this.#rebuild(nowMs);",
+    "",
+  ]),
+  removal(58, "no node reads the blocks that nobody needs", COLD_GROUPS, [
+    "log/src/host/scrubber.ts",
+    "snapshot?.hasRows !== true || !replica.isServing",
+    "snapshot?.hasRows !== true || replica.isServing",
+  ]),
+];
