@@ -3,11 +3,11 @@ import type { FrozenTable } from "@quorate/machine";
 import type { Part } from "./part.ts";
 
 /** A file is merged into the new one if it is at most this many times as large as what that has so far. */
-const MERGE_FACTOR = 3;
+const MERGE_FACTOR = new Knob("rows.mergeFactor", 3);
 /** A lookup may have to ask each file. */
 const FILES_MAX = new Knob("rows.filesMax", 7);
 /** A checkpoint is full once this share of the stored rows is replaced or deleted. */
-const DEAD_SHARE_MAX = 1 / 3;
+const DEAD_SHARE_MAX = new Knob("rows.deadShareMax", 1 / 3);
 
 /**
  * - `usual`: so that each row is rewritten about ten times, however large the group is.
@@ -29,13 +29,13 @@ export function planMerge(
   if (files.length === 0 || merging === "all") return files.length;
   if (merging === "least") return files.length < 2 * FILES_MAX.value ? 0 : Math.floor(files.length / 2);
   const liveBytes = sum(tables, ({ unchanged }) => unchanged.bytes);
-  if (liveBytes < (1 - DEAD_SHARE_MAX) * sum(files, rowBytesOf)) return files.length;
+  if (liveBytes < (1 - DEAD_SHARE_MAX.value) * sum(files, rowBytesOf)) return files.length;
   // Each part has an image, of which only the newest counts.
   let bytes = files[0]![0]!.imageEnd + sum(tables, ({ changedBytes }) => changedBytes);
   let count = 0;
   for (const file of files) {
     const partsLeft = sum(files.slice(count), ({ length }) => length);
-    if (sum(file, (part) => part.bytes) > MERGE_FACTOR * bytes && partsLeft < FILES_MAX.value) break;
+    if (sum(file, (part) => part.bytes) > MERGE_FACTOR.value * bytes && partsLeft < FILES_MAX.value) break;
     bytes += rowBytesOf(file);
     count++;
   }
