@@ -20,7 +20,10 @@ export const DATA_LIMITS: Readonly<Record<string, readonly (number | null)[]>> =
   "rows.blockBytes": [64, 64, 256, null],
   "rows.indexedBlocks": [1, 2, 4, null],
   "rows.smallBytesMax": [0, 0, 0, null],
-  "rows.filesMax": [2, 3, null],
+  "rows.filesMax": [2, 3, 4, null],
+  // With the defaults, nearly every checkpoint of so few rows would be full.
+  "rows.mergeFactor": [0, 0, 1, null],
+  "rows.deadShareMax": [1, 1, 1, null],
   "rows.heldBytesMin": [1, 512, null, null],
   "rows.workingBytesMin": [4_096, 65_536, null, null],
   "rows.headRows": [1, 2, null],

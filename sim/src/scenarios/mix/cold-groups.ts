@@ -1,4 +1,4 @@
-import type { PeerMessage, SnapshotHead } from "@quorate/log";
+import { checkWholeSnapshot, type PeerMessage, type SnapshotHead } from "@quorate/log";
 import type { Composite } from "@quorate/machine";
 import type { DurableState, Entry, Member, Sender } from "@quorate/paxos";
 import { dataBytesMaxOf, hasDataOnDisk } from "../../facts/data-limits.ts";
@@ -18,6 +18,7 @@ const STEPS = ["clock", "call", "reserve", "decide", "resolve", "reserve-slice",
 export const COLD_EVENTS: readonly string[] = [
   ...STEPS.map((step) => `${step} in a cold replica`),
   ...["started", "installed a snapshot", "saved a change file", "loaded"].map((what) => `cold replica ${what}`),
+  "chain of files sent",
   "all replicas but one damaged",
 ];
 
@@ -52,8 +53,15 @@ export class ColdGroups extends IgnoringObserver {
   }
 
   override snapshotTaken(node: number, _head: SnapshotHead, group: number): void {
-    const hasChain = filesOf(this.#cluster.node(node), group).length > 1;
-    if (hasChain && this.#cold.has(`${node}/${group}`)) this.#run.hit("cold replica saved a change file");
+    if (this.#cold.has(`${node}/${group}`) && this.#hasChain(node, group))
+      this.#run.hit("cold replica saved a change file");
+  }
+
+  /** Whether the newest file of a replica builds on another one. */
+  #hasChain(id: number, group: number): boolean {
+    const node = this.#cluster.node(id);
+    const path = filesOf(node, group).at(-1);
+    return path !== undefined && checkWholeSnapshot(this.#cluster.name, path, node.disk.memory.bytes(path)) === null;
   }
 
   override applied(node: number, entry: Entry, tookEffect: boolean, state: Composite, group: number): void {
@@ -65,8 +73,16 @@ export class ColdGroups extends IgnoringObserver {
       if (STEPS.includes(step)) this.#run.hit(`${step} in a cold replica`);
   }
 
-  /** No machine of a workload fails at a step. */
-  override messageSent(node: number, _sender: Sender, _to: readonly number[], message: PeerMessage): void {
+  override messageSent(
+    node: number,
+    _sender: Sender,
+    _to: readonly number[],
+    message: PeerMessage,
+    group: number,
+  ): void {
+    if (message.kind === "snapshot-chunk" && message.position === 0 && this.#hasChain(node, group))
+      this.#run.hit("chain of files sent");
+    // No machine of a workload fails at a step.
     const ruling = message.kind === "progress" ? message.rulings[0] : undefined;
     if (ruling !== undefined) this.#run.fail("E10", `node ${node} has renounced ${ruling.what} in slot ${ruling.slot}`);
   }
