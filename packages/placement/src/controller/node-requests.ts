@@ -1,10 +1,15 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, Knob, QuorateError } from "@quorate/base";
+import type { CatalogState } from "@quorate/catalog";
 import { SILENT_AFTER_MS } from "../limits.ts";
+import { briefReportRequestCodec, findUnreported, lacksMainMembers } from "../messages/brief-report.ts";
 import { forwardedRequestCodec } from "../messages/forwarded-request.ts";
 import { Nodes } from "../nodes.ts";
 import { findOutage } from "../outage.ts";
 import type { NodeReport, View } from "../view.ts";
-import { type AskNode, TOPICS } from "./read-cluster.ts";
+import { type AskNode, readView, TOPICS } from "./read-cluster.ts";
+
+/** In a cluster of at most so many nodes, the controller always asks for whole reports. */
+const WHOLE_REPORTS_MAX = new Knob("controller.wholeReportsMax", 12);
 
 /**
  * Sends the requests of a controller to nodes, and remembers for how long each node has not
@@ -26,8 +31,12 @@ export class NodeRequests {
   readonly #starting = new Set<number>();
   /** For each node that has started, and has not been stable since: when it first answered. */
   readonly #unstableSinceMs = new Map<number, number>();
+  /** The nodes whose silences the next reports must have: they sent no report, or a direct request to them failed. */
+  readonly #doubted = new Set<number>();
   /** The reports in the last view. */
   #reports: readonly NodeReport[] = [];
+  /** The nodes whose silences these reports have; null for all. */
+  #listed: readonly number[] | null = [];
 
   constructor(self: number, ask: AskNode, clock: Clock) {
     this.#self = self;
@@ -50,8 +59,37 @@ export class NodeRequests {
     }
   };
 
+  /**
+   * Asks all nodes for their reports. Whole ones would together grow with the square of the nodes, so a large cluster
+   * sends brief ones. If these lack something that the plan needs, all nodes are asked again.
+   */
+  async readView(catalog: CatalogState, repairAfterMs: number | undefined): Promise<View> {
+    const read = async (listed: readonly number[] | null): Promise<View> => {
+      const content = listed === null ? new Uint8Array(0) : briefReportRequestCodec.encode(listed);
+      this.#doubted.clear();
+      const view = await readView(catalog, (node, topic) => this.ask(node, topic, content), repairAfterMs);
+      for (const node of findUnreported(view)) this.#doubted.add(node);
+      return view;
+    };
+    const present = catalog.nodes.filter(({ state }) => state !== "removed");
+    // The plan for a standby reads the members that non-voters report.
+    if (present.length <= WHOLE_REPORTS_MAX.value || catalog.standby !== undefined) {
+      this.#listed = null;
+      return this.#addTo(await read(null));
+    }
+    const doubted = [...this.#doubted];
+    const brief = await read(doubted);
+    const isEnough = [...this.#doubted].every((node) => doubted.includes(node)) && !lacksMainMembers(brief);
+    const view = isEnough ? brief : await read(null);
+    // No helper was known for these nodes, so only the links to them may be broken.
+    for (const node of this.#sinceMs.keys())
+      if (this.#listed?.includes(node) === false) this.#sinceMs.set(node, this.#clock.nowMs());
+    this.#listed = isEnough ? doubted : null;
+    return this.#addTo(view);
+  }
+
   /** Returns the view with `ViewedNode.unansweredMs` and `ViewedNode.unstableMs`. */
-  addTo(view: View): View {
+  #addTo(view: View): View {
     const nowMs = this.#clock.nowMs();
     this.#reports = view.nodes.flatMap(({ report }) => report ?? []);
     const nodes = view.nodes.map((node) => {
@@ -80,6 +118,7 @@ export class NodeRequests {
     try {
       return await this.#ask(node, topic, content);
     } catch (error) {
+      this.#doubted.add(node);
       const helper = isUnanswered(error) ? this.#findHelper(node) : null;
       if (helper === null) throw error;
       const request = forwardedRequestCodec.encode({ node, topic, content });
