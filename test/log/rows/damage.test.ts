@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { lowerKnobs, type QuorateError } from "@quorate/base";
 import { ROWS_MISSING } from "@quorate/machine";
+import { SNAPSHOT_DEFAULTS } from "../../../packages/log/src/snapshot/limits.ts";
+import { createSnapshotSender } from "../../../packages/log/src/snapshot/send.ts";
 import { snapshotPath } from "../../../packages/log/src/snapshot/snapshot-format.ts";
 import { Folder } from "../snapshot/folder.ts";
 import { ALL_ROWS, Tables, TINY_KNOBS } from "./tables.ts";
@@ -88,6 +90,38 @@ test("any damage to a chain of files is found, and no read returns a wrong row",
     for (const [what, damaged] of damage(bytes))
       assert.ok(findsDamage(new Map([...files, [path, damaged]]), rowsAt, `${path}: ${what}`), `${path}: ${what}`);
   assert.ok(findsDamage(new Map([...files].slice(0, 1)), rowsAt, "the older file is missing"));
+});
+
+test("a check finds damage to any byte that has come after the files were opened", () => {
+  const { files } = writeChain();
+  const folder = folderWith(files);
+  for (const [path, bytes] of files) {
+    for (let at = 0; at < bytes.length; at++) {
+      folder.disk.flipBit(path, at, 0);
+      assert.equal(errorOf(folder, (done) => folder.snapshots.check(1, done))?.code, "LOG_CORRUPT", `${path} at ${at}`);
+      folder.disk.flipBit(path, at, 0);
+    }
+  }
+});
+
+test("a sender checks its files if a peer reports damage in a snapshot that is no longer the newest", () => {
+  const folder = folderWith(writeChain().files);
+  const older = snapshotPath(1, 10);
+  folder.disk.flipBit(older, 0, 0);
+  const unreadable: unknown[] = [];
+  const sender = createSnapshotSender({
+    snapshots: folder.snapshots,
+    clock: { nowMs: () => 0, after: (_ms, run) => run() },
+    limits: SNAPSHOT_DEFAULTS,
+    send: () => undefined,
+    queuedBytes: () => 0,
+    onUnreadable: (_group, _slot, error) => unreadable.push(error.detail["file"]),
+  });
+  for (const position of [0, folder.disk.bytes(older).length]) {
+    sender.sendRequestedChunk(1, 2, { kind: "snapshot-wanted", slot: 10, position });
+    folder.turns.run();
+  }
+  assert.deepEqual(unreadable, [older]);
 });
 
 test("any damage to a received file with several parts is found, on arrival and later", () => {

@@ -40,7 +40,8 @@ export function createSnapshotTransfers(context: TransfersContext): SnapshotTran
   };
   const onUnreadable = (group: number, slot: number, error: QuorateError): void => {
     const [snapshot, own] = [snapshots.newest(group), replica(group)];
-    if (snapshot?.head.slot !== slot) return;
+    const hasFile = snapshot?.files.some(({ path }) => path === error.detail["file"]) === true;
+    if (snapshot === null || (snapshot.head.slot !== slot && !hasFile)) return;
     if (own?.failure === null) own.snapshotDamaged(snapshot, error);
     else snapshots.reportDamaged(snapshot.head, error);
   };

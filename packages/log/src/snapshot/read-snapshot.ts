@@ -36,8 +36,9 @@ export function previousSlotOf({ parts }: SnapshotFile): number {
 
 /** Checks every byte of one file. */
 export function* checkFile(file: SnapshotFile, cluster: string): Reads<void> {
-  if (file.parts.length === 0) yield* readImage(file, cluster, ignore);
-  for (const part of file.parts) {
+  if (file.parts.length === 0) return yield* readImage(file, cluster, ignore);
+  // The footers in `file` may have been read long ago.
+  for (const part of yield* readParts(file.path, file.bytes)) {
     yield* readImageOfPart(part, cluster, ignore);
     for (const { root } of part.tables.values()) yield* new Stretches().check(part, root);
   }

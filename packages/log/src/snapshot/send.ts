@@ -47,6 +47,8 @@ interface Transfer {
   readonly slot: number;
   readonly release: () => void;
   readonly chunkSize: ChunkSize;
+  /** The size of the snapshot; null before the first chunk. */
+  bytesTotal: number | null;
   /**
    * When the last request arrived or the last chunk was sent. If only requests counted, a transfer
    * would look abandoned after a delayed chunk, and the offer of a newer snapshot would end it.
@@ -99,7 +101,8 @@ class ChunkSender implements SnapshotSender {
     transfer.isBusy = true;
     const { snapshots } = this.#options;
     const isNewest = snapshots.latest(group)?.slot === message.slot;
-    if (isNewest && message.position === snapshots.fileBytes(group)) {
+    // The newest snapshot may build on the files of an older one.
+    if (message.position === (isNewest ? snapshots.fileBytes(group) : transfer.bytesTotal)) {
       return snapshots.check(group, (error) => this.#stop(group, from, transfer, error));
     }
     transfer.chunkSize.onRequest(message.position, transfer.activeMs);
@@ -108,6 +111,7 @@ class ChunkSender implements SnapshotSender {
       if (error !== null || chunk === null) return this.#stop(group, from, transfer, error);
       this.#readyChunks.add(from, chunk.bytes.length, () => {
         transfer.isBusy = false;
+        transfer.bytesTotal = chunk.bytesTotal;
         transfer.activeMs = this.#options.clock.nowMs();
         transfer.chunkSize.onSent(chunk.position + chunk.bytes.length, transfer.activeMs);
         this.#options.send(group, from, chunk);
@@ -176,6 +180,7 @@ class ChunkSender implements SnapshotSender {
       slot,
       release: this.#options.snapshots.retain(group, slot),
       chunkSize: new ChunkSize(this.#options.limits.chunkBytes),
+      bytesTotal: null,
       activeMs: nowMs,
       isBusy: false,
     };
