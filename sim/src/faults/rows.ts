@@ -17,6 +17,7 @@ export const rowRot: FaultDefinition = {
 export const rowReadError: FaultDefinition = createReadFault("fail", ({ fault: { randomBits } }) => ({
   kind: "error",
   share: [0.2, 0.7, 1][(randomBits >>> 4) % 3]!,
+  omitsPrefetch: (randomBits >>> 8) % 4 > 0,
 }));
 
 export const rowReadStall: FaultDefinition = createReadFault("stall", () => ({ kind: "stall", share: 1 }));

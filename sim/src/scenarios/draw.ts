@@ -132,7 +132,7 @@ function lowLimitsOf(seed: number, parts: readonly FaultWishes[]): LowLimits {
 
 function rowKindsOf(seed: number, parts: readonly FaultWishes[]): readonly FaultKind[] {
   const isExcluded = (kind: FaultKind): boolean => parts.some(({ excludes = [] }) => excludes.includes(kind));
-  return ROW_KINDS.filter((kind) => new Random(seed, kind).below(2) === 0 && !isExcluded(kind));
+  return ROW_KINDS.filter((kind) => new Random(seed, kind).below(3) > 0 && !isExcluded(kind));
 }
 
 /** Returns the events that the runs of a plan can reach. */

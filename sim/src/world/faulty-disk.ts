@@ -29,6 +29,8 @@ export interface SpaceShortage {
 export interface ReadFault {
   readonly kind: "error" | "stall";
   readonly share: number;
+  /** Whether the node leaves out all prefetches meanwhile, so that the fault hits steps. */
+  readonly omitsPrefetch?: boolean;
 }
 
 /** The machine that contains the disk. */
@@ -100,6 +102,10 @@ export class FaultyDisk {
   /** Whether processes have no free file descriptors. */
   get lacksDescriptors(): boolean {
     return this.#shortages > 0;
+  }
+
+  get omitsPrefetch(): boolean {
+    return this.#readFaults.size > 0 && [...this.#readFaults.keys()].some(({ omitsPrefetch }) => omitsPrefetch);
   }
 
   /** Whether a fault will make a sync fail. */

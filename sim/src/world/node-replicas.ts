@@ -64,6 +64,7 @@ export class NodeReplicas {
       began: (_bytes, slot) => (observer.step = { slot, outcomes: [] }),
       settled: (...outcome) => observer.step.outcomes.push(outcome),
       omitsPrefetch: () =>
+        this.#node.disk.omitsPrefetch ||
         keyedBits(cluster.world.seed, Purpose.program, id, group, observer.step.slot) % 100 < OMITTED_PERCENT.value,
       watchChanged: (name, watch, isOpen) => {
         if (isOpen && WATCHED_BY_NODES.test(name)) ownWatches.add(watch);
