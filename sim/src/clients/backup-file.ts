@@ -9,6 +9,7 @@ import {
   type WriteSnapshot,
   writeSnapshots,
 } from "@quorate/server/portable";
+import type { VirtualNode } from "../world/virtual-node.ts";
 
 const FILE = "backup";
 
@@ -45,6 +46,13 @@ export async function writeBackup(snapshots: readonly WriteSnapshot[]): Promise<
     snapshots,
   );
   return content;
+}
+
+/** `quorate snapshot save` reads its file back, and fails if it is damaged. Only a damaged disk may explain that. */
+export async function refuseDamaged(bytes: Uint8Array, clock: Clock, nodes: readonly VirtualNode[]): Promise<void> {
+  if (!nodes.some(({ supervisor }) => supervisor.hasHadDamage)) return;
+  const read = await openBackup(bytes, clock);
+  await read();
 }
 
 export async function openBackup(bytes: Uint8Array, clock: Clock): Promise<Backup> {

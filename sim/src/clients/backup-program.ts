@@ -8,7 +8,7 @@ import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../model/restored-node.ts";
 import type { SimulatedClient } from "../model/simulated-client.ts";
 import type { ModelCluster } from "../model/model-cluster.ts";
-import { openBackup, saveBackup } from "./backup-file.ts";
+import { openBackup, refuseDamaged, saveBackup } from "./backup-file.ts";
 import { queriesOfGroup } from "./keyed-program.ts";
 import type { Program } from "./program.ts";
 import { TALLY_MACHINE } from "./tally-machine.ts";
@@ -56,6 +56,7 @@ export async function saveAndRestore(
   let bytes: Uint8Array;
   try {
     bytes = await download(client, mayFail ? TIMEOUT_MS : HEALED_TIMEOUT_MS);
+    await refuseDamaged(bytes, client.process.clock, world.nodes);
   } catch (error) {
     if (mayFail && error instanceof QuorateError) return;
     throw error;

@@ -196,7 +196,6 @@ export class FaultyDisk {
   /** Spoils reads of matching files, until the process ends or the returned function is called. */
   spoilReads(matches: (path: string) => boolean, fault: ReadFault): () => void {
     this.#readFaults.set(fault, matches);
-    if (fault.kind === "error") this.#world.observer.diskDamaged(this.#owner.id);
     return () => {
       this.#readFaults.delete(fault);
       for (const completes of this.#stalledOperations.splice(0)) completes();

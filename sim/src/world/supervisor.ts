@@ -23,6 +23,8 @@ export class Supervisor {
   keepsDown = false;
   /** Called when the node has started with an empty disk. Somebody must then make it a member again. */
   onRejoined: () => void = () => undefined;
+  /** Whether a fault has ever damaged synced data of this machine. */
+  hasHadDamage = false;
   readonly #node: NodeView;
   /** What faults have done to the disk. */
   readonly #condition = new DiskCondition();
@@ -234,6 +236,7 @@ export class Supervisor {
   }
 
   #recordDamage(foundBy: number = this.#node.startCount + 1): void {
+    this.hasHadDamage = true;
     this.#condition.damaged(foundBy);
     this.#node.cluster.observer.diskDamaged(this.#node.id);
     this.watch();

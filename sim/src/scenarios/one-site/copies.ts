@@ -4,7 +4,7 @@ import { MemoryDisk, openSalvage, type Salvaged, type SalvagedFolder, salvageGro
 import type { Composite, MachineDefinition, Shape } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { planSalvage, promiseOf, restoreFolders } from "@quorate/server/portable";
-import { openBackup, saveBackup, writeBackup } from "../../clients/backup-file.ts";
+import { openBackup, refuseDamaged, saveBackup, writeBackup } from "../../clients/backup-file.ts";
 import type { Observer } from "../../facts/observer.ts";
 import type { ClusterOptions, VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -41,14 +41,9 @@ export async function tryBackup(cluster: VirtualCluster, slowGroup: number | nul
   });
   if (slowGroup === null) held.end();
   try {
-    return [
-      {
-        bytes: await saveBackup(client, client.process.clock, endpoints, 3_000),
-        isBackup: true,
-        wholeAtMs,
-        survivors: [],
-      },
-    ];
+    const bytes = await saveBackup(client, client.process.clock, endpoints, 3_000);
+    await refuseDamaged(bytes, client.process.clock, cluster.nodes);
+    return [{ bytes, isBackup: true, wholeAtMs, survivors: [] }];
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     return [];
