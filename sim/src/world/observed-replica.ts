@@ -1,5 +1,6 @@
+import type { RequestId } from "@quorate/base";
 import type { ReplicaObserver, SnapshotHead } from "@quorate/log";
-import type { Composite } from "@quorate/machine";
+import type { Composite, Settlement } from "@quorate/machine";
 import type { DurableState, Engine, Entry, Member, Output } from "@quorate/paxos";
 import type { Observer } from "../facts/observer.ts";
 import { probePromise } from "./probe-promise.ts";
@@ -12,6 +13,13 @@ export class ObservedReplica implements ReplicaObserver {
   #leader = 0;
   /** The ballot in which the node leads and accepts requests; 0 if it does not. */
   openBallot = 0;
+  /** The machines after the last entry or snapshot. */
+  state: Composite | null = null;
+  /** The step that began last. Its outcomes count only once its entry is applied: it may be torn, or part of a rebuild. */
+  step: { readonly slot: number; readonly outcomes: [RequestId, Settlement, revisionBefore: number][] } = {
+    slot: 0,
+    outcomes: [],
+  };
   #promised = 0;
   #chosenTo = 0;
 
@@ -22,6 +30,7 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   began(self: Member, life: number, durable: DurableState, composite: Composite): void {
+    this.state = composite;
     this.#observer.replicaBegan(this.#node, self, life, durable, composite, this.#group);
   }
 
@@ -48,6 +57,9 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   applied(entry: Entry, tookEffect: boolean, composite: Composite): void {
+    this.state = composite;
+    if (this.step.slot === entry.slot)
+      for (const outcome of this.step.outcomes.splice(0)) this.#observer.settled(this.#node, ...outcome, this.#group);
     this.#observer.applied(this.#node, entry, tookEffect, composite, this.#group);
   }
 
@@ -60,6 +72,7 @@ export class ObservedReplica implements ReplicaObserver {
   }
 
   installed(head: SnapshotHead, composite: Composite, engine: Pick<Engine, "copy">): void {
+    this.state = composite;
     this.#observer.snapshotInstalled(this.#node, head, composite, this.#group);
     const promiseMessage = probePromise(engine, this.#node, head);
     if (promiseMessage !== null) this.#observer.promiseProbed(this.#node, head.slot, promiseMessage, this.#group);
