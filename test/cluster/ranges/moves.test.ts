@@ -134,6 +134,19 @@ for (const isAscending of [true, false]) {
   });
 }
 
+test("an import that is faster than the rounds fills one group after the other, which split once it has ended", async (t) => {
+  const rangeLimits = { splitBytes: 200_000, moveRetryMs: 10_000 };
+  const { cluster, world, quorate, eventually } = await startRanges(t, { machines: [], groups: 1, rangeLimits });
+  const movedBytes = () => cluster.nodes.reduce((sum, node) => sum + node.assembled.ranges.counts.bytes, 0);
+  const keys = names(6_000);
+  for (let first = 0; first < keys.length; first += 50, await world.sleep(100))
+    await Promise.all(keys.slice(first, first + 50).map((key) => quorate.keyspace("orders").put(key, "")));
+  const duringImport = movedBytes();
+  assert.ok(duringImport < 200_000, `${duringImport} bytes have moved`);
+  await eventually(() => Promise.resolve(movedBytes() > duringImport + 200_000));
+  assert.equal((await quorate.keyspace("orders").count({ prefix: "" })).count, keys.length);
+});
+
 test("a large group does not give away one tail after the other of a small, busy tenant", async (t) => {
   const rangeLimits = { rangeRoundMs: 300, splitBytes: 540_000, mergeCommandsPerSecond: 10 };
   const { cluster, world, quorate } = await startRanges(t, { machines: [], groups: 1, rangeLimits });

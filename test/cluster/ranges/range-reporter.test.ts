@@ -132,6 +132,13 @@ test("a survey by load samples at most 2,000 commands", async () => {
   assert.equal((await clock.finish(surveyed))[0]!.weight, 2_000);
 });
 
+test("a survey by load is repeated while commands are held up, but not for ever", async () => {
+  const { clock, survey } = start([], undefined, { waiting: 3 });
+  for (let count = 0; count < 20; count++)
+    await assert.rejects(clock.finish(survey({ by: "load" })), { code: "TOO_STALE" });
+  assert.deepEqual(await clock.finish(survey({ by: "load" })), []);
+});
+
 /** Makes each query for segments wait for the result. */
 function slowDown(replica: ReturnType<typeof fakeReplica>) {
   const [done, usual] = [gate(), replica.on.segments];

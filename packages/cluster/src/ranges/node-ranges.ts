@@ -157,7 +157,8 @@ export class NodeRanges implements NodePart {
     // The end of a move causes a round anyway.
     if (replica === undefined || leader === 0 || (groups.catalog?.ranges?.moves.length ?? 0) > 0) return;
     const { sizes } = await queryLocally(replica, { kind: "status" });
-    if (sizes.reduce((sum, { bytes }) => sum + bytes, 0) > splitBytes)
+    // From two thirds on, its tail may be split off.
+    if (3 * sizes.reduce((sum, { bytes }) => sum + bytes, 0) > 2 * splitBytes)
       await ask(leader, RANGE_TOPICS.oversized, new Uint8Array(0));
   }
 

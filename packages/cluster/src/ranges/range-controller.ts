@@ -103,12 +103,13 @@ export class RangeController {
     if (step.kind === "move")
       return void (await changeRanges(quorate, { kind: "order-move", order: step.order, cut: null, plannedAt }, LIMIT));
     const { ask, clock, limits } = this.#context;
-    const { from, to, by } = step;
+    const { from, to } = step;
     const source = view.groups.find(({ group }) => group === from)!;
+    // An import in key order can be faster than any move. Then only giving away its end stops the growth.
+    const tail = step.by === "load" ? null : await findTail(ask, source, this.#writtenMiddles);
+    const by = tail !== null && tail.spans.length > 0 ? "tail" : step.by;
     const share = by === "size" ? chooseShare(bytesOf(source), limits.splitBytes) : undefined;
-    const part = await (by === "tail"
-      ? findTail(ask, source, this.#writtenMiddles)
-      : findLowerPart(view, ask, source, by, share));
+    const part = by === "tail" ? tail! : await findLowerPart(view, ask, source, by, share);
     if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
     if (to === null) {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
@@ -117,6 +118,7 @@ export class RangeController {
     const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}` };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
+    if (by === "tail") history.noteTailSplit(from, view.groups, clock.nowMs());
   }
 
   /** Only the leader of its target runs a move. Without one, it would prevent all other moves. */

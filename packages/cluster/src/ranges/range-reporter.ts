@@ -14,6 +14,7 @@ const SEGMENTS = 64;
 const REUSE_MS_PER_KEY = 0.02;
 const SAMPLE_MS = 500;
 const SAMPLES_MAX = 2_000;
+const HELD_SAMPLES_MAX = 20;
 
 /** Hears whenever a group has been sent commands of `stepBytes` in all. */
 export interface GrowthListener {
@@ -29,6 +30,7 @@ export class RangeReporter {
   readonly #samplers = new Set<(group: number, address: string, command: Uint8Array) => void>();
   readonly #growth: GrowthListener;
   readonly #measurements: Measurements;
+  #heldSamples = 0;
 
   constructor(
     clock: Clock,
@@ -71,8 +73,9 @@ export class RangeReporter {
     const { group, machine, from, end } = request;
     const replica = this.#replicas().find((each) => each.group === group);
     if (replica === undefined) throw new QuorateError("NO_LEADER", "not-applied", `this node lacks group ${group}`);
-    if (request.by === "load") return this.#sample(request, (await readOwned(replica, machine, request)).spans);
-    const pages = await this.#measurements.get([group, machine, from, end], () => this.#divide(replica, request));
+    const pages = await (request.by === "load"
+      ? this.#sampleUnlessHeld(replica, request)
+      : this.#measurements.get([group, machine, from, end], () => this.#divide(replica, request)));
     if (pages !== null) return pages;
     throw new QuorateError("TOO_STALE", "not-applied", `group ${group} is still being measured. Try again`);
   }
@@ -129,6 +132,14 @@ export class RangeReporter {
       return { machine, ...span, ...size };
     });
     return { ranges, isMoving };
+  }
+
+  /** Returns null while the writers wait for their earlier commands, as during a checkpoint that is behind. */
+  async #sampleUnlessHeld(replica: Replica, request: SurveyRequest): Promise<readonly Segment[] | null> {
+    const segments = await this.#sample(request, (await readOwned(replica, request.machine, request)).spans);
+    const isHeld = segments.length === 0 && replica.state().waiting > 0 && this.#heldSamples < HELD_SAMPLES_MAX;
+    this.#heldSamples = isHeld ? this.#heldSamples + 1 : 0;
+    return isHeld ? null : segments;
   }
 
   async #sample({ group, machine }: SurveyRequest, spans: readonly Span[]): Promise<readonly Segment[]> {

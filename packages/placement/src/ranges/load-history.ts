@@ -3,6 +3,8 @@ import type { PlannedGroup, PlannedNode } from "./plan-ranges.ts";
 import { bytesOf, type GroupRanges, type RangeReport } from "./report.ts";
 
 /** A counter at the last round, its rate until then, and since when a condition has held. */
+const FILLED_FACTOR_MAX = 4;
+
 interface Trend {
   readonly source: number;
   readonly count: number;
@@ -16,6 +18,8 @@ export class LoadHistory {
   readonly #limits: RangeLimits;
   readonly #groups = new Map<number, Trend>();
   readonly #nodes = new Map<number, Trend>();
+  /** See `noteTailSplit`. */
+  #filled: ReadonlySet<number> = new Set();
   readonly #restsUntilMs = new Map<number, number>();
 
   constructor(limits: RangeLimits) {
@@ -32,6 +36,20 @@ export class LoadHistory {
     this.#nodes.clear();
   }
 
+  /**
+   * The groups that an import has filled rest until it ends, unless they are far too large. Only one move runs at a
+   * time, so their splits would delay that of the next tail.
+   */
+  noteTailSplit(source: number, groups: readonly GroupRanges[], nowMs: number): void {
+    const filled = groups.filter(
+      (report) =>
+        (report.group === source || (this.#filled.has(report.group) && this.#isResting(report.group, nowMs))) &&
+        bytesOf(report) <= FILLED_FACTOR_MAX * this.#limits.splitBytes,
+    );
+    this.#filled = new Set(filled.map(({ group }) => group));
+    for (const group of this.#filled) this.rest(group, nowMs);
+  }
+
   addGroup(report: GroupRanges, nowMs: number): PlannedGroup {
     const { group, leader, ranges, commands } = report;
     const { mergeBytes, mergeCommandsPerSecond } = this.#limits;
@@ -42,7 +60,7 @@ export class LoadHistory {
       { source: leader, count: commands, atMs: nowMs },
       isQuiet,
     );
-    const isResting = nowMs < (this.#restsUntilMs.get(group) ?? -Infinity);
+    const isResting = this.#isResting(group, nowMs);
     return { group, leader, ranges, commandsPerSecond: perMs * 1_000, quietMs: durationOf(sinceMs, nowMs), isResting };
   }
 
@@ -55,6 +73,10 @@ export class LoadHistory {
       isOverloaded,
     );
     return { node, busyPercent: perMs * 100, overloadedMs: durationOf(sinceMs, nowMs) };
+  }
+
+  #isResting(group: number, nowMs: number): boolean {
+    return nowMs < (this.#restsUntilMs.get(group) ?? -Infinity);
   }
 
   #follow(

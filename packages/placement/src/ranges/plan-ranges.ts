@@ -80,7 +80,7 @@ function splitTail(view: RangePlanView, limits: RangeLimits): RangeStep | null {
   const filling = view.groups.filter(
     (group) =>
       3 * bytesOf(group) > 2 * limits.splitBytes &&
-      group.commandsPerSecond >= 4 * limits.mergeCommandsPerSecond &&
+      group.commandsPerSecond >= limits.mergeCommandsPerSecond &&
       maySplit(view, group),
   );
   const source = least(filling, ({ commandsPerSecond }) => -commandsPerSecond);
