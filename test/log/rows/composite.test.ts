@@ -140,8 +140,8 @@ function createGroup(group: number) {
 }
 
 const TENANTS = ["a", "b", "c"].map((tenant) => tenantPrefix("space", tenant));
-const KEYS = TENANTS.flatMap((prefix) => [..."01234567"].map((name) => prefix + name));
-const ROOMS = [..."abcdefghijk", "\0", "😀", "\uffff"];
+const KEYS = TENANTS.flatMap((prefix) => "01234567".split("").map((name) => prefix + name));
+const ROOMS = [..."abcdefghijk".split(""), "\0", "😀", "\uffff"];
 
 /** Two groups, between which rooms and tenants move. Each public method is one operation. */
 class Pair {

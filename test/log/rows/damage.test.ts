@@ -12,7 +12,7 @@ let restoreKnobs: () => void;
 beforeEach(() => void (restoreKnobs = lowerKnobs(TINY_KNOBS)));
 afterEach(() => restoreKnobs());
 
-const KEYS = [..."abcdefghijklmn"];
+const KEYS = "abcdefghijklmn".split("");
 
 /** Returns the files of slot 20 and of slot 10, on which that builds, and the rows at both slots. */
 function writeChain() {
