@@ -308,7 +308,7 @@ const FORMING_TIMEOUTS = 3;
  */
 export function configOf(seed: number, options: ConfigOptions): RunConfig {
   const config = aimedConfigOf(seed, options);
-  if (config.groups === 1 || options.isPlain === true) return config;
+  if (config.groups === 1 || config.lowLimits === undefined) return config;
   return { ...config, lowLimits: { ...config.lowLimits, ...dataLimitsOf(seed) } };
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { configOf, FAULT_KINDS, type FaultKind } from "@quorate/sim";
 import { aimOf } from "../../../sim/src/faults/aims.ts";
+import { DATA_LIMITS } from "../../../sim/src/facts/data-limits.ts";
 import { SCENARIO_KINDS } from "../../../sim/src/facts/fault.ts";
 import { LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
 import { MOMENTS } from "../../../sim/src/faults/aims.ts";
@@ -72,7 +73,7 @@ test("short runs lower every listed limit and have every aim, within what the op
   const configs = configsOf({});
   assert.deepEqual(
     new Set(configs.flatMap(({ lowLimits = {} }) => Object.keys(lowLimits))),
-    new Set(LOW_VALUES.keys()),
+    new Set([...LOW_VALUES.keys(), ...Object.keys(DATA_LIMITS)]),
   );
   assert.deepEqual(new Set(configs.flatMap(({ moment }) => moment ?? [])), new Set(Object.keys(MOMENTS)));
   assert.ok(
