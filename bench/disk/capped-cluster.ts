@@ -49,7 +49,10 @@ export class CappedCluster implements AsyncDisposable {
   async end(how: "stop" | "kill"): Promise<void> {
     const running = this.#children.splice(0).filter((child) => child.exitCode === null && child.signalCode === null);
     const exits = running.map((child) => once(child, "exit"));
-    for (const child of running) how === "stop" ? child.send("stop") : child.kill("SIGKILL");
+    for (const child of running) {
+      if (how === "stop") child.send("stop");
+      else child.kill("SIGKILL");
+    }
     await Promise.all(exits);
   }
 

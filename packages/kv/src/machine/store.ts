@@ -1,5 +1,5 @@
 import { compareKeys, createSortedMap, DueKeys, type SortedMap } from "@quorate/base";
-import { DueTable, RowTable } from "@quorate/machine";
+import { type DueTable, RowTable } from "@quorate/machine";
 import { KeyIndex } from "./key-index.ts";
 import { decodeKeyRow, encodeKeyRow } from "./key-row.ts";
 import { type KeyState, countBytes } from "./key-state.ts";
