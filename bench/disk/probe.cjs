@@ -40,4 +40,5 @@ process.on("message", (message) => {
   delayMs = message.probe.delayMs ?? delayMs;
   process.send({ kind: "probe", readBytes });
 });
-process.channel.unref();
+// The threads of a loader run this file too, and have no channel.
+process.channel?.unref();

@@ -215,6 +215,19 @@ for (const { what, options, repairs } of [
   });
 }
 
+test("rule 58: a replica checks the files that a backup has copied, so that the next backup succeeds", () => {
+  const cluster = new ColdCluster();
+  cluster.damage(1, 7);
+  const copyFrom = (slot: number, position: number): void =>
+    cluster.keyed.get(1)!.snapshot(slot, position, 0, (error, chunk) => {
+      assert.ifError(error);
+      if (position + chunk.bytes.length < chunk.bytesTotal) copyFrom(chunk.slot, position + chunk.bytes.length);
+    });
+  copyFrom(0, 0);
+  cluster.time.until("it is repaired", () => cluster.count(1, "repairs") === 1);
+  cluster.assertIntact();
+});
+
 test("rule 58: a single node halts while its rows are unreadable, and goes on when the error has passed", () => {
   const cluster = new ColdCluster({ nodes: 1 });
   const { disk } = cluster.node(1);

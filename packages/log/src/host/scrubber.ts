@@ -12,26 +12,32 @@ export class Scrubber {
   readonly #clock: Clock;
   readonly #snapshots: Snapshots;
   readonly #replicas: ReadonlyMap<number, GroupReplica>;
+  /** See `RowStore.copiedGroups`. */
+  readonly #copiedGroups: Set<number>;
   #turn: number;
   #lastMs: number;
   #isReading = false;
 
   /** @param seed - decides which group is first. */
-  constructor(clock: Clock, snapshots: Snapshots, replicas: ReadonlyMap<number, GroupReplica>, seed: number) {
+  constructor(
+    clock: Clock,
+    snapshots: Snapshots,
+    replicas: ReadonlyMap<number, GroupReplica>,
+    copiedGroups: Set<number>,
+    seed: number,
+  ) {
     this.#clock = clock;
     this.#snapshots = snapshots;
     this.#replicas = replicas;
+    this.#copiedGroups = copiedGroups;
     this.#turn = seed;
     this.#lastMs = clock.nowMs();
   }
 
   /** Call at each tick. */
   tick(): void {
-    const { size } = this.#replicas;
-    const nowMs = this.#clock.nowMs();
-    if (this.#isReading || size === 0 || nowMs - this.#lastMs < Math.min(PAUSE_MS_MAX, PERIOD_MS.value / size)) return;
-    this.#lastMs = nowMs;
-    const replica = [...this.#replicas.values()][this.#turn++ % size]!;
+    const replica = this.#isReading ? undefined : this.#takeNext();
+    if (replica === undefined) return;
     const snapshot = this.#snapshots.newest(replica.group);
     if (snapshot?.hasRows !== true || !replica.isServing) return;
     this.#isReading = true;
@@ -39,5 +45,18 @@ export class Scrubber {
       this.#isReading = false;
       if (error !== null && error.code !== "OVERLOADED") replica.snapshotDamaged(snapshot, error);
     });
+  }
+
+  #takeNext(): GroupReplica | undefined {
+    const [copied] = this.#copiedGroups;
+    if (copied !== undefined) {
+      this.#copiedGroups.delete(copied);
+      return this.#replicas.get(copied);
+    }
+    const { size } = this.#replicas;
+    const nowMs = this.#clock.nowMs();
+    if (size === 0 || nowMs - this.#lastMs < Math.min(PAUSE_MS_MAX, PERIOD_MS.value / size)) return undefined;
+    this.#lastMs = nowMs;
+    return [...this.#replicas.values()][this.#turn++ % size];
   }
 }
