@@ -134,7 +134,7 @@ test("a survey by load samples at most 2,000 commands", async () => {
 
 test("a survey by load is repeated while commands are held up, but not for ever", async () => {
   const { clock, survey } = start([], undefined, { waiting: 3 });
-  for (let count = 0; count < 20; count++)
+  for (let count = 0; count < 10; count++)
     await assert.rejects(clock.finish(survey({ by: "load" })), { code: "TOO_STALE" });
   assert.deepEqual(await clock.finish(survey({ by: "load" })), []);
 });

@@ -15,7 +15,7 @@ import { changeRanges, queryGroup } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import type { AttemptCalls } from "../transactions/attempt-calls.ts";
 import { MovePace } from "./move-pace.ts";
-import type { MoveRequest, MoveResult, SliceMove } from "./slice-move.ts";
+import { type MoveRequest, type MoveResult, SLICE_BYTES, type SliceMove } from "./slice-move.ts";
 
 /** What {@link Mover} needs from its node. */
 export interface MoverContext extends NodeContext {
@@ -55,6 +55,9 @@ const PAUSED_MS = 1_000;
 const PAUSED = "it waits for the standby site. See: quorate site status";
 /** A span that was ordered as empty has only keys that are being appended. Small slices would never overtake them. */
 const TAIL_BYTES_MAX = 32 << 20;
+const TAIL_KEYS_MAX = 250_000;
+/** The end of the reason in the order for a tail. */
+export const TAIL_WORDS = "filling up at its end";
 const LIMIT = { timeoutMs: 5_000 };
 
 /**
@@ -146,7 +149,8 @@ export class Mover {
     if (place === undefined) return null;
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
-    const span = intersect(place.span, rest);
+    const owned = intersect(place.span, rest);
+    const span = move.why.endsWith(TAIL_WORDS) ? await this.#findLastKeys(move.from, machine, owned) : owned;
     const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
     const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
     // The source may have no replica on this node.
@@ -154,6 +158,13 @@ export class Mover {
     const bytesMax = move.bytes === 0 && machine === KEYSPACE_MACHINE ? pace.reduce(TAIL_BYTES_MAX) : pace.sliceBytes;
     const request = { machine, span, from: move.from, to: move.to, bytesMax, misses: pace.misses };
     return { span, move: prepareSlice(request), beganMs };
+  }
+
+  /** What was appended since a tail was ordered stays behind. An import may write faster than any slice can follow. */
+  async #findLastKeys(group: number, machine: string, span: Span): Promise<Span> {
+    const query = { kind: "segments", machine, spans: [span], bytesEach: SLICE_BYTES, keysMax: TAIL_KEYS_MAX } as const;
+    const { segments } = await this.#context.calls.ask(group, query);
+    return { from: segments.at(-1)?.from ?? span.from, end: span.end };
   }
 
   #noteMoved(run: Run, { span, bytes, heldMs }: Extract<MoveResult, { kind: "moved" }>): Promise<void> {

@@ -6,6 +6,7 @@ import type { Duty } from "../runtime/duty.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import { writeMetaTable } from "./meta-table.ts";
+import { TAIL_WORDS } from "./mover.ts";
 import {
   addEmptyGroups,
   findLowerPart,
@@ -24,7 +25,7 @@ export interface RangeControllerContext extends NodeContext {
   readonly catalogIfLeading: () => CatalogState | null;
 }
 
-const SPLIT_WORDS = { size: "too large", load: "too busy", tail: "filling up at its end" };
+const SPLIT_WORDS = { size: "too large", load: "too busy", tail: TAIL_WORDS };
 const LIMIT = { timeoutMs: 5_000 };
 /** The pause after a change, and while a repair is needed. */
 const SOON_MS = 200;

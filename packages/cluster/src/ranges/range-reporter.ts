@@ -14,7 +14,7 @@ const SEGMENTS = 64;
 const REUSE_MS_PER_KEY = 0.02;
 const SAMPLE_MS = 500;
 const SAMPLES_MAX = 2_000;
-const HELD_SAMPLES_MAX = 20;
+const HELD_SAMPLES_MAX = 10;
 
 /** Hears whenever a group has been sent commands of `stepBytes` in all. */
 export interface GrowthListener {
@@ -136,8 +136,11 @@ export class RangeReporter {
 
   /** Returns null while the writers wait for their earlier commands, as during a checkpoint that is behind. */
   async #sampleUnlessHeld(replica: Replica, request: SurveyRequest): Promise<readonly Segment[] | null> {
+    const appliedBefore = replica.state().commandsApplied;
     const segments = await this.#sample(request, (await readOwned(replica, request.machine, request)).spans);
-    const isHeld = segments.length === 0 && replica.state().waiting > 0 && this.#heldSamples < HELD_SAMPLES_MAX;
+    const { waiting, undecided, commandsApplied } = replica.state();
+    const hasCommands = waiting > 0 || undecided > 0 || commandsApplied > appliedBefore;
+    const isHeld = segments.length === 0 && hasCommands && this.#heldSamples < HELD_SAMPLES_MAX;
     this.#heldSamples = isHeld ? this.#heldSamples + 1 : 0;
     return isHeld ? null : segments;
   }
