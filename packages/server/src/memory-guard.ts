@@ -14,6 +14,9 @@ const FULL_SHARE = 0.75;
 /** Above this share, rooms and keyspaces give way, and stay on disk. They keep the second share in any case. */
 const DATA_SHARE = 0.5;
 const DATA_SHARE_MIN = 0.1;
+/** A peak is shorter and lower than this. */
+const PEAK_MS = 5_000;
+const PEAK_SHARE_MAX = 0.95;
 /** A level ends this far below its beginning, so that it does not flap. */
 const HYSTERESIS = 0.03;
 /** The share of the heap for the decoded states of busy keys, while memory is fine and while it is not. */
@@ -34,6 +37,9 @@ export class MemoryGuard {
   /** The host's estimate for its rooms and keyspaces: the last one, and that at the last full garbage collection. */
   #dataBytes = 0;
   #collectedDataBytes = 0;
+  /** When these were last large, and the results of the last checks. */
+  #recentDataMs = -Infinity;
+  #recent: readonly { readonly atMs: number; readonly share: number }[] = [];
 
   /** @param memoryBytesMax - see `MemoryLimits`. */
   constructor(
@@ -92,11 +98,11 @@ export class MemoryGuard {
     }
     const { live, present } = this.#meter.read();
     this.use = this.#findTightestUse(live);
-    const level = this.#levelOf(this.use);
+    const level = this.#levelOf(this.#withoutPeak(this.use, nowMs));
     // Only a collection tells garbage from state. V8 may start the next one too late to refuse
     // writes in time, or, on a node that refuses them, never.
     const withGarbage = this.#findTightestUse(present);
-    if (level !== "ok" && this.#levelOf(withGarbage) === "full") this.#meter.requestCollection();
+    if (level !== "ok" && this.#levelOf(this.#shareOf(withGarbage)) === "full") this.#meter.requestCollection();
     // Evicted rows are old garbage, and V8 knows only the limit of its heap.
     else if (this.#dataBytes > 0 && withGarbage.usedBytes > FULL_SHARE * withGarbage.limitBytes)
       this.#meter.requestCollection();
@@ -106,8 +112,21 @@ export class MemoryGuard {
   }
 
   /** Rooms and keyspaces give way first, so only what must stay in memory counts. */
-  #levelOf({ usedBytes, limitBytes }: MemoryUse): MemoryLevel {
-    const share = (usedBytes - Math.max(0, this.#collectedDataBytes - DATA_SHARE_MIN * limitBytes)) / limitBytes;
+  #shareOf({ usedBytes, limitBytes }: MemoryUse): number {
+    return (usedBytes - Math.max(0, this.#collectedDataBytes - DATA_SHARE_MIN * limitBytes)) / limitBytes;
+  }
+
+  /** Buffers that die during a collection survive it, and checkpoints make many. So with much data, a short peak does not count. */
+  #withoutPeak(use: MemoryUse, nowMs: number): number {
+    const share = this.#shareOf(use);
+    this.#recent = [...this.#recent.filter(({ atMs }) => atMs > nowMs - PEAK_MS), { atMs: nowMs, share }];
+    const hasData = this.#recentDataMs > nowMs - PEAK_MS;
+    if (this.#dataBytes > (DATA_SHARE_MIN / 2) * use.limitBytes) this.#recentDataMs = nowMs;
+    if (!hasData || use.limit === "heap" || share >= PEAK_SHARE_MAX) return share;
+    return Math.min(...this.#recent.map((sample) => sample.share));
+  }
+
+  #levelOf(share: number): MemoryLevel {
     if (share >= FULL_SHARE - (this.level === "full" ? HYSTERESIS : 0)) return "full";
     return share >= LOW_SHARE - (this.level === "ok" ? 0 : HYSTERESIS) ? "low" : "ok";
   }
