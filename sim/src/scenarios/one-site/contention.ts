@@ -20,6 +20,7 @@ export async function contend(run: ScenarioRun, cluster: VirtualCluster, ghost: 
       .commit(LIMIT);
   const transact = (client: VirtualClient): Promise<unknown> => rewriteSlowly(run, client);
   const state = { isOver: false };
+  await awaitGroups(cluster);
   const writers = Array.from({ length: 4 }, async () => {
     const [client, write] = [cluster.connect(), random.pick([call, atomic])];
     while (!state.isOver) await attempt(() => write(client));
@@ -41,8 +42,7 @@ export async function contend(run: ScenarioRun, cluster: VirtualCluster, ghost: 
 export async function outlastCalls(run: ScenarioRun, cluster: VirtualCluster): Promise<void> {
   const [writer, newcomer] = [cluster.connect(), cluster.connect()];
   const state = { isOver: false };
-  // The first call may wait for the keyed groups to be created, which is no contention.
-  await writer.keyspace(ORDERS).get(HOT, PATIENT);
+  await awaitGroups(cluster);
   await attempt(() => call(writer));
   const write = async (): Promise<void> => {
     for (; !state.isOver; await run.world.sleep(3)) await attempt(() => call(writer));
@@ -52,6 +52,13 @@ export async function outlastCalls(run: ScenarioRun, cluster: VirtualCluster): P
   state.isOver = true;
   await writing;
   await Promise.all([writer.close(), newcomer.close()]);
+}
+
+/** The first call may wait for the keyed groups to be created, which is no contention. */
+async function awaitGroups(cluster: VirtualCluster): Promise<void> {
+  const client = cluster.connect();
+  await client.keyspace(ORDERS).get(HOT, PATIENT);
+  await client.close();
 }
 
 function call(client: VirtualClient): Promise<unknown> {

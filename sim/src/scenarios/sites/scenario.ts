@@ -35,7 +35,8 @@ export const sites: Scenario = {
   steps: MIX_STEPS,
   always: ["site"],
   // With a tiny window, a session of 1 s ends before its first calls have crossed the distance.
-  keeps: ["sessions.callTtlMs"],
+  // And with one command for each round trip, the renewals of sessions leave no room for others.
+  keeps: ["sessions.callTtlMs", "log.batchCommandsMax"],
   gapMs: 200,
   events: ["five replicas placed", "site loss survived", "site loss stopped a group", "site of the leaders lost"],
   async run(run) {
