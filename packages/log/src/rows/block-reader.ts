@@ -50,7 +50,9 @@ export class BlockReader {
   readonly #ids = new WeakMap<Part, number>();
   #nextId = 0;
   readonly #waiters = new Map<number, BlockWaiter[]>();
-  #queue: Load[] = [];
+  /** Loads for new work, and for work that has begun. They take turns, so that neither starves. */
+  #queues: [usual: Load[], urgent: Load[]] = [[], []];
+  #lastQueue = 0;
   #running = 0;
   #isClosed = false;
 
@@ -132,15 +134,19 @@ export class BlockReader {
   /** No waiter is called afterwards. */
   close(): void {
     this.#isClosed = true;
-    this.#queue = [];
+    this.#queues = [[], []];
     this.#files.closeAll();
   }
 
   #enqueue(load: Load, isUrgent: boolean): void {
     if (this.#isClosed) return;
     if (this.#running < this.#runningMax) this.#begin(load);
-    else if (isUrgent) this.#queue.unshift(load);
-    else this.#queue.push(load);
+    else this.#queues[isUrgent ? 1 : 0].push(load);
+  }
+
+  #takeNext(): Load | undefined {
+    if (this.#queues[1 - this.#lastQueue]!.length > 0) this.#lastQueue = 1 - this.#lastQueue;
+    return this.#queues[this.#lastQueue]!.shift();
   }
 
   #begin(load: Load): void {
@@ -153,7 +159,7 @@ export class BlockReader {
       if (this.#isClosed) return;
       this.counts.coldReads++;
       this.counts.coldReadMs += this.#clock.nowMs() - beganMs;
-      const next = this.#queue.shift();
+      const next = this.#takeNext();
       if (next !== undefined) this.#begin(next);
       this.#finish(load, error ?? splitBlocks(load, plainBytes(bytes)));
     });
