@@ -22,7 +22,12 @@ const PLACES = [
   ["--keyspace", "lists"],
   ["--machine", "accounts"],
   ["--keyspace", "ledger"],
-  ["--keyspace", "archive"],
+];
+/** The archive comes last, because its split takes most of a minute. */
+const MOVES = [
+  ...PLACES.map((place) => ["split", place] as const),
+  ...PLACES.map((place) => ["merge", place] as const),
+  ["split", ["--keyspace", "archive"]] as const,
 ];
 
 /**
@@ -98,10 +103,10 @@ async function measureData({ endpoints }: TestCluster) {
   return { dataMiB: mebibytesOf("dataBytes"), cacheMiB: mebibytesOf("cacheBytes") };
 }
 
-/** Splits each place, then merges each. A command that moved nothing counts as failed. */
+/** Makes the next of `MOVES`. A command that moved nothing counts as failed. */
 async function moveRange({ endpoints }: TestCluster, turn: number): Promise<"split" | "merge" | "failed"> {
-  const verb = Math.floor(turn / PLACES.length) % 2 === 0 ? "split" : "merge";
-  const command = ["range", verb, ...PLACES[turn % PLACES.length]!];
+  const [verb, place] = MOVES[turn % MOVES.length]!;
+  const command = ["range", verb, ...place];
   const { code, stdout, stderr } = await quorate([...command, "--json", "--endpoints", endpoints.join(",")]);
   if (code === 0 && JSON.parse(stdout).orders.length > 0) return verb;
   process.stderr.write(`${command.join(" ")} moved nothing: ${stderr.trim()}\n`);
