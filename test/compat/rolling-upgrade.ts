@@ -103,13 +103,13 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
         assert.ok(nodes.log.includes(`"node":${id},"event":"snapshot-received"`), `node ${id} got no snapshot`);
       assert.equal(/.*(?:DIVERGED|MACHINE_FAULT|LOG_CORRUPT).*/u.exec(nodes.log)?.[0], undefined);
 
-      await t.test("the commands of the old release work with the new nodes, except for its backup", async () => {
+      await t.test("the commands of the old release work with the new nodes", async () => {
         await nodes.run(old, "kv", "put", "greeting", "Grüße");
         assert.equal(await nodes.run(old, "kv", "get", "greeting"), "Grüße\n");
         assert.equal(await nodes.run(old, "lock", "run", "job", "--quiet", "--", "echo", "ran"), "ran\n");
         assert.equal(JSON.parse(await nodes.run(old, "status", "--json")).length, 3);
         for (const topic of ["member", "node", "group", "session", "lock"]) await nodes.run(old, topic, "list");
-        await assert.rejects(nodes.run(old, "snapshot", "save", join(folder, "backup.snap")), /LOG_NEWER/u);
+        await nodes.run(old, "snapshot", "save", join(folder, "backup.snap"));
       });
 
       await t.test("all acknowledged writes are there after all nodes have crashed", async () => {

@@ -215,16 +215,19 @@ for (const { what, options, repairs } of [
   });
 }
 
-test("rule 58: a replica checks the files that a backup has copied, so that the next backup succeeds", () => {
+test("rule 58: a backup gets no damaged row, and the replica is repaired", () => {
   const cluster = new ColdCluster();
   cluster.damage(1, 7);
+  let failure: string | undefined;
   const copyFrom = (slot: number, position: number): void =>
     cluster.keyed.get(1)!.snapshot(slot, position, 0, (error, chunk) => {
-      assert.ifError(error);
-      if (position + chunk.bytes.length < chunk.bytesTotal) copyFrom(chunk.slot, position + chunk.bytes.length);
+      failure = error?.code;
+      if (error === null && position + chunk.bytes.length < chunk.bytesTotal)
+        copyFrom(chunk.slot, position + chunk.bytes.length);
     });
   copyFrom(0, 0);
   cluster.time.until("it is repaired", () => cluster.count(1, "repairs") === 1);
+  assert.equal(failure, "LOG_CORRUPT");
   cluster.assertIntact();
 });
 

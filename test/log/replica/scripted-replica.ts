@@ -108,7 +108,7 @@ export function startReplica({
       offer: calls.of("offer"),
       isReceiving: () => false,
     },
-    rowStore: { open: () => null, copiedGroups: new Set() },
+    rowStore: { open: () => null },
     checkpointQueue: new CheckpointQueue(nothing),
     auditBudget: new AuditBudget(),
     rulings: { latest: () => NO_RULINGS, durable: () => NO_RULINGS, set: nothing, error: null },

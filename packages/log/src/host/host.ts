@@ -547,7 +547,7 @@ function createBudgets(
     logBudget: new LogBudget(clock, limits, folder, replicas, shared.wholeSnapshotBytes),
     replayBudget: new ReplayBudget(clock, limits, snapshots, replicas),
     dataBudget: new DataBudget({ ...shared, snapshots, replicas }),
-    scrubber: new Scrubber(clock, snapshots, replicas, shared.rowStore.copiedGroups, random48Bits(seed, "scrubber")),
+    scrubber: new Scrubber(clock, snapshots, replicas, random48Bits(seed, "scrubber")),
   };
 }
 

@@ -12,24 +12,15 @@ export class Scrubber {
   readonly #clock: Clock;
   readonly #snapshots: Snapshots;
   readonly #replicas: ReadonlyMap<number, GroupReplica>;
-  /** See `RowStore.copiedGroups`. */
-  readonly #copiedGroups: Set<number>;
   #turn: number;
   #lastMs: number;
   #isReading = false;
 
   /** @param seed - decides which group is first. */
-  constructor(
-    clock: Clock,
-    snapshots: Snapshots,
-    replicas: ReadonlyMap<number, GroupReplica>,
-    copiedGroups: Set<number>,
-    seed: number,
-  ) {
+  constructor(clock: Clock, snapshots: Snapshots, replicas: ReadonlyMap<number, GroupReplica>, seed: number) {
     this.#clock = clock;
     this.#snapshots = snapshots;
     this.#replicas = replicas;
-    this.#copiedGroups = copiedGroups;
     this.#turn = seed;
     this.#lastMs = clock.nowMs();
   }
@@ -48,11 +39,6 @@ export class Scrubber {
   }
 
   #takeNext(): GroupReplica | undefined {
-    const [copied] = this.#copiedGroups;
-    if (copied !== undefined) {
-      this.#copiedGroups.delete(copied);
-      return this.#replicas.get(copied);
-    }
     const { size } = this.#replicas;
     const nowMs = this.#clock.nowMs();
     if (size === 0 || nowMs - this.#lastMs < Math.min(PAUSE_MS_MAX, PERIOD_MS.value / size)) return undefined;

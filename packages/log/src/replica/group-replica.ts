@@ -151,7 +151,6 @@ export class GroupReplica implements Replica {
     const holding: Done<SnapshotChunk> = (error, chunk) => {
       if (error === null && this.#failure === null && position + chunk.bytes.length < chunk.bytesTotal)
         this.#parts.checkpoints.held.holdForNextPart(chunk.slot);
-      else if (error === null) this.#context.rowStore.copiedGroups.add(this.group);
       done(error, chunk);
     };
     if (slot > 0) return this.#readSnapshot(slot, position, holding);

@@ -10,8 +10,6 @@ const SMALL_BYTES_MAX = new Knob("rows.smallBytesMax", 64 << 10);
 
 /** What the groups of a node share to keep their rows on disk. */
 export class RowStore {
-  /** The scrubber checks these next, because a backup that finds damage in their files does not tell the node. */
-  readonly copiedGroups: Set<number> = new Set();
   /** Without `Disk.readNow`, all rows stay in memory. */
   readonly isUsable: boolean;
   readonly blocks: BlockReader;

@@ -34,6 +34,28 @@ export interface ImageEnd {
   readonly checksum: number;
 }
 
+/** Chains the checksums of the chunks behind a header. */
+export class ChunkEncoder implements ImageEnd {
+  readonly header: Uint8Array;
+  end: number;
+  checksum: number;
+
+  constructor(cluster: string, head: SnapshotHead, version?: number) {
+    this.header = encodeHeader(cluster, head, version);
+    const decoded = decodeHeader(this.header, cluster);
+    if (decoded.state !== "whole") throw new RangeError("the head of the snapshot is too large for its header");
+    this.end = this.header.length;
+    this.checksum = decoded.checksum;
+  }
+
+  /** An empty chunk ends the image. */
+  encode(chunk: Uint8Array): readonly Uint8Array[] {
+    this.checksum = chunkChecksum(this.checksum, chunk);
+    this.end += CHUNK_HEADER_BYTES + chunk.length;
+    return [encodeChunkHeader(chunk.length, this.checksum), chunk];
+  }
+}
+
 /** Yields the header, and then one chunk at a time. Does not release the image. */
 export function* encodeImage(
   cluster: string,
@@ -42,20 +64,12 @@ export function* encodeImage(
   chunkBytes: number,
   version?: number,
 ): Generator<readonly Uint8Array[], ImageEnd> {
-  const header = encodeHeader(cluster, head, version);
-  const decoded = decodeHeader(header, cluster);
-  if (decoded.state !== "whole") throw new RangeError("the head of the snapshot is too large for its header");
-  let { checksum } = decoded;
-  let end = header.length;
-  yield [header];
-  for (;;) {
-    const chunk = image.next(chunkBytes);
-    if (chunk?.length === 0) continue;
-    checksum = chunkChecksum(checksum, chunk ?? NO_CHUNK);
-    end += CHUNK_HEADER_BYTES + (chunk?.length ?? 0);
-    yield [encodeChunkHeader(chunk?.length ?? 0, checksum), chunk ?? NO_CHUNK];
-    if (chunk === null) return { end, checksum };
-  }
+  const encoder = new ChunkEncoder(cluster, head, version);
+  yield [encoder.header];
+  for (let chunk = image.next(chunkBytes); chunk !== null; chunk = image.next(chunkBytes))
+    if (chunk.length > 0) yield encoder.encode(chunk);
+  yield encoder.encode(NO_CHUNK);
+  return encoder;
 }
 
 /** Errors: `LOG_CORRUPT`, `LOG_NEWER`, `WRONG_CLUSTER`. */

@@ -1,5 +1,4 @@
 /** Reads and checks snapshots of both formats. The details of `LOG_CORRUPT` have the file and the offset of the damage. */
-import { concatenate } from "@quorate/base";
 import { encodeRowKey } from "@quorate/machine";
 import { logCorrupt } from "../errors.ts";
 import { writeUint32 } from "../rows/block.ts";
@@ -9,9 +8,11 @@ import { Stretches } from "../rows/stretches.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Reads } from "./file-reads.ts";
 import { type Push, pushFrom, readChunks, readHeader } from "./image-chunks.ts";
-import { ROWS_VERSION } from "./snapshot-format.ts";
+import { CHUNK_HEADER_BYTES, ROWS_VERSION } from "./snapshot-format.ts";
 
 const PUSHED_BYTES = 64 << 10;
+/** Each record begins with its length. */
+const LENGTH_BYTES = 4;
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /** One file in the folder of the snapshots. */
@@ -80,32 +81,66 @@ function* readImageOfPart(part: Part, cluster: string, push: Push): Reads<void> 
   if (checksum !== part.imageChecksum) throw logCorrupt(path, offset, "the image does not belong to its footer");
 }
 
+/** Returns the size of the chunks in which `readWhole` pushes the rows, with a header for each. */
+export function countRowChunkBytes({ tables }: Part): number {
+  let bytes = 0;
+  for (const [table, { totals }] of tables) {
+    const recordBytes = encodeRowKey(table).length + totals.bytes + LENGTH_BYTES * (2 + 2 * totals.count);
+    bytes += recordBytes + CHUNK_HEADER_BYTES * Math.ceil(recordBytes / PUSHED_BYTES);
+  }
+  return bytes;
+}
+
 /** Pushes the records that `row-records.ts` of the machines describes. */
 function* readRows(parts: readonly Part[], table: string, push: Push): Reads<void> {
   const stretches = new Stretches();
   const cursor = new MergedCursor(cursorsOf(stretches, parts, table), false);
-  let pieces: Uint8Array[] = [];
-  let bytes = 0;
-  const addRecord = (record: Uint8Array): void => {
-    const length = new Uint8Array(4);
-    writeUint32(length, 0, record.length);
-    pieces.push(length, record);
-    bytes += record.length;
-    if (bytes < PUSHED_BYTES && record !== NO_BYTES) return;
-    pushFrom(parts[0]!.path, parts[0]!.imageEnd, push, concatenate(pieces));
-    [pieces, bytes] = [[], 0];
-  };
-  addRecord(encodeRowKey(table).slice());
+  const records = new RecordChunks((chunk) => pushFrom(parts[0]!.path, parts[0]!.imageEnd, push, chunk));
+  records.add(encodeRowKey(table).slice());
   for (let hasRow = stretches.settle(cursor); hasRow !== false; hasRow = stretches.settle(cursor)) {
     if (hasRow === null) {
       yield* stretches.read();
       continue;
     }
     const { key, value } = cursor;
-    if (value !== null) [key, value].forEach(addRecord);
+    if (value !== null) records.add(key).add(value);
     cursor.step();
   }
-  addRecord(NO_BYTES);
+  records.add(NO_BYTES).end();
+}
+
+/** Cuts records into chunks, all but the last of `PUSHED_BYTES`. */
+class RecordChunks {
+  readonly #push: Push;
+  readonly #length = new Uint8Array(LENGTH_BYTES);
+  #chunk = new Uint8Array(PUSHED_BYTES);
+  #filled = 0;
+
+  constructor(push: Push) {
+    this.#push = push;
+  }
+
+  add(record: Uint8Array): this {
+    writeUint32(this.#length, 0, record.length);
+    this.#append(this.#length);
+    this.#append(record);
+    return this;
+  }
+
+  end(): void {
+    this.#push(this.#chunk.subarray(0, this.#filled));
+  }
+
+  #append(bytes: Uint8Array): void {
+    let rest = bytes;
+    for (let room = PUSHED_BYTES - this.#filled; rest.length > room; room = PUSHED_BYTES) {
+      this.#chunk.set(rest.subarray(0, room), this.#filled);
+      this.#push(this.#chunk);
+      [this.#chunk, this.#filled, rest] = [new Uint8Array(PUSHED_BYTES), 0, rest.subarray(room)];
+    }
+    this.#chunk.set(rest, this.#filled);
+    this.#filled += rest.length;
+  }
 }
 
 function ignore(): void {}

@@ -1,10 +1,11 @@
 import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
+import type { BackupReader } from "./backup-reader.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { ChunkSize } from "./chunk-size.ts";
 import type { SnapshotLimits } from "./limits.ts";
-import type { Snapshots } from "./snapshots.ts";
+import type { SnapshotBytes, Snapshots } from "./snapshots.ts";
 
 /** Options of {@link createSnapshotSender}. */
 export interface SnapshotSenderOptions {
@@ -32,7 +33,7 @@ export interface SnapshotSender {
    */
   sendRequestedChunk(group: number, from: number, message: SnapshotWanted): void;
   /**
-   * Reads the chunk at `position` for a client. The result is `null` if the snapshot of `slot` was
+   * Reads the chunk at `position` for a client, always in format 1. The result is `null` if the snapshot of `slot` was
    * removed, or has no bytes from `position` on.
    *
    * Each call keeps the snapshot for another `giveUpMs`, even if a newer one arrives. Once a client
@@ -59,7 +60,12 @@ interface Transfer {
    * the file is being checked.
    */
   isBusy: boolean;
+  /** One for each client that downloads a snapshot of format 2. The one that was used last is last. */
+  backups: readonly BackupReader[];
 }
+
+/** More clients that download the same snapshot make the node read it repeatedly. */
+const BACKUPS_MAX = 4;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -106,7 +112,7 @@ class ChunkSender implements SnapshotSender {
       return snapshots.check(group, (error) => this.#stop(group, from, transfer, error));
     }
     transfer.chunkSize.onRequest(message.position, transfer.activeMs);
-    this.#read(group, message.slot, message.position, transfer.chunkSize.bytes, (error, chunk) => {
+    const send = this.#paced(message.slot, message.position, (error, chunk) => {
       if (this.#isClosed) return;
       if (error !== null || chunk === null) return this.#stop(group, from, transfer, error);
       this.#readyChunks.add(from, chunk.bytes.length, () => {
@@ -117,6 +123,7 @@ class ChunkSender implements SnapshotSender {
         this.#options.send(group, from, chunk);
       });
     });
+    snapshots.readBytes(group, message.slot, message.position, transfer.chunkSize.bytes, send);
   }
 
   readPart(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void {
@@ -124,11 +131,20 @@ class ChunkSender implements SnapshotSender {
     this.#endIdleTransfers();
     if (!this.#transfers.has(name))
       this.#options.clock.after(2 * this.#options.limits.giveUpMs, () => this.#endIdleTransfers());
-    this.#startOrContinueTransfer(group, name, slot);
-    this.#read(group, slot, position, this.#options.limits.chunkBytes, (error, chunk) => {
+    const { snapshots, clock, onUnreadable } = this.#options;
+    const transfer = this.#startOrContinueTransfer(group, name, slot);
+    const { chunkSize, backups } = transfer;
+    chunkSize.onRequest(position, transfer.activeMs);
+    const answer = this.#paced(slot, position, (error, chunk) => {
       if (chunk === null || position + chunk.bytes.length >= chunk.bytesTotal) this.#end(name);
+      else chunkSize.onSent(position + chunk.bytes.length, clock.nowMs());
+      if (error?.code === "LOG_CORRUPT" && !this.#isClosed) onUnreadable(group, slot, error);
       done(error, chunk);
     });
+    const backup = backups.find((each) => each.isAt(position)) ?? snapshots.openBackup(group, slot);
+    if (backup === null) return snapshots.readBytes(group, slot, position, chunkSize.bytes, answer);
+    transfer.backups = [...backups.filter((each) => each !== backup), backup].slice(-BACKUPS_MAX);
+    backup.read(position, chunkSize.bytes, (error, bytes) => answer(error, { bytes, bytesTotal: backup.bytesTotal }));
   }
 
   close(): void {
@@ -151,12 +167,12 @@ class ChunkSender implements SnapshotSender {
   }
 
   /**
-   * Reads the chunk at `position`, and delays it as the rate limit demands. The result is `null` if
+   * Returns the callback for the read of a chunk, which delays it as the rate limit demands. The result is `null` if
    * the snapshot is gone, or has no bytes from `position` on.
    */
-  #read(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotChunk | null>): void {
-    const { clock, limits, snapshots } = this.#options;
-    snapshots.readBytes(group, slot, position, bytesMax, (error, found) => {
+  #paced(slot: number, position: number, done: Done<SnapshotChunk | null>): Done<SnapshotBytes | null> {
+    const { clock, limits } = this.#options;
+    return (error, found) => {
       if (error !== null || found === null || found.bytes.length === 0) return done(error, null);
       const { bytes, bytesTotal } = found;
       const nowMs = clock.nowMs();
@@ -165,7 +181,7 @@ class ChunkSender implements SnapshotSender {
       clock.after(waitMs, () => {
         done(null, { kind: "snapshot-chunk", slot, position, bytesTotal, checksum: crc32c(bytes), bytes });
       });
-    });
+    };
   }
 
   #startOrContinueTransfer(group: number, name: string, slot: number): Transfer {
@@ -183,6 +199,7 @@ class ChunkSender implements SnapshotSender {
       bytesTotal: null,
       activeMs: nowMs,
       isBusy: false,
+      backups: [],
     };
     this.#transfers.set(name, transfer);
     return transfer;

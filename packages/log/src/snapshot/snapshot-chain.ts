@@ -3,7 +3,7 @@ import type { SnapshotHead } from "../wal/group-log.ts";
 import type { FileRead } from "./file-reads.ts";
 import { previousSlotOf, type SnapshotFile } from "./read-snapshot.ts";
 
-/** The state of a group at one slot: a file, and those on which it builds. A peer or a backup gets all their bytes in a row. */
+/** The state of a group at one slot: a file, and those on which it builds. A peer gets all their bytes in a row. */
 export class Snapshot {
   readonly head: SnapshotHead;
   readonly previous: Snapshot | null;

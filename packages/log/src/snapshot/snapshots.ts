@@ -5,6 +5,7 @@ import { logCorrupt } from "../errors.ts";
 import { type CheckpointImage, RowCheckpoints, type RowsToSave } from "../rows/row-checkpoints.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { WalFault } from "../wal/recovered.ts";
+import { BackupReader } from "./backup-reader.ts";
 import { OpenReads, readerOf, type Reads, runReads } from "./file-reads.ts";
 import type { SnapshotLimits } from "./limits.ts";
 import { readImage, readOutline, readWhole, type SnapshotFile } from "./read-snapshot.ts";
@@ -88,6 +89,8 @@ export interface Snapshots {
   check(group: number, done: Done<SnapshotHead | null>): void;
   /** Reads a part of the snapshot file of `slot`; the result is `null` if the file is gone. */
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void;
+  /** Returns null unless the snapshot of `slot` has format 2. It must be retained between the reads. */
+  openBackup(group: number, slot: number): BackupReader | null;
   /**
    * Keeps the snapshot file of `slot`, even when newer ones arrive, until the returned function is
    * called.
@@ -359,6 +362,12 @@ class FolderSnapshots implements Snapshots {
       release();
       done(error, error === null ? { bytesTotal: snapshot.bytes, bytes } : null);
     });
+  }
+
+  openBackup(group: number, slot: number): BackupReader | null {
+    const { disk, cluster } = this.#options;
+    const snapshot = this.#find(group, slot);
+    return snapshot?.hasRows === true ? new BackupReader(snapshot, cluster, readerOf(disk)) : null;
   }
 
   retain(group: number, slot: number): () => void {
