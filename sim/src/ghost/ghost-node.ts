@@ -148,6 +148,11 @@ export class GhostNode {
     return this.#chosenDurableTo;
   }
 
+  /** A start does not read the blocks of rows. So a snapshot that was complete still counts after damage to one. */
+  startFromDamagedDisk(base: number): void {
+    if (base <= this.everDurable.snapshotTo) this.#chosenDurableTo = Math.max(this.#chosenDurableTo, base);
+  }
+
   /**
    * Resets the state for a new incarnation of the disk. The records of the old incarnation no
    * longer count.

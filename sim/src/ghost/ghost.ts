@@ -247,7 +247,10 @@ export class Ghost extends IgnoringObserver {
     const node = this.node(id);
     this.log.setInitialMembership(durable.memberships[0]!.members);
     if (node.member.incarnation !== self.incarnation) node.changeIdentity(self);
-    if (node.isDamaged) this.#addRecoveredRecords(node, durable);
+    if (node.isDamaged) {
+      this.#addRecoveredRecords(node, durable);
+      node.startFromDamagedDisk(durable.base);
+    }
     this.#listener?.replicaRecovered(node, durable);
     node.forgetUnsynced();
     node.life = life;
