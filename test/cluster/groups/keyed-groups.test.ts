@@ -274,6 +274,14 @@ test("a node serves only while all its groups have a leader, even if it has only
   assert.deepEqual([groups.whyNotReady, groups.problem], ["some groups have no leader", "group 3 has no leader"]);
 });
 
+test("a node is not ready while a replica is halted by damage to its own disk", async () => {
+  const { node, groups } = await start(catalogOf(2, {}, registered([], [])), { keyedNames: [] });
+  node.opened[0].set({ halt: new QuorateError("DIVERGED", "not-applied", "the replicas differ") });
+  assert.equal(groups.whyNotReady, "");
+  node.opened[1].set({ halt: new QuorateError("LOG_CORRUPT", "not-applied", "a block is damaged") });
+  assert.match(groups.whyNotReady, /waits for the repair/u);
+});
+
 test("a node whose log has no catalog yet waits for it", async () => {
   const { clock, cluster, main, groups, serve } = await begin(catalogOf(0));
   const catalog = main.on.catalog;

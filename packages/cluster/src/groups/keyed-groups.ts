@@ -215,6 +215,9 @@ export class KeyedGroups {
   get whyNotReady(): string {
     const [error] = this.#replicas.errors;
     if (error !== undefined) return `a group has stopped with ${error.code}. Its log says more`;
+    // Other halts can hit all nodes at once, and the deploy that ends them must not wait.
+    if (this.replicas.some((replica) => replica.state().halt?.code === "LOG_CORRUPT"))
+      return "a group waits for the repair of its data. Its log says more";
     return this.#replicas.groupsWithoutLeader.length === 0 ? "" : "some groups have no leader";
   }
 
