@@ -194,7 +194,7 @@ describe("the release, installed alone into an empty folder", () => {
     const inferring =
       /^(?:Awaitable|Deferred|FieldOf|FirstField|Functions|Index|Nothing|RoomFunction|Rules|Untyped|Validated),/u;
     // How hosts and the built-in machines keep rows on disk is no promise yet.
-    const rows = /^(?:DataStatus|LogRows|RowFiles|RowMachine|RowSums),/u;
+    const rows = /^(?:LogRows|RowFiles|RowMachine|RowSums),/u;
     assert.deepEqual(
       missingTypes(entries).filter((line) => !inferring.test(line) && !rows.test(line)),
       ["Program, used by SystemUnderTest"],

@@ -1,7 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { ReadCounts } from "../rows/block-reader.ts";
 import type { SnapshotProgress } from "../snapshot/receive.ts";
 import type { Relay } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
@@ -143,7 +142,7 @@ export interface Host {
 }
 
 /** Where the data of a node is. The counters count from the start of the process. */
-export interface DataStatus extends Readonly<ReadCounts> {
+export interface DataStatus {
   /** The size of the newest snapshots of all groups. */
   readonly diskBytes: number;
   /** An estimate of the memory that rooms and keyspaces take, with the blocks that are cached. */
@@ -152,4 +151,9 @@ export interface DataStatus extends Readonly<ReadCounts> {
   readonly coldGroups: number;
   /** The size of all files that checkpoints have written. */
   readonly checkpointBytes: number;
+  /** The reads of blocks, and the time that they have taken in all. */
+  readonly coldReads: number;
+  readonly coldReadMs: number;
+  /** The reads that have blocked the process, because they had not been requested in time. */
+  readonly unforeseenReads: number;
 }

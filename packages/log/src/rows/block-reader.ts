@@ -12,14 +12,8 @@ const ROW_BLOCKS_BYTES_MAX = 32 << 20;
 /** One piece of work may hold this many bytes of blocks, however small the budget is. */
 const HELD_BYTES_MIN = new Knob("rows.heldBytesMin", 8 << 20);
 
-/** Counts what a node has read from its snapshots. */
-export interface ReadCounts {
-  /** The reads of blocks, and the time that they have taken in all. */
-  coldReads: number;
-  coldReadMs: number;
-  /** The reads that have blocked the process, because they had not been requested in time. */
-  unforeseenReads: number;
-}
+/** See `DataStatus`. */
+type ReadCounts = Record<"coldReads" | "coldReadMs" | "unforeseenReads", number>;
 
 export interface BlockWaiter {
   /** Gets the block, or why it cannot be read. */
