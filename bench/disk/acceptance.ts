@@ -1,6 +1,7 @@
 /** Fills nodes to ten times their memory, and compares their costs with those of data that fits. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { catalogMachine } from "@quorate/catalog";
 import { connect, type Quorate, saveSnapshot } from "quorate";
 import { Load, pause } from "../../packages/cli/src/load.ts";
 import { THIS_CHECKOUT } from "../checkout.ts";
@@ -31,6 +32,8 @@ const CALLERS = 256;
 const FIRST_READS = 1_000;
 const FITTING_KEYS = 120_000;
 const DROP_CACHE_MS = 5_000;
+/** Longer than a round of the controller. */
+const CALM_MS = 12_000;
 
 type Row = readonly [what: string, value: number, goal?: number];
 type Call = () => Promise<unknown>;
@@ -61,8 +64,11 @@ async function* measureSubject(name: string, options: DiskOptions): AsyncGenerat
   await run.fill(Math.ceil(options.dataBytes / (KEY_BYTES + subject.valueBytes)));
   yield ["CPU µs per key of the fill", cluster.cpuMicros / run.keys];
   yield ["bytes written / put, sequential", cluster.writtenBytes / run.storedBytes, ...amplificationGoal(subject, 8)];
-  yield* measureCosts(run, options);
   yield* measureLoad(run, options);
+  yield ["seconds until the splits have ended", await run.awaitSplits()];
+  yield* measureCosts(run, options);
+  yield ["failed calls", run.failedCalls, 0];
+  yield ["size of the snapshots / keys and values", cluster.snapshotBytes / run.storedBytes, 1.6];
   yield* measureStarts(run, earlier?.startPerByte ?? null);
 }
 
@@ -127,8 +133,6 @@ async function* measureLoad(run: Run, { seconds, loadSeconds }: DiskOptions): As
   yield ["p99 of kv.put with reads delayed by 5 ms / without", delayedMs / usualMs, 1.5];
   run.count(await load.measure(0));
   await Promise.all([load.stop(), lone.stop()]);
-  yield ["failed calls", run.failedCalls, 0];
-  yield ["size of the snapshots / keys and values", cluster.snapshotBytes / run.storedBytes, 1.6];
 }
 
 async function* measureStarts(run: Run, earlierMicrosPerByte: number | null): AsyncGenerator<Row> {
@@ -184,6 +188,17 @@ class Run implements AsyncDisposable {
       while (this.keys < keys) await fill((this.keys += filledAtOnce) - filledAtOnce);
     };
     await Promise.all(Array.from({ length: Math.ceil(2_048 / filledAtOnce) }, repeat));
+  }
+
+  /** Returns the seconds until no range moves any more. Moves would count as the CPU time of calls. */
+  async awaitSplits(): Promise<number> {
+    const startedMs = performance.now();
+    let movedMs = startedMs;
+    for (; performance.now() - movedMs < CALM_MS; await pause(500)) {
+      const { ranges } = await this.quorate.machine(catalogMachine).read(null);
+      if ((ranges?.moves.length ?? 0) > 0) movedMs = performance.now();
+    }
+    return (movedMs - startedMs) / 1_000;
   }
 
   /** Returns the CPU time of the nodes per call, after a warm-up of the same length. */
