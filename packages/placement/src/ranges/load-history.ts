@@ -2,9 +2,10 @@ import type { RangeLimits } from "./limits.ts";
 import type { PlannedGroup, PlannedNode } from "./plan-ranges.ts";
 import { bytesOf, type GroupRanges, type RangeReport } from "./report.ts";
 
-/** A counter at the last round, its rate until then, and since when a condition has held. */
+/** See `noteTailSplit`. */
 const FILLED_FACTOR_MAX = 4;
 
+/** A counter at the last round, its rate until then, and since when a condition has held. */
 interface Trend {
   readonly source: number;
   readonly count: number;
