@@ -19,7 +19,7 @@ export const ROWS: readonly Removal[] = [
     "!this.memory.evict(key)",
   ]),
   removal(54, "every checkpoint drops deletions", MODEL, [
-    "log/src/rows/write-part.ts",
+    "log/src/snapshot/rows/write-part.ts",
     "value !== null || !isFull",
     "value !== null",
   ]),

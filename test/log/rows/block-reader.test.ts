@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lowerKnobs } from "@quorate/base";
-import { BlockReader } from "../../../packages/log/src/rows/block-reader.ts";
-import { pointerAt } from "../../../packages/log/src/rows/part.ts";
+import { BlockReader } from "../../../packages/log/src/snapshot/rows/block-reader.ts";
+import { pointerAt } from "../../../packages/log/src/snapshot/rows/part.ts";
 import { Tables, TINY_KNOBS } from "./tables.ts";
 
 test("urgent and other reads take turns, each in the order of their requests", (t) => {

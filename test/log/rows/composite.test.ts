@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { Audit } from "../../../packages/log/src/replica/faults/audit.ts";
 import { readState } from "../../../packages/log/src/replica/image-reader.ts";
 import { StoredRows } from "../../../packages/log/src/replica/stored-rows.ts";
-import { RowStore } from "../../../packages/log/src/rows/row-store.ts";
+import { RowStore } from "../../../packages/log/src/snapshot/rows/row-store.ts";
 import { put, remove } from "../../kv/keyspace/group.ts";
 import { decide, reserve, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
 import { imageBytes, repliesOf, restored } from "../../machine/log-of-machines.ts";

@@ -2,9 +2,9 @@
 import { compareKeys, createSortedMap, type QuorateError } from "@quorate/base";
 import { DueTable, type Row, ROWS_MISSING, RowTable } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
-import { BlockReader } from "../../../packages/log/src/rows/block-reader.ts";
-import { Reading } from "../../../packages/log/src/rows/reading.ts";
-import { SnapshotRows } from "../../../packages/log/src/rows/snapshot-rows.ts";
+import { BlockReader } from "../../../packages/log/src/snapshot/rows/block-reader.ts";
+import { Reading } from "../../../packages/log/src/snapshot/rows/reading.ts";
+import { SnapshotRows } from "../../../packages/log/src/snapshot/rows/snapshot-rows.ts";
 import { Folder } from "../snapshot/folder.ts";
 import { head, TextImage } from "../snapshot/images.ts";
 

@@ -1,8 +1,8 @@
 import { Knob } from "@quorate/base";
 import type { RowTable } from "@quorate/machine";
 import type { GroupReplica } from "../replica/group-replica.ts";
-import type { RowStore } from "../rows/row-store.ts";
-import { BLOCK_BYTES } from "../rows/write-part.ts";
+import type { RowStore } from "../snapshot/rows/row-store.ts";
+import { BLOCK_BYTES } from "../snapshot/rows/write-part.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
 import { limitHistories } from "./history-limit.ts";
 import type { DataStatus } from "./host-interface.ts";

@@ -4,7 +4,7 @@ import type { CallbackQueue } from "../replica/callback-queue.ts";
 import type { HeardNodes } from "../replica/heard-nodes.ts";
 import type { KnownIdleTimes } from "../replica/log-clock.ts";
 import type { PeerDirectory } from "../replica/peer-directory.ts";
-import type { RowStore } from "../rows/row-store.ts";
+import type { RowStore } from "../snapshot/rows/row-store.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { DiskSpace } from "./disk-space.ts";

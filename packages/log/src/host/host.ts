@@ -8,7 +8,7 @@ import { CallbackQueue } from "../replica/callback-queue.ts";
 import { Counters } from "../replica/counters.ts";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
-import { RowStore } from "../rows/row-store.ts";
+import { RowStore } from "../snapshot/rows/row-store.ts";
 import type { Announcement, OldCopy, Relay } from "../transport/transport.ts";
 import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";

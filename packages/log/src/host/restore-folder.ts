@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { type Image, splitImage } from "@quorate/machine";
 import { ballotOf, type MembershipEpoch, type Members, roundOf } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
-import { writePart } from "../rows/write-part.ts";
+import { writePart } from "../snapshot/rows/write-part.ts";
 import { writeContent, writeSnapshotFile } from "../snapshot/snapshot-file.ts";
 import { snapshotPath } from "../snapshot/snapshot-format.ts";
 import { SnapshotReserve } from "../snapshot/snapshot-reserve.ts";

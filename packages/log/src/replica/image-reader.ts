@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Composite, Restore } from "@quorate/machine";
-import type { SnapshotRows } from "../rows/snapshot-rows.ts";
+import type { SnapshotRows } from "../snapshot/rows/snapshot-rows.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { ReplicaContext, ReplicaSnapshots } from "./replica-context.ts";
 

@@ -4,7 +4,7 @@ import type { Engine, ReadAnswer } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { noLeader, overloaded, tooStale } from "../errors.ts";
 import type { LogLimits } from "../limits.ts";
-import type { Reading } from "../rows/reading.ts";
+import type { Reading } from "../snapshot/rows/reading.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import type { ReplicaObserver } from "./replica-observer.ts";
 import type { StoredRows } from "./stored-rows.ts";

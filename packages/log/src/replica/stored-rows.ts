@@ -1,9 +1,9 @@
 import { Knob, QuorateError } from "@quorate/base";
 import type { LogRows } from "@quorate/machine";
 import type { Entry } from "@quorate/paxos";
-import { Reading } from "../rows/reading.ts";
-import type { CheckpointImage } from "../rows/row-checkpoints.ts";
-import type { SnapshotRows } from "../rows/snapshot-rows.ts";
+import { Reading } from "../snapshot/rows/reading.ts";
+import type { CheckpointImage } from "../snapshot/rows/row-checkpoints.ts";
+import type { SnapshotRows } from "../snapshot/rows/snapshot-rows.ts";
 import type { Snapshot } from "../snapshot/snapshot-chain.ts";
 import type { Applier } from "./applier.ts";
 import type { ReplicaContext } from "./replica-context.ts";

@@ -3,7 +3,7 @@ import { type Composite, ROWS_MISSING, type Watcher } from "@quorate/machine";
 import type { Done } from "../disk/disk.ts";
 import { cannotCatchUp, closed, overloaded, tooStale } from "../errors.ts";
 import type { LogLimits } from "../limits.ts";
-import type { Reading } from "../rows/reading.ts";
+import type { Reading } from "../snapshot/rows/reading.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import { queryError } from "./reads.ts";
 import type { StoredRows } from "./stored-rows.ts";

@@ -1,5 +1,5 @@
 import type { Done } from "../disk/disk.ts";
-import type { CheckpointImage } from "../rows/row-checkpoints.ts";
+import type { CheckpointImage } from "./rows/row-checkpoints.ts";
 import type { GroupLog, SnapshotHead } from "../wal/group-log.ts";
 import type { Snapshots } from "./snapshots.ts";
 

@@ -1,10 +1,10 @@
 /** Reads and checks snapshots of both formats. The details of `LOG_CORRUPT` have the file and the offset of the damage. */
 import { encodeRowKey } from "@quorate/machine";
 import { logCorrupt } from "../errors.ts";
-import { writeUint32 } from "../rows/block.ts";
-import { cursorsOf, MergedCursor } from "../rows/cursor.ts";
-import { type Part, readParts } from "../rows/part.ts";
-import { Stretches } from "../rows/stretches.ts";
+import { writeUint32 } from "./rows/block.ts";
+import { cursorsOf, MergedCursor } from "./rows/cursor.ts";
+import { type Part, readParts } from "./rows/part.ts";
+import { Stretches } from "./rows/stretches.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Reads } from "./file-reads.ts";
 import { type Push, pushFrom, readChunks, readHeader } from "./image-chunks.ts";

@@ -1,4 +1,4 @@
-import { follows } from "../rows/part.ts";
+import { follows } from "./rows/part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { FileRead } from "./file-reads.ts";
 import { previousSlotOf, type SnapshotFile } from "./read-snapshot.ts";

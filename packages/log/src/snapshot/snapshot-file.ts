@@ -2,7 +2,7 @@ import { plainBytes, QuorateError } from "@quorate/base";
 import type { Image } from "@quorate/machine";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { logCorrupt } from "../errors.ts";
-import type { Writes } from "../rows/write-part.ts";
+import type { Writes } from "./rows/write-part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { readerOf, type ReadFile, type Reads, runReads } from "./file-reads.ts";
 import { encodeImage, type Push } from "./image-chunks.ts";

@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";
-import { type CheckpointImage, RowCheckpoints, type RowsToSave } from "../rows/row-checkpoints.ts";
+import { type CheckpointImage, RowCheckpoints, type RowsToSave } from "./rows/row-checkpoints.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import { BackupReader } from "./backup-reader.ts";

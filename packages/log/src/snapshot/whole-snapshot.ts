@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/base";
-import { follows } from "../rows/part.ts";
+import { follows } from "./rows/part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { type FileRead, runReadsNow } from "./file-reads.ts";
 import { previousSlotOf, readOutline, readWhole, type SnapshotFile } from "./read-snapshot.ts";

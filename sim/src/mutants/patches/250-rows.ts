@@ -3,7 +3,7 @@ import { bug } from "./220-deploys.ts";
 
 export const rowBugs: readonly Mutant[] = [
   bug("250", "workloads", ["E1"], "A checkpoint drops a deletion, although an older file still has the row.", [
-    "log/src/rows/write-part.ts",
+    "log/src/snapshot/rows/write-part.ts",
     "if (value !== null || !isFull) writer.add(key, value);",
     "if (value !== null) writer.add(key, value);",
   ]),

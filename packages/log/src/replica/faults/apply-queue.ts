@@ -1,6 +1,6 @@
 import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
 import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
-import type { SnapshotRows } from "../../rows/snapshot-rows.ts";
+import type { SnapshotRows } from "../../snapshot/rows/snapshot-rows.ts";
 import type { Applier } from "../applier.ts";
 import type { MembershipHistory } from "../membership-history.ts";
 import type { OutputDispatcher } from "../output-dispatcher.ts";

@@ -4,7 +4,7 @@ import type { Done } from "../../disk/disk.ts";
 import { logCorrupt, unreadableImage } from "../../errors.ts";
 import { Applier } from "../applier.ts";
 import { readState } from "../image-reader.ts";
-import type { SnapshotRows } from "../../rows/snapshot-rows.ts";
+import type { SnapshotRows } from "../../snapshot/rows/snapshot-rows.ts";
 import type { ReplicaContext } from "../replica-context.ts";
 
 /** What to rebuild. */

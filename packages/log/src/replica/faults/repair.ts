@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import { type CallFailure, type Composite, readWholeImage } from "@quorate/machine";
 import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
-import type { SnapshotRows } from "../../rows/snapshot-rows.ts";
+import type { SnapshotRows } from "../../snapshot/rows/snapshot-rows.ts";
 import type { FaultMessage, Progress } from "../../transport/fault-messages.ts";
 import type { Checkpoints } from "../checkpoints.ts";
 import type { Counters } from "../counters.ts";

@@ -1,7 +1,7 @@
 import { type Clock, Knob } from "@quorate/base";
-import type { Disk } from "../disk/disk.ts";
-import type { Snapshot } from "../snapshot/snapshot-chain.ts";
-import type { Snapshots } from "../snapshot/snapshots.ts";
+import type { Disk } from "../../disk/disk.ts";
+import type { Snapshot } from "../snapshot-chain.ts";
+import type { Snapshots } from "../snapshots.ts";
 import { BlockReader } from "./block-reader.ts";
 import { SnapshotRows } from "./snapshot-rows.ts";
 

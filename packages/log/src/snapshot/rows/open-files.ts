@@ -1,5 +1,5 @@
 import { Knob, type QuorateError } from "@quorate/base";
-import type { Disk, DiskFile, Done } from "../disk/disk.ts";
+import type { Disk, DiskFile, Done } from "../../disk/disk.ts";
 import type { Part } from "./part.ts";
 
 const OPEN_FILES_MAX = new Knob("rows.openFilesMax", 256);

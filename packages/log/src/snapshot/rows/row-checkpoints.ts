@@ -1,12 +1,12 @@
 import type { QuorateError } from "@quorate/base";
 import type { FrozenTable, Image } from "@quorate/machine";
-import type { Disk, Done } from "../disk/disk.ts";
-import { Snapshot } from "../snapshot/snapshot-chain.ts";
-import { writeContent } from "../snapshot/snapshot-file.ts";
-import { snapshotPath } from "../snapshot/snapshot-format.ts";
-import { SnapshotReserve } from "../snapshot/snapshot-reserve.ts";
-import type { WritePace } from "../snapshot/write-pace.ts";
-import type { SnapshotHead } from "../wal/group-log.ts";
+import type { Disk, Done } from "../../disk/disk.ts";
+import { Snapshot } from "../snapshot-chain.ts";
+import { writeContent } from "../snapshot-file.ts";
+import { snapshotPath } from "../snapshot-format.ts";
+import { SnapshotReserve } from "../snapshot-reserve.ts";
+import type { WritePace } from "../write-pace.ts";
+import type { SnapshotHead } from "../../wal/group-log.ts";
 import { type Merging, planMerge } from "./merge-plan.ts";
 import { writePart } from "./write-part.ts";
 

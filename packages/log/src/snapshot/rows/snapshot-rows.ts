@@ -8,8 +8,8 @@ import {
   ROWS_MISSING,
   type RowTotals,
 } from "@quorate/machine";
-import { diskFailed } from "../disk/disk-errors.ts";
-import type { Snapshot } from "../snapshot/snapshot-chain.ts";
+import { diskFailed } from "../../disk/disk-errors.ts";
+import type { Snapshot } from "../snapshot-chain.ts";
 import { type Block, compareBytes } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
 import type { BlockReader } from "./block-reader.ts";

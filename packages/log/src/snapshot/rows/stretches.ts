@@ -1,4 +1,4 @@
-import type { FileRead, Reads } from "../snapshot/file-reads.ts";
+import type { FileRead, Reads } from "../file-reads.ts";
 import type { Block } from "./block.ts";
 import type { BlockSource, Cursor } from "./cursor.ts";
 import { type BlockPointer, checkBlock, type Part, pointerAt, stretchFromAt } from "./part.ts";

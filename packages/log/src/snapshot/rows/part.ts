@@ -4,8 +4,8 @@
  */
 import { checkBytes, checkInt, checkList, checkText, checkTuple, concatenate, tupleCodec, xxh32 } from "@quorate/base";
 import type { RowTotals } from "@quorate/machine";
-import { logCorrupt } from "../errors.ts";
-import type { Reads } from "../snapshot/file-reads.ts";
+import { logCorrupt } from "../../errors.ts";
+import type { Reads } from "../file-reads.ts";
 import { Block, readUint32, writeUint32 } from "./block.ts";
 
 /** The size of the part (u64), the size of its footer, and the checksum of the footer and these 12 bytes. */

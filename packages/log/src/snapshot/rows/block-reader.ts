@@ -1,5 +1,5 @@
 import { type Clock, Knob, plainBytes, QuorateError } from "@quorate/base";
-import type { Disk } from "../disk/disk.ts";
+import type { Disk } from "../../disk/disk.ts";
 import type { Block } from "./block.ts";
 import { BlockCache } from "./block-cache.ts";
 import { OpenFiles } from "./open-files.ts";

@@ -1,10 +1,10 @@
 import { Knob, xxh32 } from "@quorate/base";
 import { countRow, encodeRowKey, type FrozenTable, type Image, noRows, type RowTotals } from "@quorate/machine";
-import { logCorrupt } from "../errors.ts";
-import type { FileRead } from "../snapshot/file-reads.ts";
-import { encodeImage } from "../snapshot/image-chunks.ts";
-import { ROWS_VERSION, snapshotPath } from "../snapshot/snapshot-format.ts";
-import type { SnapshotHead } from "../wal/group-log.ts";
+import { logCorrupt } from "../../errors.ts";
+import type { FileRead } from "../file-reads.ts";
+import { encodeImage } from "../image-chunks.ts";
+import { ROWS_VERSION, snapshotPath } from "../snapshot-format.ts";
+import type { SnapshotHead } from "../../wal/group-log.ts";
 import { Block, BlockWriter } from "./block.ts";
 import { type Cursor, cursorsOf, MergedCursor } from "./cursor.ts";
 import { createFilter } from "./filter.ts";
