@@ -117,3 +117,11 @@ test("an old segment that cannot be reused for lack of space is removed instead"
   turns.run();
   assert.deepEqual([events, disk.paths()], [["full", "recycled"], []]);
 });
+
+test("a reuse that finds no space does not leave a log full that has all its spares", () => {
+  const { turns, disk, events, failAt, begin } = setUp(2);
+  failAt(1, "full");
+  begin.reuse();
+  turns.run();
+  assert.deepEqual([events, disk.paths()], [["ready", "recycled"], []]);
+});

@@ -109,7 +109,7 @@ export class SegmentSupply {
     this.#numberLast = options.numberLast;
   }
 
-  /** Whether the last attempt to create a segment failed because the disk is full. */
+  /** Whether spare segments are missing, and the last attempt to create one failed because the disk is full. */
   get isDiskFull(): boolean {
     return this.#isDiskFull;
   }
@@ -205,7 +205,8 @@ export class SegmentSupply {
       this.#options.onFailed(error);
       return;
     }
-    this.#isDiskFull = true;
+    // With enough spares, no further attempt would ever end that state.
+    this.#isDiskFull = this.#spares.length < SPARE_SEGMENTS;
     if (this.#segmentToRecycle !== null) {
       this.createSpares();
       return;
