@@ -24,13 +24,13 @@ function start(on: object = {}) {
   return { cluster, clock, freeze };
 }
 
-test("all groups are reached before any pauses, and pause before any is frozen, the main group first (rule 43)", async () => {
+test("all groups are reached before any pauses, and pause before any is frozen; the main group freezes first and resumes last (rule 43)", async () => {
   const { cluster, clock, freeze } = start();
   assert.deepEqual(await freeze([1, 2]), [
     { endpoint: "node:2", slot: 10 },
     { endpoint: "node:3", slot: 20 },
   ]);
-  assert.equal(cluster.trace(), "resume@2 resume@1 pause@2 pause@1 freeze-group@2 resume@1 freeze-group@3 resume@2");
+  assert.equal(cluster.trace(), "resume@2 resume@1 pause@2 pause@1 freeze-group@2 freeze-group@3 resume@2 resume@1");
   assert.equal(clock.timers, 0);
 });
 

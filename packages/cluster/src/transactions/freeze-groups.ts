@@ -54,21 +54,28 @@ export async function freezeGroups(
   const ttlMs = Math.min(PATIENCE_MS_MAX, neededMs * 2 ** misses);
   const pause = (group: number): Promise<boolean> => send(quorate, group, { kind: "pause", id, ttlMs }, ttlMs);
   const resume = (group: number): Promise<boolean> => send(quorate, group, { kind: "resume", id }, ttlMs);
-  const freezeAndResume = async (group: number): Promise<FrozenGroup> => {
-    const frozen = await freeze(quorate, group, ttlMs, options);
-    if ((group === MAIN_GROUP && !pausesMain) || (await resume(group))) return frozen;
+  const resumeInTime = async (group: number): Promise<void> => {
+    if (await resume(group)) return;
     throw new QuorateError(
       "TOO_STALE",
       "not-applied",
-      `the pause of group ${group} ended before its state was frozen: save again`,
+      `the pause of group ${group} ended before the states were frozen: save again`,
     );
+  };
+  const freezeAndResume = async (group: number): Promise<FrozenGroup> => {
+    const frozen = await freeze(quorate, group, ttlMs, options);
+    await resumeInTime(group);
+    return frozen;
   };
   try {
     // No group may be frozen before all are paused.
     await Promise.all(groups.map(pause));
     // A job leaves the main group after its completion. In the other order, a backup could lack both.
-    const main = await freezeAndResume(MAIN_GROUP);
-    return [main, ...(await Promise.all(keyedGroups.map(freezeAndResume)))];
+    const main = await freeze(quorate, MAIN_GROUP, ttlMs, options);
+    const keyed = await Promise.all(keyedGroups.map(freezeAndResume));
+    // Otherwise a backup could have the completion of a job, and the effect that adds it again.
+    if (pausesMain) await resumeInTime(MAIN_GROUP);
+    return [main, ...keyed];
   } catch (error) {
     // A pause that this does not reach expires.
     await Promise.allSettled(groups.map(resume));
