@@ -216,6 +216,16 @@ test("a delayed read runs again if the socket takes the replies before it at onc
   assert.deepEqual([replica.asked.length, port.openRequests()], [1, 1]);
 });
 
+test("the oldest delayed read is answered, although a newer reply has filled the queue again", async () => {
+  const { replica, client, exchange } = setUp({ limits: { readHighWaterBytes: 10 } });
+  client.queuedBytes = 11;
+  client.say(frameOf("read", 1), frameOf("read", 2));
+  for (const { done } of replica.asked.splice(0).reverse()) done(null, replyOf(1));
+  client.events.drained();
+  for (const { done } of replica.asked.splice(0)) done(null, replyOf(1));
+  assert.deepEqual(await exchange(), ["1 reply"]);
+});
+
 test("a delayed read runs again if those before it are cancelled, whether they wait or run", () => {
   const { replica, client } = setUp({ limits: { readHighWaterBytes: 10 } });
   client.queuedBytes = 11;

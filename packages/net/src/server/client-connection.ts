@@ -41,6 +41,8 @@ export class ClientConnection {
    * again once the send queue is empty.
    */
   #delayedReads: { readonly frame: ReadFrame; readonly bytes: number }[] = [];
+  /** The oldest read that runs again. Its reply is sent in any case, or newer replies could overtake it for ever. */
+  #overdueRead = 0;
   readonly #watches: ClientWatches;
   /** Whether a snapshot chunk is being made or read for this client. */
   #isSendingSnapshot = false;
@@ -299,7 +301,8 @@ export class ClientConnection {
 
   #read(frame: ReadFrame, replica: ServedReplica): void {
     replica.read(frame.level, frame.minRevision, frame.machine, frame.query, (error, reply) => {
-      if (error === null && this.#writer.queuedBytes > this.#port.limits.readHighWaterBytes) {
+      const isQueueFull = this.#writer.queuedBytes > this.#port.limits.readHighWaterBytes;
+      if (error === null && isQueueFull && frame.id !== this.#overdueRead) {
         this.#port.counters.add("delayed-reads");
         this.#delayedReads.push({ frame, bytes: reply.bytes.length });
       } else this.#answer(frame, error, reply);
@@ -315,6 +318,8 @@ export class ClientConnection {
     if (this.#delayedReads.length === 0) return;
     for (const { frame } of this.#delayedReads) if (this.#cancelled.has(frame.id)) this.#finishRequest(frame.id);
     this.#delayedReads = this.#delayedReads.filter(({ frame }) => this.#inFlight.has(frame.id));
+    this.#delayedReads.sort((one, other) => one.frame.id - other.frame.id);
+    if (!this.#inFlight.has(this.#overdueRead)) this.#overdueRead = this.#delayedReads[0]?.frame.id ?? 0;
     let bytes = 0;
     const firstDelayedIndex = this.#delayedReads.findIndex((read) => {
       bytes += read.bytes;
