@@ -319,3 +319,15 @@ for (const { what, address, command, passMs = 0 } of [
     assert.equal(replies.length, passMs === 0 ? 1 : 0);
   });
 }
+
+test("an image has each value of the history once, also if a replica has read it from disk", () => {
+  const { whole, cold } = createGroup(2);
+  cold.follow();
+  for (const value of ["first value", "second value", "third value"]) {
+    whole.send(KEYSPACE_MACHINE, keyspace.codecs.command.encode(put(KEY, value)));
+    cold.restart();
+  }
+  cold.compare();
+  const image = Buffer.from(imageBytes(cold.composite.image())).toString("latin1");
+  assert.deepEqual([image.split("first value").length, image.split("second value").length], [2, 2]);
+});

@@ -5,7 +5,7 @@ import type { Change, ChangesView } from "./changes.ts";
 import type { ChangeCause } from "./command.ts";
 import { type Departure, History } from "./history.ts";
 import { readState, writeState } from "./key-row.ts";
-import { createDeletedState, type KeyState } from "./key-state.ts";
+import { areEqualStates, createDeletedState, type KeyState } from "./key-state.ts";
 import type { KvLimits } from "./limits.ts";
 import { type FrozenStore, Store } from "./store.ts";
 
@@ -27,8 +27,8 @@ import { type FrozenStore, Store } from "./store.ts";
  * the key since.) It leaves out its `state after` if that is the present state of the key, which is
  * in a `key` item.
  *
- * From log version 5 on, the keys of a keyspace are apart from its image. Each state in a change is
- * then written in full, because a replica that has read it from disk cannot tell that it is the same.
+ * From log version 5 on, the keys of a keyspace are apart from its image. Each `state after` is then
+ * written in full. States are compared by content, because a replica may have read one from disk.
  */
 const BOUNDS_ITEM = 1;
 const KEY_ITEM = 2;
@@ -153,8 +153,9 @@ function* encodeItems(
     writer.writeInteger(record.changes.length);
     yield;
     for (const change of record.changes) {
-      const isKnown = writtenStates.get(change.key) === change.before;
-      if (keys !== null) writtenStates.set(change.key, change.after);
+      const written = writtenStates.get(change.key);
+      const isKnown = written === change.before || (keys === null && areEqualStates(written, change.before));
+      writtenStates.set(change.key, change.after);
       writeChange(writer, change, isKnown, keys?.get(change.key) ?? null);
       yield;
     }

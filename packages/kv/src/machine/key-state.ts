@@ -1,3 +1,4 @@
+import { sameBytes } from "@quorate/base";
 import type { KeyTuple } from "./command.ts";
 
 /**
@@ -51,6 +52,20 @@ export function createDeletedState(key: string, revision: number, before: KeySta
 /** Returns `state` if the key exists in it, and null if it records a delete. */
 export function nullIfDeleted(state: KeyState | null): KeyState | null {
   return state === null || state.version === 0 ? null : state;
+}
+
+/** Whether both are states with the same content. They must be of one key. */
+export function areEqualStates(one: KeyState | null | undefined, other: KeyState | null): boolean {
+  if (!one || other === null) return false;
+  return (
+    one.modRevision === other.modRevision &&
+    one.createRevision === other.createRevision &&
+    one.version === other.version &&
+    one.session === other.session &&
+    one.expiresAtMs === other.expiresAtMs &&
+    one.lease === other.lease &&
+    sameBytes(one.value, other.value)
+  );
 }
 
 /** Approximate memory that a key takes besides its text and value. */
