@@ -271,6 +271,21 @@ test("the shared reserve lets checkpoints succeed on a full disk", () => {
   cluster.assertIntact();
 });
 
+test("a snapshot from a peer takes the shared reserve if the disk has no other space", () => {
+  const cluster = new ColdCluster({ limits: { heldEntriesMax: 1, heldForMs: 1 } });
+  const { disk } = cluster.node(1);
+  cluster.stop(1);
+  for (let index = 0; index < 20; index++) cluster.put(index, "missed");
+  for (const peer of [2, 3]) {
+    cluster.save(peer);
+    cluster.restart(peer);
+  }
+  disk.bytesMax = disk.bytesUsed + 20_000;
+  cluster.restart(1);
+  cluster.time.until("it has got a snapshot", () => cluster.count(1, "snapshots-installed") > 0);
+  cluster.assertIntact();
+});
+
 test("a node whose disk lacks readNow keeps all rows in memory, and exchanges snapshots with cold peers", () => {
   const cluster = new ColdCluster({ limits: { heldEntriesMax: 1, heldForMs: 1 } });
   const missEntries = (id: number, value: string): void => {

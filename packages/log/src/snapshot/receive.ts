@@ -105,6 +105,8 @@ class Receiver implements SnapshotReceiver {
   readonly #waiting = new Map<number, Pick<IncomingSnapshot, "from" | "slot" | "bytesTotal">>();
   /** When a snapshot last did not fit on the disk. */
   #noSpaceMs = -Infinity;
+  /** The groups whose last snapshot did not. */
+  readonly #groupsWithoutSpace = new Set<number>();
   /** If the receiver was closed: called once all transfers have ended. Otherwise `null`. */
   #onClosed: (() => void) | null = null;
 
@@ -230,9 +232,10 @@ class Receiver implements SnapshotReceiver {
       onAborted: null,
     };
     this.#incoming.set(group, incoming);
-    const { reserve } = this.#options.snapshots;
+    const { snapshots } = this.#options;
+    const lacksSpace = this.#groupsWithoutSpace.delete(group);
     const createPartialFile = (): void => {
-      reserve.createFile(snapshotPath(group, slot) + PARTIAL_SUFFIX, group, (error, file) => {
+      snapshots.createReceived(snapshotPath(group, slot) + PARTIAL_SUFFIX, group, lacksSpace, (error, file) => {
         if (error !== null) return this.#end(incoming, error);
         incoming.file = file;
         incoming.reservedBytes = file.bytes;
@@ -244,7 +247,9 @@ class Receiver implements SnapshotReceiver {
     };
     if (previous === undefined) createPartialFile();
     else
-      reserve.discard(previous.file!, previous.reservedBytes, () => this.#continue(incoming, null, createPartialFile));
+      snapshots.reserve.discard(previous.file!, previous.reservedBytes, () =>
+        this.#continue(incoming, null, createPartialFile),
+      );
     return incoming;
   }
 
@@ -336,7 +341,10 @@ class Receiver implements SnapshotReceiver {
    * the disk itself fails, the log reports that.
    */
   #end(incoming: IncomingSnapshot, error: QuorateError | null): void {
-    if (error?.code === "DISK_FULL") this.#noSpaceMs = this.#options.clock.nowMs();
+    if (error?.code === "DISK_FULL") {
+      this.#noSpaceMs = this.#options.clock.nowMs();
+      this.#groupsWithoutSpace.add(incoming.group);
+    }
     this.#incoming.delete(incoming.group);
     incoming.onAborted?.();
     if (this.#onClosed === null) this.#beginWaiting();

@@ -97,6 +97,12 @@ export interface Snapshots {
    */
   retain(group: number, slot: number): () => void;
   /**
+   * Creates the file for a snapshot from a peer, in the space that the group has reserved.
+   *
+   * @param lacksSpace - lets a group with rows take the shared reserve instead.
+   */
+  createReceived(path: string, group: number, lacksSpace: boolean, done: Done<DiskFile>): void;
+  /**
    * Checks a complete file that was received from a peer, syncs and closes it, makes it the group's
    * newest snapshot, and removes older ones. After an error, the file is gone.
    */
@@ -307,9 +313,7 @@ class FolderSnapshots implements Snapshots {
       }
       this.#add(snapshot);
       rows.onSaved(snapshot);
-      this.removeOlder(() =>
-        previous === null ? this.#rowCheckpoints.reserveFor(this.#sharedBytesWanted, () => done(null)) : done(null),
-      );
+      this.removeOlder(() => this.#rowCheckpoints.reserveFor(this.#sharedBytesWanted, () => done(null)));
     });
   }
 
@@ -372,6 +376,12 @@ class FolderSnapshots implements Snapshots {
 
   retain(group: number, slot: number): () => void {
     return retain(this.#find(group, slot) ?? null);
+  }
+
+  createReceived(path: string, group: number, lacksSpace: boolean, done: Done<DiskFile>): void {
+    if (lacksSpace && !this.reserve.has(group) && this.newest(group)?.hasRows === true)
+      this.#rowCheckpoints.createInReserve(path, done);
+    else this.reserve.createFile(path, group, done);
   }
 
   adopt(file: DiskFile, group: number, slot: number, done: Done<SnapshotHead>): void {

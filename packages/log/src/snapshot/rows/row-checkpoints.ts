@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { FrozenTable, Image } from "@quorate/machine";
-import type { Disk, Done } from "../../disk/disk.ts";
+import type { Disk, DiskFile, Done } from "../../disk/disk.ts";
 import { Snapshot } from "../snapshot-chain.ts";
 import { writeContent } from "../snapshot-file.ts";
 import { snapshotPath } from "../snapshot-format.ts";
@@ -9,6 +9,9 @@ import type { WritePace } from "../write-pace.ts";
 import type { SnapshotHead } from "../../wal/group-log.ts";
 import { type Merging, planMerge } from "./merge-plan.ts";
 import { writePart } from "./write-part.ts";
+
+/** On a disk without space, each attempt to extend the reserve writes until the disk is full. */
+const REGROWTH_FACTOR = 1.125;
 
 /** The rows that an image leaves out. */
 export interface RowsToSave {
@@ -41,6 +44,8 @@ export class RowCheckpoints {
   readonly #shortages = new Map<number, number>();
   /** The checkpoints that use the shared reserve, and the attempts to extend it. */
   #reserveUsers = 0;
+  /** The size that the last attempt has asked for; 0 if the reserve may have changed since. */
+  #askedBytes = 0;
 
   /** @param reserve - has the space that a group has reserved in format 1, or for a transfer. */
   constructor(disk: Disk, cluster: string, chunkBytes: number, reserve: SnapshotReserve) {
@@ -65,6 +70,7 @@ export class RowCheckpoints {
     };
     const usesShared = shortages > 0 && !this.#reserve.has(group);
     if (usesShared) this.#reserveUsers++;
+    if (usesShared || previous === null) this.#askedBytes = 0;
     const path = snapshotPath(group, slot);
     const writes = writePart(this.#cluster, head, content, pace.chunkBytes);
     const source = { group, writes, check: rows.check, release: () => image.release() };
@@ -77,13 +83,24 @@ export class RowCheckpoints {
     });
   }
 
-  /** Reserves the space for a snapshot of this size, unless the reserve is in use. */
+  /** Reserves the space for a snapshot of this size, unless the reserve is in use or was made for nearly as much. */
   reserveFor(bytes: number, done: () => void): void {
-    if (this.#reserveUsers > 0) return done();
+    if (this.#reserveUsers > 0 || bytes <= REGROWTH_FACTOR * this.#askedBytes) return done();
+    this.#askedBytes = bytes;
     this.#reserveUsers++;
     this.sharedReserve.extend(0, bytes, () => {
       this.#reserveUsers--;
       done();
+    });
+  }
+
+  /** Gives the shared reserve to a snapshot from a peer. The next checkpoint renews it. */
+  createInReserve(path: string, done: Done<DiskFile>): void {
+    this.#askedBytes = 0;
+    this.#reserveUsers++;
+    this.sharedReserve.createFile(path, 0, (error, file) => {
+      this.#reserveUsers--;
+      done(error, file);
     });
   }
 
