@@ -25,7 +25,16 @@ export const service: Scenario = {
   // Its jobs set the clocks themselves, and its applications need every outcome.
   excludes: ["wall-jump", "clock-drift", "time-jump", "session-end", "final-error"],
   // The twins need equal limits, and a release that drops an old version needs the last checkpoint of the one before.
-  keeps: ["log.closeMsMax", "sessions.callTtlMs", "kv.", "keyspace."],
+  // Small disks need checkpoints that keep up with the log, and merges that drop replaced rows.
+  keeps: [
+    "log.closeMsMax",
+    "sessions.callTtlMs",
+    "kv.",
+    "keyspace.",
+    "snapshot.chunkBytes",
+    "rows.mergeFactor",
+    "rows.deadShareMax",
+  ],
   gapMs: 200,
   events: Object.keys(JOBS),
   async run(run) {
