@@ -191,7 +191,7 @@ function omitting(rows: LogRows, omitsPrefetch: () => boolean): LogRows {
     },
     prefetch: (batch) => (omitsPrefetch() ? undefined : rows.prefetch(batch)),
     weigh: (machine, command) => rows.weigh(machine, command),
-    capture: () => rows.capture(),
+    capture: (mayDetach) => rows.capture(mayDetach),
     detach: () => rows.detach(),
     sweep: () => rows.sweep(),
   };

@@ -77,9 +77,16 @@ class ColdReplica {
     };
   }
 
-  checkpoint(): void {
-    const image = this.#stored.capture()!.imageFor(false, () => undefined);
+  /** @param meanwhile - runs between the capture and the write. */
+  checkpoint(hasSpareMemory = false, meanwhile = (): unknown => undefined): void {
+    this.#rowStore.hasSpareMemory = hasSpareMemory;
+    const image = this.#stored.capture(true)!.imageFor(false, () => undefined);
+    meanwhile();
     this.folder.turns.finish((done) => this.folder.snapshots.write(head(++this.#slot), image, done));
+  }
+
+  detach(): void {
+    this.checkpoint(true);
   }
 
   evict(): void {
@@ -229,7 +236,7 @@ class Pair {
     group.ask({ kind: "page", positions: [[0, POSITIONS]], prefix: "", after: room, limit: 5, content: "records" });
   }
 
-  cold(...names: ("checkpoint" | "evict" | "restart" | "load" | "compare")[]): void {
+  cold(...names: ("checkpoint" | "detach" | "evict" | "restart" | "load" | "compare")[]): void {
     for (const { cold } of this.#groups) for (const name of names) cold[name]();
   }
 
@@ -282,7 +289,7 @@ const operations = fc.oneof(
   operation(1, "move", fc.constant(KEYSPACE_MACHINE), tenant),
   operation(1, "read", tenant, room),
   operation(4, "cold", fc.constant("checkpoint"), fc.constant("evict")),
-  operation(3, "cold", fc.constantFrom("checkpoint", "evict", "restart", "load", "compare")),
+  operation(3, "cold", fc.constantFrom("checkpoint", "detach", "evict", "restart", "load", "compare")),
 );
 
 test("a cold replica has the results, images and audit digests of a whole one, and foresees all reads of its steps", () => {
@@ -330,4 +337,20 @@ test("an image has each value of the history once, also if a replica has read it
   cold.compare();
   const image = Buffer.from(imageBytes(cold.composite.image())).toString("latin1");
   assert.deepEqual([image.split("first value").length, image.split("second value").length], [2, 2]);
+});
+
+test("with spare memory, a busy group notes no changes, until a checkpoint is not overtaken by one", () => {
+  const { whole, cold } = createGroup(2);
+  cold.follow();
+  const write = (key: string) => whole.send(KEYSPACE_MACHINE, keyspace.codecs.command.encode(put(key, key)));
+  const countChanged = () => cold.composite.rows!.tables.reduce((sum, { changedCount }) => sum + changedCount, 0);
+  KEYS.forEach(write);
+  cold.checkpoint(true, () => whole.send(KEYSPACE_MACHINE, keyspace.codecs.command.encode(remove(KEY, `${KEY}z`))));
+  cold.evict();
+  assert.deepEqual([countChanged(), cold.composite.rows!.isWhole], [KEYS.length - 1, true]);
+  KEYS.slice(1).forEach(write);
+  cold.checkpoint(true);
+  cold.evict();
+  assert.deepEqual([countChanged(), cold.composite.rows!.isWhole], [0, false]);
+  cold.compare();
 });

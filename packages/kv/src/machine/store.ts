@@ -168,6 +168,9 @@ export class Store {
         return {
           keys: () => frozen.keys(),
           encode: (key) => encodeKeyRow(frozen.get(key)),
+          *rows() {
+            for (const state of frozen.states()) yield [state.key, encodeKeyRow(state)!];
+          },
           release: () => frozen.release(),
         };
       },

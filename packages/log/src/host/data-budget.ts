@@ -84,7 +84,9 @@ export class DataBudget {
     this.#rowBytes = sumOfTables(running, ({ memoryBytes }) => memoryBytes);
     const bytesMax = options.dataBytesMax?.(this.#rowBytes + rowStore.blocks.bytes) ?? Infinity;
     rowStore.blocks.limitTo(bytesMax);
-    const fits = sumOfTables(groups, ({ wholeBytes }) => wholeBytes) <= SHARES.whole * bytesMax;
+    const wholeBytes = sumOfTables(groups, (table) => table.wholeBytes);
+    const fits = wholeBytes <= SHARES.whole * bytesMax;
+    rowStore.hasSpareMemory = wholeBytes <= SHARES.changed * bytesMax;
     const hasUnmarked = markSaved(running);
     const hasExcess = this.#evict(running, bytesMax - rowStore.blocks.bytes);
     const loading = fits ? running.find(({ replica }) => replica.isCold) : undefined;

@@ -152,7 +152,7 @@ export class Checkpoints {
     if (head === null) return this.stopWaiting();
     if (!checkpointQueue.enter(group)) return;
     this.#isSaving = true;
-    const state = this.held.frozen ?? this.#begin(head);
+    const state = this.held.frozen ?? this.#begin(head, true);
     this.held.frozen = null;
     this.#write(state, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
   }
@@ -172,19 +172,20 @@ export class Checkpoints {
     this.held.settle(head.slot);
   }
 
-  #begin(head: SnapshotHead): CapturedState {
+  /** @param isAlone - see `StoredRows.capture`. */
+  #begin(head: SnapshotHead, isAlone: boolean = false): CapturedState {
     const { context, applier } = this.#parts;
     this.#isRequested = false;
     applier.entriesSinceCheckpoint = 0;
     applier.bytesSinceCheckpoint = 0;
     applier.msSinceCheckpoint = 0;
     context.observer?.checkpointing(head, applier.composite);
-    return this.#capture(head);
+    return this.#capture(head, isAlone);
   }
 
-  #capture(head: SnapshotHead): CapturedState {
+  #capture(head: SnapshotHead, isAlone: boolean = false): CapturedState {
     const { composite } = this.#parts.applier;
-    const rows = composite.rows ? this.#parts.storedRows.capture() : null;
+    const rows = composite.rows ? this.#parts.storedRows.capture(isAlone) : null;
     return { head, image: rows ?? composite.image(), formats: composite.describeFormats() };
   }
 

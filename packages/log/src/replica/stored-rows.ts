@@ -138,19 +138,23 @@ export class StoredRows {
     if (!this.isCold) this.forgetBlocks();
   }
 
-  /** Returns null if this state stays in memory. */
-  capture(): CapturedRows | null {
+  /**
+   * Returns null if this state stays in memory.
+   *
+   * @param isAlone - whether no earlier capture waits for its checkpoint.
+   */
+  capture(isAlone: boolean = false): CapturedRows | null {
     const { rows } = this;
     if (rows === null) return null;
     const { context } = this.#parts;
-    const capture = rows.capture();
+    const capture = rows.capture(isAlone && context.rowStore.hasSpareMemory);
     const { image, tables, isComplete } = capture;
+    if (isComplete && this.#files !== null) this.use(null);
     const isCurrent = (): boolean => this.rows === rows && capture.isCurrent();
     const onSaved = (snapshot: Snapshot): void => {
       if (!isCurrent()) return;
       const files = context.rowStore.rowsOf(snapshot);
-      capture.onSaved(files);
-      this.use(files);
+      if (capture.onSaved(files)) this.use(files);
     };
     const imageFor: CapturedRows["imageFor"] = (isStopping, check) => {
       // An earlier checkpoint may have ended since the capture. The changes since its start include those since its end.

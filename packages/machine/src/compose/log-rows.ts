@@ -13,7 +13,10 @@ import type { ActiveMachine, ActiveMachines } from "../system/active-machines.ts
 import { prefetchBatch, weighCommand } from "../system/prefetch.ts";
 
 /** An audit counts each row as this many bytes more, because a small row takes time too. */
-const AUDITED_ROW_BYTES = 64;
+const AUDITED_ROW_BYTES = 256;
+
+/** With so many changes for each row, the next checkpoint would be full anyway. */
+const REWRITTEN_SHARE = 1 / 3;
 
 /** Reports that a machine cannot encode its state. */
 type OnFault = (machine: string, error: unknown) => void;
@@ -26,6 +29,8 @@ export class ComposedRows implements LogRows {
   readonly #onFault: OnFault;
   #files: RowFiles | null = null;
   #detachments = 0;
+  /** `#changeCount` at the last capture. */
+  #capturedChanges = 0;
 
   constructor(machines: ActiveMachines, calls: MachineCalls, imageWithoutRows: () => Image, onFault: OnFault) {
     this.#machines = machines;
@@ -68,9 +73,16 @@ export class ComposedRows implements LogRows {
     }
   }
 
-  capture(): RowCapture {
+  capture(mayDetach: boolean): RowCapture {
+    const changeCount = this.#changeCount;
+    const rowCount = this.tables.reduce((sum, { memory }) => sum + memory.keys().size, 0);
+    const isDetached = mayDetach && this.isWhole && changeCount - this.#capturedChanges >= REWRITTEN_SHARE * rowCount;
+    this.#capturedChanges = changeCount;
+    if (isDetached) this.detach();
     const image = this.#imageWithoutRows();
-    const captured = this.tables.map((table) => table.capture());
+    const captured = this.tables.map((table) =>
+      isDetached ? { ...table.freeze(), onSaved: (files: RowFiles) => table.attach(files, true) } : table.capture(),
+    );
     const detachments = this.#detachments;
     return {
       image: {
@@ -84,8 +96,11 @@ export class ComposedRows implements LogRows {
       isComplete: this.#files === null,
       isCurrent: () => detachments === this.#detachments,
       onSaved: (files) => {
+        // Nobody knows which rows have changed since the capture.
+        if (isDetached && this.#changeCount > changeCount) return false;
         for (const table of captured) table.onSaved(files);
         this.#useFiles(files);
+        return true;
       },
     };
   }
@@ -105,6 +120,10 @@ export class ComposedRows implements LogRows {
     const tables = Object.values(shardable?.rows?.tables ?? {}).filter(({ isApart }) => isApart);
     if (tables.length === 0) return undefined;
     return new FrozenSums(tables.map((table) => reportingFaults(table.freeze(), this.#onFault)));
+  }
+
+  get #changeCount(): number {
+    return this.tables.reduce((sum, { changeCount }) => sum + changeCount, 0);
   }
 
   #useFiles(files: RowFiles | null): void {

@@ -13,7 +13,9 @@ export class RowStore {
   /** Without `Disk.readNow`, all rows stay in memory. */
   readonly isUsable: boolean;
   readonly blocks: BlockReader;
-  /** Whether rows change faster than checkpoints save them. `DataBudget` sets both. */
+  /** Whether the budget would hold if all rows were changed. `DataBudget` sets this, and the next two. */
+  hasSpareMemory = false;
+  /** Whether rows change faster than checkpoints save them. */
   isSavingBehind = false;
   /** Whether the entries that wait for rows take too much memory. */
   isApplyingBehind = false;

@@ -41,8 +41,8 @@ export interface RowCapture {
   readonly isComplete: boolean;
   /** Whether the log still has the files that it had at the capture, or newer ones. */
   readonly isCurrent: () => boolean;
-  /** Lets the log continue with the files of this checkpoint. `isCurrent` must hold. */
-  onSaved(files: RowFiles): void;
+  /** Offers the files of this checkpoint to the log, and returns whether it uses them. `isCurrent` must hold. */
+  onSaved(files: RowFiles): boolean;
 }
 
 /** The tables of all machines of a log. */
@@ -54,7 +54,8 @@ export interface LogRows {
   prefetch(batch: Uint8Array | null): void;
   /** See `RowMachine.weighCommand`. Never throws. */
   weigh(machine: string, command: Uint8Array): number;
-  capture(): RowCapture;
+  /** @param mayDetach - lets a whole log, if most of its rows keep changing, do without files and the marks of changes. */
+  capture(mayDetach: boolean): RowCapture;
   /** See `RowTable.detach`. */
   detach(): void;
   sweep(): void;

@@ -38,6 +38,8 @@ export class RowTable {
   /** Set by the log, once images of the machine must leave the rows out. Empty before. */
   name = "";
   readonly memory: RowMemory;
+  /** The number of calls of `noteChange`. */
+  changeCount = 0;
   #files: RowFiles | null = null;
   /** The epoch of the last change of each key. Null stands for all rows, so a table without checkpoints pays nothing. */
   #changed: SortedMap<string, number> | null = null;
@@ -131,6 +133,7 @@ export class RowTable {
    */
   noteChange(key: string, copyKey?: (key: string) => string): void {
     const changed = this.#changed;
+    this.changeCount++;
     if (changed === null) return;
     const epoch = changed.get(key);
     if (epoch === this.#epoch) return;
@@ -191,12 +194,12 @@ export class RowTable {
 
   // ── for the log ──
 
-  /** Lets a table that was just restored take its rows from `files`. */
-  attach(files: RowFiles): void {
+  /** Gives a table the files of its present rows. Unless it `isWhole`, it was just restored without them. */
+  attach(files: RowFiles, isWhole: boolean = false): void {
     this.#files = files;
     this.#changed = createSortedMap(compareKeys);
     this.#unchanged = { ...files.totalsOf(this.name) };
-    this.#loadedTo = this.#unchanged.count === 0 ? null : "";
+    this.#loadedTo = isWhole || this.#unchanged.count === 0 ? null : "";
   }
 
   /** Makes a whole table forget its files, so that the next checkpoint writes all rows. */
@@ -209,14 +212,15 @@ export class RowTable {
 
   freeze(): FrozenTable {
     const rows = this.memory.freeze();
-    const changed = this.#changed?.clone() ?? rows;
+    const changed = this.#changed?.clone();
+    function* encodeEach(): ReturnType<FrozenTable["changes"]> {
+      for (const key of (changed ?? rows).keys()) yield [key, rows.encode(key) ?? null];
+    }
     return {
       name: this.name,
       unchanged: { ...this.#unchanged },
       changedBytes: this.changedCount * this.#meanChangeBytes,
-      *changes() {
-        for (const key of changed.keys()) yield [key, rows.encode(key) ?? null];
-      },
+      changes: () => (changed === undefined ? rows.rows?.() : undefined) ?? encodeEach(),
       release: () => rows.release(),
     };
   }

@@ -45,6 +45,8 @@ export interface FrozenRows {
   keys(): Iterable<string>;
   /** Returns a view, which is valid until the next call or step. */
   encode(key: string): Uint8Array | undefined;
+  /** Both at once, if that is faster. */
+  rows?(): Iterable<Row>;
   release(): void;
 }
 

@@ -29,8 +29,15 @@ export function roomMemoryOf<State>(
     keys: () => cells.entries,
     encode: (key) => encodeRow(cells.get(key), (stored) => cells.viewBytes(stored)),
     freeze() {
-      const { names, get, bytesOf, release } = cells.freeze();
-      return { keys: names, encode: (key) => encodeRow(get(key), bytesOf), release };
+      const { names, keys, get, bytesOf, release } = cells.freeze();
+      return {
+        keys: names,
+        encode: (key) => encodeRow(get(key), bytesOf),
+        *rows() {
+          for (const stored of keys()) yield [stored.key, encodeRow(stored, bytesOf)!];
+        },
+        release,
+      };
     },
     load: (key, row) => cells.restore(copyKey(key), ...decodeRoomRow(row)),
     evict(key) {
