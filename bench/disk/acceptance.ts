@@ -11,7 +11,7 @@ import { type Subject, SUBJECTS } from "./subjects.ts";
 export interface DiskOptions {
   readonly folder: string;
   readonly nodes: number;
-  /** The keys and values of each node. */
+  /** The keys and values of each node. With 0, only data that fits is compared. */
   readonly dataBytes: number;
   /** Names of `SUBJECTS`; all if empty. */
   readonly only: readonly string[];
@@ -31,6 +31,7 @@ const CALLERS = 256;
 /** So many reads reach every group. */
 const FIRST_READS = 1_000;
 const FITTING_KEYS = 120_000;
+const FITTING_PUT_SECONDS = 30;
 const DROP_CACHE_MS = 5_000;
 /** Longer than a round of the controller. */
 const CALM_MS = 12_000;
@@ -59,6 +60,7 @@ async function* measureSubject(name: string, options: DiskOptions): AsyncGenerat
     for (const what of ["put", "get", "memory"] as const)
       yield [`data that fits, ${what} / earlier release`, own[what] / earlier[what], 1.1];
   }
+  if (options.dataBytes === 0) return;
   await using run = await Run.start(name, { ...options, checkout: THIS_CHECKOUT, limits: LIMITS, cap: CAP_KIB });
   const { cluster, subject } = run;
   await run.fill(Math.ceil(options.dataBytes / (KEY_BYTES + subject.valueBytes)));
@@ -80,7 +82,8 @@ async function measureFitting(name: string, options: DiskOptions, checkout: stri
   await using run = await Run.start(name, { ...options, checkout, limits: {}, cap: "unlimited" });
   const { cluster, subject } = run;
   await run.fill(FITTING_KEYS);
-  const put = await run.measureCpu(() => subject.put(run.anyKey()), options.seconds);
+  // A shorter time would have a checkpoint or none by chance.
+  const put = await run.measureCpu(() => subject.put(run.anyKey()), options.seconds, FITTING_PUT_SECONDS);
   const get = await run.measureCpu(() => subject.get(run.anyKey()), options.seconds);
   const memory = cluster.residentMiB;
   await run.restart("stop");
@@ -201,10 +204,10 @@ class Run implements AsyncDisposable {
     return (movedMs - startedMs) / 1_000;
   }
 
-  /** Returns the CPU time of the nodes per call, after a warm-up of the same length. */
-  async measureCpu(call: Call, seconds: number): Promise<number> {
+  /** Returns the CPU time of the nodes per call. */
+  async measureCpu(call: Call, warmUpSeconds: number, seconds: number = warmUpSeconds): Promise<number> {
     const load = new Load(CALLERS, call);
-    await pause(seconds * 1_000);
+    await pause(warmUpSeconds * 1_000);
     const before = this.cluster.cpuMicros;
     const measured = await load.measure(seconds * 1_000);
     const micros = this.cluster.cpuMicros - before;

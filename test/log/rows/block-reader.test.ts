@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { lowerKnobs } from "@quorate/base";
 import { BlockReader } from "../../../packages/log/src/snapshot/rows/block-reader.ts";
 import { pointerAt } from "../../../packages/log/src/snapshot/rows/part.ts";
 import { Tables, TINY_KNOBS } from "./tables.ts";
 
-test("urgent and other reads take turns, each in the order of their requests", (t) => {
+function setUp(t: TestContext) {
   t.after(lowerKnobs(TINY_KNOBS));
   const tables = new Tables();
   const { folder } = tables;
@@ -13,7 +13,11 @@ test("urgent and other reads take turns, each in the order of their requests", (
   tables.save(10);
   const part = folder.snapshots.newest(1)!.files[0]!.parts[0]!;
   const { root } = part.tables.get("texts")!;
-  const reader = new BlockReader(folder.disk, folder.turns, 1);
+  return { folder, part, root, reader: new BlockReader(folder.disk, folder.turns, 1) };
+}
+
+test("urgent and other reads take turns, each in the order of their requests", (t) => {
+  const { folder, part, root, reader } = setUp(t);
   const arrived: string[] = [];
   for (const [index, name] of ["first", "a", "b", "urgent 1", "urgent 2", "urgent 3"].entries()) {
     const waiter = { arrived: () => void arrived.push(name) };
@@ -21,4 +25,16 @@ test("urgent and other reads take turns, each in the order of their requests", (
   }
   folder.turns.run();
   assert.deepEqual(arrived, ["first", "urgent 1", "a", "urgent 2", "b", "urgent 3"]);
+});
+
+test("a failed read is repeated after a pause, unless a checkpoint has replaced its file", (t) => {
+  for (const isReplaced of [false, true]) {
+    const { folder, part, root, reader } = setUp(t);
+    let hasEnded = false;
+    folder.fail("read");
+    reader.request(part, [pointerAt(root, 0)], reader.indexBlocks, { arrived: () => void (hasEnded = true) }, false);
+    if (isReplaced) reader.forget(part);
+    folder.turns.run();
+    assert.equal(hasEnded, isReplaced);
+  }
 });

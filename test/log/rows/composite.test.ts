@@ -108,6 +108,20 @@ class ColdReplica {
     this.#stored.stateReplaced(image.files);
   }
 
+  /** Returns how many of the batches must still wait, after so many reads in a row for an earlier one. */
+  prefetchAhead(batches: readonly Uint8Array[], rounds: number): number {
+    const entries = batches.map((bytes, slot) => ({ kind: "batch", slot, bytes }));
+    for (let round = 0; round < rounds; round++) {
+      this.#stored.prefetchAhead(entries, 0);
+      this.folder.turns.run();
+    }
+    return entries.filter((entry) => {
+      const waits = !this.#stored.prefetch(entry);
+      this.#stored.runStep(() => undefined);
+      return waits;
+    }).length;
+  }
+
   load(): void {
     this.#stored.load();
     this.folder.turns.run();
@@ -353,4 +367,14 @@ test("with spare memory, a busy group notes no changes, until a checkpoint is no
   cold.evict();
   assert.deepEqual([countChanged(), cold.composite.rows!.isWhole], [0, false]);
   cold.compare();
+});
+
+test("the entries in the queue get their index blocks and their rows together, not one entry after the other", () => {
+  const { whole, cold } = createGroup(2);
+  cold.follow();
+  const commands = KEYS.map((key) => keyspace.codecs.command.encode(put(key, key)));
+  for (const command of commands) whole.send(KEYSPACE_MACHINE, command);
+  cold.restart();
+  const batches = commands.map((command) => whole.batchOf([KEYSPACE_MACHINE, command]));
+  assert.equal(cold.prefetchAhead(batches, 3), 0);
 });

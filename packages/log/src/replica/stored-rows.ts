@@ -8,9 +8,11 @@ import type { Snapshot } from "../snapshot/snapshot-chain.ts";
 import type { Applier } from "./applier.ts";
 import type { ReplicaContext } from "./replica-context.ts";
 
-/** The entries behind the next one request their blocks only while the node waits for fewer than this. */
-const AHEAD_BLOCKS_MAX = 256;
-const AHEAD_ENTRIES_MAX = 64;
+/** The entries behind the next one request their blocks only while they wait for fewer than this. */
+const AHEAD_BLOCKS_MAX = 128;
+const AHEAD_ENTRIES_MAX = 128;
+/** Enough for the index block and the block of a key, in two files. A scan goes on when its entry is the next. */
+const AHEAD_ATTEMPTS_MAX = 5;
 /** The background load takes about this much of the files in one tick. */
 const LOADED_BYTES = new Knob("rows.loadedBytes", 256 << 10);
 
@@ -37,7 +39,8 @@ export class StoredRows {
   #files: SnapshotRows | null = null;
   /** The prefetch of the next entry. */
   #prefetch: Reading | null = null;
-  #requestedTo = 0;
+  /** By slot: the prefetches of the entries behind it. One that has ended has no reading. */
+  #ahead: Map<number, { readonly reading: Reading | null; readonly attempts: number }> | null = null;
   #dueTimes: Reading | null = null;
   #loading: Reading | null = null;
 
@@ -74,7 +77,7 @@ export class StoredRows {
   stateReplaced(files: SnapshotRows | null): void {
     this.use(files);
     this.#parts.context.rowStore.removeUnused();
-    this.#prefetch = this.#dueTimes = this.#loading = null;
+    this.#prefetch = this.#ahead = this.#dueTimes = this.#loading = null;
   }
 
   /** Frees the blocks and the descriptors. The files stay, for a last checkpoint. */
@@ -83,20 +86,28 @@ export class StoredRows {
   }
 
   /** Returns whether the rows that a batch will read are at hand (rule 55). If not, the group gets a turn once they are. */
-  prefetch({ bytes }: Entry): boolean {
+  prefetch({ slot, bytes }: Entry): boolean {
     const reading = (this.#prefetch ??= this.createReading(this.#parts.context.wakeForSlot, true));
     this.run(reading, () => this.rows!.prefetch(bytes));
+    this.#ahead?.delete(slot);
     return !reading.isWaiting;
   }
 
   /** Requests the blocks of the entries from `first` on, so that their reads overlap with those of the next one. */
   prefetchAhead(entries: readonly Entry[], first: number): void {
-    const { blocks } = this.#parts.context.rowStore;
+    let pendingCount = 0;
     for (const { kind, slot, bytes } of entries.slice(first, first + AHEAD_ENTRIES_MAX)) {
-      if (!this.isCold || blocks.pendingCount >= AHEAD_BLOCKS_MAX) return;
-      if (kind !== "batch" || slot <= this.#requestedTo) continue;
-      this.#requestedTo = slot;
-      this.run(this.createReading(ignore, true), () => this.rows!.prefetch(bytes));
+      if (!this.isCold || pendingCount >= AHEAD_BLOCKS_MAX) return;
+      const last = this.#ahead?.get(slot);
+      if (kind !== "batch" || last?.reading === null) continue;
+      const reading = last?.reading ?? this.createReading(ignore, true);
+      if (!reading.isWaiting) {
+        this.run(reading, () => this.rows!.prefetch(bytes));
+        const attempts = (last?.attempts ?? 0) + 1;
+        const goesOn = reading.pendingCount > 0 && attempts < AHEAD_ATTEMPTS_MAX;
+        (this.#ahead ??= new Map()).set(slot, { reading: goesOn ? reading : null, attempts });
+      }
+      pendingCount += reading.pendingCount;
     }
   }
 
@@ -135,7 +146,9 @@ export class StoredRows {
     if (table === undefined || reading.isWaiting) return;
     this.run(reading, () => table.prefetch(() => table.loadMore(LOADED_BYTES.value / 128, LOADED_BYTES.value)));
     if (!reading.isWaiting) this.#loading = null;
-    if (!this.isCold) this.forgetBlocks();
+    if (this.isCold) return;
+    this.#ahead = null;
+    this.forgetBlocks();
   }
 
   /**

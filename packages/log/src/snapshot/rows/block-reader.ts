@@ -43,6 +43,8 @@ export class BlockReader {
   /** The id of a block is that of its part plus its position. */
   readonly #ids = new WeakMap<Part, number>();
   #nextId = 0;
+  /** The parts that nobody has requested since `forget`. Their files may be gone, which no retry can mend. */
+  readonly #forgotten = new WeakSet<Part>();
   readonly #waiters = new Map<number, BlockWaiter[]>();
   /** Loads for new work, and for work that has begun. They take turns, so that neither starves. */
   #queues: [usual: Load[], urgent: Load[]] = [[], []];
@@ -61,11 +63,6 @@ export class BlockReader {
 
   get bytes(): number {
     return this.indexBlocks.bytes + this.rowBlocks.bytes;
-  }
-
-  /** The number of blocks that are requested and have not arrived. */
-  get pendingCount(): number {
-    return this.#waiters.size;
   }
 
   /** @param dataBytesMax - the budget for rows and blocks together. */
@@ -97,6 +94,7 @@ export class BlockReader {
     isUrgent: boolean,
   ): void {
     const partId = this.idOf(part);
+    this.#forgotten.delete(part);
     let isNew = false;
     for (const { position } of pointers) {
       const waiters = this.#waiters.get(partId + position);
@@ -121,6 +119,7 @@ export class BlockReader {
   forget(part: Part): void {
     const id = this.#ids.get(part);
     if (id === undefined) return;
+    this.#forgotten.add(part);
     this.#files.close(part);
     for (const cache of [this.indexBlocks, this.rowBlocks]) cache.drop(id, id + part.bytes);
   }
@@ -161,7 +160,8 @@ export class BlockReader {
 
   #finish(load: Load, blocks: readonly Block[] | QuorateError): void {
     const { part, pointers, cache } = load;
-    const pauseMs = blocks instanceof QuorateError ? RETRY_MS[load.failures++] : undefined;
+    const mayRetry = blocks instanceof QuorateError && !this.#forgotten.has(part);
+    const pauseMs = mayRetry ? RETRY_MS[load.failures++] : undefined;
     if (pauseMs !== undefined) return void this.#clock.after(pauseMs, () => this.#enqueue(load, true));
     for (const [index, { position }] of pointers.entries()) {
       const id = this.idOf(part) + position;

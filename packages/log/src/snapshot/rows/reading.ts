@@ -40,6 +40,10 @@ export class Reading implements BlockWaiter {
     return this.#pending.size > 0;
   }
 
+  get pendingCount(): number {
+    return this.#pending.size;
+  }
+
   /** Whether an earlier attempt has got blocks. */
   get hasBegun(): boolean {
     return (this.#heldBefore?.size ?? 0) > 0;

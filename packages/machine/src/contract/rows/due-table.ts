@@ -83,6 +83,7 @@ export class DueTable {
 
   /** Loads what `readDue` and the next `dueMs` need, and calls `prefetchKey` with the keys that are due. */
   prefetch(nowMs: number, max: number, prefetchKey: (key: string) => void, isSkipped?: (key: string) => boolean): void {
+    if (this.rows.isWhole && this.#due.size === 0) return;
     this.rows.prefetch(() => {
       let [due, spare] = [0, 0];
       for (const [atMs, key] of this.list(isSkipped)) {
