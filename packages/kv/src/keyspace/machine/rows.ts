@@ -42,7 +42,12 @@ export function describeRows({ store, limits, shardable, reservedKeys }: Keyspac
         (bytes, read) => bytes + (typeof read === "string" ? rows.meanRowBytes : rows.weigh(read.bounds, read.keysMax)),
         0,
       ),
-    estimate: (span, keysMax, bytesMax) => shardable.measure(span, keysMax, bytesMax),
+    estimate(span, keysMax, bytesMax) {
+      const keyBytes = store.bytes / Math.max(1, store.size);
+      const first = rows.divide(span, Math.min(keysMax, bytesMax / Math.max(1, keyBytes)));
+      if (first === null) return shardable.measure(span, keysMax, bytesMax);
+      return { keys: first.rows, bytes: first.rows * keyBytes, end: first.end };
+    },
     estimatedKeysMax: () => rows.pageRowsMax,
   };
 }

@@ -20,6 +20,8 @@ import type { Reading } from "./reading.ts";
 
 /** A read that blocks the process is repeated at once, because it cannot pause. */
 const ATTEMPTS_NOW = 3;
+/** A span with fewer is read, because the first stretch of each part may lie outside of it almost entirely. */
+const GUESSED_STRETCHES_MIN = 2;
 
 type Span = Parameters<RowFiles["scan"]>[1];
 
@@ -117,6 +119,25 @@ export class SnapshotRows implements RowFiles, BlockSource {
       if (first < last) bytes += stretchFromAt(root, last) - stretchFromAt(root, first);
     }
     return bytes;
+  }
+
+  /** Each stretch counts at its last key. */
+  divide(table: string, { from, end }: Span, bytesMax: number): ReturnType<RowFiles["divide"]> {
+    const stretches: (readonly [lastKey: Uint8Array, bytes: number])[] = [];
+    let storedBytes = 0;
+    for (const { root, rowBytes } of this.#parts.flatMap(({ tables }) => tables.get(table) ?? [])) {
+      const endAt = end === "" ? root.count : root.findFrom(encodeRowKey(end));
+      for (let at = root.findFrom(encodeRowKey(`${from}\0`)); at < endAt; at++)
+        stretches.push([root.keyAt(at), pointerAt(root, at).position - stretchFromAt(root, at)]);
+      storedBytes += rowBytes;
+    }
+    if (stretches.length <= this.#parts.length + GUESSED_STRETCHES_MIN) return null;
+    // Newer parts have replaced some rows.
+    const liveShare = this.totalsOf(table).bytes / storedBytes;
+    stretches.sort(([one], [other]) => compareBytes(one, other));
+    let bytes = 0;
+    const last = stretches.find(([, own]) => (bytes += liveShare * own) >= bytesMax) ?? stretches.at(-1)!;
+    return { end: decodeRowKey(last[0]), bytes };
   }
 
   prefetch(read: () => unknown): void {

@@ -192,6 +192,12 @@ export class RowTable {
     return this.isWhole ? 0 : Math.min(this.#files!.weigh(this.name, span), rowsMax * this.meanRowBytes);
   }
 
+  /** Guesses where the first `rowsMax` rows of `span` end. Returns null if they should be counted instead. */
+  divide(span: Span, rowsMax: number): { readonly end: string; readonly rows: number } | null {
+    const first = this.isWhole ? null : this.#files!.divide(this.name, span, rowsMax * this.meanRowBytes);
+    return first && { end: first.end, rows: Math.ceil(first.bytes / this.meanRowBytes) };
+  }
+
   // ── for the log ──
 
   /** Gives a table the files of its present rows. Unless it `isWhole`, it was just restored without them. */

@@ -33,6 +33,11 @@ export interface RowFiles {
   scanAside(table: string): Iterable<Row>;
   /** Returns the size of the rows in `span`, rounded down. Reads nothing. */
   weigh(table: string, span: Span): number;
+  /**
+   * Returns where the first `bytesMax` of the rows in `span` end, or a little more, and their rough size. Reads nothing.
+   * Null if `span` has too few rows for a guess.
+   */
+  divide(table: string, span: Span, bytesMax: number): { readonly end: string; readonly bytes: number } | null;
   /** Lets `read` request its missing blocks. Does nothing in a step, which cannot wait for them. */
   prefetch(read: () => unknown): void;
   /** Returns false if `read` has stopped at a missing block. */
