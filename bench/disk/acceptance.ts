@@ -27,6 +27,8 @@ const LIMITS = { memoryBytesMax: 256 * MEBI, logBytesMax: 256 * MEBI, splitBytes
 /** 512 MiB, and the stacks of the 16 threads of the pool, which `ulimit -d` counts although they are never used. */
 const CAP_KIB = (512 + 16 * 8) * 1_024;
 const KEY_BYTES = 9;
+/** A room counts as less than so many times its key and state. */
+const ROOM_SIZE_FACTOR = 1.4;
 const CALLERS = 256;
 /** So many reads reach every group. */
 const FIRST_READS = 1_000;
@@ -61,7 +63,10 @@ async function* measureSubject(name: string, options: DiskOptions): AsyncGenerat
       yield [`data that fits, ${what} / earlier release`, own[what] / earlier[what], 1.1];
   }
   if (options.dataBytes === 0) return;
-  await using run = await Run.start(name, { ...options, checkout: THIS_CHECKOUT, limits: LIMITS, cap: CAP_KIB });
+  // Rooms are spread by hash, so each split moves half of a group. No split keeps up with their import.
+  const groups = name === "rooms" ? Math.ceil((ROOM_SIZE_FACTOR * options.dataBytes) / LIMITS.splitBytes) : undefined;
+  const capped = { checkout: THIS_CHECKOUT, limits: LIMITS, groups, cap: CAP_KIB };
+  await using run = await Run.start(name, { ...options, ...capped });
   const { cluster, subject } = run;
   await run.fill(Math.ceil(options.dataBytes / (KEY_BYTES + subject.valueBytes)));
   yield ["CPU µs per key of the fill", cluster.cpuMicros / run.keys];
