@@ -106,7 +106,9 @@ async function* measureCosts(run: Run, { seconds }: DiskOptions): AsyncGenerator
     ["99 % of calls to 1 % of the keys", mixed, hotKey, 1.5],
   ] as const;
   for (const [what, call, chooseKey, goal] of calls) {
+    await run.readEach(1_000);
     const fitting = await run.measureCpu(() => call(run.anyKey(1_000)), seconds);
+    if (chooseKey === hotKey) await run.readEach(100);
     const cost = await run.measureCpu(() => call(chooseKey()), seconds);
     yield [`CPU µs per call, ${what}`, cost];
     yield ["the same / data that fits", cost / fitting, goal];
@@ -196,6 +198,15 @@ class Run implements AsyncDisposable {
       while (this.keys < keys) await fill((this.keys += filledAtOnce) - filledAtOnce);
     };
     await Promise.all(Array.from({ length: Math.ceil(2_048 / filledAtOnce) }, repeat));
+  }
+
+  /** Brings every so many keys into memory. Random calls would take minutes to reach them all. */
+  async readEach(stride: number): Promise<void> {
+    let next = 0;
+    const repeat = async (): Promise<void> => {
+      while (next < this.keys) await this.subject.get((next += stride) - stride);
+    };
+    await Promise.all(Array.from({ length: CALLERS }, repeat));
   }
 
   /** Returns the seconds until no range moves any more. Moves would count as the CPU time of calls. */
