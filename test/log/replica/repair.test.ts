@@ -35,7 +35,7 @@ function stepsDown({ voters = [1, 2, 3], isTracked = true, report = null as obje
   } as never);
   repair.diverge({ kind: "minority", machine: "words", slotFrom: 1, slotTo: 5 }, 0);
   repair.turn(0);
-  const progress = { kind: "progress", appliedTo: 9, agreedTo: 5, divergedAt: 0, ...report };
+  const progress = { kind: "progress", appliedTo: 9, agreedTo: 5, divergedAt: 0, rulings: [], ...report };
   if (report !== null) repair.receive({ node: 2, incarnation: 7 } as never, progress as never);
   repair.turn(afterMs);
   assert.deepEqual([repair.halt?.code, repair.mayCampaign(afterMs)], ["DIVERGED", !hasSteppedDown]);
@@ -161,7 +161,14 @@ function start({
     return calls.take(prefix);
   };
   const hear = (node: number, fields = {}): void =>
-    repair.receive(senderOf(node), { kind: "progress", appliedTo: 6, agreedTo: 0, divergedAt: 0, ...fields } as never);
+    repair.receive(senderOf(node), {
+      kind: "progress",
+      appliedTo: 6,
+      agreedTo: 0,
+      divergedAt: 0,
+      rulings: [],
+      ...fields,
+    } as never);
   const diverge = (): void => repair.diverge({ kind: "minority", machine: "words", slotFrom: 4, slotTo: 5 }, 0);
   return { repair, parts, world, calls, turn, hear, diverge };
 }
@@ -388,6 +395,21 @@ test("a removed replica stays for ten seconds if it is stuck at an entry for whi
     [{ atMs: 10_000 }, true],
     [{ isMember: false }, true],
     [{ obstacle: null }, true],
+  ]);
+});
+
+test("a removed replica stays while a peer asks that is stuck at a step which this one has completed", () => {
+  const mayLeave = ({ atMs = 2_999, ...report }): boolean => {
+    const { repair, hear } = start({ obstacle: null });
+    hear(2, { appliedTo: 4, ...report });
+    return repair.mayLeave(atMs);
+  };
+  assertCases(mayLeave, [
+    [{}, true],
+    [{ failedIndex: 1 }, false],
+    [{ rulings: [{ slot: 5 }] }, false],
+    [{ failedIndex: 1, atMs: 3_000 }, true],
+    [{ failedIndex: 1, appliedTo: 5 }, true],
   ]);
 });
 

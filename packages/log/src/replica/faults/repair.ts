@@ -93,6 +93,8 @@ export class Repair {
   #search: DifferenceSearch | null = null;
   /** Why rows of the state cannot be read; null if they can. */
   #damage: QuorateError | null = null;
+  /** The last report of a peer at which a step has failed. */
+  #stuckPeer: { readonly appliedTo: number; readonly heardMs: number } | null = null;
   #lastSkipSlot = 0;
   #isRebuilding = false;
   #rebuildAtMs = 0;
@@ -125,6 +127,10 @@ export class Repair {
 
   /** Whether a replica that was removed from its group may delete its data. */
   mayLeave(nowMs: number): boolean {
+    const stuck = this.#stuckPeer;
+    // It may be the only replica that has completed the step.
+    if (stuck !== null && stuck.appliedTo < this.#parts.applier.appliedTo && nowMs - stuck.heardMs < HEARD_MS_MAX)
+      return false;
     const isMember = this.#parts.queue.next !== undefined && this.#parts.queue.isMemberAt(this.#parts.queue.next);
     return this.#wait === null || !isMember || nowMs - this.#wait.sinceMs >= LEAVE_WAIT_MS;
   }
@@ -277,6 +283,8 @@ export class Repair {
     const nowMs = context.clock.nowMs();
     if (progress.wantsAnswer) this.#sendProgress([from.node], false);
     queue.confirm(progress.ranFrom, progress.appliedTo);
+    if (progress.failedIndex > 0 || progress.rulings.some(({ slot }) => slot === progress.appliedTo + 1))
+      this.#stuckPeer = { appliedTo: progress.appliedTo, heardMs: nowMs };
     this.#wait?.peers.set(from.node, { from, progress, heardMs: nowMs });
     // The peer needs a snapshot of a later slot than its own, and of a state that a majority has.
     const lacksSnapshot = progress.appliedTo >= applier.appliedTo || progress.divergedAt > audits.agreedTo;
