@@ -119,7 +119,7 @@ export class RangeController {
     const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}` };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
-    if (by === "tail") history.noteTailSplit(from, view.groups, clock.nowMs());
+    if (by === "tail") history.noteTailSplit(from, clock.nowMs());
   }
 
   /** Only the leader of its target runs a move. Without one, it would prevent all other moves. */

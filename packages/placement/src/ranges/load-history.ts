@@ -2,9 +2,6 @@ import type { RangeLimits } from "./limits.ts";
 import type { PlannedGroup, PlannedNode } from "./plan-ranges.ts";
 import { bytesOf, type GroupRanges, type RangeReport } from "./report.ts";
 
-/** See `noteTailSplit`. */
-const FILLED_FACTOR_MAX = 4;
-
 /** A counter at the last round, its rate until then, and since when a condition has held. */
 interface Trend {
   readonly source: number;
@@ -38,16 +35,11 @@ export class LoadHistory {
   }
 
   /**
-   * The groups that an import has filled rest until it ends, unless they are far too large. Only one move runs at a
-   * time, so their splits would delay that of the next tail.
+   * The groups that an import has filled rest until it ends. Only one move runs at a time, so their splits would delay
+   * that of the next tail, and leave an even larger group.
    */
-  noteTailSplit(source: number, groups: readonly GroupRanges[], nowMs: number): void {
-    const filled = groups.filter(
-      (report) =>
-        (report.group === source || (this.#filled.has(report.group) && this.#isResting(report.group, nowMs))) &&
-        bytesOf(report) <= FILLED_FACTOR_MAX * this.#limits.splitBytes,
-    );
-    this.#filled = new Set(filled.map(({ group }) => group));
+  noteTailSplit(source: number, nowMs: number): void {
+    this.#filled = new Set([source, ...[...this.#filled].filter((group) => this.#isResting(group, nowMs))]);
     for (const group of this.#filled) this.rest(group, nowMs);
   }
 
