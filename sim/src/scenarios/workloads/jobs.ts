@@ -82,8 +82,11 @@ class Jobs implements Workload {
     // A claim that ends with its session has no backoff, so only a calm cluster shows it.
     const { startsMs } = await this.#add(client, 0, Infinity, PATIENT);
     await this.#drain(client);
-    const [first = NaN, second = NaN, third = NaN] = startsMs.values();
-    if (!(second - first >= DRIFT * WORK.retryMs && third - second >= 2 * DRIFT * WORK.retryMs))
+    // Between distant sites, a claim may still expire before its reply. That attempt does not start.
+    const pausesMs = [1, 2]
+      .filter((number) => startsMs.has(number) && startsMs.has(number + 1))
+      .map((number) => (startsMs.get(number + 1)! - startsMs.get(number)!) / number);
+    if (pausesMs.length === 0 || pausesMs.some((ms) => ms < DRIFT * WORK.retryMs))
       run.fail("Q6", `a job that always fails starts at ${[...startsMs.values()].join(", ")} ms`);
     for (const job of this.#jobs) Object.assign(job, { failures: 0, startsMs: new Map() });
     if ((await jobQueue(client, QUEUE).retryFailed(PATIENT)) > 1) run.hit("failed job put back");
