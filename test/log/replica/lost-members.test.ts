@@ -46,7 +46,13 @@ function start() {
       queue.run(world.nowMs);
       repair.turn(world.nowMs);
       // Node 5 has its state from a snapshot, so it confirms nothing.
-      const progress = { kind: "progress", appliedTo: peerAppliedTo, ranFrom: peerAppliedTo, divergedAt: 0 };
+      const progress = {
+        kind: "progress",
+        rulings: [],
+        appliedTo: peerAppliedTo,
+        ranFrom: peerAppliedTo,
+        divergedAt: 0,
+      };
       if (peerAppliedTo !== null) repair.receive({ node: 5, incarnation: 7 } as never, progress as never);
     }
     return applier.appliedTo;
