@@ -17,7 +17,7 @@ function exporting(all: Uint8Array, pieceBytes = Infinity) {
 
 /** Moves the keys from "b" to "z" from group 2 to group 3. The first slice ends at "k". */
 async function move(on: object = {}, { endsSessions = false, standby = "", ...answers } = {}) {
-  const { isResolved = true, verdict = null } = answers as never;
+  const { isResolved = true, verdict = null, findPart } = answers as never;
   const [clock, cluster] = [new TestClock(), fakeCluster()];
   cluster.on = {
     measure: { keys: 4, bytes: 5_000, end: "k" },
@@ -39,7 +39,7 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
         ? null
         : { check: { isStored: async () => standby === "in sync" }, releases: { releaseSlice: note("release", null) } },
   };
-  const request = { machine: "m", span: { from: "b", end: "z" }, from: 2, to: 3 };
+  const request = { machine: "m", span: { from: "b", end: "z" }, from: 2, to: 3, findPart };
   const slice = new SliceMove(context as never, request as never);
   let result = await clock.finish(slice.attempt());
   while (result.kind === "conflict") result = await clock.finish(slice.attempt());
@@ -88,6 +88,14 @@ test("a conflict is retried up to 40 times, with a claim from the third try on",
 test("a late attempt is retried twice, each time with twice the patience", async () => {
   const { outcome, all } = await move({ import: aborting("late") });
   assert.deepEqual([outcome, all("import").map(({ attempt }) => attempt.patienceMs)], ["late", [2_005, 4_010, 8_020]]);
+});
+
+test("each attempt asks anew which part of the span it should move", async () => {
+  const starts = ["d", "g"];
+  const findPart = async () => ({ from: starts.shift(), end: "z" });
+  const { result, all } = await move({ "reserve-slice": inTurn(aborting("late"), RESERVED) }, { findPart });
+  const reserved = all("reserve-slice").map(({ slice }) => slice.span.from);
+  assert.deepEqual([reserved, result["span"]], [["d", "g"], { from: "g", end: "k" }]);
 });
 
 test("other aborts are not retried", async () => {

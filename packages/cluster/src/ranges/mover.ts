@@ -149,18 +149,18 @@ export class Mover {
     if (place === undefined) return null;
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
-    const owned = intersect(place.span, rest);
-    const span = move.why.endsWith(TAIL_WORDS) ? await this.#findLastKeys(move.from, machine, owned) : owned;
+    const span = intersect(place.span, rest);
+    const findPart = move.why.endsWith(TAIL_WORDS) ? () => this.#findLastKeys(move.from, machine, span) : undefined;
     const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
     const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
     // The source may have no replica on this node.
     pace.noteLoad({ onNode, atSource: place.revision, bytes });
     const bytesMax = move.bytes === 0 && machine === KEYSPACE_MACHINE ? pace.reduce(TAIL_BYTES_MAX) : pace.sliceBytes;
-    const request = { machine, span, from: move.from, to: move.to, bytesMax, misses: pace.misses };
+    const request = { machine, span, from: move.from, to: move.to, bytesMax, misses: pace.misses, findPart };
     return { span, move: prepareSlice(request), beganMs };
   }
 
-  /** What was appended since a tail was ordered stays behind. An import may write faster than any slice can follow. */
+  /** What was appended before an attempt stays behind. An import may write faster than any slice can follow. */
   async #findLastKeys(group: number, machine: string, span: Span): Promise<Span> {
     const query = { kind: "segments", machine, spans: [span], bytesEach: SLICE_BYTES, keysMax: TAIL_KEYS_MAX } as const;
     const { segments } = await this.#context.calls.ask(group, query);

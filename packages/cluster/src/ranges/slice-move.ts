@@ -35,6 +35,8 @@ export interface MoveRequest extends MachineSpan {
   readonly bytesMax?: number;
   /** The earlier attempts that have run out of time. Each doubles the patience. */
   readonly misses?: number;
+  /** Returns the part of the span with whose start the next attempt begins. The default is all of it. */
+  readonly findPart?: (() => Promise<Span>) | undefined;
 }
 
 export type MoveResult =
@@ -93,7 +95,8 @@ export class SliceMove {
 
   async #try(claimant: Claimant | null): Promise<MoveResult> {
     const { calls, createId, endsSessions, standby } = this.#context;
-    const { machine, span, from, to } = this.#request;
+    const { machine, from, to, findPart } = this.#request;
+    const span = findPart === undefined ? this.#request.span : await findPart();
     const bytesMax = Math.min(this.#request.bytesMax ?? SLICE_BYTES, SLICE_BYTES_MAX.value);
     const [report, { readAt: beganAt }] = await Promise.all([
       calls.ask(from, { kind: "measure", machine, span, keysMax: Math.ceil(bytesMax / KEY_BYTES_MIN), bytesMax }),
