@@ -1,7 +1,7 @@
-import { concatenate, plainBytes, QuorateError } from "@quorate/base";
+import { concatenate, type QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import { logCorrupt } from "../errors.ts";
-import type { ReadFile, Reads } from "./file-reads.ts";
+import { type ReadFile, type Reads, runReads } from "./file-reads.ts";
 import { ChunkEncoder } from "./image-chunks.ts";
 import { countRowChunkBytes, readWhole } from "./read-snapshot.ts";
 import type { Snapshot } from "./snapshot-chain.ts";
@@ -15,10 +15,9 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 export class BackupReader {
   readonly bytesTotal: number;
   readonly #snapshot: Snapshot;
-  readonly #readFile: ReadFile;
-  readonly #reads: Reads<void>;
-  /** What the last read of a file has returned. */
-  #readBytes = NO_BYTES;
+  /** Lets the conversion go on until it needs another read, ends or fails. Then it calls `#onPause`. */
+  #proceed: () => void;
+  #onPause: (error: QuorateError | null) => void = () => undefined;
   /** The bytes from `#from` to `#end`. A client may ask for the last part again. */
   #pieces: Uint8Array[] = [];
   #from = 0;
@@ -29,8 +28,11 @@ export class BackupReader {
     const newest = snapshot.files[0]!.parts[0]!;
     this.bytesTotal = newest.imageEnd + countRowChunkBytes(newest);
     this.#snapshot = snapshot;
-    this.#readFile = readFile;
-    this.#reads = this.#convert(cluster);
+    const pause: ReadFile = (read, done) => {
+      this.#proceed = () => readFile(read, done);
+      this.#onPause(null);
+    };
+    this.#proceed = () => runReads(this.#convert(cluster), pause, (error) => this.#onPause(error));
   }
 
   /** Whether `read` can go on at `position`. A new reader must read all bytes before it. */
@@ -41,34 +43,16 @@ export class BackupReader {
   /** `done` may run at once. After an error, the reader is of no use. */
   read(position: number, bytesMax: number, done: Done<Uint8Array>): void {
     const end = Math.min(this.bytesTotal, position + bytesMax);
-    const finish = (error: QuorateError | null): void => {
+    this.#onPause = (error) => {
+      this.#dropBefore(position);
+      if (error === null && this.#end < end) return this.#proceed();
       this.#snapshot.readers--;
       this.#state = error === null ? "idle" : "failed";
       done(error, error === null ? this.#slice(position, end) : NO_BYTES);
     };
-    const resume = (): void => {
-      this.#dropBefore(position);
-      if (this.#end >= end) return finish(null);
-      this.#step((error) => (error === null ? resume() : finish(error)));
-    };
     this.#snapshot.readers++;
     this.#state = "reading";
-    resume();
-  }
-
-  #step(done: (error: QuorateError | null) => void): void {
-    let step: ReturnType<Reads<void>["next"]>;
-    try {
-      step = this.#reads.next(this.#readBytes);
-    } catch (thrown) {
-      if (thrown instanceof QuorateError) return done(thrown);
-      throw thrown;
-    }
-    if (step.done === true) return done(null);
-    this.#readFile(step.value, (error, bytes) => {
-      if (error === null) this.#readBytes = plainBytes(bytes);
-      done(error);
-    });
+    this.#onPause(null);
   }
 
   *#convert(cluster: string): Reads<void> {
