@@ -37,6 +37,7 @@ const FITTING_PUT_SECONDS = 30;
 const DROP_CACHE_MS = 5_000;
 /** Longer than a round of the controller. */
 const CALM_MS = 12_000;
+const SPLITS_MS_MAX = 30 * 60_000;
 
 type Row = readonly [what: string, value: number, goal?: number];
 type Call = () => Promise<unknown>;
@@ -216,6 +217,7 @@ class Run implements AsyncDisposable {
     for (; performance.now() - movedMs < CALM_MS; await pause(500)) {
       const { ranges } = await this.quorate.machine(catalogMachine).read(null);
       if ((ranges?.moves.length ?? 0) > 0) movedMs = performance.now();
+      if (movedMs - startedMs > SPLITS_MS_MAX) throw new Error("the splits do not end");
     }
     return (movedMs - startedMs) / 1_000;
   }
