@@ -32,6 +32,12 @@ export interface RevisionRecord {
  */
 const CHUNK_CHANGES_MAX = new Knob("history.chunkChangesMax", 256);
 const CHUNK_BYTES_MAX = 1 << 20;
+/**
+ * A history of so few chunks replaces the first one by a copy, once half of it and at least so many changes are
+ * dropped. Otherwise the short histories of many groups would take many times what they count.
+ */
+const SHORT_CHUNKS_MAX = 2;
+const FREED_CHANGES_MIN = 8;
 
 /**
  * Consecutive changes, as parallel arrays instead of one object per change. Changes are only
@@ -49,6 +55,24 @@ class Chunk {
 
   get isFull(): boolean {
     return this.states.length === CHUNK_CHANGES_MAX.value || this.bytes >= CHUNK_BYTES_MAX;
+  }
+
+  add(state: KeyState, previous: KeyState | null, cause: ChangeCause, logTimeMs: number): void {
+    const size = countBytes(state);
+    this.logTimesMs[this.states.length] = logTimeMs;
+    this.states.push(state);
+    this.previousStates.push(previous);
+    this.causes.push(cause);
+    this.sizes.push(size);
+    this.replacedSizes.push(previous === null ? 0 : previous.value.length);
+    this.bytes += size;
+  }
+
+  copyFrom(first: number): Chunk {
+    const copy = new Chunk();
+    for (let index = first; index < this.states.length; index++)
+      copy.add(this.states[index]!, this.previousStates[index] ?? null, this.causes[index]!, this.logTimesMs[index]!);
+    return copy;
   }
 
   change(index: number): Change {
@@ -99,17 +123,10 @@ export class Changes {
       chunk = new Chunk();
       this.#chunks.push(chunk);
     }
-    chunk.logTimesMs[chunk.states.length] = logTimeMs;
-    chunk.states.push(state);
-    chunk.previousStates.push(state.before);
-    chunk.causes.push(cause);
-    const size = countBytes(state);
-    const replacedSize = state.before === null ? 0 : state.before.value.length;
-    chunk.sizes.push(size);
-    chunk.replacedSizes.push(replacedSize);
-    chunk.bytes += size;
-    this.bytes += size;
-    this.replacedBytes += replacedSize;
+    const index = chunk.states.length;
+    chunk.add(state, state.before, cause, logTimeMs);
+    this.bytes += chunk.sizes[index]!;
+    this.replacedBytes += chunk.replacedSizes[index]!;
     if (state.modRevision === this.#lastRevision) return;
     this.#lastRevision = state.modRevision;
     this.#revisions += 1;
@@ -138,6 +155,12 @@ export class Changes {
     this.#dropped += 1;
     if (this.#dropped === chunk.states.length) {
       this.#chunks.shift();
+      this.#dropped = 0;
+    } else if (
+      this.#chunks.length <= SHORT_CHUNKS_MAX &&
+      this.#dropped >= Math.max(FREED_CHANGES_MIN, chunk.states.length / 2)
+    ) {
+      this.#chunks[0] = chunk.copyFrom(this.#dropped);
       this.#dropped = 0;
     }
     const { oldestRevision } = this;
