@@ -9,10 +9,12 @@ const FORMAT = 1;
 /** Reused, because most lists are far smaller than a new writer. */
 const smallWriter = new ByteWriter();
 const SMALL_BYTES_MAX = 2048;
+/** More than the numbers of a usual key take. A writer that had to grow would take several times a large export. */
+const NUMBERS_BYTES = 48;
 
 export function encodeStates(states: readonly KeyState[], logTimeMs: number): Uint8Array {
   const bytes = states.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-  const writer = bytes <= SMALL_BYTES_MAX ? smallWriter : new ByteWriter();
+  const writer = bytes <= SMALL_BYTES_MAX ? smallWriter : new ByteWriter(bytes + NUMBERS_BYTES * (states.length + 1));
   writer.clear();
   writer.writeInteger(FORMAT);
   writer.writeFloat(logTimeMs);
