@@ -49,7 +49,7 @@ export class CappedCluster implements AsyncDisposable {
 
   /** @param how - `stop` lets the nodes save their changes. */
   async end(how: "stop" | "kill"): Promise<void> {
-    const running = this.#children.splice(0).filter((child) => child.exitCode === null && child.signalCode === null);
+    const running = this.#children.splice(0).filter(isRunning);
     const exits = running.map((child) => once(child, "exit"));
     for (const child of running) {
       if (how === "stop") child.send("stop");
@@ -94,6 +94,8 @@ export class CappedCluster implements AsyncDisposable {
   }
 
   #sum(valueOf: (pid: number) => number): number {
+    const ended = this.#children.findIndex((child) => !isRunning(child));
+    if (ended >= 0) throw new Error(`node ${ended + 1} has ended by itself`);
     return this.#children.reduce((sum, { pid }) => sum + valueOf(pid!), 0);
   }
 
@@ -112,6 +114,10 @@ export class CappedCluster implements AsyncDisposable {
       env: { ...process.env, [STOPPED_BY_PARENT_VARIABLE]: "1" },
     });
   }
+}
+
+function isRunning({ exitCode, signalCode }: ChildProcess): boolean {
+  return exitCode === null && signalCode === null;
 }
 
 function nextMessage(child: ChildProcess, kind: string): Promise<Readonly<Record<string, unknown>>> {
