@@ -18,5 +18,6 @@ export { KEYSPACE_MACHINE, parseRoutingKey, prefixSpan, TENANT_LENGTH_MAX, tenan
 export type * from "./keyspace/client/keyspace.ts";
 export { scanWithLogTime } from "./keyspace/client/export.ts";
 export { type GroupStream, GroupStreams } from "./keyspace/client/group-streams.ts";
+export { findLastKeys } from "./keyspace/client/last-keys.ts";
 export { refusalError } from "./keyspace/client/scope.ts";
 export { NAMES_TOPIC, namesCodecs, type NamesPage, type NamesRequest } from "./keyspace/names.ts";

@@ -8,6 +8,7 @@ import { readMetaTable } from "../../../packages/cluster/src/ranges/meta-table.t
 import { TAIL_WORDS } from "../../../packages/cluster/src/ranges/mover.ts";
 import { SLICE_BYTES } from "../../../packages/cluster/src/ranges/slice-move.ts";
 import { changeRanges } from "../../../packages/cluster/src/runtime/group-calls.ts";
+import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
 import { collect, counter, COUNTERS, names, ORDERS, startRanges } from "./range-cluster.ts";
 
 const FAST = { rangeRoundMs: 300, mergeAfterMs: 500, mergeCommandsPerSecond: 1_000 };
@@ -150,18 +151,30 @@ test("an import that is faster than the rounds fills one group after the other, 
   assert.equal((await quorate.keyspace("orders").count({ prefix: "" })).count, keys.length);
 });
 
-test("the keys that are appended after a tail was ordered stay behind, except for the last ones", async (t) => {
-  const { cluster, quorate, operator, rangesIn, eventually } = await startRanges(t, { machines: [], groups: 2 });
-  await Promise.all(names(100).map((key) => quorate.keyspace("orders").put(key, "x".repeat(20_000))));
-  const from = (await rangesIn(ORDERS))[0]!.group;
-  const order = { from, to: 5 - from, spans: [ORDERS], bytes: 0, why: `group ${from} is ${TAIL_WORDS}` };
-  const plannedAt = rangesOf((await operator.read()).catalog).changedAt;
-  await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, { timeoutMs: 5_000 });
-  await eventually(async () => rangesOf((await operator.read()).catalog).moves.length === 0);
-  const [kept, tail] = await rangesIn(ORDERS);
-  assert.deepEqual([kept!.group, tail!.group, kept!.keys + tail!.keys], [order.from, order.to, 100]);
-  assert.ok(cluster.nodes.every((node) => node.assembled.ranges.counts.bytes <= SLICE_BYTES));
-});
+for (const [where, dataBytesMax] of [
+  ["in memory", Infinity],
+  ["on disk", 100_000],
+] as const) {
+  test(`the keys that are appended after a tail was ordered stay behind, except for the last ones: ${where}`, async (t) => {
+    const hostLimits = { ...hostLimitsOf({ checkpointBytes: 1 << 20 }), dataBytesMax: () => dataBytesMax };
+    const { cluster, quorate, operator, rangesIn, eventually } = await startRanges(t, {
+      machines: [],
+      groups: 2,
+      hostLimits,
+    });
+    await Promise.all(names(400).map((key) => quorate.keyspace("orders").put(key, "x".repeat(20_000))));
+    const from = (await rangesIn(ORDERS))[0]!.group;
+    const order = { from, to: 5 - from, spans: [ORDERS], bytes: 0, why: `group ${from} is ${TAIL_WORDS}` };
+    const plannedAt = rangesOf((await operator.read()).catalog).changedAt;
+    await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, { timeoutMs: 5_000 });
+    await eventually(async () => rangesOf((await operator.read()).catalog).moves.length === 0);
+    const [kept, tail] = await rangesIn(ORDERS);
+    const { count } = await quorate.keyspace("orders").count({ prefix: "" });
+    assert.deepEqual([kept!.group, tail!.group, count], [order.from, order.to, 400]);
+    const moved = cluster.nodes.reduce((sum, node) => sum + node.assembled.ranges.counts.bytes, 0);
+    assert.ok(moved < 1.1 * SLICE_BYTES, `${moved} bytes have moved`);
+  });
+}
 
 test("a large group does not give away one tail after the other of a small, busy tenant", async (t) => {
   const rangeLimits = { rangeRoundMs: 300, splitBytes: 540_000, mergeCommandsPerSecond: 10 };

@@ -7,6 +7,8 @@ import {
   type RangeMove,
   runnableMoves,
 } from "@quorate/catalog";
+import { routerOf } from "@quorate/client";
+import { findLastKeys } from "@quorate/kv";
 import type { MoveProgress, RangeLimits } from "@quorate/placement";
 import { intersect, KEYSPACE_MACHINE, META_KEYS, overlaps, RANGES_MAX, type Span } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -55,7 +57,6 @@ const PAUSED_MS = 1_000;
 const PAUSED = "it waits for the standby site. See: quorate site status";
 /** A span that was ordered as empty has only keys that are being appended. Small slices would never overtake them. */
 const TAIL_BYTES_MAX = 32 << 20;
-const TAIL_KEYS_MAX = 250_000;
 /** The end of the reason in the order for a tail. */
 export const TAIL_WORDS = "filling up at its end";
 const LIMIT = { timeoutMs: 5_000 };
@@ -150,7 +151,7 @@ export class Mover {
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
-    const findPart = move.why.endsWith(TAIL_WORDS) ? () => this.#findLastKeys(move.from, machine, span) : undefined;
+    const findPart = move.why.endsWith(TAIL_WORDS) ? () => this.#findLastKeys(move.from, span) : undefined;
     const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
     const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
     // The source may have no replica on this node.
@@ -161,10 +162,10 @@ export class Mover {
   }
 
   /** What was appended before an attempt stays behind. An import may write faster than any slice can follow. */
-  async #findLastKeys(group: number, machine: string, span: Span): Promise<Span> {
-    const query = { kind: "segments", machine, spans: [span], bytesEach: SLICE_BYTES, keysMax: TAIL_KEYS_MAX } as const;
-    const { segments } = await this.#context.calls.ask(group, query);
-    return { from: segments.at(-1)?.from ?? span.from, end: span.end };
+  #findLastKeys(group: number, span: Span): Promise<Span> {
+    return this.#context.calls.use(({ client }) =>
+      findLastKeys(routerOf(client).callerOf(group), span, SLICE_BYTES, LIMIT),
+    );
   }
 
   #noteMoved(run: Run, { span, bytes, heldMs }: Extract<MoveResult, { kind: "moved" }>): Promise<void> {
