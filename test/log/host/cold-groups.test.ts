@@ -145,6 +145,34 @@ test("a cold group stays within its budget, starts without reading its rows, and
   assert.equal(cluster.data(1).unforeseenReads, 0);
 });
 
+for (const { away, limits = {}, puts = 60, awayMs = 10_000, snapshots } of [
+  { away: "for a few checkpoints", snapshots: 0 },
+  { away: "for more than five minutes", awayMs: 310_000, snapshots: 1 },
+  { away: "for more bytes than the snapshot has", puts: KEY_COUNT, snapshots: 1 },
+  { away: "for more entries than the node may hold", limits: { heldEntriesMax: 100 }, snapshots: 1 },
+]) {
+  test(`a cold replica that was away ${away} gets ${snapshots === 0 ? "entries" : "a snapshot"}`, () => {
+    const cluster = new ColdCluster({
+      limits: { batchBytesMax: 8 << 10, commandBytesMax: 8 << 10, batchCommandsMax: 8, ...limits },
+      walLimits: { segmentBytes: 64 << 10, unitBytesMax: 16 << 10 },
+    });
+    const absent = [...cluster.keyed.keys()].find((id) => id !== cluster.keyedLeader)!;
+    cluster.stop(absent);
+    for (const round of "abc") {
+      for (let index = 0; index < puts; index++) cluster.put(index, round.repeat(500));
+      for (const id of cluster.keyed.keys()) cluster.save(id);
+    }
+    cluster.time.run(awayMs);
+    cluster.startKeyed(absent);
+    cluster.time.until("the group is open", () => cluster.keyed.has(absent));
+    cluster.assertIntact();
+    assert.equal(cluster.count(absent, "snapshots-installed"), snapshots);
+    cluster.put(0, "after the return");
+    cluster.time.run(10_000);
+    for (const replica of cluster.keyed.values()) assert.equal(replica["heldEntries"], 0);
+  });
+}
+
 test("a stalled read delays no other group, and the leader that waits for it hands over", () => {
   const cluster = new ColdCluster();
   const stalled = cluster.keyedLeader;

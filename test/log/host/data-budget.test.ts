@@ -24,7 +24,7 @@ function tableOf(rows: number, otherBytes = 0) {
 function evict(tables: readonly ReturnType<typeof tableOf>[], bytesMax: number): number[] {
   const replica = { group: 2, isServing: true, histories: [], queuedBytes: 0, storedRows: { rows: { tables } } };
   new DataBudget({
-    options: { clock: { nowMs: () => 0 }, dataBytesMax: () => bytesMax },
+    options: { clock: { nowMs: () => 0 }, limits: {}, dataBytesMax: () => bytesMax },
     rowStore: { blocks: { bytes: 0, limitTo: () => undefined } },
     snapshots: { fileBytes: () => 0 },
     replicas: new Map([[2, replica]]),

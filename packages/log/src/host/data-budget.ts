@@ -20,11 +20,13 @@ const VISITS_PER_TURN = 64;
 const WORKING_BYTES_MIN = new Knob("rows.workingBytesMin", 16 << 20);
 
 /** The shares of the budget. Groups load their rows while all of them would fit into `whole`. */
-const SHARES = { whole: 0.8, changed: 1 / 2, behind: 7 / 8, queues: 1 / 8, histories: 1 / 8 };
+const SHARES = { whole: 0.8, changed: 1 / 2, behind: 7 / 8, queues: 1 / 8, histories: 1 / 8, held: 1 / 4 };
 /** Checkpoints are requested until this share of a limit is left, so that they do not come one by one. */
 const REMAINING_SHARE = 3 / 4;
 /** After a crash, a node may read this share of its data to replay its log, or `replayBytesMax`. */
 const REPLAYED_SHARE = 0.01;
+/** The memory that an entry takes in the index of the log. */
+const HELD_ENTRY_BYTES = 150;
 
 /** A replica that may keep rows on disk. */
 interface Group {
@@ -160,9 +162,11 @@ export class DataBudget {
     this.#nextSweepMs = nowMs + SWEEP_MS;
     const replicas = groups.map(({ replica }) => replica);
     for (const replica of replicas) if (replica.isCold) replica.storedRows.rows!.sweep();
-    if (bytesMax === Infinity) return;
-    const historyBytesMax = SHARES.histories * Math.max(bytesMax, WORKING_BYTES_MIN.value);
-    limitHistories(replicas, historyBytesMax, this.#context.options.onHistoryTooLarge);
+    const { options, rowStore } = this.#context;
+    const workingBytes = Math.max(bytesMax, WORKING_BYTES_MIN.value);
+    const heldMax = Math.min(options.limits.heldEntriesMax, (SHARES.held * workingBytes) / HELD_ENTRY_BYTES);
+    rowStore.holdsTooManyEntries = sum(replicas, ({ heldEntries }) => heldEntries) > heldMax;
+    if (bytesMax < Infinity) limitHistories(replicas, SHARES.histories * workingBytes, options.onHistoryTooLarge);
   }
 }
 

@@ -237,6 +237,7 @@ export class GroupReplica implements Replica {
 
   receiveDigest(from: Sender, report: DigestReport): void {
     const { inbox, digests, applier } = this.#parts;
+    this.#context.retention.awaited?.noteApplied(from.node, report.slot);
     inbox.add(() => digests.receive(from.node, report, applier.appliedTo));
   }
 
@@ -336,6 +337,11 @@ export class GroupReplica implements Replica {
   saveChanges(): void {
     const { checkpoints, applier } = this.#parts;
     if (checkpoints.savedTo < applier.appliedTo && !checkpoints.isRequested) checkpoints.request(applier.appliedTo);
+  }
+
+  /** See `LogRetention.heldEntries`. */
+  get heldEntries(): number {
+    return this.#context.retention.heldEntries;
   }
 
   /** Reports that a file of a snapshot of this group cannot be read. */

@@ -1,10 +1,11 @@
 import type { MembershipEpoch } from "@quorate/paxos";
 import type { LogLimits } from "../limits.ts";
 import type { GroupLog } from "../wal/group-log.ts";
+import type { AwaitedMembers } from "./awaited-members.ts";
 
 /** What `LogRetention` needs to know. */
 export interface LogRetentionContext {
-  readonly log: Pick<GroupLog, "trim">;
+  readonly log: Pick<GroupLog, "trim" | "slotFirst">;
   readonly limits: LogLimits;
   /** Bytes that the log of all groups together takes on disk. */
   logBytes(): number;
@@ -18,6 +19,8 @@ export interface LogRetentionContext {
 
 /** How often to check whether the entries that are kept for peers can be trimmed, in milliseconds. */
 const CHECK_MS = 100;
+/** The same for entries that are only kept for members that are away. */
+const AWAITED_CHECK_MS = 1_000;
 
 /**
  * After a transfer of a snapshot, the entries after it are kept for this many times the duration of
@@ -30,6 +33,7 @@ const INSTALL_TIME_FACTOR = 4;
 interface PendingTrim {
   readonly slot: number;
   readonly membership: MembershipEpoch;
+  readonly sinceMs: number;
 }
 
 /** The log entries above `slot` are kept for one peer. */
@@ -54,10 +58,13 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    * How often entries were trimmed although a peer still needed them, because a limit was reached.
    */
   earlyTrimCount = 0;
+  /** Set by the replica. */
+  awaited: AwaitedMembers | null = null;
   readonly #context: LogRetentionContext;
   /** In ascending order of slots. */
   #pendingTrims: PendingTrim[] = [];
   readonly #retainedForPeers = new Map<number, PeerRetention>();
+  #trimmedTo = 0;
   #nowMs = 0;
 
   constructor(context: LogRetentionContext) {
@@ -69,7 +76,7 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    * as a peer still needs some of them.
    */
   trim(base: number, membership: MembershipEpoch): void {
-    this.#pendingTrims.push({ slot: base, membership });
+    this.#pendingTrims.push({ slot: base, membership, sinceMs: this.#nowMs });
     this.#trimLog();
   }
 
@@ -99,12 +106,20 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
   snapshotInstalled(slot: number, membership: MembershipEpoch): void {
     this.#pendingTrims = [];
     this.#retainedForPeers.clear();
+    this.#trimmedTo = slot;
     this.#context.log.trim(slot, membership);
+  }
+
+  /** How many entries the log keeps for peers, although a checkpoint covers them. */
+  get heldEntries(): number {
+    const last = this.#pendingTrims.at(-1);
+    return last === undefined ? 0 : last.slot - Math.max(this.#trimmedTo, this.#context.log.slotFirst - 1);
   }
 
   /** When `turn` must be called next; Infinity if no entries are kept for peers. */
   get dueMs(): number {
-    return this.#retainedForPeers.size === 0 ? Infinity : this.#nowMs + CHECK_MS;
+    if (this.#retainedForPeers.size > 0) return this.#nowMs + CHECK_MS;
+    return this.#pendingTrims.length > 0 ? this.#nowMs + AWAITED_CHECK_MS : Infinity;
   }
 
   turn(nowMs: number): void {
@@ -122,7 +137,9 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
     if (last === undefined) return;
     const { limits, log } = this.#context;
     const slotMin = this.#isOverLimit() ? last.slot : last.slot - limits.heldEntriesMax;
-    let trimToSlot = last.slot;
+    const awaitedSlot =
+      this.awaited?.findKeptSlot(this.#trimmedTo, this.#nowMs - this.#pendingTrims[0]!.sinceMs) ?? Infinity;
+    let trimToSlot = awaitedSlot < slotMin ? last.slot : Math.min(last.slot, awaitedSlot);
     for (const [node, { slot }] of this.#retainedForPeers) {
       if (slot < slotMin) {
         this.#retainedForPeers.delete(node);
@@ -133,6 +150,7 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
     if (count === 0) return;
     const { slot, membership } = this.#pendingTrims[count - 1]!;
     this.#pendingTrims = this.#pendingTrims.slice(count);
+    this.#trimmedTo = slot;
     log.trim(slot, membership);
   }
 

@@ -3,6 +3,7 @@ import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxo
 import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./admission.ts";
 import { Applier } from "./applier.ts";
+import { AwaitedMembers } from "./awaited-members.ts";
 import { Batcher } from "./batcher.ts";
 import { type CheckpointParts, Checkpoints } from "./checkpoints.ts";
 import { Counters } from "./counters.ts";
@@ -117,6 +118,11 @@ export function createReplicaParts(
   const requestParts = { inbox, batcher, requests, reads, watches };
   const shared = { context, engine, view, ...requestParts, dispatcher, applier, storedRows, fail };
   const digestExchange = new DigestExchange(context, view, applier);
+  context.retention.awaited = new AwaitedMembers({
+    log,
+    members: () => (storedRows.isCold && !context.rowStore.holdsTooManyEntries ? view.otherMembers : []),
+    snapshotBytes: () => context.snapshots.bytes(group),
+  });
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });

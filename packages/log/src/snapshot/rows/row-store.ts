@@ -13,12 +13,14 @@ export class RowStore {
   /** Without `Disk.readNow`, all rows stay in memory. */
   readonly isUsable: boolean;
   readonly blocks: BlockReader;
-  /** Whether the budget would hold if all rows were changed. `DataBudget` sets this, and the next two. */
+  /** Whether the budget would hold if all rows were changed. `DataBudget` sets this, and the next three. */
   hasSpareMemory = false;
   /** Whether rows change faster than checkpoints save them. */
   isSavingBehind = false;
   /** Whether the entries that wait for rows take too much memory. */
   isApplyingBehind = false;
+  /** Whether the entries that the logs keep for other members take too much memory. */
+  holdsTooManyEntries = false;
   readonly #snapshots: Snapshots;
 
   constructor(disk: Disk, clock: Clock, snapshots: Snapshots, blockReadsMax: number) {
