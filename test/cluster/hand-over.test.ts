@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { handOverAll } from "../../packages/cluster/src/hand-over.ts";
 import { FakeClock } from "../client/fake-clock.ts";
+import { startCluster } from "./virtual-cluster.ts";
 
 /** A replica on node 1. */
 function replicaOf(group: number, { role = "leader", voters = [1, 2, 3], refusing = [] as number[] } = {}) {
@@ -55,4 +56,18 @@ test("a hand-over gives up at its time limit", async () => {
   assert.equal(run.hasEnded, false);
   await run.clock.pass(1);
   assert.equal(run.hasEnded, true);
+});
+
+test("a node that stops takes over from no leader, so nodes that stop together end at the same slot", async (t) => {
+  const cluster = await startCluster(t);
+  await cluster.connect().kv.put("key", "value");
+  await cluster.world.sleep(1_000);
+  const chosen = () => cluster.nodes.map((node) => node.replica()!.state().chosenTo);
+  await Promise.all(cluster.nodes.map((node) => node.assembled.handOver()));
+  const before = chosen();
+  await cluster.world.sleep(100);
+  assert.deepEqual(
+    [chosen(), cluster.nodes.some((node) => node.replica()!.state().role === "leader")],
+    [before, false],
+  );
 });

@@ -61,6 +61,7 @@ export class AssembledNode {
   readonly #machineErrors: MachineErrors;
   readonly #parts: readonly NodePart[];
   readonly #closing = new AbortController();
+  #isStopping = false;
   readonly #context: NodeContext;
   readonly #historyTrimmer: HistoryTrimmer;
   #host: Host | null = null;
@@ -179,6 +180,7 @@ export class AssembledNode {
   /** The first half of an orderly stop: gives up the controller's lock, and the leadership of all groups. */
   async handOver(): Promise<void> {
     const { id, clock, hostLimits } = this.#options;
+    this.#isStopping = true;
     await Promise.all(this.#parts.map(async (part) => part.handOver?.()));
     await this.keyedGroups.close();
     await handOverAll(clock, id, this.#replicas, hostLimits.protocol.electionTimeoutMs);
@@ -387,6 +389,7 @@ export class AssembledNode {
       seed,
       ...hostLimits,
       ...(nodeJs === undefined ? {} : { nodeJs }),
+      isStopping: () => this.#isStopping,
       onReplayUnchecked: (what) => hooks.onWarning?.("replay-unchecked", what),
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
       onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),

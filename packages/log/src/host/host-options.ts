@@ -57,6 +57,8 @@ export interface HostOptions {
    * commands that need memory. Called once per tick. By default, the memory is never full.
    */
   readonly isMemoryFull?: () => boolean;
+  /** Returns whether this node is about to close. It then takes over from no leader that resigns. */
+  readonly isStopping?: () => boolean;
   /**
    * Called again and again while the disk is too small for a history. The log drops no history by
    * itself: submit the command that shortens it to `bytesMax`. By default, nothing happens.

@@ -28,7 +28,7 @@ export interface RouterContext extends SnapshotTransfers {
   readonly nodeWatch: NodeWatch;
   readonly directory: PeerDirectory;
   readonly counters: Counters;
-  readonly options: Pick<HostOptions, "clock" | "onRelay" | "onUnknownGroup">;
+  readonly options: Pick<HostOptions, "id" | "clock" | "isStopping" | "onRelay" | "onUnknownGroup">;
   /** Whether the program has opened the group on this node. Its replica may not run yet. */
   isWanted(group: number): boolean;
   receiveOldCopy(message: OldCopy): void;
@@ -83,7 +83,7 @@ export class MessageRouter {
 
   /** Returns whether the message may cause work in the next turn. */
   #receiveForGroup(from: Sender, group: number, message: GroupMessage): boolean {
-    const { folder, groups, snapshotSender, snapshotReceiver } = this.#context;
+    const { options, folder, groups, snapshotSender, snapshotReceiver } = this.#context;
     const replica = groups.replicas.get(group);
     if (replica === undefined) return this.#receiveWithoutReplica(from, group, message);
     switch (message.kind) {
@@ -95,6 +95,11 @@ export class MessageRouter {
         if (message.slot > (folder.snapshots.latest(group)?.slot ?? 0)) replica.requestCheckpoint(message.slot);
         replica.keepLogAbove(from.node, message.slot);
         snapshotSender.sendRequestedChunk(group, from.node, message);
+        break;
+      case "resign":
+        // If all nodes stop, only the successor might learn its first entry. The others would then need its snapshot.
+        if (message.successor === options.id && options.isStopping?.() === true) return false;
+        replica.receive(from, message);
         break;
       case "digest":
         replica.receiveDigest(from, message);
