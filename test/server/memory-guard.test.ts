@@ -22,3 +22,24 @@ test("a node with much data ignores a peak of memory, unless it lasts or is very
   assert.equal(levelsOf(10, [40, 96]), "ok full");
   assert.equal(levelsOf(1, [40, 85]), "ok full");
 });
+
+test("a node with data asks for a collection of much garbage, and urgently if that nearly fills its memory", () => {
+  const requestsAt = (presentBytes: number): boolean[] => {
+    const requests: boolean[] = [];
+    const read = () => ({
+      live: { heapBytes: 0, externalBytes: 40 },
+      present: { heapBytes: 0, externalBytes: presentBytes },
+    });
+    const meter = {
+      heapBytesMax: 1e6,
+      machineBytes: 1e6,
+      read,
+      requestCollection: (isUrgent) => requests.push(isUrgent),
+    };
+    const guard = new MemoryGuard(meter as never, 100, [], () => undefined);
+    guard.dataBytesMax(10);
+    guard.check(0);
+    return requests;
+  };
+  assert.deepEqual([70, 80, 96].map(requestsAt), [[], [false], [true]]);
+});

@@ -105,7 +105,7 @@ export class MemoryGuard {
     if (level !== "ok" && this.#levelOf(this.#shareOf(withGarbage)) === "full") this.#meter.requestCollection();
     // Evicted rows are old garbage, and V8 knows only the limit of its heap.
     else if (this.#dataBytes > 0 && withGarbage.usedBytes > FULL_SHARE * withGarbage.limitBytes)
-      this.#meter.requestCollection();
+      this.#meter.requestCollection(withGarbage.usedBytes > PEAK_SHARE_MAX * withGarbage.limitBytes);
     if (level === this.level) return;
     this.level = level;
     this.#emit({ kind: `memory-${level}`, ...this.use });

@@ -7,6 +7,7 @@ import { resourceLimits } from "node:worker_threads";
 const MEBI = 1024 * 1024;
 /** After a requested garbage collection, the next one waits this many times as long as it took. */
 const COLLECTION_PAUSE_FACTOR = 20;
+const URGENT_PAUSE_FACTOR = 1;
 const COLLECTION_PAUSE_MS_MIN = 1_000;
 /** V8 frees the dead buffers within this time after a full collection, even if cores are scarce. */
 const SWEEP_MS = 300;
@@ -40,8 +41,8 @@ export interface MemoryMeter {
   readonly machineBytes: number;
   /** `live` is what survived the last full garbage collection; `present` includes garbage. */
   read(): { readonly live: MemorySample; readonly present: MemorySample };
-  /** Starts an incremental garbage collection, unless the last one was too recent. */
-  requestCollection(): void;
+  /** Starts an incremental garbage collection, unless the last one was too recent. An urgent one may follow sooner. */
+  requestCollection(isUrgent?: boolean): void;
   /** Sets the function that is called after each full garbage collection. */
   onCollected(listener: () => void): void;
   close(): void;
@@ -51,7 +52,7 @@ export function createMemoryMeter(): MemoryMeter {
   let live = takeSample();
   /** The buffers since the last collection. They count as live once V8 has had time to free the dead ones. */
   let unswept: { readonly bytes: number; readonly untilMs: number } | null = null;
-  let nextCollectionMs = 0;
+  let [nextCollectionMs, nextUrgentMs] = [0, 0];
   let collected = (): void => undefined;
   const observer = new PerformanceObserver((list) => {
     if (!list.getEntries().some(isFullCollection)) return;
@@ -64,13 +65,14 @@ export function createMemoryMeter(): MemoryMeter {
   const collect = async (): Promise<void> => {
     const startMs = performance.now();
     const startUsage = process.cpuUsage();
-    nextCollectionMs = Infinity;
+    nextCollectionMs = nextUrgentMs = Infinity;
     await collectGarbage();
     const endMs = performance.now();
     const { user, system } = process.cpuUsage(startUsage);
     // Time in which the process did not run must not delay the end of the refusals.
     const tookMs = Math.min(endMs - startMs, (user + system) / 1_000);
     nextCollectionMs = endMs + Math.max(COLLECTION_PAUSE_MS_MIN, tookMs * COLLECTION_PAUSE_FACTOR);
+    nextUrgentMs = endMs + Math.max(SWEEP_MS, tookMs * URGENT_PAUSE_FACTOR);
   };
   const machineBytes = Math.min(totalmem(), process.constrainedMemory() || Infinity);
   return {
@@ -88,9 +90,10 @@ export function createMemoryMeter(): MemoryMeter {
       };
       return { live, present };
     },
-    requestCollection() {
+    requestCollection(isUrgent = false) {
       // A runtime without `measureMemory` is not asked again. Its own collections still count.
-      if (performance.now() >= nextCollectionMs) collect().catch(() => (nextCollectionMs = Infinity));
+      if (performance.now() >= (isUrgent ? nextUrgentMs : nextCollectionMs))
+        collect().catch(() => (nextCollectionMs = nextUrgentMs = Infinity));
     },
     onCollected: (listener) => void (collected = listener),
     close: () => observer.disconnect(),
