@@ -58,6 +58,7 @@ export function createReplicaContext(
     messageEntriesMax: protocol.limits.messageEntriesMax,
     send: (from, to, message) => transport.send(group, from, to, message),
     sender,
+    isStopping: () => options.isStopping?.() === true,
     queuedBytes: (node) => transport.queuedBytes(node),
     isDiskFull: () => wal.isDiskFull,
     isLogNearlyFull: () => wal.isNearlyFull,

@@ -57,7 +57,7 @@ export interface HostOptions {
    * commands that need memory. Called once per tick. By default, the memory is never full.
    */
   readonly isMemoryFull?: () => boolean;
-  /** Returns whether this node is about to close. It then takes over from no leader that resigns. */
+  /** Returns whether this node is about to close. It then tries to lead no further group. */
   readonly isStopping?: () => boolean;
   /**
    * Called again and again while the disk is too small for a history. The log drops no history by

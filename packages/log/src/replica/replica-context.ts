@@ -81,6 +81,8 @@ export interface ReplicaContext {
    * write unit (rule 14).
    */
   sender(): Sender;
+  /** See `HostOptions.isStopping`. */
+  isStopping(): boolean;
   /** The bytes that wait to be sent to `node`. */
   queuedBytes(node: number): number;
   isDiskFull(): boolean;

@@ -106,6 +106,7 @@ export function createReplicaParts(
   const send = (from: Sender, to: readonly number[], message: Message): void => {
     // A pre-vote with ballot 0 only asks whether this node was removed.
     if (message.kind === "pre-vote" && message.ballot !== 0 && !repair.mayCampaign(context.clock.nowMs())) return;
+    if (message.kind === "pre-vote" && context.isStopping()) return;
     // With a standby, this node hears of the next leader only after a round trip between the sites.
     if (message.kind === "resign" && view.membership.members.standby !== undefined) view.successor = message.successor;
     if (message.kind !== "fetch") return context.send(from, to, message);
