@@ -164,6 +164,7 @@ const rates = new Rates(
   new Plot("latency-plot", " ms", ["--accent", "--soft"]),
 );
 enableControls(quorate);
+await cluster.awaitFirstAnswers();
 
 for (let update = 0; ; update++) {
   if (document.hidden) cluster.pause();

@@ -101,6 +101,13 @@ export class ObservedCluster {
     return answering[0]?.tables ?? null;
   }
 
+  /** Resolves once the other nodes have answered or count as silent. Before, they would seem to be missing. */
+  async awaitFirstAnswers(): Promise<void> {
+    const others = [...this.nodes.values()].filter(({ report }) => report === null);
+    const answers = Promise.all(others.map((node) => this.#ask(node, performance.now())));
+    await Promise.race([answers, new Promise((resolve) => setTimeout(resolve, SILENT_AFTER_MS))]);
+  }
+
   /**
    * Requests the state of each node whose next request is due, and marks silent nodes. Call it at
    * short intervals.

@@ -52,6 +52,18 @@ async function photograph(page: Page, name: string): Promise<void> {
   await page.screenshot({ path: join(pictures, `${name}.png`), fullPage: true });
 }
 
+test("a page that has just loaded does not call the nodes missing that have yet to answer", { skip }, async () => {
+  const page = await browser.newPage();
+  await page.addInitScript(`
+    globalThis.verdicts = [];
+    new MutationObserver(() => verdicts.push(document.querySelector("#verdict")?.textContent ?? ""))
+      .observe(document, { subtree: true, childList: true, characterData: true });`);
+  await page.goto(cluster.replicas[0]!.endpoint.replace("ws:", "http:"));
+  await verdict(page, "All three nodes work");
+  assert.doesNotMatch(await page.evaluate<string>("verdicts.join()"), /Only 1 of/u);
+  await page.close();
+});
+
 test("the page shows how a lock outlives a killed leader, and passes on", { skip }, async () => {
   const [first, second] = await Promise.all([openPage(1), openPage(2, { colorScheme: "dark" })]);
   await verdict(first, "All three nodes work");
