@@ -139,8 +139,9 @@ export class StorageChecker extends Checker {
   /** Checks M4: the node starts from its newest snapshot, and the log continues right above it. */
   #checkSnapshotMeetsLog(node: GhostNode, durable: DurableState): void {
     const { snapshotTo, trimmedTo } = node.disk;
-    // A start does not read the blocks of rows, so it may take a snapshot in which one is damaged.
-    const isNewest = durable.base === snapshotTo || (node.isDamaged && durable.base > snapshotTo);
+    // A start does not read the blocks of rows, so it may take a snapshot in which one is damaged. And the older
+    // snapshot that it fetches in place of a damaged one may complete the chain of a newer file again.
+    const isNewest = durable.base === snapshotTo || node.isDamaged;
     if (!isNewest || durable.base < trimmedTo) {
       const diskContent = `its newest complete snapshot is of slot ${snapshotTo}, and its log is trimmed up to slot ${trimmedTo}`;
       this.report("M4", `node ${node.id} starts from a snapshot of slot ${durable.base}, but ${diskContent}`);
