@@ -106,7 +106,9 @@ test("another peer takes over by an offer, once the present one has missed a req
     [{ slot: 10 }, ["ask 2 for 10 0"]],
     [{ bytesTotal: 5_000 }, ["ask 2 for 9 0"]],
     [{ slot: 8 }, []],
-    [{ from: 3, slot: 10, afterMs: giveUpMs }, []],
+    [{ from: 3, slot: 10, afterMs: 3 * retryMs }, []],
+    [{ from: 3, slot: 10, afterMs: 3 * retryMs + 1 }, ["ask 3 for 10 0"]],
+    [{ from: 3, slot: 8, afterMs: giveUpMs }, []],
     [{ from: 3, slot: 8, afterMs: giveUpMs + 1 }, ["ask 3 for 8 0"]],
   ]);
 });

@@ -14,6 +14,8 @@ export const PARTIAL_SUFFIX = ".part";
  * instead of all at the end. Snapshots of a single chunk never wait.
  */
 const TRANSFERS_MAX = 4;
+/** After so many requests without an answer, a transfer gives way to the newer snapshot of another peer. */
+const UNANSWERED_MAX = 3;
 
 /** Options of {@link createSnapshotReceiver}. */
 export interface SnapshotReceiverOptions {
@@ -206,11 +208,12 @@ class Receiver implements SnapshotReceiver {
   /**
    * Whether the snapshot of this chunk must replace the one that is being received. That is so if
    * the same peer now sends another snapshot that is not older, or if the current transfer has
-   * stalled.
+   * stalled. A newer snapshot waits less long for that, because the group may have no leader meanwhile.
    */
   #mustReplace(incoming: IncomingSnapshot, from: number, message: SnapshotChunk): boolean {
     if (message.slot === incoming.slot && message.bytesTotal === incoming.bytesTotal) return false;
     const stalledMs = this.#options.clock.nowMs() - incoming.progressMs;
+    if (message.slot > incoming.slot && stalledMs > UNANSWERED_MAX * incoming.retryMs) return true;
     return stalledMs > this.#options.limits.giveUpMs || (from === incoming.from && message.slot >= incoming.slot);
   }
 
