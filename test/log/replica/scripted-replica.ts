@@ -116,6 +116,7 @@ export function startReplica({
     messageEntriesMax: 10,
     send: (_from, _to, message) => world.sent.push(message),
     sender: () => senderOf(1),
+    isStopping: () => false,
     queuedBytes: () => 0,
     isDiskFull: () => world.isDiskFull,
     isLogNearlyFull: () => false,
