@@ -5,14 +5,26 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { connect, createNode, freePorts, type Quorate, type QuorateNode, restoreSnapshot, saveFolders } from "quorate";
+import { type Application, APPLICATION_OPTIONS, readApplicationFacts } from "./fixtures/application.ts";
 import { LIMITS, readFacts } from "./fixtures/facts.ts";
 import { defineHolds, readSpreadFacts } from "./fixtures/spread.ts";
 import { until } from "./processes.ts";
-import { FIRST_RELEASE, loadMachines, PRESENT, RELEASES, ROOT, THIRD_RELEASE } from "./releases.ts";
+import {
+  type Commit,
+  FIRST_RELEASE,
+  FOURTH_RELEASE,
+  isSince,
+  loadMachines,
+  PRESENT,
+  RELEASES,
+  ROOT,
+  THIRD_RELEASE,
+} from "./releases.ts";
 
 const { account, rooms } = await loadMachines(PRESENT);
 const holds = defineHolds(await PRESENT.library());
 const machines = [account, rooms, holds];
+const app: Application = await import(join(ROOT, "test/compat/fixtures/app.mjs"));
 
 function unpack(t: TestContext, commit: string): { folder: string; early: string[]; late: string[] } {
   const folder = mkdtempSync(join(tmpdir(), "quorate-fixture-"));
@@ -22,6 +34,7 @@ function unpack(t: TestContext, commit: string): { folder: string; early: string
 }
 
 async function withNodes(
+  commit: Commit,
   cluster: string,
   folder: string,
   ports: readonly number[],
@@ -29,7 +42,8 @@ async function withNodes(
 ): Promise<void> {
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const failures: unknown[] = [];
-  const common = { cluster, peers, machines, groups: 2, limits: LIMITS, onError: () => undefined };
+  const options = isSince(FOURTH_RELEASE, commit) ? APPLICATION_OPTIONS : { limits: LIMITS };
+  const common = { cluster, peers, machines, groups: 2, ...options, onError: () => undefined };
   const nodes = await Promise.all(
     [...peers.keys()].map((id) =>
       createNode({ ...common, id, data: join(folder, String(id)), onFailed: (error) => failures.push(error) }),
@@ -49,13 +63,14 @@ for (const commit of RELEASES) {
   const stored = commit === FIRST_RELEASE ? { account } : { account, rooms };
   const read = async (client: Quorate): Promise<string[]> => [
     ...(await readFacts(client, stored)),
-    ...(commit === THIRD_RELEASE ? await readSpreadFacts(client, holds) : []),
+    ...(isSince(THIRD_RELEASE, commit) ? await readSpreadFacts(client, holds) : []),
+    ...(isSince(FOURTH_RELEASE, commit) ? await readApplicationFacts(client, app) : []),
   ];
 
   async function assertRestores(folder: string, file: string, facts: readonly string[]): Promise<void> {
     const data = join(folder, "restored");
     await restoreSnapshot({ file: join(folder, file), data, nodes: [1], cluster: "restored" });
-    await withNodes("restored", data, await freePorts(1), async (client) => {
+    await withNodes(commit, "restored", data, await freePorts(1), async (client) => {
       assert.deepEqual(await read(client), facts);
       assert.equal(await client.keyed(rooms).at("new").call({}), 1);
     });
@@ -64,7 +79,7 @@ for (const commit of RELEASES) {
   test(`the data folders of release ${commit} open whole, the replicas agree, and new writes survive a restart`, async (t) => {
     const { folder, late } = unpack(t, commit);
     const ports = await freePorts(3);
-    await withNodes("fixture", folder, ports, async (client, nodes) => {
+    await withNodes(commit, "fixture", folder, ports, async (client, nodes) => {
       assert.deepEqual(await read(client), late);
       assert.equal(await client.lock.tryAcquire("late/held"), null);
       assert.equal((await client.kv.increment("count")).value, 17);
@@ -80,7 +95,7 @@ for (const commit of RELEASES) {
       );
       assert.equal(new Set(states.map((state) => JSON.stringify(state))).size, 1);
     });
-    await withNodes("fixture", folder, ports, async (client) => {
+    await withNodes(commit, "fixture", folder, ports, async (client) => {
       assert.equal((await client.kv.get("count"))?.text, "17");
     });
   });
@@ -93,7 +108,12 @@ for (const commit of RELEASES) {
   test(`the stopped nodes of release ${commit} are rescued into a new cluster`, async (t) => {
     const { folder, late } = unpack(t, commit);
     const data = ["1", "2"].map((id) => join(folder, id));
-    await saveFolders({ data, file: join(folder, "rescued.snap"), machines });
+    await saveFolders({
+      data,
+      file: join(folder, "rescued.snap"),
+      machines,
+      allowDeploy: isSince(FOURTH_RELEASE, commit),
+    });
     await assertRestores(folder, "rescued.snap", late);
   });
 }

@@ -22,16 +22,22 @@ export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
 export const FIRST_RELEASE = "2783112";
 export const SECOND_RELEASE = "6162fca6";
 export const THIRD_RELEASE = "db6003e8";
-export const RELEASES: readonly Commit[] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE];
+export const FOURTH_RELEASE = "de18ddc5";
+export const RELEASES: readonly Commit[] = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE];
 
 /** How each release is built after `npm ci`, and where its package is then. */
 const BUILDS = {
   [FIRST_RELEASE]: { script: "build", package: "packages/quorate" },
   [SECOND_RELEASE]: { script: "dist", package: "." },
   [THIRD_RELEASE]: { script: "dist", package: "." },
+  [FOURTH_RELEASE]: { script: "dist", package: "." },
 };
 
 export type Commit = keyof typeof BUILDS;
+
+export function isSince(first: Commit, commit: Commit): boolean {
+  return RELEASES.indexOf(commit) >= RELEASES.indexOf(first);
+}
 
 /** A release, or the code of this checkout. */
 export interface Release {

@@ -7,7 +7,15 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import { PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
+import {
+  FOURTH_RELEASE,
+  isSince,
+  PRESENT,
+  type Release,
+  THIRD_RELEASE,
+  useRelease,
+  withoutHistory,
+} from "./releases.ts";
 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
@@ -88,7 +96,7 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
       });
       await Promise.all([1, 2, 3].map((id) => nodes.start(id, old)));
       const shared = new Shared();
-      shared.hasTransactions = commit === THIRD_RELEASE;
+      shared.hasTransactions = isSince(THIRD_RELEASE, commit);
       loads.push(await Load.start("old", old, nodes.endpoints, shared));
       loads.push(await Load.start("new", PRESENT, nodes.endpoints, shared));
       await Promise.race([upgrade.roll(old), nodes.crashed, ...loads.map(({ ended }) => ended)]);
@@ -118,6 +126,8 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
       });
 
+      // Whether it can read the upgraded data depends on the versions that have been raised since.
+      if (commit === FOURTH_RELEASE) return;
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
         const listFiles = () => ["snapshot", "wal"].flatMap((name) => readdirSync(join(folder, "1", name)));
