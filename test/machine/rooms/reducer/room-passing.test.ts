@@ -32,13 +32,21 @@ test("the source of a function shows what it does with the argument in the place
       "(s, at, { key }) => key",
       "(e,t,$)=>`${$.key}`",
       "(s, at, here = null) => here?.dateMs",
+      "(s, at, room = {}) => { const { key } = room; return key }",
+      "(s, at, room = NO_ROOM) => nameOf(room)",
     ],
-    constant: ["(s, at, fee = FEE) => fee", "(s, at, room = LOBBY) => `in ${room}`"],
+    constant: [
+      "(s, at, fee = FEE) => s > fee ? s - fee : 0",
+      "(s, at, isOwner = f()) => isOwner ? 1 : 2",
+      "(s, at, room = LOBBY) => `in ${room}`",
+    ],
     unclear: [
       "(s, at, isByOwner) => isByOwner",
       "(s, at, options) => options?.key",
       "(s, at, options = { key: 1 }) => options.key",
       "(s, at, { fee } = {}) => fee",
+      "(s, at, here = makeRoom()) => here ? nameOf(here) : ''",
+      "(e,t,n=r)=>e+n['key']",
       "(s, at, here = false) => here && here.key",
       "(...all) => f(...all)",
       "function () { return f.apply(this, arguments) }",
@@ -93,11 +101,19 @@ for (const [kind, setup] of KINDS) {
   });
 
   test(`a ${kind} reducer whose default a minifier may inline joins no log, as two builds would differ`, () => {
-    const reducer = reducerOf("(s, c, at, isByOwner = BY_DEFAULT) => [s, Boolean(isByOwner)]");
+    const reducer = reducerOf("(s, c, at, isByOwner = BY_DEFAULT) => [s, isByOwner ? 1 : 2]");
     assert.throws(() => new OneReducer(reducer, { ...setup, logVersion: 4 }), {
       code: "LOG_OLDER",
       message: /wrap it/,
     });
+  });
+
+  test(`a ${kind} reducer gets its room although the parameter has a default for unit tests`, () => {
+    for (const parameter of ["room = {}", "room = NO_ROOM", "here = new TestRoom()"]) {
+      const reducer = reducerOf(`(s, c, at, ${parameter}) => [s, typeof Reflect.get(${parameter.slice(0, 4)}, "key")]`);
+      for (const logVersion of [3, 4, 5])
+        assert.equal(new OneReducer(reducer, { ...setup, logVersion }).call(null), "string", parameter);
+    }
   });
 
   test(`an inherited entry for which a ${kind} reducer needs its room is refused, until the version is raised`, () => {

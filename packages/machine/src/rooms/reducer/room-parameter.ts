@@ -5,7 +5,8 @@
  * - `room`: it takes the room.
  * - `own`: it has an optional parameter of its own there, such as `isByOwner = false`.
  * - `unclear`: either of the last two.
- * - `constant`: its default is a name or a call, which one build keeps, and another turns into a literal.
+ * - `constant`: it only computes with a parameter such as `fee = FEE`, so a room cannot be meant. One build keeps
+ *   that default, and another turns it into a literal.
  */
 export type RoomParameter = "unused" | "room" | "own" | "unclear" | "constant";
 
@@ -19,6 +20,9 @@ const NATIVE = /\{\s*\[native code\]\s*\}$/;
 /** A default that no room can be. Minifiers write `!1` for `false`. */
 const LITERAL = /^(?:(?:true|false|!0|!1|NaN|-?Infinity)$|-?\.?\d|["'`[])/;
 const NULLISH = /^(?:undefined|void 0|null)$/;
+/** What stands before or after an operand or a condition. */
+const BEFORE_VALUE = String.raw`(?<=(?:[-+*/%<!]=?|[^=]>=?|\bif\s*\(|\$\{)\s*)`;
+const AFTER_VALUE = String.raw`(?=\s*(?:[-+*/%<>]|&&|\?[^.?]))`;
 /** Bundlers number the names that occur twice. */
 const ROOM_NAME = /^_?room(?:\$?\d+)?$/;
 
@@ -37,11 +41,13 @@ export function readRoomParameter(fn: (...all: never[]) => unknown, index: numbe
   const [, rest, name, byDefault] = PARAMETER.exec(text) ?? [];
   if (name === undefined) return "unclear";
   const word = `(?<![\\w$])${name.replaceAll("$", "\\$")}(?![\\w$])`;
-  if (source.match(new RegExp(word, "g"))!.length === 1) return "unused";
+  const uses = source.match(new RegExp(word, "g"))!.length - 1;
+  if (uses === 0) return "unused";
   const usesMember = new RegExp(`${word}\\s*\\??\\.\\s*(?:key|dateMs|send|addJob)\\b`).test(source);
   if (byDefault !== undefined && LITERAL.test(byDefault)) return usesMember ? "unclear" : "own";
   const isNullish = NULLISH.test(byDefault ?? "null");
-  if (!isNullish && !usesMember) return "constant";
+  const asValue = new RegExp(`${BEFORE_VALUE}${word}(?!\\s*\\??[.[])|${word}${AFTER_VALUE}`, "g");
+  if (!isNullish && !byDefault!.startsWith("{") && source.match(asValue)?.length === uses) return "constant";
   if (ROOM_NAME.test(name)) return "room";
   // `options?.key` works without a room, and would give another result with one.
   const needsRoom = new RegExp(`${word}\\s*(?:\\.\\s*key|\\??\\.\\s*(?:dateMs|send|addJob))\\b`).test(source);
