@@ -67,6 +67,7 @@ it("a node whose disk is gone is replaced and the cluster grows to five, while n
     const refused = await quorate(["member", "remove", "5", "--endpoints", endpoints]);
     assert.match(refused.stderr, /from 5 voters to 4.*--allow-fewer/);
     await member("remove", "5", "--allow-fewer");
+    await member("remove", "4"); // Three voters survive as many failures as four.
     isOver = true;
     await writing;
     assert.equal((await client.kv.get("count"))?.text, String(last));

@@ -52,14 +52,9 @@ after(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("commands that would leave fewer voters are refused, and change nothing", async () => {
-  for (const [line, fewer] of [
-    ["member remove 4", "from 4 voters to 3"],
-    ["node remove 4", "from 4 voters to 3"],
-    ["site set --replicas 3", "from 4 voters to 3"],
-    ["site set --primary west --standby east --mode performance", "from 3 voters to 1"],
-  ])
-    await expect(line!, 2, new RegExp(`nothing was changed.*${fewer}.*--allow-fewer`));
+test("a command after which fewer failures would be survived is refused, and changes nothing", async () => {
+  const line = "site set --primary west --standby east --mode performance";
+  await expect(line, 2, /nothing was changed.*from 3 voters to 1.*--allow-fewer/);
   await expect("group show 1", 0, /(^\d +voter.*\n){4}/m);
   await expect("node add 4", 0, /nothing was changed/);
   await expect("member add 4 --json", 0, /"isChanged":false/);

@@ -13,7 +13,7 @@ export interface FewerOptions extends CommonOptions {
 }
 
 export function allowFewerOption(): Option {
-  return new Option("--allow-fewer", "continue although fewer voters or copies remain").default(false);
+  return new Option("--allow-fewer", "continue although the cluster would survive fewer failures").default(false);
 }
 
 /** @param fewer - what the command would reduce, as a sentence; null if nothing. */

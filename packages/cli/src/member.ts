@@ -4,7 +4,7 @@ import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
-import { findMissingMachine, lacksVoters, type Note, showNote } from "@quorate/placement";
+import { findMissingMachine, lacksVoters, type Note, showNote, survivesFewer } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { CatchUp, type ClusterView, groupsOn, readClusterView } from "@quorate/cluster";
 import { parseNodeIds, type Quorate } from "@quorate/sdk";
@@ -194,7 +194,8 @@ function unlessNoCatalog(error: unknown): null {
 /** Says what the main group would lose with this member; null if it is neither a voter nor a standby replica. */
 function findFewer(node: number, reports: ReadonlyMap<number, Report>, groups: ClusterView["groups"]): string | null {
   const voters = parseNodeIds(newestReport(reports).voters);
-  if (voters.includes(node)) return `The main group would go from ${voters.length} voters to ${voters.length - 1}`;
+  if (voters.includes(node) && survivesFewer(voters.length, voters.length - 1))
+    return `The main group would go from ${voters.length} voters to ${voters.length - 1}`;
   const main = groups.find(({ group }) => group === MAIN_GROUP);
   const isStandby = main?.nonVoters.some(({ member }) => member.node === node && member.isStandby);
   return isStandby ? "The main group would lose a standby replica" : null;

@@ -11,7 +11,12 @@ export interface LayoutChange {
   readonly roles?: { readonly primary: string; readonly standby: string } | null;
 }
 
-/** Says which groups would have fewer voters or copies once the planner has carried out `change`; null if none. */
+/** Four voters survive one failure, as three do. */
+export function survivesFewer(votersBefore: number, votersAfter: number): boolean {
+  return Math.ceil(votersAfter / 2) < Math.ceil(votersBefore / 2);
+}
+
+/** Says which groups would survive fewer failures once the planner has carried out `change`; null if none. */
 export function findFewerCopies(view: View, change: LayoutChange): string | null {
   const { without, replicas = view.replicas, roles = view.standby ?? null } = change;
   const staying = view.nodes.filter(({ node, state }) => node !== without && (state === "up" || state === "drained"));
@@ -25,8 +30,8 @@ export function findFewerCopies(view: View, change: LayoutChange): string | null
     const copies = nonVoters.filter(({ member }) => member.isStandby === true).length;
     let before = Math.min(voters.length, wantedVoters);
     let after = countWantedVoters(pool, replicas);
-    // A first standby turns surplus voters into its replicas. One voter survives as many failures as two.
-    if (isFirstStandby) before = before === 2 ? 1 : countWantedVoters(before, replicas);
+    // A first standby turns surplus voters into its replicas.
+    if (isFirstStandby) before = countWantedVoters(before, replicas);
     else if (group === MAIN_GROUP && roles !== null && roles.primary !== view.standby?.primary)
       after = countWantedVoters(pool, Math.max(3, before));
     else if (group === MAIN_GROUP) {
@@ -37,7 +42,9 @@ export function findFewerCopies(view: View, change: LayoutChange): string | null
       const shrinks = replicas < view.replicas || (change.replicas !== undefined && sites.some(hasHalf));
       after = Math.min(before, pool, shrinks ? replicas : before);
     }
-    return after < before ? ["voters", before, after] : ["copies", before + copies, after + standby];
+    if (survivesFewer(before, after)) return ["voters", before, after];
+    // The copies of a standby that are lost may become voters.
+    return standby < copies ? ["copies", before + copies, after + standby] : ["copies", copies, standby];
   };
   const fewer = groupsOf(view)
     .map((each) => ({ group: each.group, counts: count(each) }))

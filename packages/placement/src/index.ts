@@ -19,7 +19,7 @@ export { startStep } from "./node/start-step.ts";
 export { NodeReporter, type NodeReporterOptions } from "./node/node-reporter.ts";
 export { showNote } from "./notes.ts";
 export { plan } from "./plan.ts";
-export { findFewerCopies } from "./fewer-copies.ts";
+export { findFewerCopies, survivesFewer } from "./fewer-copies.ts";
 export { findMissingMachine } from "./missing-machine.ts";
 export { findRemovalObstacle } from "./removal.ts";
 export { describeLoss, describeSurvival } from "./sites/describe-sites.ts";

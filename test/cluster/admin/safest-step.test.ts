@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readClusterView } from "@quorate/cluster";
 import { describeStandby, findFewerCopies, findRemovalObstacle } from "@quorate/placement";
+import { startCluster } from "../virtual-cluster.ts";
 import { failOver, losePrimary, startTwoSites, statusOf } from "../standby/start.ts";
 
 for (const [mode, advice] of [
@@ -28,3 +29,16 @@ test("a change that leaves fewer voters or copies is recognized", async (t) => {
   assert.match(findFewerCopies(view, { without: 4 })!, /from 4 copies to 3$/);
   assert.match(findRemovalObstacle(view, 1)!, /would lose a replica/);
 });
+
+for (const { nodes, fewer } of [
+  { nodes: 3, fewer: "Group 1 would go from 3 voters to 2" },
+  { nodes: 4, fewer: null },
+  { nodes: 5, fewer: "Group 1 would go from 5 voters to 4" },
+]) {
+  test(`the removal of one of ${nodes} voters needs a confirmation only if fewer failures are survived`, async (t) => {
+    const cluster = await startCluster(t, { nodes });
+    await cluster.world.sleep(3_000);
+    const { view } = await readClusterView(cluster.connect(), { timeoutMs: 10_000 });
+    assert.equal(findFewerCopies(view, { without: nodes }), fewer);
+  });
+}
