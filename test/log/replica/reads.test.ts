@@ -206,3 +206,22 @@ it("a read of a reserved key waits only for the transactions that it first met, 
   reads.answerReady(100);
   assert.deepEqual([told, reads.count], [["stale", KEY_RESERVED.code], 0]);
 });
+
+it("reads that wait for a reserved key leave room for the read that frees it, and are limited too", () => {
+  const told: string[] = [];
+  const query = (machine: string) => {
+    if (machine === "reserved") throw KEY_RESERVED;
+    return new Uint8Array(0);
+  };
+  const reads = new Reads({
+    limits: { ...LOG_LIMITS, readsMax: 1 },
+    callbacks,
+    composite: () => ({ revision: 5, query }),
+  } as never);
+  for (const machine of ["reserved", "reserved", "free"]) {
+    reads.add("session", 0, machine, new Uint8Array(0), 0, (error) => told.push(`${machine} ${error?.code ?? "read"}`));
+    reads.answerReady(0);
+  }
+  assert.deepEqual(told, ["reserved OVERLOADED", "free read"]);
+  assert.equal(reads.count, 1);
+});

@@ -106,7 +106,8 @@ export class Reads {
     done: Done<Reply>,
   ): void {
     const { group, limits, callbacks } = this.#context;
-    if (this.#count >= limits.readsMax)
+    // Reads that wait for reserved keys count apart, or they could keep out the reads that free these keys.
+    if (this.#count - this.#blockedReads.length >= limits.readsMax)
       return callbacks.refuse(done, overloaded(group, "readsMax", limits.readsMax, null));
     this.#count += 1;
     const read: PendingRead = {
@@ -310,6 +311,9 @@ export class Reads {
     } catch (thrown) {
       if (thrown === ROWS_MISSING) return void this.#coldReads.push(read);
       if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
+      const { group, limits } = this.#context;
+      if (this.#blockedReads.length >= limits.readsMax)
+        return this.#refuse(read, overloaded(group, "readsMax", limits.readsMax, null));
       read.waitsUpTo = Math.min(read.waitsUpTo, composite.revision);
       return void this.#blockedReads.push(read);
     }
