@@ -58,6 +58,8 @@ export {
   optionalField,
   unionField,
 } from "./message-codec.ts";
+export { type Limit, LIMIT_TABLE, type LimitPart } from "./limit-table.ts";
+export { defaultLimits, describeRange, usableLimits } from "./limits.ts";
 export { nameNodes } from "./name-nodes.ts";
 export { namedLimits } from "./named-limits.ts";
 export { nearMissesOf } from "./near-miss.ts";

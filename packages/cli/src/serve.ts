@@ -109,7 +109,7 @@ export function parsePeers(text: string): ReadonlyMap<number, string> {
 function parseLimits(text: string, earlierLimits: Readonly<Record<string, number>>): Readonly<Record<string, number>> {
   const limits = { ...earlierLimits };
   for (const part of splitList(text)) {
-    const match = /^(\w+)\s*=\s*(\d+)$/.exec(part);
+    const match = /^(\w+)\s*=\s*(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?|Infinity)$/.exec(part);
     if (match === null)
       throw new QuorateError(
         "BAD_OPTION",
@@ -274,6 +274,11 @@ function surviveRejections(log: (event: NodeEvent) => void): void {
 function nodeOptions(options: ServeOptions): NodeOptions {
   const { cluster, id, data, peers, join, insecure, manualUpgrades, limit } = options;
   const { listen, lease, electionTimeout, repairAfter, origins, tls, tokens, groups, zone, site } = options;
+  // With peers, such a node still votes. With `createNode`, the program can use its replica.
+  if (limit["connectionsPerAddressMax"] === 0 && peers.size === 1 && !join) {
+    const message = "limit connectionsPerAddressMax: with 0, nothing can reach a node without peers. Give 1 or more";
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
   return {
     cluster,
     id,

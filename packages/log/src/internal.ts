@@ -2,6 +2,7 @@
 export * from "./index.ts";
 export { withoutSync } from "./disk/lying-disk.ts";
 export { BLOCK_BYTES, SECTOR_BYTES } from "./disk/sector.ts";
+export { checkBatchFits } from "./host/host-options.ts";
 export { type LoadedIdentity, loadIdentity, incarnationOf } from "./host/identity.ts";
 export { beginRestore, restoredHead, type RestoredFolder, type RestoreOptions } from "./host/restore-folder.ts";
 export { type GroupCopy } from "./inspect/merge-copies.ts";

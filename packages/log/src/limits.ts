@@ -1,3 +1,5 @@
+import { defaultLimits } from "@quorate/base";
+
 /**
  * Limits of a host, which is the part of a node that runs its replicas. They limit all queues, and
  * the work that the host does in one turn.
@@ -48,7 +50,7 @@ export interface LogLimits {
   readonly inboxMessagesMax: number;
   /**
    * Greatest number of waiting reads of one replica. Once it is reached, new reads fail with
-   * `OVERLOADED`. The default is 65,536.
+   * `OVERLOADED`. As many again may wait for reserved keys. The default is 65,536.
    */
   readonly readsMax: number;
   /**
@@ -165,34 +167,4 @@ export interface LogLimits {
 }
 
 /** Default limits of a host and its replicas. */
-export const LOG_LIMITS: LogLimits = {
-  tickMs: 10,
-  formingMs: 100,
-  batchBytesMax: 1024 * 1024,
-  batchCommandsMax: 4_096,
-  batchesUndecidedMax: 64,
-  commandBytesMax: 3 * 1024 * 1024,
-  waitingBytesMax: 64 * 1024 * 1024,
-  waitingCommandsMax: 65_536,
-  inboxMessagesMax: 65_536,
-  readsMax: 65_536,
-  answerBytesPerTurn: 16 * 1024 * 1024,
-  readWaitMs: 2_000,
-  staleWaitMs: 1_000,
-  watchersMax: 65_536,
-  supplyBytesPerTurn: 1024 * 1024,
-  supplyQueuedBytesMax: 4 * 1024 * 1024,
-  checkpointEntries: 100_000,
-  checkpointBytes: 64 * 1024 * 1024,
-  replayBytesMax: 128 * 1024 * 1024,
-  replayMsMax: 3_000,
-  checkpointRetryMs: 1_000,
-  closeMsMax: 5_000,
-  heldForMs: 5_000,
-  heldEntriesMax: 1_000_000,
-  logBytesMax: 1024 * 1024 * 1024,
-  heldLogBytesMax: 1024 * 1024 * 1024,
-  digestMs: 1_000,
-  digestSlots: 4_096,
-  turnRoundsMax: 8,
-};
+export const LOG_LIMITS: LogLimits = defaultLimits("log");

@@ -2,9 +2,8 @@ import type { Clock } from "@quorate/base";
 import type { ClientFrame, Connection, ConnectionEnd, ConnectionEvents, Dial, ServerHello } from "@quorate/client";
 import { decodeServerFrames, decodeServerHello, encodeClientFrames, encodeClientHello } from "./codec/client-frame.ts";
 import { CloseCode, toRefusal } from "./handshake.ts";
-import { TURN_MESSAGE_BYTES_MAX } from "./limits.ts";
 import { countRequestBytes } from "./request-bytes.ts";
-import { createTurnWriter, type TurnWriter } from "./turn-writer.ts";
+import { createTurnWriter, TURN_MESSAGE_BYTES_MAX, type TurnWriter } from "./turn-writer.ts";
 import type { OpenSocket, Socket, SocketEnd } from "./socket.ts";
 
 /** Options of {@link dialOver}. */

@@ -1,12 +1,4 @@
-/**
- * Maximum size of a message between client and replica, in bytes. If the frames of one turn of the
- * event loop need more, they are sent in several messages. Only a message with a single frame may
- * be larger.
- *
- * Each message that arrives proves that the connection is alive. On a slow link, one huge message
- * could take so long to arrive that the connection seems dead.
- */
-export const TURN_MESSAGE_BYTES_MAX: number = 1024 * 1024;
+import { defaultLimits } from "@quorate/base";
 
 /** Limits on what one client can use. Operators can change them. */
 export interface PerClientLimits {
@@ -118,6 +110,7 @@ export interface NetLimits extends PerClientLimits {
 
 /** The default limits. */
 export const NET_LIMITS: NetLimits = {
+  ...defaultLimits<PerClientLimits>("clients"),
   peerFrameBytesMax: 64 * 1024 * 1024,
   clientFrameBytesMax: 8 * 1024 * 1024,
   peerQueueBytesMax: 64 * 1024 * 1024,
@@ -126,9 +119,7 @@ export const NET_LIMITS: NetLimits = {
   handshakesMax: 4096,
   handshakesPerAddressMax: 3072,
   connectionsMax: 4096,
-  connectionsPerAddressMax: 3072,
   inFlightMax: 16_384,
-  inFlightBytesMax: 64 * 1024 * 1024,
   watchesMax: 16_384,
   watchHighWaterBytes: 256 * 1024,
   pullBytes: 64 * 1024,

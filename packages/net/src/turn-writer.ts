@@ -2,6 +2,16 @@ import type { Clock } from "@quorate/base";
 import type { Socket } from "./socket.ts";
 
 /**
+ * Maximum size of a message between client and replica, in bytes. If the frames of one turn of the
+ * event loop need more, they are sent in several messages. Only a message with a single frame may
+ * be larger.
+ *
+ * Each message that arrives proves that the connection is alive. On a slow link, one huge message
+ * could take so long to arrive that the connection seems dead.
+ */
+export const TURN_MESSAGE_BYTES_MAX: number = 1024 * 1024;
+
+/**
  * Collects the frames that one turn of the event loop sends on a connection, and sends them as one
  * message.
  */

@@ -1,14 +1,7 @@
-import { QuorateError } from "@quorate/base";
-import {
-  LOG_LIMITS,
-  type LogLimits,
-  SNAPSHOT_DEFAULTS,
-  type SnapshotLimits,
-  WAL_DEFAULTS,
-  type WalLimits,
-} from "@quorate/log";
-import { NET_LIMITS, type PerClientLimits } from "@quorate/net";
-import { RANGE_LIMITS, type RangeLimits } from "@quorate/placement";
+import { defaultLimits, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
+import { checkBatchFits, type LogLimits, type SnapshotLimits, type WalLimits } from "@quorate/log";
+import type { PerClientLimits } from "@quorate/net";
+import type { RangeLimits } from "@quorate/placement";
 
 /** The limit for the memory of a node. */
 export interface MemoryLimits {
@@ -30,41 +23,29 @@ export type NodeLimits = LogLimits & WalLimits & SnapshotLimits & PerClientLimit
 /** By default, the cache of the log takes at most this share of `memoryBytesMax`. */
 const LOG_CACHE_SHARE = 1 / 32;
 
-const { connectionsPerAddressMax, inFlightBytesMax } = NET_LIMITS;
+const ROWS = Object.fromEntries(Object.values(LIMIT_TABLE).flatMap((rows) => Object.entries(rows)));
 
 /** The default limits of a node. */
-export const NODE_LIMITS: NodeLimits = {
-  ...LOG_LIMITS,
-  ...WAL_DEFAULTS,
-  ...SNAPSHOT_DEFAULTS,
-  ...RANGE_LIMITS,
-  connectionsPerAddressMax,
-  inFlightBytesMax,
-  memoryBytesMax: 0,
-};
+export const NODE_LIMITS: NodeLimits = defaultLimits("log", "wal", "snapshot", "ranges", "clients", "memory");
 
 /**
- * Returns the default limits, overridden by `overrides`.
+ * Returns the limits that count: the defaults, overridden by `overrides`.
  *
- * @throws QuorateError `BAD_OPTION` for an unknown name, and for a value that is not a number of 0
- * or more.
+ * @throws QuorateError `BAD_OPTION` for an unknown name, and for values with which no node can work.
  */
 export function nodeLimits(overrides: Readonly<Record<string, number>>): NodeLimits {
-  for (const [name, value] of Object.entries(overrides)) {
-    if (!Object.hasOwn(NODE_LIMITS, name))
+  for (const name of Object.keys(overrides)) {
+    if (!Object.hasOwn(ROWS, name))
       throw new QuorateError(
         "BAD_OPTION",
         "not-applied",
-        `there is no limit "${name}". The limits are ${Object.keys(NODE_LIMITS).join(", ")}`,
-      );
-    if (typeof value !== "number" || !(value >= 0))
-      throw new QuorateError(
-        "BAD_OPTION",
-        "not-applied",
-        `limit ${name}: ${String(value)} is not a number of 0 or more`,
+        `there is no limit "${name}". The limits are ${Object.keys(ROWS).join(", ")}`,
       );
   }
-  const { memoryBytesMax = 0 } = overrides;
+  const given = usableLimits(ROWS, overrides);
+  const { memoryBytesMax = 0 } = given;
   const cacheBytesMax = Math.min(NODE_LIMITS.cacheBytesMax, Math.ceil(memoryBytesMax * LOG_CACHE_SHARE) || Infinity);
-  return { ...NODE_LIMITS, cacheBytesMax, ...overrides };
+  const limits = { ...NODE_LIMITS, cacheBytesMax, ...given };
+  checkBatchFits(limits, limits);
+  return limits;
 }

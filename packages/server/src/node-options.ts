@@ -118,8 +118,7 @@ export interface NodeOptions {
   readonly electionTimeoutMs?: number;
   /**
    * Limits that differ from the defaults (`NODE_LIMITS`), for instance `checkpointEntries` or
-   * `segmentBytes`. `LogLimits`, `WalLimits`, `SnapshotLimits` and `PerClientLimits` describe
-   * each one.
+   * `segmentBytes`. docs/reference/limits.md has the range and the meaning of each.
    */
   readonly limits?: Partial<NodeLimits>;
   /**

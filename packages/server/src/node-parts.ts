@@ -23,6 +23,7 @@ import { entryDescriber } from "./live/describe-entry.ts";
 import { LogTrace } from "./live/log-trace.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { createMemoryMeter } from "./memory-meter.ts";
+import type { NodeLimits } from "./node-limits.ts";
 import type { NodeOptions } from "./node-options.ts";
 import type { NodeSettings } from "./node-settings.ts";
 import { bothObservers } from "./observe/both-observers.ts";
@@ -94,6 +95,7 @@ export class NodeParts {
     this.#listener = listener;
     this.#etcd = await this.#listenForEtcd();
     this.#security.reloadOnChange(this.#etcd === null ? [listener] : [listener, this.#etcd.port]);
+    this.#warnOfReplacedLimits();
     this.#guardMemory();
     const started = this.#node.start();
     this.#pollNode();
@@ -129,6 +131,14 @@ export class NodeParts {
     await this.#node.close();
     await this.#release();
     this.#observation.emit({ kind: "stopped" });
+  }
+
+  #warnOfReplacedLimits(): void {
+    for (const [name, given] of Object.entries(this.#options.limits ?? {})) {
+      const used = this.#settings.limits[name as keyof NodeLimits];
+      const what = `limit ${name}: ${given} counts as ${used}. Set that, or remove the limit`;
+      if (used !== given) this.#observation.emit({ kind: "option-ignored", what });
+    }
   }
 
   #guardMemory(): void {

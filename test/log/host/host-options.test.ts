@@ -6,7 +6,7 @@ import { batchBytesAtMost } from "../../../packages/log/src/replica/batcher.ts";
 import { entryBytesMax } from "../../../packages/log/src/wal/limits.ts";
 import { optionsOf } from "./lone-host.ts";
 
-const { limits, walLimits } = optionsOf();
+const { limits, walLimits, snapshotLimits } = optionsOf();
 /** The longest command that fits into one record of the log. */
 const COMMAND_BYTES_MAX = entryBytesMax(walLimits) - batchBytesAtMost(0, limits.batchCommandsMax);
 
@@ -26,6 +26,9 @@ test("an invalid option is refused with its reason", () => {
     [/named twice/u, { initialNodes: [1, 2, 1] }],
     [/the seed/u, { seed: -1 }, { seed: 0.5 }, { seed: 2 ** 53 }],
     [/power of two/u, { limits: { ...limits, digestSlots: 6 } }],
+    [/limit commandBytesMax/u, { limits: { ...limits, commandBytesMax: NaN } }],
+    [/limit segmentBytes/u, { walLimits: { ...walLimits, segmentBytes: walLimits.segmentBytes + 1 } }],
+    [/limit chunkBytes/u, { snapshotLimits: { ...snapshotLimits, chunkBytes: 0 } }],
     [/in one record/u, { limits: { ...limits, commandBytesMax: COMMAND_BYTES_MAX + 1 } }],
   ];
   for (const [message, ...cases] of invalid)

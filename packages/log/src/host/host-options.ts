@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, LIMIT_TABLE, QuorateError, usableLimits } from "@quorate/base";
 import type { Composite, MachineHistory } from "@quorate/machine";
 import { type EngineConfig, MAJORITY, type Members, NODE_MAX, type Sender } from "@quorate/paxos";
 import type { Disk } from "../disk/disk.ts";
@@ -167,11 +167,12 @@ export function initialMembers(nodes: readonly number[], leaseMs: number = 0): M
 }
 
 /**
- * Checks the options.
+ * Checks the options, and returns them with the limits that count.
  *
- * @throws QuorateError `BAD_OPTION` for an invalid name, id, seed or combination of limits.
+ * @throws QuorateError `BAD_OPTION` for an invalid name, id, seed, limit or combination of limits.
  */
-export function checkOptions({ cluster, id, initialNodes, seed, limits, walLimits }: HostOptions): void {
+export function checkOptions(options: HostOptions): HostOptions {
+  const { cluster, id, initialNodes, seed } = options;
   const createOptionError = (why: string): QuorateError =>
     new QuorateError("BAD_OPTION", "not-applied", `node ${id} of cluster "${cluster}" cannot start: ${why}`, {
       node: id,
@@ -185,15 +186,24 @@ export function checkOptions({ cluster, id, initialNodes, seed, limits, walLimit
   if (new Set(initialNodes).size !== initialNodes.length) throw createOptionError("an initial node is named twice");
   if (!Number.isSafeInteger(seed) || seed < 0)
     throw createOptionError("the seed must be an integer of 0 or more, below 2^53");
-  if ((limits.digestSlots & (limits.digestSlots - 1)) !== 0)
-    throw createOptionError("digestSlots must be a power of two");
+  // Only a node has commands of its own, which need the minimum.
+  const logRows = { ...LIMIT_TABLE.log, commandBytesMax: { ...LIMIT_TABLE.log["commandBytesMax"]!, min: 1 } };
+  const limits = usableLimits(logRows, options.limits);
+  const walLimits = usableLimits(LIMIT_TABLE.wal, options.walLimits);
+  checkBatchFits(limits, walLimits);
+  return { ...options, limits, walLimits, snapshotLimits: usableLimits(LIMIT_TABLE.snapshot, options.snapshotLimits) };
+}
+
+/** @throws QuorateError `BAD_OPTION` unless the largest batch fits into one record of the log. */
+export function checkBatchFits(limits: LogLimits, walLimits: WalLimits): void {
   // A batch may exceed batchBytesMax only if it has a single command.
   const commandBytes = Math.max(limits.batchBytesMax, limits.commandBytesMax);
   const batchBytes = batchBytesAtMost(commandBytes, limits.batchCommandsMax);
-  if (batchBytes > entryBytesMax(walLimits)) {
-    throw createOptionError(
-      `a batch may take ${batchBytes} bytes, the log takes ${entryBytesMax(walLimits)} in one record: ` +
-        `lower batchBytesMax, commandBytesMax or batchCommandsMax, or raise segmentBytes and unitBytesMax`,
-    );
-  }
+  if (batchBytes <= entryBytesMax(walLimits)) return;
+  throw new QuorateError(
+    "BAD_OPTION",
+    "not-applied",
+    `a batch may take ${batchBytes} bytes, the log takes ${entryBytesMax(walLimits)} in one record: ` +
+      `lower batchBytesMax, commandBytesMax or batchCommandsMax, or raise segmentBytes and unitBytesMax`,
+  );
 }

@@ -42,11 +42,10 @@ import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
  * Starts a host and returns it immediately. In later turns, the host claims its data folder, reads
  * its log and forms or joins its cluster.
  *
- * @throws QuorateError `BAD_OPTION` for an invalid name, id, seed or combination of limits.
+ * @throws QuorateError `BAD_OPTION` for an invalid name, id, seed, limit or combination of limits.
  */
 export function createHost(options: HostOptions): Host {
-  checkOptions(options);
-  const host = new RunningHost(options);
+  const host = new RunningHost(checkOptions(options));
   host.start();
   return host;
 }

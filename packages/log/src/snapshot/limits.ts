@@ -1,3 +1,5 @@
+import { defaultLimits } from "@quorate/base";
+
 /** Limits of snapshots and their transfer. */
 export interface SnapshotLimits {
   /**
@@ -31,10 +33,4 @@ export interface SnapshotLimits {
 }
 
 /** Default limits of snapshots. */
-export const SNAPSHOT_DEFAULTS: SnapshotLimits = {
-  chunkBytes: 256 * 1024,
-  sendBytesPerSecond: 64 * 1024 * 1024,
-  sendQueuedBytesMax: 1024 * 1024,
-  retryMs: 500,
-  giveUpMs: 5_000,
-};
+export const SNAPSHOT_DEFAULTS: SnapshotLimits = defaultLimits("snapshot");

@@ -1,9 +1,10 @@
+import { defaultLimits } from "@quorate/base";
 import { contentBytesOf } from "./sector-stamp.ts";
 
 /** Limits of the write-ahead log. */
 export interface WalLimits {
   /**
-   * Size of a segment file in bytes: a multiple of 512, from 8 KiB to 1 GiB. Two spare segments are
+   * Size of a segment file in bytes: a multiple of 512, below 2 GiB. Two spare segments are
    * kept. Larger segments mean fewer files; smaller ones free disk space sooner. The default is 16
    * MiB.
    */
@@ -54,17 +55,7 @@ export interface WalLimits {
 }
 
 /** Default limits of the write-ahead log. */
-export const WAL_DEFAULTS: WalLimits = {
-  segmentBytes: 16 * 1024 * 1024,
-  unitBytesMax: 4 * 1024 * 1024,
-  sealMs: 200,
-  cacheBytesMax: 32 * 1024 * 1024,
-  recycledMax: 4,
-  unwrittenBytesMax: 64 * 1024 * 1024,
-  fullRetryMs: 500,
-  readRetryMs: 10_000,
-  liveFractionMax: 0.25,
-};
+export const WAL_DEFAULTS: WalLimits = defaultLimits("wal");
 
 /**
  * Returns the greatest payload of one record in bytes. It must fit in an empty segment and in one

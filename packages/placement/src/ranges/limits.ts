@@ -1,3 +1,5 @@
+import { defaultLimits } from "@quorate/base";
+
 /** When ranges split and merge. Only the values on the leader of the main group count, except `moveRestPercent`. */
 export interface RangeLimits {
   /** A group with more bytes gives a part of them away. The default is 256 MiB. */
@@ -22,15 +24,4 @@ export interface RangeLimits {
   readonly rangeRoundMs: number;
 }
 
-export const RANGE_LIMITS: RangeLimits = {
-  splitBytes: 256 << 20,
-  splitBusyPercent: 70,
-  splitIdlePercent: 35,
-  splitAfterMs: 60_000,
-  mergeBytes: 64 << 20,
-  mergeCommandsPerSecond: 100,
-  mergeAfterMs: 600_000,
-  moveRetryMs: 60_000,
-  moveRestPercent: 50,
-  rangeRoundMs: 5_000,
-};
+export const RANGE_LIMITS: RangeLimits = defaultLimits("ranges");

@@ -1,0 +1,158 @@
+/** Every limit that an operator can set. `npm run docs` generates docs/reference/limits.md from this table. */
+
+/** `min`, `max` and the form exclude only values with which no node can work. */
+export interface Limit {
+  readonly default: number;
+  readonly unit: string;
+  /** The default is 0. */
+  readonly min?: number;
+  /** The default is Infinity. */
+  readonly max?: number;
+  /** The value must be a multiple of this. */
+  readonly step?: number;
+  readonly isPowerOfTwo?: true;
+  /** Values below `floor` and above `cap` count as these. They are not refused, because some nodes work with them. */
+  readonly floor?: number;
+  readonly cap?: number;
+  readonly meaning: string;
+}
+
+export type LimitRows = Readonly<Record<string, Limit>>;
+export type LimitPart = "log" | "wal" | "snapshot" | "ranges" | "clients" | "memory";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const GIB = 1024 * MIB;
+/** Well below what a connection takes. A larger message would be refused each time that it is sent. */
+const MESSAGE_BYTES_MAX = 16 * MIB;
+
+// prettier-ignore
+export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
+  log: {
+    // With longer ticks, calls time out before an election begins.
+    tickMs: { default: 10, unit: "ms", floor: 1, max: 10_000,
+      meaning: "The interval at which a node looks for work that is due, such as a heartbeat or an election." },
+    formingMs: { default: 100, unit: "ms", max: 60_000,
+      meaning: "The interval at which a node with an empty folder contacts the others, to form or join a cluster." },
+    batchBytesMax: { default: MIB, unit: "bytes", cap: MESSAGE_BYTES_MAX,
+      meaning: "The size of the commands in one batch; a larger command gets a batch of its own." },
+    batchCommandsMax: { default: 4_096, unit: "commands", min: 1,
+      meaning: "The commands in one batch." },
+    batchesUndecidedMax: { default: 64, unit: "batches", min: 1,
+      meaning: "The batches that a leader has proposed, but not applied yet; more help on distant links." },
+    // Below that, a node cannot register in the catalog.
+    commandBytesMax: { default: 3 * MIB, unit: "bytes", min: 256,
+      meaning: "The size of one command, also of the node's own; above the lowest value in a group, it fails with `TOO_LARGE`." },
+    waitingBytesMax: { default: 64 * MIB, unit: "bytes", min: 1,
+      meaning: "The size of a group's commands that wait for a batch; further ones get `OVERLOADED`." },
+    waitingCommandsMax: { default: 65_536, unit: "commands", min: 1,
+      meaning: "A group's commands that wait for a batch; further ones get `OVERLOADED`." },
+    inboxMessagesMax: { default: 65_536, unit: "messages", floor: 1,
+      meaning: "The messages from peers that a group handles in one turn; further ones are dropped." },
+    readsMax: { default: 65_536, unit: "reads", min: 1,
+      meaning: "The waiting reads of a replica, besides as many that wait for reserved keys; further ones get `OVERLOADED`." },
+    answerBytesPerTurn: { default: 16 * MIB, unit: "bytes", min: 1,
+      meaning: "After replies of this size, the other reads of a group wait for the next turn." },
+    readWaitMs: { default: 2_000, unit: "ms", floor: 1,
+      meaning: "How long a read waits for a quorum, a reserved key or the disk; keep it above the round trip between nodes." },
+    staleWaitMs: { default: 1_000, unit: "ms",
+      meaning: "How long a request waits for a revision that the replica lacks, before it fails with `TOO_STALE`." },
+    watchersMax: { default: 65_536, unit: "watches",
+      meaning: "The watches of a replica, including waits for locks and one of the node itself; further ones get `OVERLOADED`." },
+    supplyBytesPerTurn: { default: MIB, unit: "bytes", cap: MESSAGE_BYTES_MAX,
+      meaning: "The size of the entries that a lagging peer gets in one turn; a larger entry is sent alone." },
+    supplyQueuedBytesMax: { default: 4 * MIB, unit: "bytes",
+      meaning: "A lagging peer gets no further entries while more than this is queued for it." },
+    checkpointEntries: { default: 100_000, unit: "entries",
+      meaning: "A group takes a checkpoint after this many entries; fewer cause more writes, and more a slower start." },
+    checkpointBytes: { default: 64 * MIB, unit: "bytes",
+      meaning: "A group also takes a checkpoint after entries of this size, or of its last snapshot's size if that is more." },
+    replayBytesMax: { default: 128 * MIB, unit: "bytes",
+      meaning: "Groups take a checkpoint early if the next start would have to read entries of more than this size." },
+    replayMsMax: { default: 3_000, unit: "ms",
+      meaning: "Groups take a checkpoint early if the next start would need longer than this to apply their entries." },
+    checkpointRetryMs: { default: 1_000, unit: "ms",
+      meaning: "The pause before a checkpoint is repeated that failed on a full disk." },
+    closeMsMax: { default: 5_000, unit: "ms",
+      meaning: "How long the checkpoints of a stopping node may take; with 0, the next start replays the log." },
+    heldForMs: { default: 5_000, unit: "ms",
+      meaning: "How long after its last request the log keeps the entries that a lagging peer needs." },
+    heldEntriesMax: { default: 1_000_000, unit: "entries",
+      meaning: "The entries below a checkpoint that are kept for lagging peers; a peer that needs older ones gets a snapshot." },
+    logBytesMax: { default: GIB, unit: "bytes",
+      meaning: "Above this size of the log, and that of all snapshots, the groups that need its oldest segment take a checkpoint." },
+    heldLogBytesMax: { default: GIB, unit: "bytes",
+      meaning: "How far the log may exceed `logBytesMax` to keep entries for lagging peers." },
+    digestMs: { default: 1_000, unit: "ms",
+      meaning: "The interval at which a replica sends the checksum of its results to its peers." },
+    digestSlots: { default: 4_096, unit: "slots", step: 1, isPowerOfTwo: true,
+      meaning: "The slots whose checksums are kept to compare them with those of peers; with 0, the replica compares none." },
+    turnRoundsMax: { default: 8, unit: "rounds",
+      meaning: "How often in one turn a replica takes the engine's output and applies entries; it always does so once." },
+  },
+  wal: {
+    // The smallest segment and unit hold the smallest batch. Node reads less than 2 GiB at a time.
+    segmentBytes: { default: 16 * MIB, unit: "bytes", min: 3_584, max: 2 * GIB - 512, step: 512,
+      meaning: "The size of one file of the log, which keeps two spare ones, and reads each into memory at a start." },
+    unitBytesMax: { default: 4 * MIB, unit: "bytes", min: 3_376,
+      meaning: "The size of one write to the log." },
+    sealMs: { default: 200, unit: "ms",
+      meaning: "An idle log is sealed after this time, so that damage to its last records cannot pass for a torn write." },
+    cacheBytesMax: { default: 32 * MIB, unit: "bytes",
+      meaning: "The size of the entries that stay in memory for lagging peers; by default, at most 1/32 of `memoryBytesMax`." },
+    recycledMax: { default: 4, unit: "segments",
+      meaning: "The unused segments that are kept for reuse, besides the two spare ones." },
+    unwrittenBytesMax: { default: 64 * MIB, unit: "bytes",
+      meaning: "While records of more than this size wait for the disk, the node neither proposes nor accepts entries." },
+    fullRetryMs: { default: 500, unit: "ms", floor: 1,
+      meaning: "The pause before the log tries a full disk again." },
+    readRetryMs: { default: 10_000, unit: "ms",
+      meaning: "How long a block of the log must be unreadable before a starting node treats it as damaged." },
+    liveFractionMax: { default: 0.25, unit: "fraction",
+      meaning: "If at most this part of the oldest segment is needed, the log copies that part and frees the segment." },
+  },
+  snapshot: {
+    chunkBytes: { default: 256 * KIB, unit: "bytes", min: 1, step: 1, cap: MESSAGE_BYTES_MAX,
+      meaning: "The size of one chunk of a snapshot, in its file and on the network." },
+    sendBytesPerSecond: { default: 64 * MIB, unit: "bytes/s", min: 1,
+      meaning: "The rate at which a node sends snapshots, to all peers and backups together." },
+    sendQueuedBytesMax: { default: MIB, unit: "bytes",
+      meaning: "A peer gets no further chunk while more than this is queued for it." },
+    retryMs: { default: 500, unit: "ms", floor: 1,
+      meaning: "How long a receiver waits for a chunk before it repeats its request." },
+    giveUpMs: { default: 5_000, unit: "ms",
+      meaning: "A transfer ends after this time without progress, and resumes at the next offer." },
+  },
+  ranges: {
+    splitBytes: { default: 256 * MIB, unit: "bytes",
+      meaning: "A larger group is split." },
+    splitBusyPercent: { default: 70, unit: "percent",
+      meaning: "The busiest group of a node is split if the node is busier than this for `splitAfterMs`." },
+    splitIdlePercent: { default: 35, unit: "percent",
+      meaning: "A split by load needs another node that is less busy than this." },
+    splitAfterMs: { default: 60_000, unit: "ms",
+      meaning: "How long a node must be busy before a split by load." },
+    mergeBytes: { default: 64 * MIB, unit: "bytes",
+      meaning: "Only smaller groups are merged." },
+    mergeCommandsPerSecond: { default: 100, unit: "commands/s",
+      meaning: "Only groups with fewer commands are merged." },
+    mergeAfterMs: { default: 600_000, unit: "ms",
+      meaning: "How long groups must be small and quiet before a merge." },
+    moveRetryMs: { default: 60_000, unit: "ms",
+      meaning: "A move ends after this time without progress, and its source is left alone as long." },
+    moveRestPercent: { default: 50, unit: "percent",
+      meaning: "While clients write, a move rests for this share of the time that each slice took." },
+    rangeRoundMs: { default: 5_000, unit: "ms",
+      meaning: "The interval at which splits and merges are planned." },
+  },
+  clients: {
+    connectionsPerAddressMax: { default: 3_072, unit: "connections",
+      meaning: "The clients from one address; by default three quarters of all, of which a node takes at most 4,096." },
+    inFlightBytesMax: { default: 64 * MIB, unit: "bytes",
+      meaning: "The size of the unanswered requests of one connection; a larger request is admitted alone." },
+  },
+  memory: {
+    memoryBytesMax: { default: 0, unit: "bytes",
+      meaning: "The memory for the heap and buffers, at 75 % of which writes get `MEMORY_FULL`; 0 means the size of the heap." },
+  },
+};
