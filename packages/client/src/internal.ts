@@ -5,6 +5,7 @@ export { keyedFraction, keyedInteger, choosePauseMs } from "./keyed-random.ts";
 export { LEFT_BEHIND } from "./connections/endpoints.ts";
 export { Link, type ResponseHandler } from "./connections/link.ts";
 export { limitWait, pause } from "./requests/limit-wait.ts";
+export { retryWithin } from "./requests/retry-within.ts";
 export { routerOf } from "./groups/group-clients.ts";
 export { hintField, LOCATE_TOPIC, locateCodecs, type LocateRequest } from "./groups/locate-messages.ts";
 export type { RangeRouter } from "./groups/range-router.ts";

@@ -1,18 +1,21 @@
 import { argument, type Clock, type Code, QuorateError } from "@quorate/base";
-import { type Client, CLIENT_LIMITS, pause } from "@quorate/client";
+import { type Client, retryWithin } from "@quorate/client";
 import { NAMES_TOPIC, namesCodecs, type NamesPage, type NamesRequest } from "@quorate/kv";
-import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
+import { CALL_OPTIONS, type CallOptions } from "@quorate/machine";
 import { POSITIONS } from "@quorate/ranges";
 import { needsNewerNodes } from "./room-pages.ts";
 
 const ARGUMENTS = { options: argument.options(CALL_OPTIONS) };
 
-/** After this time, another node is asked. Each further one gets twice as long. */
-const FIRST_ATTEMPT_MS = 2_000;
-const ATTEMPT_MS_MAX = 60_000;
-const PAUSE_MS = 50;
 /** Errors that another node would give, too. */
-const FINAL: ReadonlySet<Code> = new Set<Code>(["ABORTED", "CLOSED", "DENIED", "NOT_ACTIVE", "WRONG_CLUSTER"]);
+const FINAL: ReadonlySet<Code> = new Set<Code>([
+  "ABORTED",
+  "BAD_COMMAND",
+  "CLOSED",
+  "DENIED",
+  "NOT_ACTIVE",
+  "WRONG_CLUSTER",
+]);
 
 /** Implements `Quorate.keyspaces`. */
 export async function listKeyspaces(client: Client, clock: Clock, options: CallOptions = {}): Promise<string[]> {
@@ -42,23 +45,16 @@ async function readPage(
   request: Omit<NamesRequest, "timeoutMs">,
   options: CallOptions,
 ): Promise<NamesPage> {
-  const endMs = clock.nowMs() + ((options.timeoutMs ?? CLIENT_LIMITS.timeoutMs) || Infinity);
-  let failure: QuorateError | undefined;
-  for (let attemptMs = FIRST_ATTEMPT_MS; ; attemptMs = Math.min(2 * attemptMs, ATTEMPT_MS_MAX)) {
-    const timeoutMs = Math.max(1, Math.min(attemptMs, endMs - clock.nowMs()));
+  const ask = (limit: { readonly timeoutMs: number }): Promise<Uint8Array> => {
     // The node gives up earlier, so that its reason arrives.
-    const content = namesCodecs.request.encode({ ...request, timeoutMs: Math.ceil(0.75 * timeoutMs) });
-    try {
-      const limit = { ...callOptionsOf(options), timeoutMs };
-      return namesCodecs.answer.decode(await client.askNode(null, NAMES_TOPIC, content, limit));
-    } catch (error) {
-      if (!(error instanceof QuorateError)) throw error;
-      if (error.code === "BAD_COMMAND") throw needsNewerNodes("Listing keyspaces or tenants", error);
-      // The last attempt may be too short for any answer.
-      if (failure === undefined || error.code !== "DEADLINE") failure = error;
-      if (FINAL.has(error.code) || clock.nowMs() + PAUSE_MS >= endMs)
-        throw new QuorateError(failure.code, "not-applied", failure.message, failure.detail, null, failure);
-    }
-    await pause(clock, PAUSE_MS, options.signal);
+    const content = namesCodecs.request.encode({ ...request, timeoutMs: Math.ceil(0.75 * limit.timeoutMs) });
+    return client.askNode(null, NAMES_TOPIC, content, limit);
+  };
+  try {
+    return namesCodecs.answer.decode(await retryWithin(clock, options, ask, ({ code }) => !FINAL.has(code)));
+  } catch (error) {
+    if (!(error instanceof QuorateError)) throw error;
+    if (error.code === "BAD_COMMAND") throw needsNewerNodes("Listing keyspaces or tenants", error);
+    throw new QuorateError(error.code, "not-applied", error.message, error.detail, null, error);
   }
 }

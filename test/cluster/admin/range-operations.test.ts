@@ -40,9 +40,9 @@ test("a split gives the upper part of a range to an empty group, which is added 
     assert.deepEqual([show(moved), moved.orders[0]!.bytes, moved.problems], ["2>4 4000/-8000/", 2, []]);
     assert.deepEqual([sent.map(({ kind }) => kind), sent.at(-1).cut], [kinds, { machine: "m", key: "4000/" }]);
   }
-  const { cluster, operator } = start(HALVES);
+  const { clock, cluster, operator } = start(HALVES);
   delete cluster.on["add-groups"];
-  await assert.rejects(operator.split(ROOMS, "4000/"), { code: "TOO_STALE" });
+  await assert.rejects(clock.finish(operator.split(ROOMS, "4000/")), { code: "TOO_STALE" });
 });
 
 test("a split at an existing bound only records the cut, and none is possible at the first key", async () => {

@@ -34,7 +34,7 @@ export async function startRanges(t: TestContext, options: Parameters<typeof sta
       await cluster.world.sleep(500);
     }
   };
-  return { cluster, world: cluster.world, quorate, operator, rangesIn, eventually };
+  return { cluster, world: cluster.world, quorate, admin, operator, rangesIn, eventually };
 }
 
 export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {

@@ -32,7 +32,7 @@ interface MapWaiter {
 
 /** While callers wait for a map, the client repeats its requests after this many milliseconds. */
 const ASK_AGAIN_MS = 200;
-/** Time limit of each of these requests, in milliseconds. */
+/** Time limit of each of these requests, in milliseconds. That for the map doubles whenever it was too short. */
 const ASK_TIMEOUT_MS = 2000;
 
 /**
@@ -119,8 +119,9 @@ export class GroupMaps {
 
   async #askUntilFound(): Promise<void> {
     this.#isAsking = true;
-    while (this.#waiters.size > 0) {
-      const silence = await this.#askForMap();
+    for (let timeoutMs = ASK_TIMEOUT_MS; this.#waiters.size > 0;) {
+      const silence = await this.#askForMap(timeoutMs);
+      if (silence?.code === "DEADLINE") timeoutMs *= 2;
       if (silence !== null) for (const waiter of this.#waiters) waiter.unknown = null;
       if (this.#map === null) await this.#askMainGroup(silence);
       for (const waiter of [...this.#waiters]) {
@@ -133,9 +134,9 @@ export class GroupMaps {
   }
 
   /** Returns the error if no node has answered. */
-  async #askForMap(): Promise<QuorateError | null> {
+  async #askForMap(timeoutMs: number): Promise<QuorateError | null> {
     try {
-      const map = groupMapAnswer.decode(await this.#options.askForMap({ timeoutMs: ASK_TIMEOUT_MS }));
+      const map = groupMapAnswer.decode(await this.#options.askForMap({ timeoutMs }));
       if (map !== null) this.#map = this.#map === null ? map : laterMap(this.#map, map);
     } catch (error) {
       this.#lastError = error instanceof QuorateError ? error : invalidMap(error);

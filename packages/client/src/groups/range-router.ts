@@ -21,7 +21,7 @@ export interface RangeRouterOptions {
 /** Sends one request for keys of `range`, with the time that is left. */
 export type SendInRange<O, T> = (caller: Caller, range: RangeHint, remaining: O) => Promise<T>;
 
-/** Time limit of one request to a node. The node gives up earlier. */
+/** Time limit of the first request to a node, which gives up earlier. It doubles whenever it was too short. */
 const LOOKUP_TIMEOUT_MS = 3_000;
 /** For this long, a lookup waits for an earlier one at the same position, whose answer may serve both. */
 const SHARE_MS = 100;
@@ -193,15 +193,17 @@ export class RangeRouter {
       ...options,
       timeoutMs: Math.max(1, Math.min(msMax, Math.ceil(endMs - clock.nowMs()))),
     });
-    for (let tries = 0; ; tries++) {
+    for (let tries = 0, lookupMs = LOOKUP_TIMEOUT_MS; ; tries++) {
+      const beganMs = clock.nowMs();
       try {
-        await this.#askNode(machine, key, within(LOOKUP_TIMEOUT_MS));
+        await this.#askNode(machine, key, within(lookupMs));
         const range = this.find(machine, key);
         if (range !== null) return range;
         throw new QuorateError("DEADLINE", "not-applied", "The keys are moving, and the nodes name an earlier owner.");
       } catch (error) {
         if (!(error instanceof QuorateError)) throw error;
         if (FINAL.has(error.code)) throw notFound(machine, error);
+        if (clock.nowMs() + 1 >= beganMs + lookupMs) lookupMs *= 2;
         if (clock.nowMs() + pauseMsAfter(tries) >= endMs) {
           if (timeoutMs < LOOKUP_TIMEOUT_MS) this.#askForLaterCalls(machine, key);
           throw notFound(machine, error);

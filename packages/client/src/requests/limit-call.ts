@@ -12,7 +12,7 @@ import type { CallOptions } from "@quorate/machine";
  *   called when the limited call has ended.
  */
 export function limitCall(
-  clock: Clock,
+  clock: Pick<Clock, "after">,
   timeoutMs: number,
   signal: AbortSignal | undefined,
   end: (code: "DEADLINE" | "ABORTED", why: string) => void,
@@ -44,7 +44,11 @@ export function limitCall(
  * Starts the time limit of one call, which all its requests share. Returns a function that returns
  * `options` with the remaining time.
  */
-export function shareTimeLimit<O extends CallOptions>(clock: Clock, options: O, defaultMs: number): () => O {
+export function shareTimeLimit<O extends CallOptions>(
+  clock: Pick<Clock, "nowMs">,
+  options: O,
+  defaultMs: number,
+): () => O {
   const { timeoutMs = defaultMs } = options;
   if (timeoutMs === 0) return () => options;
   const endMs = clock.nowMs() + timeoutMs;

@@ -7,7 +7,7 @@ import { limitCall } from "./limit-call.ts";
  * @param timeoutMs - 0 means no limit.
  */
 export function limitWait<T>(
-  clock: Clock,
+  clock: Pick<Clock, "after">,
   timeoutMs: number,
   signal: AbortSignal | undefined,
   work: Promise<T>,
@@ -20,6 +20,6 @@ export function limitWait<T>(
 }
 
 /** Resolves after `ms`, or as soon as `signal` has aborted. */
-export function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
+export function pause(clock: Pick<Clock, "after">, ms: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => void limitCall(clock, Math.max(1, ms), signal, () => resolve()));
 }

@@ -1,6 +1,6 @@
 import { type Clock, QuorateError } from "@quorate/base";
 import { catalogMachine, type Cut, type MachineRange, mayMove, type MoveOrder, rangesOf } from "@quorate/catalog";
-import { pause, routerOf } from "@quorate/client";
+import { pause, retryWithin, routerOf, shareTimeLimit } from "@quorate/client";
 import { type AskNode, bytesOf, chooseCut, chooseMiddlePosition, countPositions, weightOf } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, hasKey, intersect, KEYSPACE_MACHINE, overlaps } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
@@ -43,17 +43,16 @@ const POLL_MS = 100;
 export class RangeOperator {
   readonly #quorate: Quorate;
   readonly #options: RangeOperatorOptions;
-  readonly #ask: AskNode;
 
   constructor(quorate: Quorate, options: RangeOperatorOptions) {
     this.#quorate = quorate;
     this.#options = options;
-    this.#ask = createAskNode(quorate.client);
   }
 
   /** @param measures - whether each range gets its exact size, which takes time in a large group. */
   async read(measures: boolean = false): Promise<RangeView> {
-    return readRangeView(await this.#quorate.machine(catalogMachine).read(null, this.#limit), this.#ask, measures);
+    const catalog = await this.#quorate.machine(catalogMachine).read(null, this.#limit);
+    return readRangeView(catalog, createAskNode(this.#quorate.client), measures);
   }
 
   /**
@@ -63,31 +62,28 @@ export class RangeOperator {
    */
   async split(within: MachineRange, at?: string): Promise<Moved & { readonly cut: Cut }> {
     const { machine } = within;
-    let view = await this.#readSettled(within);
-    const pieces = findPieces(view, within);
-    const key = at ?? (await this.#findMiddle(pieces));
-    const cut = { machine, key };
-    const piece = pieces.find((range) => hasKey(range, key))!;
-    if (
-      rangesByMachine(view)
-        .get(machine)!
-        .some(({ from }) => from === key)
-    ) {
-      if (key === "") throw refusal("no range can begin below this room, whose position is the first one");
-      await changeRanges(this.#quorate, { kind: "add-cut", ...cut }, this.#limit);
-      return { cut, orders: [], problems: [] };
-    }
-    const span = { machine, from: key, end: piece.end };
-    const bytes = weightOf(await survey(this.#ask, piece.leader, { ...span, group: piece.group, by: "size" }));
-    if (findEmptyGroup(view) === undefined) {
-      await addEmptyGroups(this.#quorate, view, { count: 1, isKept: false }, this.#limit);
-      view = await this.#readSettled();
-    }
-    const to = findEmptyGroup(view);
-    if (to === undefined)
-      throw new QuorateError("TOO_STALE", "not-applied", "another split took the new group. Try again");
-    const order = { from: piece.group, to, spans: [span], bytes, why: "an operator has split a range" };
-    return { cut, ...(await this.#move([order], cut)) };
+    const { cut, order } = await this.#plan(within, async (view, ask) => {
+      const pieces = findPieces(view, within);
+      const key = at ?? (await findMiddle(ask, pieces));
+      if (
+        rangesByMachine(view)
+          .get(machine)!
+          .some(({ from }) => from === key)
+      )
+        return { cut: { machine, key }, order: null };
+      const { group, leader, end } = pieces.find((range) => hasKey(range, key))!;
+      const span = { machine, from: key, end };
+      const bytes = weightOf(await survey(ask, leader, { ...span, group, by: "size" }));
+      const to = findEmptyGroup(view) ?? (await this.#addEmptyGroup(view));
+      return {
+        cut: { machine, key },
+        order: { from: group, to, spans: [span], bytes, why: "an operator has split a range" },
+      };
+    });
+    if (order !== null) return { cut, ...(await this.#move([order], cut)) };
+    if (cut.key === "") throw refusal("no range can begin below this room, whose position is the first one");
+    await changeRanges(this.#quorate, { kind: "add-cut", ...cut }, this.#limit);
+    return { cut, orders: [], problems: [] };
   }
 
   /**
@@ -142,7 +138,8 @@ export class RangeOperator {
     );
     const all = { orders: [] as MoveOrder[], problems: [] as string[] };
     for (const waiting = [...groups]; waiting.length > 0;) {
-      const orders = await this.#planHalves(await this.#readSettled(), waiting);
+      const orders = await this.#plan(undefined, (view, ask) => planHalves(view, ask, waiting));
+      waiting.splice(0, orders.length);
       if (orders.length === 0)
         all.problems.push(`no group can be divided any more, so ${waiting.splice(0).length} groups stay empty`);
       const { problems } = await this.#move(orders, null);
@@ -166,54 +163,49 @@ export class RangeOperator {
     return { timeoutMs: this.#options.timeoutMs };
   }
 
-  /** Waits until no move is under way, and each group has a leader. */
-  async #readSettled(within?: MachineRange): Promise<RangeView> {
-    const { clock, timeoutMs } = this.#options;
+  #readSettled(within?: MachineRange): Promise<RangeView> {
+    return this.#plan(within, (view) => Promise.resolve(view));
+  }
+
+  /**
+   * Calls `plan` once no move is under way, and each group has a leader. If a leader is busy or gone, reads the ranges
+   * and calls it again.
+   */
+  async #plan<T>(within: MachineRange | undefined, plan: (view: RangeView, ask: AskNode) => Promise<T>): Promise<T> {
+    const { clock } = this.#options;
+    const { client } = this.#quorate;
     // This creates the groups if the cluster has none.
-    if (within?.machine === KEYSPACE_MACHINE)
-      await routerOf(this.#quorate.client).locate(within.machine, within.from, this.#limit);
-    for (let endMs = clock.nowMs() + (timeoutMs || Infinity); ; await pause(clock, POLL_MS)) {
-      const view = await this.read();
-      const { catalog } = view;
-      if (catalog.groups.length === 0)
-        throw refusal("the cluster has no keyed groups: it has neither rooms nor keyspaces");
-      if (within !== undefined && catalog.inMainGroup.includes(within.machine))
-        throw refusal(`the rooms of "${within.machine}" are in the main group, whose data never moves`);
-      if (rangesOf(catalog).moves.length > 0) endMs = clock.nowMs() + (timeoutMs || Infinity);
-      else if (isComplete(view) && !view.groups.some(({ isClosed, isMoving }) => isClosed || isMoving)) {
+    if (within?.machine === KEYSPACE_MACHINE) await routerOf(client).locate(within.machine, within.from, this.#limit);
+    for (; ; await pause(clock, POLL_MS)) {
+      const remaining = shareTimeLimit(clock, this.#limit, 0);
+      const planned = await retryWithin(clock, this.#limit, async (limit) => {
+        const catalog = await this.#quorate.machine(catalogMachine).read(null, remaining());
+        if (catalog.groups.length === 0)
+          throw refusal("the cluster has no keyed groups: it has neither rooms nor keyspaces");
+        if (within !== undefined && catalog.inMainGroup.includes(within.machine))
+          throw refusal(`the rooms of "${within.machine}" are in the main group, whose data never moves`);
+        // The time limit begins again after them.
+        if (rangesOf(catalog).moves.length > 0) return null;
+        const ask = createAskNode(client, limit.timeoutMs);
+        const view = await readRangeView(catalog, ask, false);
+        if (!isComplete(view) || view.groups.some(({ isClosed, isMoving }) => isClosed || isMoving)) {
+          const why =
+            "some groups have no leader, wait for a repair, or run an older release. See: quorate group list, quorate upgrade status";
+          throw new QuorateError("NO_LEADER", "not-applied", why);
+        }
         if (within !== undefined && !rangesByMachine(view).has(within.machine)) throw unknownMachine(within.machine);
         if (within !== undefined && !mayMove(catalog, within.machine)) throw noConsent(within.machine);
-        return view;
-      }
-      if (clock.nowMs() < endMs) continue;
-      const why =
-        "some groups have no leader, wait for a repair, or run an older release. See: quorate group list, quorate upgrade status";
-      throw new QuorateError("NO_LEADER", "not-applied", why);
+        return { result: await plan(view, ask) };
+      });
+      if (planned !== null) return planned.result;
     }
   }
 
-  async #findMiddle(pieces: readonly OwnedRange[]): Promise<string> {
-    const surveys = await Promise.all(pieces.map((piece) => survey(this.#ask, piece.leader, { ...piece, by: "size" })));
-    const [largest] = surveys.sort((one, other) => weightOf(other) - weightOf(one));
-    const key =
-      chooseCut(largest!, false) ?? (pieces[0]!.machine === KEYSPACE_MACHINE ? null : chooseMiddlePosition(largest!));
-    if (key === null) throw refusal("no range here has two keys that can be divided. Name the place with --at");
-    return key;
-  }
-
-  /** Takes targets from `waiting`. A group with less than half of the largest must wait for the next call. */
-  async #planHalves(view: RangeView, waiting: number[]): Promise<readonly MoveOrder[]> {
-    const sources = view.groups
-      .map((group) => ({ group, bytes: bytesOf(group), positions: countPositions(group.ranges) }))
-      .sort((one, other) => other.bytes - one.bytes || other.positions - one.positions);
-    const orders: MoveOrder[] = [];
-    for (const { group, bytes } of sources) {
-      if (waiting.length === 0 || (orders.length > 0 && bytes < orders[0]!.bytes)) break;
-      const half = await findLowerPart(view, this.#ask, group, "share");
-      if (half.spans.length > 0)
-        orders.push({ from: group.group, to: waiting.shift()!, ...half, why: "an operator has added a group" });
-    }
-    return orders;
+  async #addEmptyGroup(view: RangeView): Promise<number> {
+    await addEmptyGroups(this.#quorate, view, { count: 1, isKept: false }, this.#limit);
+    const group = findEmptyGroup(await this.#readSettled());
+    if (group !== undefined) return group;
+    throw new QuorateError("TOO_STALE", "not-applied", "another split took the new group. Try again");
   }
 
   async #move(orders: readonly MoveOrder[], cut: Cut | null): Promise<Moved> {
@@ -230,12 +222,38 @@ export class RangeOperator {
       if (open.length === 0)
         return { orders, problems: problems.map(({ from, problem }) => `group ${from}: ${problem}`) };
       if (onProgress === undefined) continue;
-      const running = (await readRangeView(catalog, this.#ask, false)).reports.flatMap((report) => report.moves);
+      const running = (await readRangeView(catalog, createAskNode(this.#quorate.client), false)).reports.flatMap(
+        (report) => report.moves,
+      );
       const left = open.map(({ id, bytes }) => Math.max(0, bytes - (running.find((run) => run.id === id)?.bytes ?? 0)));
       const problem = running.find((run) => ids.includes(run.id) && run.problem !== "")?.problem ?? "";
       onProgress({ bytes: total - left.reduce((sum, bytes) => sum + bytes, 0), total, problem });
     }
   }
+}
+
+async function findMiddle(ask: AskNode, pieces: readonly OwnedRange[]): Promise<string> {
+  const surveys = await Promise.all(pieces.map((piece) => survey(ask, piece.leader, { ...piece, by: "size" })));
+  const [largest] = surveys.sort((one, other) => weightOf(other) - weightOf(one));
+  const key =
+    chooseCut(largest!, false) ?? (pieces[0]!.machine === KEYSPACE_MACHINE ? null : chooseMiddlePosition(largest!));
+  if (key === null) throw refusal("no range here has two keys that can be divided. Name the place with --at");
+  return key;
+}
+
+/** Plans moves to the first of `targets`. A group with less than half of the largest must wait for the next call. */
+async function planHalves(view: RangeView, ask: AskNode, targets: readonly number[]): Promise<readonly MoveOrder[]> {
+  const sources = view.groups
+    .map((group) => ({ group, bytes: bytesOf(group), positions: countPositions(group.ranges) }))
+    .sort((one, other) => other.bytes - one.bytes || other.positions - one.positions);
+  const orders: MoveOrder[] = [];
+  for (const { group, bytes } of sources) {
+    if (orders.length === targets.length || (orders.length > 0 && bytes < orders[0]!.bytes)) break;
+    const half = await findLowerPart(view, ask, group, "share");
+    if (half.spans.length > 0)
+      orders.push({ from: group.group, to: targets[orders.length]!, ...half, why: "an operator has added a group" });
+  }
+  return orders;
 }
 
 function findPieces(view: RangeView, within: MachineRange): readonly OwnedRange[] {
