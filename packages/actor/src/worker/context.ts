@@ -23,6 +23,8 @@ export interface WorkerContext {
 export interface WorkerParts extends WorkerContext {
   readonly leaseClock: LeaseClock;
   readonly codecs: { readonly command: Codec<readonly [string, Command]>; readonly result: Codec<Result> };
+  /** Aborts when the worker begins to close. */
+  readonly closing: AbortSignal;
   /** Delays `close` until `work` has ended, and reports its error. */
   track(work: Promise<unknown>): void;
 }

@@ -1,4 +1,4 @@
-import { type Code, QuorateError } from "@quorate/base";
+import { type Code, QuorateError, waitBriefly } from "@quorate/base";
 import { type Caller, LocalLease, type SessionLease } from "@quorate/machine";
 import { nameActor, storedKeyOf } from "../definition.ts";
 import type { Acquired, Command, Owned, Result } from "../machine/command.ts";
@@ -171,7 +171,7 @@ class StoredKey {
   }
 
   session(): Promise<SessionLease> {
-    return this.#caller.session({ timeoutMs: this.#parts.leaseMs });
+    return this.#unlessClosed(this.#caller.session({ timeoutMs: this.#parts.leaseMs }));
   }
 
   /** Returns the result, and the lease that it grants unless it is a refusal. */
@@ -179,8 +179,16 @@ class StoredKey {
     const { codecs, leaseClock, leaseMs } = this.#parts;
     const lease = new LocalLease(leaseClock, leaseClock.read(), leaseMs);
     const bytes = codecs.command.encode([storedKeyOf(this.#name, this.#key), command]);
-    const reply = await this.#caller.call(ACTORS_MACHINE, bytes, { timeoutMs });
+    const reply = await this.#unlessClosed(this.#caller.call(ACTORS_MACHINE, bytes, { timeoutMs }));
     return [codecs.result.decode(reply.bytes), lease];
+  }
+
+  #unlessClosed<T>(request: Promise<T>): Promise<T> {
+    const { clock, closing, url } = this.#parts;
+    return waitBriefly(clock, closing, request, () => {
+      const message = `The worker at ${url} was closed before the cluster had answered about ${nameActor(this.#name, this.#key)}.`;
+      throw new QuorateError("CLOSED", "unknown", message);
+    });
   }
 
   fencedError(): QuorateError {

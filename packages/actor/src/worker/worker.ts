@@ -11,14 +11,15 @@ export class Worker {
   readonly #definitions: ReadonlyMap<string, AnyActor>;
   readonly #mailboxes = new Map<string, Mailbox>();
   readonly #pending = new Set<Promise<unknown>>();
+  readonly #closing = new AbortController();
   #cancelSweep: (() => void) | null = null;
-  #isClosed = false;
 
   constructor(context: WorkerContext, definitions: readonly AnyActor[]) {
     this.#parts = {
       ...context,
       leaseClock: new LeaseClock(context.clock),
       codecs: actorsMachine().codecs,
+      closing: this.#closing.signal,
       track: (work) => this.#track(work),
     };
     this.#definitions = new Map(definitions.map((definition) => [definition.name, definition]));
@@ -26,7 +27,7 @@ export class Worker {
 
   /** Never rejects. */
   async serve(request: CallRequest): Promise<CallReply> {
-    if (this.#isClosed) return this.#closedReply();
+    if (this.#closing.signal.aborted) return this.#closedReply();
     const definition = this.#definitions.get(request.actor);
     if (definition === undefined)
       return retryReply("NO_WORKER", `The worker at ${this.#parts.url} does not serve the actor "${request.actor}".`);
@@ -42,7 +43,7 @@ export class Worker {
 
   /** Finishes the messages that are being handled, then unloads and releases all actors. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#cancelSweep?.();
     for (const mailbox of [...this.#mailboxes.values()]) mailbox.close(this.#closedReply());
     while (this.#pending.size > 0) await Promise.all(this.#pending);

@@ -1,4 +1,4 @@
-import { argument, type Clock, QuorateError } from "@quorate/base";
+import { argument, type Clock, QuorateError, waitBriefly } from "@quorate/base";
 import {
   type Caller,
   callOptionsOf,
@@ -91,18 +91,20 @@ class CallerLocks implements LockClient {
     options: AcquireOptions = {},
   ): Promise<T> {
     const held = await this.acquire(names, options);
+    const release = (): Promise<void> =>
+      waitBriefly(this.#clock, options.signal, held.release(), () => undefined).catch(() => undefined);
     let result: T;
     try {
       result = await work(held);
     } catch (error) {
       // Throw the error of `work`, not that of the release. A failed release is retried in the
       // background.
-      await held.release().catch(() => undefined);
+      await release();
       throw error;
     }
     // Ignore a failed release, which is retried in the background. It only matters whether the lock
     // was held until `work` ended.
-    await held.release().catch(() => undefined);
+    await release();
     held.assertHeldUntilRelease();
     return result;
   }

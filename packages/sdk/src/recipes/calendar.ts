@@ -38,17 +38,17 @@ export async function checkCalendar(
   quorate: Quorate,
   held: HeldLock,
   { cron, timeZone }: Calendar,
-  options: CallOptions,
+  remaining: () => CallOptions,
 ): Promise<PeriodCheck> {
-  const { entry, logTimeMs } = await quorate.kv.read(runKey(held), options);
+  const { entry, logTimeMs } = await quorate.kv.read(runKey(held), remaining());
   const last = entry === null ? null : (JSON.parse(entry.text) as LastRun);
-  const dateMs = await readClusterDate(quorate, options);
+  const dateMs = await readClusterDate(quorate, remaining());
   const own: FollowedCalendar = { cron, timeZone, sinceMs: dateMs };
   const run: LastRun = { startedAtMs: dateMs, startedLogMs: logTimeMs, by: quorate.owner, dateMs, calendars: [own] };
   const due: PeriodCheck = { isDue: true, record: () => recordRun(quorate, held, run) };
   // If the lock was lost, the calendar begins with the next call.
   const begin = (record: LastRun): Promise<PeriodCheck> =>
-    recordRun(quorate, held, record).then(() => ({ isDue: false, last: record }));
+    recordRun(quorate, held, record, remaining).then(() => ({ isDue: false, last: record }));
   if (last?.dateMs === undefined) return begin(run);
   const hasCome = (calendar: FollowedCalendar): boolean => parseCalendar(calendar)(calendar.sinceMs) <= dateMs;
   const sinceLastRun = { ...own, sinceMs: last.dateMs };

@@ -1,4 +1,4 @@
-import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError } from "@quorate/base";
+import { argument, type AsyncClosable, forwardAbort, onAbort, QuorateError, waitBriefly } from "@quorate/base";
 import { compare, type FollowedMap, operation } from "@quorate/kv";
 import type { CallOptions } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -16,7 +16,7 @@ export interface Announcement extends AsyncClosable {
    * a retry cannot fix. The reason is a QuorateError.
    */
   readonly ended: AbortSignal;
-  /** Withdraws the address. */
+  /** Withdraws the address. If the cluster does not answer within two seconds, that continues in the background. */
   close(): Promise<void>;
 }
 
@@ -80,15 +80,19 @@ class KeptAnnouncement implements Announcement {
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#running;
+    await waitBriefly(toolsOf(this.#quorate).clock, this.#closing.signal, this.#withdraw(), () => undefined);
+  }
+
+  async #withdraw(): Promise<void> {
     // Delete the key only if it belongs to this session. Another process may have announced the
     // same address in the meantime, and the key then belongs to that process.
     const { kv, client } = this.#quorate;
-    const { id } = await client.session();
+    const { id } = await client.session({ timeoutMs: 0 });
     await kv
       .transaction()
       .when(compare.session(this.#key, "=", id))
       .do(operation.delete(this.#key))
-      .commit();
+      .commit({ timeoutMs: 0 });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,4 @@
-import { type Code, onAbort, QuorateError } from "@quorate/base";
+import { type Code, onAbort, QuorateError, waitBriefly } from "@quorate/base";
 import type { HeldLock } from "@quorate/lock";
 import type { Quorate } from "../connection.ts";
 import { PLATFORM_TOOLS, type RecipeTools, toolsOf } from "./tools.ts";
@@ -112,12 +112,13 @@ export async function whileHolding(
       continue;
     }
     wasServed = true;
-    if (await runHolding(held, signal, work)) return;
+    if (await runHolding(toolsOf(quorate), held, signal, work)) return;
   }
 }
 
 /** Runs `work` and releases the lock. Returns whether the lock was held until `work` ended. */
 async function runHolding(
+  { clock }: RecipeTools,
   held: HeldLock,
   signal: AbortSignal,
   work: (stop: AbortSignal, held: HeldLock) => Promise<void>,
@@ -133,7 +134,7 @@ async function runHolding(
     if (!isStopped || !isInterruption(error)) throw error;
     return false;
   } finally {
-    await guard.release();
+    await waitBriefly(clock, signal, guard.release(), () => undefined);
   }
 }
 

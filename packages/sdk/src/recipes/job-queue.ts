@@ -2,7 +2,6 @@ import { argument, QuorateError, warn } from "@quorate/base";
 import { CLIENT_LIMITS, shareTimeLimit } from "@quorate/client";
 import { type Operation, operation } from "@quorate/kv";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
-import { findParts } from "../connection-parts.ts";
 import type { Quorate } from "../connection.ts";
 import { dueMark } from "./due-jobs.ts";
 import { whileHolding } from "./holding.ts";
@@ -105,9 +104,7 @@ class KvJobQueue<T> implements JobQueue<T> {
     if (delayMs > 0 && dueDateMs !== undefined)
       throw new QuorateError("BAD_OPTION", "not-applied", "jobQueue.add: pass delayMs or dueDateMs, not both.");
     const { kv } = this.#quorate;
-    const [clock, callOptions] = [findParts(this.#quorate)?.clock, callOptionsOf(options)];
-    const remaining =
-      clock === undefined ? () => callOptions : shareTimeLimit(clock, callOptions, CLIENT_LIMITS.timeoutMs);
+    const remaining = shareTimeLimit(toolsOf(this.#quorate).clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
     const id = await this.#takeNumber(remaining());
     const delayOperations =
       delayMs === 0 ? [] : [operation.put(this.#keys.takenKey(jobName(id)), "delayed", { ttlMs: delayMs })];

@@ -1,4 +1,4 @@
-import { describeThrown, forwardAbort, Knob, onAbort, QuorateError, warn } from "@quorate/base";
+import { describeThrown, forwardAbort, Knob, onAbort, QuorateError, waitBriefly, warn } from "@quorate/base";
 import {
   compare,
   type FollowedMap,
@@ -40,6 +40,13 @@ interface Claim {
 
 function identityOf({ entry, name }: Claim): string {
   return `${entry.createRevision}/${name}`;
+}
+
+class StoppedError extends QuorateError {
+  constructor(id: number) {
+    const message = `the worker was stopped before the cluster had answered about job ${id}, which may run again`;
+    super("ABORTED", "unknown", message, { job: id });
+  }
 }
 
 const EXPIRED = Symbol("expired");
@@ -159,9 +166,9 @@ export class JobWorker<T> {
     const takenKey = this.#keys.takenKey(name);
     const { visibilityTimeoutMs: ttlMs } = this.#options;
     this.#tried.add(key);
-    const { clock } = await this.#quorate.client.session();
+    const { clock } = await this.#quorate.client.session({ signal: this.#options.signal });
     const sent = clock.read();
-    const { succeeded, results, revision } = await this.#quorate.kv
+    const claiming = this.#quorate.kv
       .transaction()
       .when(
         compare.modRevision(key, "=", entry.modRevision),
@@ -172,6 +179,7 @@ export class JobWorker<T> {
       )
       .do(operation.put(takenKey, "", { ephemeral: true, ttlMs }), operation.increment(this.#keys.attemptsKey(name)))
       .commit();
+    const { succeeded, results, revision } = await this.#waitBriefly(claiming, Number(name));
     // If another worker was faster, choose among more jobs next time, so that the workers stop
     // competing for the same job.
     this.#candidateCount = succeeded
@@ -207,14 +215,29 @@ export class JobWorker<T> {
       if (parsed instanceof Error) throw parsed;
       if (attempt > this.#options.attemptsMax) throw new Error("its workers died or took too long");
       const returned = await Promise.race([this.#runner.run(job, limit.signal, identityOf(claim)), limit.expired]);
-      if (returned === EXPIRED || !(await this.#finish(claim, operationsIn(returned)))) throw tooLateError(job.id);
+      if (returned === EXPIRED) throw tooLateError(job.id);
+      if (!(await this.#waitBriefly(this.#finish(claim, operationsIn(returned)), job.id))) throw tooLateError(job.id);
     } catch (thrown) {
       const error = toError(thrown);
-      await this.#recordFailure(claim, error, parsed instanceof Error || attempt >= this.#options.attemptsMax);
+      const isFinal = parsed instanceof Error || attempt >= this.#options.attemptsMax;
+      // Without an answer, the claim expires, and the job is then tried again.
+      if (!(error instanceof StoppedError))
+        await waitBriefly(
+          this.#tools.clock,
+          this.#options.signal,
+          this.#recordFailure(claim, error, isFinal),
+          () => undefined,
+        );
       void this.#reportFailure(error, job);
     } finally {
       limit.stop();
     }
+  }
+
+  #waitBriefly<R>(request: Promise<R>, id: number): Promise<R> {
+    return waitBriefly(this.#tools.clock, this.#options.signal, request, () => {
+      throw new StoppedError(id);
+    });
   }
 
   async #recordFailure(claim: Claim, error: Error, isFinal: boolean): Promise<void> {

@@ -49,7 +49,7 @@ export interface WorkOptions {
   readonly retryMs?: number;
   /**
    * Abort this signal to end the work. No more jobs are then started, and the running ones are
-   * finished or reach their time limit.
+   * finished or reach their time limit. If the cluster does not record one within two seconds, it may run again.
    */
   readonly signal?: AbortSignal;
   /**

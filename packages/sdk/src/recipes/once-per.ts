@@ -1,4 +1,5 @@
 import { argument, QuorateError } from "@quorate/base";
+import { CLIENT_LIMITS, limitWait, shareTimeLimit } from "@quorate/client";
 import type { AcquireOptions, HeldLock } from "@quorate/lock";
 import { CALL_OPTIONS, type CallOptions, callOptionsOf } from "@quorate/machine";
 import type { Quorate } from "../connection.ts";
@@ -6,6 +7,7 @@ import { checkCalendar, parseCalendar } from "./calendar.ts";
 import type { Calendar } from "./calendar-types.ts";
 import { HoldingGuard } from "./holding.ts";
 import { PERIOD_MS_MIN, checkPeriod } from "./period.ts";
+import { toolsOf } from "./tools.ts";
 
 /** `delayMs` goes to the lock, which checks it. */
 const OPTIONS = argument.options({ ...CALL_OPTIONS, delayMs: argument.anything });
@@ -50,22 +52,27 @@ export async function oncePer(
     : { periodMs: argument.wholeNumber(PERIOD_MS_MIN) };
   argument.checkArguments("oncePer", { ...rule, job: argument.callback, options: OPTIONS }, [periodMs, job, options]);
   if (isCalendar) parseCalendar(periodMs);
-  const callOptions = callOptionsOf(options);
+  const { clock } = toolsOf(quorate);
+  const remaining = shareTimeLimit(clock, callOptionsOf(options), CLIENT_LIMITS.timeoutMs);
   const { delayMs } = options as AcquireOptions;
-  const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? callOptions : { ...callOptions, delayMs });
+  const held = await quorate.lock.tryAcquire(name, delayMs === undefined ? remaining() : { ...remaining(), delayMs });
   if (held === null) return false;
   const guard = new HoldingGuard(held);
+  let hasBegun = false;
   try {
     const period = await (isCalendar
-      ? checkCalendar(quorate, held, periodMs, callOptions)
-      : checkPeriod(quorate, held, periodMs, callOptions));
+      ? checkCalendar(quorate, held, periodMs, remaining)
+      : checkPeriod(quorate, held, periodMs, remaining()));
     // The lock may have been lost while `checkPeriod` waited for the cluster.
     if (!period.isDue || !guard.mayContinue()) return false;
+    hasBegun = true;
     await job(guard.signal, held);
     if (!(await period.record())) throw notRecordedError(name, held.token);
     return true;
   } finally {
-    await guard.release();
+    const { timeoutMs = 0, signal } = hasBegun ? {} : remaining();
+    // After the limits of the call, the release continues in the background.
+    await limitWait(clock, timeoutMs, signal, guard.release(), (_, why) => new Error(why)).catch(() => undefined);
   }
 }
 

@@ -91,14 +91,24 @@ export function runKey({ names }: HeldLock): string {
   return RUNS_PREFIX + names[0];
 }
 
-/** Returns false if the lock was lost. */
-export async function recordRun(quorate: Quorate, held: HeldLock, run: LastRun): Promise<boolean> {
+/**
+ * Returns false if the lock was lost.
+ *
+ * @param remaining - returns the limits of the next request. By default, it may take as long as the lock lasts.
+ */
+export async function recordRun(
+  quorate: Quorate,
+  held: HeldLock,
+  run: LastRun,
+  remaining: () => CallOptions = () => ({ timeoutMs: Math.max(1, held.remainingMs()) }),
+): Promise<boolean> {
   const commit = (): Promise<TransactionResult> =>
     quorate.kv
       .transaction()
       .when(compare.lockHeld(held.names[0]!, held.token))
       .do(operation.put(runKey(held), JSON.stringify(run)))
-      .commit({ timeoutMs: Math.max(1, held.remainingMs()) });
-  const { succeeded } = await retryWhileDiskFull(toolsOf(quorate), commit, () => held.remainingMs() > 0);
+      .commit(remaining());
+  const mayRetry = (): boolean => held.remainingMs() > 0 && remaining().timeoutMs !== 1;
+  const { succeeded } = await retryWhileDiskFull(toolsOf(quorate), commit, mayRetry);
   return succeeded;
 }

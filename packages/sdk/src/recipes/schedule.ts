@@ -1,7 +1,7 @@
-import { argument, describeThrown, QuorateError, warn } from "@quorate/base";
+import { argument, describeThrown, QuorateError, waitBriefly, warn } from "@quorate/base";
 import type { Quorate } from "../connection.ts";
 import { parseCalendar } from "./calendar.ts";
-import type { ScheduleOptions } from "./calendar-types.ts";
+import type { Calendar, ScheduleOptions } from "./calendar-types.ts";
 import { readClusterDate } from "./cluster-date.ts";
 import { isTransient, sleep } from "./holding.ts";
 import { oncePer } from "./once-per.ts";
@@ -45,7 +45,7 @@ export async function schedule(
     };
     try {
       const beforeMs = await readClusterDate(quorate, { signal });
-      await oncePer(quorate, SCHEDULE_LOCKS + name, { cron, timeZone }, begin, { signal });
+      await runIfDue(quorate, name, { cron, timeZone }, begin, signal);
       hasBegun = false;
       pauseMs = Math.min(CHECK_MS, nextTime(beforeMs) + LATE_MS - (await readClusterDate(quorate, { signal })));
     } catch (error) {
@@ -56,6 +56,26 @@ export async function schedule(
     }
     await sleep(toolsOf(quorate), Math.max(0, pauseMs), signal);
   }
+}
+
+/** After `stop`, waits for a run that has begun, but only briefly for its record and the release of its lock. */
+async function runIfDue(
+  quorate: Quorate,
+  name: string,
+  calendar: Calendar,
+  run: (signal: AbortSignal) => Promise<void>,
+  stop: AbortSignal,
+): Promise<void> {
+  let noteEnd: (running: Promise<void>) => void;
+  const ended = new Promise<void>((resolve) => (noteEnd = resolve));
+  const job = (lost: AbortSignal): Promise<void> => (noteEnd(run(lost)), ended);
+  const once = oncePer(quorate, SCHEDULE_LOCKS + name, calendar, job, { signal: stop });
+  await Promise.race([once, ended.catch(() => undefined)]);
+  await waitBriefly<unknown>(toolsOf(quorate).clock, stop, once, async () => {
+    await ended;
+    const message = `The schedule "${name}" was stopped before the cluster had confirmed its run, which may be repeated.`;
+    throw new QuorateError("ABORTED", "unknown", message);
+  });
 }
 
 function reportFailure(name: string, { onFailed }: ScheduleOptions, error: unknown): void {

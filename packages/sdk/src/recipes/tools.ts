@@ -4,7 +4,7 @@ import { type ConnectionParts, findParts } from "../connection-parts.ts";
 
 /** The only source of time and randomness for a recipe, so that `simulate` can run it. */
 export interface RecipeTools extends Pick<ConnectionParts, "newId" | "random"> {
-  readonly clock: Pick<ConnectionParts["clock"], "after" | "wallMs">;
+  readonly clock: Pick<ConnectionParts["clock"], "after" | "nowMs" | "wallMs">;
 }
 
 export const PLATFORM_TOOLS: RecipeTools = {
@@ -13,6 +13,7 @@ export const PLATFORM_TOOLS: RecipeTools = {
       const timer = setTimeout(run, ms);
       return () => clearTimeout(timer);
     }),
+    nowMs: () => performance.now(),
     wallMs: () => Date.now(),
   },
   newId: () => crypto.getRandomValues(new Uint32Array(4)).join("-"),

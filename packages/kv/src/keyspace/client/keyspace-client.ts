@@ -194,9 +194,16 @@ class KeyspaceClient implements Methods {
   }
 
   async count(range: KvRange, options: ReadOptions = {}): ReturnType<Keyspace["count"]> {
+    const router = this.#router;
+    const endMs = router.nowMs() + (options.timeoutMs || Infinity);
+    const ask: KeyspaceRouter["ask"] = (key, given, send) =>
+      router.ask(
+        key,
+        endMs < Infinity ? { ...given, timeoutMs: Math.max(1, Math.ceil(endMs - router.nowMs())) } : given,
+        send,
+      );
     let count = 0;
-    for await (const page of readPages(this.#router, this.#spanOf(range), 0, FLAG_COUNT_ONLY, options))
-      count += page.count;
+    for await (const page of readPages({ ask }, this.#spanOf(range), 0, FLAG_COUNT_ONLY, options)) count += page.count;
     return { count };
   }
 

@@ -121,7 +121,8 @@ export interface Keyspace extends Transactional<Operation, OperationResult, Keys
   ): Promise<WriteResult & { readonly deleted: boolean; readonly previous: KvEntry | null }>;
   /**
    * Deletes all keys of a range atomically, but at most 10,000 in one group. For more, set a `limit`
-   * and repeat the call while `more` is true. With a `limit`, each group deletes its keys separately.
+   * and repeat the call while `more` is true. With a `limit`, each group deletes its keys separately,
+   * and the time limit applies to each.
    */
   deleteRange(
     range: KvRange,
