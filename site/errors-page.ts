@@ -1,4 +1,4 @@
-import { type Code, codes, type Outcome } from "@quorate/base";
+import { type Code, codes, type Outcome, REASONS } from "@quorate/base";
 import type { RefusalCode } from "@quorate/kv";
 
 const REFUSED: readonly Outcome[] = ["not-applied"];
@@ -72,6 +72,9 @@ export function errorsPage(): string {
   const ofNodes = sorted
     .filter(({ code }) => OUTCOMES[code] === null)
     .map(({ code, meaning, action }) => `| \`${code}\` | ${meaning} | ${withCode(action)} |`);
+  const reasons = Object.entries(REASONS).map(
+    ([reason, { code, meaning }]) => `| \`${reason}\` | \`${code}\` | ${meaning} |`,
+  );
   const refusals = Object.entries(REFUSALS).map(([refusal, text]) => `| \`${refusal}\` | ${text} |`);
   return `# Error codes
 
@@ -95,6 +98,15 @@ These appear in a node's log and in \`quorate status\`, or come from \`createNod
 | code | cause | what to do |
 | --- | --- | --- |
 ${ofNodes.join("\n")}
+
+## Reasons
+
+Some errors have a \`reason\`, which is more exact than the code, and as stable. For all others, it is \`null\`.
+What your own code has passed to \`refuse\` is in \`detail.reason\`.
+
+| reason | code | cause |
+| --- | --- | --- |
+${reasons.join("\n")}
 
 ## Refusals of keys
 

@@ -27,6 +27,7 @@ test("a node says once that the name of a peer does not resolve, and starts when
   const reason = new Promise<string>((resolve) => (onWaiting = (what) => what.includes("resolve") && resolve(what)));
   const first = createNode({ ...optionsOf(1), onWaiting, onEvent: (event) => events.push(event) });
   assert.ok((await reason).endsWith(`; cannot connect to node 2: ${why}`));
+  assert.ok(events.some((event) => event.kind === "waiting" && event.isBlocked));
   const quorate = connect({ endpoints: [peers[1]], staysAtEndpoints: true });
   const unresolved = async () => (await quorate.client.status(`ws://${peers[1]}`)).unresolvedPeers;
   assert.equal(await unresolved(), `cannot connect to node 2: ${why}`);

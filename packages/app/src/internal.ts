@@ -18,7 +18,6 @@ export {
   appMachine,
   type AppMachineDefinition,
   type AppQuery,
-  LACKS_DEPLOY,
 } from "./machines/app-machine.ts";
 export { codeMachine, type CodeMachineDefinition, type LoadCode } from "./machines/code-machine.ts";
 export {

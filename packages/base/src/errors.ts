@@ -1,3 +1,5 @@
+import { readReason, type Reason } from "./reasons.ts";
+
 /**
  * Every error code. An error of the first group has the outcome `unknown` if the request was sent
  * and no result is known.
@@ -92,6 +94,8 @@ export const SETTLE_HINT = "Whether it was applied is not known yet: settle() as
  */
 export class QuorateError extends Error {
   readonly code: Code;
+  /** More exact than the code; null for most errors. What was passed to `refuse` is in `detail.reason`. */
+  readonly reason: Reason | null;
   /** Whether the request was applied. */
   readonly outcome: Outcome;
   /**
@@ -113,6 +117,7 @@ export class QuorateError extends Error {
     super(outcome === "unknown" ? message : `${message}`.replaceAll(` ${SETTLE_HINT}`, ""), { cause });
     this.name = "QuorateError";
     this.code = code;
+    this.reason = readReason(code, this.message);
     this.outcome = outcome;
     this.request = request;
     this.detail = detail;

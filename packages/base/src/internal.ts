@@ -67,6 +67,15 @@ export { forwardAbort, onAbort } from "./on-abort.ts";
 export { plainBytes } from "./plain-bytes.ts";
 export { waitBriefly } from "./wait-briefly.ts";
 export { copyOf } from "./small-copies.ts";
+export {
+  isUnknownFrame,
+  readNotedNodes,
+  readReason,
+  readSplitReason,
+  type Reason,
+  REASONS,
+  SPLIT_WORDS,
+} from "./reasons.ts";
 export { RELEASE } from "./release.ts";
 export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";
 export { sameBytes } from "./same-bytes.ts";

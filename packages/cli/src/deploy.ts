@@ -62,7 +62,7 @@ export async function deploy(quorate: Quorate, bundle: BuiltBundle, flags: Deplo
 
 /** The first request that is denied may be a read, whose error names another right. */
 function explainDenial(error: unknown): never {
-  if (!(error instanceof QuorateError) || error.code !== "DENIED" || !error.message.includes("role admin")) throw error;
+  if (!(error instanceof QuorateError) || error.reason !== "needs-admin") throw error;
   const message = "this token cannot deploy. Make one that can: quorate token add NAME --deploy";
   throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
 }

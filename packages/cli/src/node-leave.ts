@@ -1,5 +1,5 @@
-import { QuorateError } from "@quorate/base";
-import { findFewerCopies, findRemovalObstacle, type GroupState, showNote } from "@quorate/placement";
+import { QuorateError, readNotedNodes } from "@quorate/base";
+import { findFewerCopies, findRemovalObstacle, type GroupState, type Note, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, groupsOn, readClusterView } from "@quorate/cluster";
 import { type FewerOptions, refuseFewer, withChange } from "./change.ts";
@@ -112,14 +112,12 @@ async function explain(
 ): Promise<string> {
   if (groups.length === 0) return "";
   const status = await readPlacementStatus(quorate, cluster, 0);
-  const note = status?.notes.find(
-    (each) => isAbout(each.text, node) && each.groups.some((group) => groups.includes(group)),
-  );
+  const note = status?.notes.find((each) => isAbout(each, node) && each.groups.some((group) => groups.includes(group)));
   return note === undefined ? "" : showNote(note);
 }
 
 /** Returns whether a note names this node, or no node at all. */
-function isAbout(text: string, node: number): boolean {
-  const named = [...text.matchAll(/\bnode (\d+)/gu)].map(([, id]) => Number(id));
+function isAbout(note: Note, node: number): boolean {
+  const named = readNotedNodes(note);
   return named.length === 0 || named.includes(node);
 }

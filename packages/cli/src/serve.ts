@@ -74,6 +74,7 @@ export type ServeNotice = { readonly kind: "ready"; readonly endpoint: string } 
 export interface WaitingNotice {
   readonly kind: "waiting";
   readonly what: string;
+  readonly isBlocked: boolean;
 }
 
 /** Sent if a node cannot start, or can no longer serve. */
@@ -229,14 +230,18 @@ async function serve(options: ServeOptions): Promise<void> {
   process.on("SIGHUP", () => {});
   if (options.machine.length > 0) surviveRejections(logEvent);
 
+  let isBlocked = false;
   try {
     node = await createNode({
       ...nodeOptions(options),
       machines: await loadMachines(options.machine),
-      onWaiting: (what) => notifyParent({ kind: "waiting", what }),
+      onWaiting: (what) => notifyParent({ kind: "waiting", what, isBlocked }),
       onFailed: fail,
       onError: () => undefined, // `onEvent` also gets these errors, and logs them.
-      onEvent: logEvent,
+      onEvent: (event) => {
+        if (event.kind === "waiting") isBlocked = event.isBlocked === true;
+        logEvent(event);
+      },
     });
   } catch (error) {
     if (error instanceof QuorateError) logEvent({ kind: "failed", error });

@@ -24,7 +24,7 @@ function waitUntilReady(member: UpReplica, folder: string): Promise<void> {
       }
       // While a node reads its log, each of its notices counts as progress. While a node waits for
       // something, only a change of the reason counts.
-      const isWorking = notice.kind === "ready" || notice.what !== member.waitsFor || !notice.what.startsWith("waits");
+      const isWorking = notice.kind === "ready" || notice.what !== member.waitsFor || !notice.isBlocked;
       if (isWorking) member.lastProgressAtMs = performance.now();
       if (notice.kind === "waiting") member.waitsFor = notice.what;
       else {

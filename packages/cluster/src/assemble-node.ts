@@ -28,7 +28,7 @@ import { NodeStandby } from "./standby/node-standby.ts";
 import { StandbyCheck } from "./standby/standby-check.ts";
 import { statusFields } from "./status-fields.ts";
 import { NodeTransactions } from "./transactions/node-transactions.ts";
-import { describeWaitReason, watchWaitReason } from "./wait-reason.ts";
+import { describeWaitReason, findObstacle, watchWaitReason } from "./wait-reason.ts";
 
 /**
  * Default of `ownSessionTtlMs`. If the node dies, another node can get its lock after this time. A
@@ -234,6 +234,11 @@ export class AssembledNode {
   /** Describes why the node does not serve yet. */
   waitsFor(): string {
     return describeWaitReason(this.#host, this.#options.join);
+  }
+
+  /** Whether its start waits for other nodes or for the system. */
+  isBlocked(): boolean {
+    return this.#host !== null && findObstacle(this.#host, this.#options.join) !== null;
   }
 
   /** See `PeerTransportOptions.incarnation`. */

@@ -16,7 +16,7 @@ export { ACTIVATE_TOPIC, activationCodecs } from "./groups/group-upgrades.ts";
 export type { NodeHooks } from "./node-options.ts";
 export { changeSiteSettings } from "./admin/site-settings.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
-export { FREEZE_TOPIC, freezeCodec, NEEDS_PAUSE_WORDS } from "./transactions/backup-images.ts";
+export { FREEZE_TOPIC, freezeCodec } from "./transactions/backup-images.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
 export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";

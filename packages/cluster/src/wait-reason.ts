@@ -30,13 +30,18 @@ export function watchWaitReason(
 /** Describes why the node does not serve yet. */
 export function describeWaitReason(host: Host | null, joins: boolean): string {
   if (host === null) return "starts";
+  if (host.status().state === "closed") return "stops";
+  return findObstacle(host, joins) ?? "reads its log";
+}
+
+/** Describes what the node waits for; null if it gets on by itself. */
+export function findObstacle(host: Host, joins: boolean): string | null {
   const { state, missing, fetching, shortage } = host.status();
-  if (state === "closed") return "stops";
   if (shortage !== "") return `waits for what the system lacks: ${shortage}`;
   if (state === "forming" && missing.length > 0) {
     if (joins) return "waits for an answer of the cluster that it joins: check the addresses in --peers";
     return `waits for ${nameNodes(missing)}: a cluster begins once all its initial nodes run`;
   }
   if (fetching.length > 0) return "waits for a snapshot from another node: its own cannot be read";
-  return "reads its log";
+  return null;
 }

@@ -18,11 +18,14 @@ export const Status = {
 
 export class EtcdError extends Error {
   readonly status: number;
+  /** Which of etcd's errors this node has raised; null for any other error. */
+  readonly reason: keyof typeof ERRORS | null;
 
-  constructor(status: number, message: string) {
+  constructor(status: number, message: string, reason: keyof typeof ERRORS | null = null) {
     super(message);
     this.name = "EtcdError";
     this.status = status;
+    this.reason = reason;
   }
 }
 
@@ -54,7 +57,7 @@ const ERRORS = {
 
 /** Returns an error that etcd has, too. */
 export function etcdError(text: keyof typeof ERRORS): EtcdError {
-  return new EtcdError(ERRORS[text], `etcdserver: ${text}`);
+  return new EtcdError(ERRORS[text], `etcdserver: ${text}`, text);
 }
 
 /** Returns an error that etcd does not have. */
@@ -63,7 +66,7 @@ export function ownError(status: keyof typeof Status, text: string): EtcdError {
 }
 
 export function isCompacted(error: unknown): boolean {
-  return error instanceof EtcdError && error.message.endsWith("has been compacted");
+  return error instanceof EtcdError && error.reason === "mvcc: required revision has been compacted";
 }
 
 const FAILURES = {

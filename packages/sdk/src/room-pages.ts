@@ -94,13 +94,9 @@ async function readPage(listing: Listing, group: number, query: KeyedPageQuery<u
   };
 }
 
-/** Whether a node of an older release has refused a query. Newer ones add their reason after a colon. */
+/** Whether a node of an older release has refused a query. */
 export function isUnknownQuery(error: unknown): boolean {
-  return (
-    error instanceof QuorateError &&
-    error.code === "BAD_COMMAND" &&
-    error.message.includes("it does not understand the request.")
-  );
+  return error instanceof QuorateError && error.reason === "older-node";
 }
 
 export function needsNewerNodes(method: string, cause: unknown): QuorateError {

@@ -93,8 +93,6 @@ export class UntypedRooms {
 
 function explain(error: unknown): never {
   const isUnknown =
-    error instanceof QuorateError &&
-    error.code === "BAD_COMMAND" &&
-    /does not understand the|not an empty text|not all nodes/u.test(error.message);
+    error instanceof QuorateError && (error.reason === "older-node" || error.reason === "not-understood");
   throw isUnknown ? needsNewerNodes("This command", error) : error;
 }

@@ -262,7 +262,7 @@ export class NodeParts {
         const what = [reason, ...this.#describeUnresolvedPeers()].join("; ");
         const isNew = what !== lastWhat;
         lastWhat = what;
-        if (isNew) observation.emit({ kind: "waiting", what });
+        if (isNew) observation.emit({ kind: "waiting", what, isBlocked: this.#node.isBlocked() });
         if (onWaiting !== undefined) onWaiting(what);
         else if (isNew) printLine(`node ${id} does not serve yet: it ${what}`);
       },

@@ -5,7 +5,6 @@ import { GROUP_MAP_TOPIC, groupMapAnswer, routerOf } from "@quorate/client";
 import { fromReducer, keyed } from "@quorate/machine";
 import { ALL_KEYS, groupOf, KEYSPACE_MACHINE, positionBound, positionOf, tenantPrefix } from "@quorate/ranges";
 import { readMetaTable } from "../../../packages/cluster/src/ranges/meta-table.ts";
-import { TAIL_WORDS } from "../../../packages/cluster/src/ranges/mover.ts";
 import { SLICE_BYTES } from "../../../packages/cluster/src/ranges/slice-move.ts";
 import { changeRanges } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { hostLimitsOf } from "../../../sim/src/world/node-options.ts";
@@ -164,7 +163,7 @@ for (const [where, dataBytesMax] of [
     });
     await Promise.all(names(400).map((key) => quorate.keyspace("orders").put(key, "x".repeat(20_000))));
     const from = (await rangesIn(ORDERS))[0]!.group;
-    const order = { from, to: 5 - from, spans: [ORDERS], bytes: 0, why: `group ${from} is ${TAIL_WORDS}` };
+    const order = { from, to: 5 - from, spans: [ORDERS], bytes: 0, why: `group ${from} is filling up at its end` };
     const plannedAt = rangesOf((await operator.read()).catalog).changedAt;
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, { timeoutMs: 5_000 });
     await eventually(async () => rangesOf((await operator.read()).catalog).moves.length === 0);

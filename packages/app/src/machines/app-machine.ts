@@ -1,4 +1,4 @@
-import { checkInt, checkNullable, checkText, checkTuple, Knob, QuorateError } from "@quorate/base";
+import { checkInt, checkNullable, checkText, checkTuple, Knob, QuorateError, REASONS } from "@quorate/base";
 import {
   findRefusal,
   findUnreadiness,
@@ -25,8 +25,6 @@ export type AppMachineDefinition = KeyedMachineDefinition<Stored, AppCall, unkno
 type Stored = StoredRoom | null;
 type AppReducer = ReducerDefinition<Stored, AppCall, unknown, AppQuery, AppAnswer>;
 
-/** Why a call from another room, or a moved room, must wait. */
-export const LACKS_DEPLOY = "this group does not have the deploy of the source yet";
 /** A timer that throws must not be lost, because the next deploy may correct it. */
 const TIMER_RETRY_MS = new Knob("app.timerRetryMs", 60_000);
 
@@ -49,7 +47,7 @@ export function appMachine(): AppMachineDefinition {
 }
 
 function requireDeploy(code: CodeMachine, id: number): void {
-  if (code.id < id) notReady(LACKS_DEPLOY);
+  if (code.id < id) notReady(REASONS["deploy-behind"].words);
 }
 
 function reducerOf(log: MachineContext): Omit<AppReducer, "timer"> & { readonly timer: object } {

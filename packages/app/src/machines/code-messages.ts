@@ -1,5 +1,14 @@
 /** The messages of `quorate.code`. */
-import { checkInt, checkText, type Codec, messageCodec, objectField, tupleCodec, unionField } from "@quorate/base";
+import {
+  checkInt,
+  checkText,
+  type Codec,
+  messageCodec,
+  objectField,
+  REASONS,
+  tupleCodec,
+  unionField,
+} from "@quorate/base";
 
 export const CODE_MACHINE = "quorate.code";
 export const APP_MACHINE = "quorate.app";
@@ -7,7 +16,7 @@ export const APP_MACHINE = "quorate.app";
 export const CODE_BYTES_MAX: number = 1 << 20;
 
 /** In the error of the query `load`. */
-export const DOES_NOT_LOAD = "the code does not load";
+export const DOES_NOT_LOAD: string = REASONS["code-does-not-load"].words;
 
 /** An application as it was deployed. Before the first deploy, the id is 0 and the texts are empty. */
 export interface Deploy {

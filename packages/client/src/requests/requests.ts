@@ -1,5 +1,14 @@
-import { type Clock, type Code, IdMap, type LeaseTime, nameNodes, onAbort, QuorateError } from "@quorate/base";
-import { type CallOptions, reasonInMessage, refusedError, type Reply, RESERVED_WORDS } from "@quorate/machine";
+import {
+  type Clock,
+  type Code,
+  IdMap,
+  type LeaseTime,
+  nameNodes,
+  onAbort,
+  QuorateError,
+  readReason,
+} from "@quorate/base";
+import { type CallOptions, reasonInMessage, refusedError, type Reply } from "@quorate/machine";
 import type { ErrorFrame } from "../connections/dial.ts";
 import { FINAL_CODES, parseCode } from "./final-codes.ts";
 import { chooseLink, type GroupLinks } from "../routing/group-links.ts";
@@ -347,7 +356,7 @@ export class Requests implements RequestOwner {
     if ((isOverloadRefusal || hasSessionEnded) && !request.isInternal && session !== null) {
       session.markFinished(number);
       request.clearNumber();
-      if (frame.message.includes(RESERVED_WORDS)) return this.#waitForKey(request, link);
+      if (readReason(code, frame.message) === "key-reserved") return this.#waitForKey(request, link);
       this.#unnumbered.add(request);
       if (isOverloadRefusal) links.refusals.pauseAt(link, frame);
       return wakeAt(0);

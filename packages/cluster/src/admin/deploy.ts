@@ -160,7 +160,7 @@ async function loadOnNodes(
     await queryCode(quorate, MAIN_GROUP, { kind: "load", code }, options).catch((error: unknown) => {
       if (!(error instanceof QuorateError) || (error.code === "DENIED" && error.detail["refused"] !== "client"))
         throw error;
-      if (error.message.includes(DOES_NOT_LOAD))
+      if (error.reason === "code-does-not-load")
         throw refusal(`on node ${node}, ${error.message.slice(error.message.indexOf(DOES_NOT_LOAD))}`);
       notes.push(`node ${node} has not tried to load it (${error.code})`);
     });

@@ -1,10 +1,9 @@
-import { APP_MACHINE, LACKS_DEPLOY } from "@quorate/app";
+import { APP_MACHINE } from "@quorate/app";
 import { type Code, decodeCbor, Knob, QuorateError } from "@quorate/base";
 import { pause, routerOf } from "@quorate/client";
 import type { Replica } from "@quorate/log";
 import {
   type Backlog,
-  BACKLOG_FULL,
   type Caller,
   clipReason,
   type Delivery,
@@ -287,9 +286,7 @@ function versionFor(target: MachineDefinition<Shape> | undefined, command: Uint8
 
 /** Whether the target lacks space, or the deploy of the sender. */
 function mustWait(outcome: Outcome): boolean {
-  if (!(outcome instanceof QuorateError)) return false;
-  const { code, message } = outcome;
-  return code === "REFUSED" ? message.includes(BACKLOG_FULL) : code === "NOT_ACTIVE" && message.includes(LACKS_DEPLOY);
+  return outcome instanceof QuorateError && (outcome.reason === "backlog-full" || outcome.reason === "deploy-behind");
 }
 
 /** Returns null if the effect can simply be sent again. */

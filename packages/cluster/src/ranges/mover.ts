@@ -1,4 +1,4 @@
-import { type Clock, QuorateError } from "@quorate/base";
+import { type Clock, QuorateError, readSplitReason } from "@quorate/base";
 import {
   type CatalogState,
   countRootRanges,
@@ -57,8 +57,6 @@ const PAUSED_MS = 1_000;
 const PAUSED = "it waits for the standby site. See: quorate site status";
 /** A span that was ordered as empty has only keys that are being appended. Small slices would never overtake them. */
 const TAIL_BYTES_MAX = 32 << 20;
-/** The end of the reason in the order for a tail. */
-export const TAIL_WORDS = "filling up at its end";
 const LIMIT = { timeoutMs: 5_000 };
 
 /**
@@ -151,7 +149,7 @@ export class Mover {
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
-    const findPart = move.why.endsWith(TAIL_WORDS) ? () => this.#findLastKeys(move.from, span) : undefined;
+    const findPart = readSplitReason(move) === "tail" ? () => this.#findLastKeys(move.from, span) : undefined;
     const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
     const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
     // The source may have no replica on this node.

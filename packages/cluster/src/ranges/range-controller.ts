@@ -1,3 +1,4 @@
+import { SPLIT_WORDS } from "@quorate/base";
 import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
 import { bytesOf, chooseShare, LoadHistory, planRanges, type RangeLimits, type RangeStep } from "@quorate/placement";
 import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
@@ -6,7 +7,6 @@ import type { Duty } from "../runtime/duty.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import { writeMetaTable } from "./meta-table.ts";
-import { TAIL_WORDS } from "./mover.ts";
 import {
   addEmptyGroups,
   findLowerPart,
@@ -25,7 +25,6 @@ export interface RangeControllerContext extends NodeContext {
   readonly catalogIfLeading: () => CatalogState | null;
 }
 
-const SPLIT_WORDS = { size: "too large", load: "too busy", tail: TAIL_WORDS };
 const LIMIT = { timeoutMs: 5_000 };
 /** The pause after a change, and while a repair is needed. */
 const SOON_MS = 200;

@@ -1,4 +1,4 @@
-import { checkInt, type Codec, QuorateError, tupleCodec } from "@quorate/base";
+import { checkInt, type Codec, QuorateError, REASONS, tupleCodec } from "@quorate/base";
 import type { Replica } from "@quorate/log";
 import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
 import { probeRead, type ServedReplica } from "@quorate/net";
@@ -6,8 +6,6 @@ import { probeRead, type ServedReplica } from "@quorate/net";
 /** The node request that freezes the state of a group. It has the group, and its answer the slot of the snapshot. */
 export const FREEZE_TOPIC = "freeze-group";
 export const freezeCodec: Codec<number> = tupleCodec(checkInt(0, Number.MAX_SAFE_INTEGER));
-/** In the refusal of a snapshot that was requested without a pause. */
-export const NEEDS_PAUSE_WORDS = "was part of transactions or moves";
 
 const STATUS_QUERY = rangesQueries.encode({ kind: "status" });
 
@@ -32,7 +30,7 @@ export function refusingUnpaused(replica: Replica, snapshot: ServedReplica["snap
       if (error !== null) return done(error, chunk);
       replica.read("stale", 0, RANGES_MACHINE, STATUS_QUERY, (readError, reply) => {
         if (readError !== null || !decodeReport("status", reply.bytes).isEntangled) return done(readError, chunk);
-        const message = `group ${replica.group} ${NEEDS_PAUSE_WORDS}, which this program cannot save. Save the cluster with the release that its nodes run`;
+        const message = `group ${replica.group} ${REASONS["needs-pause"].words}, which this program cannot save. Save the cluster with the release that its nodes run`;
         done(new QuorateError("BAD_OPTION", "not-applied", message), chunk);
       });
     });

@@ -1,4 +1,4 @@
-import { QuorateError } from "@quorate/base";
+import { isUnknownFrame, QuorateError } from "@quorate/base";
 import { CloseCode } from "../handshake.ts";
 import type { SocketEnd } from "../socket.ts";
 
@@ -18,7 +18,7 @@ export class OldClients {
   readonly #suspectedUntilMs = new Map<string, number>();
 
   connectionEnded(address: string, { code, reason }: SocketEnd, nowMs: number): void {
-    if (code !== CloseCode.badFrame || !/tag \d+ is not known here$/u.test(reason)) return;
+    if (code !== CloseCode.badFrame || !isUnknownFrame(reason)) return;
     if (this.#suspectedUntilMs.size >= ADDRESSES_MAX) this.#suspectedUntilMs.clear();
     this.#suspectedUntilMs.set(address, nowMs + SUSPECTED_MS);
   }

@@ -141,8 +141,7 @@ function valueOf(key: string, answer: AppAnswer): unknown {
 
 /** Users do not know the machine that a node without the flag lacks. */
 export function explainRoomError(error: unknown): never {
-  if (!(error instanceof QuorateError) || error.code !== "UNKNOWN_MACHINE" || !error.message.includes('"quorate.app"'))
-    throw error;
+  if (!(error instanceof QuorateError) || error.reason !== "no-application") throw error;
   const message = "The cluster has no application. Start all nodes with --allow-deploy, and run: quorate deploy FILE";
   throw new QuorateError(error.code, error.outcome, message, error.detail, error.request, error);
 }

@@ -19,8 +19,9 @@ export type NodeEvent =
   | { readonly kind: "not-a-member"; readonly endpoint: string }
   /**
    * The node does not serve yet, for the reason `what`. Emitted again only if the reason changes.
+   * `isBlocked`: it waits for other nodes or for the system, and does not get on by itself.
    */
-  | { readonly kind: "waiting"; readonly what: string }
+  | { readonly kind: "waiting"; readonly what: string; readonly isBlocked?: boolean }
   /** A different node leads than before. `previous`: the last known leader; 0 if there was none. */
   | { readonly kind: "leader-changed"; readonly leader: number; readonly previous: number; readonly why: string }
   /**

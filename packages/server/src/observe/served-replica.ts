@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done, Replica } from "@quorate/log";
-import { type Reply, RESERVED_WORDS } from "@quorate/machine";
+import type { Reply } from "@quorate/machine";
 import type { ServedReplica } from "@quorate/net";
 import { Histogram } from "./histogram.ts";
 import type { WriteStages } from "./write-stages.ts";
@@ -48,9 +48,9 @@ export class RequestMetrics {
     };
   }
 
-  #recordRefusal({ code, outcome, message }: QuorateError): void {
+  #recordRefusal({ code, outcome, reason }: QuorateError): void {
     // The client waits for a reserved key by itself, and no limit was reached.
-    if (code === "OVERLOADED" && message.includes(RESERVED_WORDS)) return;
+    if (reason === "key-reserved") return;
     if (outcome === "not-applied") this.refused.set(code, (this.refused.get(code) ?? 0) + 1);
   }
 }

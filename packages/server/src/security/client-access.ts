@@ -1,3 +1,4 @@
+import { REASONS } from "@quorate/base";
 import { APP_MACHINE } from "@quorate/app";
 import { ALL_KEYS, type KeyRights } from "@quorate/etcd";
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
@@ -151,7 +152,7 @@ function describe(permission: Permission): string {
   switch (permission.role) {
     case "admin":
     case "plan-deploy":
-      return "this: it needs the role admin";
+      return `this: ${REASONS["needs-admin"].words}`;
     case "machine": {
       const use = permission.rooms();
       const machine = `the state machine "${permission.name}"`;

@@ -7,7 +7,6 @@ import {
   freezeGroups,
   type FrozenGroup,
   hasEffects,
-  NEEDS_PAUSE_WORDS,
   queryGroup,
   readClusterView,
 } from "@quorate/cluster";
@@ -47,7 +46,7 @@ export async function downloadCluster<T>(
       return await write(await planDownloads(quorate, clock, options, createId(), history));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (!history.needsPause && !error.message.includes(NEEDS_PAUSE_WORDS)) throw error;
+      if (!history.needsPause && error.reason !== "needs-pause") throw error;
       if (history.needsPause) {
         if (isFinal(error, options.file)) throw error;
         if (++history.misses === PAUSED_TRIES_MAX) {

@@ -1,6 +1,6 @@
 /** A room that refuses for the whole run, and rooms that send it as much as they may. */
 import { callEffects } from "@quorate/cluster";
-import { BACKLOG_FULL, QuorateError } from "@quorate/machine";
+import { QuorateError } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { ScenarioRun } from "../scenario.ts";
@@ -49,7 +49,7 @@ async function hasSpaceFor(client: VirtualClient, key: string, command: RelayCom
     await client.keyed(relays).at(key).call(command, PATIENT);
     return true;
   } catch (error) {
-    if (error instanceof QuorateError && error.message.includes(BACKLOG_FULL)) return false;
+    if (error instanceof QuorateError && error.reason === "backlog-full") return false;
     throw error;
   }
 }

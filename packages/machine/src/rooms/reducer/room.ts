@@ -1,4 +1,13 @@
-import { checkNullable, checkNumber, checkText, checkTuple, type Codec, encodeCbor, tupleCodec } from "@quorate/base";
+import {
+  checkNullable,
+  checkNumber,
+  checkText,
+  checkTuple,
+  type Codec,
+  encodeCbor,
+  REASONS,
+  tupleCodec,
+} from "@quorate/base";
 import type { Replay } from "../../system/active-machines.ts";
 import type { LogDate } from "../../system/date/due-dates.ts";
 import { channelOf, type Effect, type EffectOutbox, QUEUE } from "../../system/effects/messages.ts";
@@ -80,7 +89,9 @@ export class CallRoom implements Room {
     if (!usesDates(this.#needs)) throw this.#lacksField("dateMs", "dates");
     const dateMs = this.#log.date?.nowMs ?? null;
     if (dateMs !== null) return dateMs;
-    notReady("the date is not known yet: all nodes must run this release, and the clocks of a majority must agree");
+    notReady(
+      `${REASONS["date-unknown"].words}: all nodes must run this release, and the clocks of a majority must agree`,
+    );
   }
 
   readonly send = <Command>(target: RoomTarget<Command> | string, key: string, command: Command): void => {

@@ -15,6 +15,7 @@ import {
   nameField,
   objectField,
   optionalField,
+  REASONS,
   unionField,
 } from "@quorate/base";
 import type { Span } from "@quorate/ranges";
@@ -24,7 +25,7 @@ export const EFFECTS_MACHINE = "quorate.effects";
 /** The first version with budgets for senders, targets and exchanges (rules 51 and 52). */
 export const BUDGETS_SINCE = 2;
 /** The reason with which a command or a delivery is refused if there is no space for its effects. */
-export const BACKLOG_FULL = "too many effects wait for delivery. Try again later, or see: quorate effect list";
+export const BACKLOG_FULL: string = REASONS["backlog-full"].words;
 /** The target machine of a job, whose key is then the name of the queue. */
 export const QUEUE = "";
 

@@ -1,10 +1,10 @@
-import { QuorateError } from "@quorate/base";
+import { QuorateError, REASONS } from "@quorate/base";
 import type { Settlement } from "../../contract/composite.ts";
 import { clipReason, reasonInMessage } from "../../contract/refuse.ts";
 import type { Abort, AbortCause } from "./commands.ts";
 
 /** The text of the `OVERLOADED` refusal of a reserved key. Clients of all releases retry this code. */
-export const RESERVED_WORDS = "a transaction or a move has reserved the key";
+export const RESERVED_WORDS: string = REASONS["key-reserved"].words;
 /** What a query throws if it must wait. One object serves all, because the replica catches it. */
 export const KEY_RESERVED: QuorateError = new QuorateError(
   "OVERLOADED",
