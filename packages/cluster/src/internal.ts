@@ -35,6 +35,7 @@ export {
 } from "./standby/messages.ts";
 export { StandbyOperator } from "./admin/standby-operations.ts";
 export { resetDates } from "./admin/reset-dates.ts";
+export { WRONG_MS } from "./dates/majority-clock.ts";
 export { hasEffects, listEffects, nameEnds } from "./effects/effect-calls.ts";
 export {
   applyDeploy,

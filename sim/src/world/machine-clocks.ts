@@ -32,12 +32,15 @@ export class MachineClocks {
   #asleepFromMs = 0;
   #sleepCount = 0;
   #hasAlwaysKeptDriftBound = true;
+  /** The wall clock at the start, and after each jump or change of its rate. */
+  readonly wallHistory: { readonly trueMs: number; readonly wallMs: number; readonly rate: number }[];
 
   constructor(time: VirtualTime, rate: number, startMs: number) {
     this.#time = time;
     this.#rate = rate;
     this.#baseMs = startMs;
     this.#wallBaseMs = WALL_START_MS;
+    this.wallHistory = [{ trueMs: 0, wallMs: WALL_START_MS, rate }];
   }
 
   /** Rate of the clocks relative to true time; 1 is exact. */
@@ -54,6 +57,7 @@ export class MachineClocks {
     this.#uncountedSleepMs = 0;
     if (this.#activeSleeps > 0) this.#asleepFromMs = this.#time.trueMs;
     this.#rate = rate;
+    this.#recordWall();
     if (Math.abs(rate - 1) > DRIFT_MAX) this.#hasAlwaysKeptDriftBound = false;
   }
 
@@ -131,6 +135,13 @@ export class MachineClocks {
   /** Sets the wall clock forward by `ms`, or back if negative. */
   jumpWallClock(ms: number): void {
     this.#wallBaseMs += ms;
+    this.#recordWall();
+  }
+
+  #recordWall(): void {
+    const { trueMs } = this.#time;
+    const wallMs = this.#wallBaseMs + (trueMs - this.#baseTrueMs) * this.#rate;
+    this.wallHistory.push({ trueMs, wallMs, rate: this.#rate });
   }
 
   /**
@@ -153,6 +164,21 @@ export class MachineClocks {
   endAllSleep(): void {
     while (this.#activeSleeps > 0) this.wake();
   }
+}
+
+/** Returns the largest distance between two of the wall clocks in a span of true time. */
+export function findWallSpreadMs(clocks: readonly MachineClocks[], fromMs: number, toMs: number): number {
+  const changes = clocks.flatMap(({ wallHistory }) => wallHistory.map(({ trueMs }) => trueMs));
+  // Between two changes, the distance is largest at one of the ends.
+  const moments = [fromMs, toMs, ...changes.flatMap((ms) => [ms - 0.001, ms])];
+  const spreadAt = (atMs: number): number => {
+    const readings = clocks.map(({ wallHistory }) => {
+      const { trueMs, wallMs, rate } = wallHistory.findLast((change) => change.trueMs <= atMs) ?? wallHistory[0]!;
+      return wallMs + (atMs - trueMs) * rate;
+    });
+    return Math.max(...readings) - Math.min(...readings);
+  };
+  return Math.max(...moments.filter((ms) => ms >= fromMs && ms <= toMs).map(spreadAt));
 }
 
 /**

@@ -136,7 +136,7 @@ test("while the clocks have never agreed, a call that needs the date is not appl
   await assert.rejects(sale.call({}), { code: "NOT_ACTIVE", outcome: "not-applied", reason: "date-unknown" });
   await assert.rejects(q.atomic().call(sale, {}).commit(), { code: "NOT_ACTIVE", reason: "date-unknown" });
   cluster.node(2).clocks.jumpWallClock(-YEAR_MS);
-  await cluster.world.sleep(6_000);
+  await cluster.world.sleep(1_500);
   assert.ok((await sale.call({})).dateMs > 1e12);
 });
 

@@ -116,6 +116,11 @@ export class GroupDate {
     if (isOff || this.problem !== "") this.#set(() => undefined);
   }
 
+  /** Whether this node leads, and calls that need the date fail because the clocks have not agreed. */
+  get lacksDate(): boolean {
+    return this.#confirmation?.runningMs === null;
+  }
+
   get leads(): boolean {
     return this.#confirmation !== null;
   }

@@ -100,7 +100,7 @@ export class NodeDates implements NodePart {
     for (const [group, date] of this.#groups) {
       if (date.isStopped) this.#groups.delete(group);
       else date.confirm();
-      if (checks) this.#context.bugs.guard("dates", () => date.check());
+      if (checks || date.lacksDate) this.#context.bugs.guard("dates", () => date.check());
     }
     // Only leaders compare clocks, so no other node would notice that a problem has ended.
     if (![...this.#groups.values()].some(({ leads }) => leads)) this.#groupContext.majority.problems.clear();

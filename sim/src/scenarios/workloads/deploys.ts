@@ -9,6 +9,7 @@ import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun } from "../scenario.ts";
+import { attemptDated } from "./dated-call.ts";
 import { loadRelease, markedRoom, migrationsUpTo, type Release } from "./deployed-app.ts";
 import { Orders } from "./orders.ts";
 import {
@@ -110,7 +111,9 @@ class Deploys implements Workload {
     const id = random.pick(this.#ids);
     const marked = client.room(marks).at(id, options);
     const input = { peer: random.pick(this.#ids), timerMs: random.pick([null, null, 0, 200]) };
-    await attempt(() => this.#see(id, random.below(3) === 0 ? marked.mark : () => marked.touch(input)));
+    await attemptDated(this.#cluster, () =>
+      this.#see(id, random.below(3) === 0 ? marked.mark : () => marked.touch(input)),
+    );
   }
 
   async verify(client: VirtualClient): Promise<void> {

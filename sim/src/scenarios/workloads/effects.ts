@@ -10,8 +10,9 @@ import type { VirtualClient } from "../../world/virtual-world.ts";
 import type { Random } from "../random.ts";
 import type { ScenarioRun, Strike, Strikes } from "../scenario.ts";
 import { checkClosedRoom, floodClosedRoom } from "./closed-room.ts";
+import { attemptDated } from "./dated-call.ts";
 import { JOBS, type RelayCommand, relays } from "./relays.ts";
-import { attempt, type Copy, roomTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
+import { type Copy, roomTarget, type Target, type Workload, type WorkloadKind } from "./workload.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 const SETTLE_MS_MAX = 60_000;
@@ -96,11 +97,12 @@ class Effects extends IgnoringObserver implements Workload {
     const [one, other] = [random.pick(KEYS), random.pick(KEYS)].map((key) => client.keyed(relays).at(key));
     if (random.below(5) === 0) {
       const atomic = client.atomic().call(one!, drawCommand(random)).call(other!, drawCommand(random));
-      if ((await attempt(() => atomic.commit(options))).outcome === "ok") run.hit("transaction with effects");
+      if ((await attemptDated(this.#cluster, () => atomic.commit(options))).outcome === "ok")
+        run.hit("transaction with effects");
       return;
     }
     const sentMs = this.#epochMs + run.world.time.trueMs;
-    const { value: dateMs } = await attempt(() => one!.call(drawCommand(random), options));
+    const { value: dateMs } = await attemptDated(this.#cluster, () => one!.call(drawCommand(random), options));
     const lagMsMax = this.#isStrict && !this.#mayLag ? 300 : Infinity;
     if (dateMs !== undefined && (dateMs > this.#epochMs + run.world.time.trueMs + 300 || dateMs < sentMs - lagMsMax))
       run.fail("Q1", `${one!.key} saw a date ${Math.round(dateMs - sentMs)} ms after its command was sent`);

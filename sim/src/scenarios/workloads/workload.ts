@@ -90,9 +90,7 @@ export async function attempt<T>(call: () => Promise<T>): Promise<Tried<T>> {
     return { outcome: "ok", value: await call() };
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
-    // A new group has no date while the clocks of its nodes disagree.
-    const isExcused = isClientDenied(error) || error.message.includes("the date is not known yet");
-    if (MISTAKES.has(error.code) && !isExcused) throw error;
+    if (MISTAKES.has(error.code) && !isClientDenied(error)) throw error;
     return { outcome: error.outcome === "not-applied" ? "not-applied" : "unknown" };
   }
 }
