@@ -112,3 +112,15 @@ test("one source gives one bundle, in whichever folder it is", async (t) => {
   const [one, other] = [await bundleSource(t, sourceOf(["1"])), await bundleSource(t, sourceOf(["1"]))];
   assert.equal(one.code, other.code);
 });
+
+const esbuildOf = (version) => ({
+  "node_modules/esbuild/index.js": `exports.version = "${version}"; exports.build = () => { throw new Error("by ${version}"); };`,
+});
+
+test("the esbuild beside the file bundles it, unless it is too old and Quorate finds another", async (t) => {
+  for (const version of ["0.24.2", "0.100.0", "1.0.0"])
+    await assert.rejects(bundleSource(t, sourceOf(["1"]), esbuildOf(version)), {
+      message: new RegExp(`by ${version}`),
+    });
+  assert.equal((await bundleSource(t, sourceOf(["1"]), esbuildOf("0.9.7"))).app.manifest.rooms.length, 1);
+});

@@ -1,11 +1,12 @@
 /** Turns the file of an application into the one text that the logs keep (deploy rule 2). */
 import { readFile } from "node:fs/promises";
 import { isBuiltin, SourceMap, type SourceMapPayload } from "node:module";
-import { basename, dirname, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { QuorateError, reasonOf } from "@quorate/base";
 import type { Bundle } from "@quorate/cluster";
 import type { BuildFailure, BuildResult, Message, Plugin } from "esbuild";
 import { packageFile } from "../package-file.ts";
+import { findEsbuild } from "./find-esbuild.ts";
 import { LINES_MARK, loadCode, type SourceLines } from "./load-code.ts";
 
 const ENTRY = "quorate:entry";
@@ -73,10 +74,7 @@ export async function bundleApp(file: string): Promise<BuiltBundle> {
 }
 
 async function build(folder: string, name: string): Promise<BuildResult<{ write: false; metafile: true }>> {
-  const esbuild = await import("esbuild").catch((cause: unknown) => {
-    const message = "To bundle an application, Quorate needs esbuild. Install it: npm install --save-dev esbuild";
-    throw new QuorateError("BAD_OPTION", "not-applied", message, {}, null, cause);
-  });
+  const esbuild = findEsbuild(join(folder, name));
   try {
     return await esbuild.build({
       absWorkingDir: folder,
