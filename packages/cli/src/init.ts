@@ -1,3 +1,4 @@
+import { execSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 
@@ -30,13 +31,15 @@ function init(folder: string): void {
   const files = readdirSync(template).sort();
   const existing = files.filter((file) => existsSync(join(folder, file)));
   if (existing.length > 0) throw refusal(`${resolve(folder)} has ${existing.join(", ")} already. Name another folder`);
-  const manifest = completeManifest(join(folder, "package.json"));
+  const manifestFile = join(folder, "package.json");
+  const given = existsSync(manifestFile) ? readManifest(manifestFile) : {};
   mkdirSync(folder, { recursive: true });
+  const tarball = has(given, "quorate") ? null : packQuorate(folder);
   for (const file of files) writeFileSync(join(folder, file), readFileSync(join(template, file)));
-  writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
+  writeFileSync(manifestFile, `${JSON.stringify(completeManifest(given, tarball), null, 2)}\n`);
   if (!existsSync(join(folder, ".gitignore"))) writeFileSync(join(folder, ".gitignore"), "node_modules\n.quorate\n");
   for (const line of [
-    `Wrote ${files.join(", ")} and package.json. Next:`,
+    `Wrote ${[...files, ...(tarball === null ? [] : [tarball])].join(", ")} and package.json. Next:`,
     ...(folder === "." ? [] : [`  cd ${shellWord(folder)}`]),
     "  npm install",
     "  npm run dev    # three nodes, which get app.ts whenever you save it",
@@ -46,11 +49,25 @@ function init(folder: string): void {
     print(line);
 }
 
+/** Returns the name of the tarball. Unlike a link to this installation, it works on other machines, too. */
+function packQuorate(folder: string): string {
+  try {
+    // On Windows, only a shell finds npm. The environment saves quoting the path for it.
+    const env = { ...process.env, npm_config_pack_destination: resolve(folder) };
+    const options = { cwd: packageFile("."), env, encoding: "utf8", stdio: "pipe" } as const;
+    return execSync("npm pack --ignore-scripts --loglevel error", options).trim().split("\n").at(-1)!;
+  } catch (error) {
+    throw refusal(`${reasonOf(error).trim()}. Install Quorate in ${resolve(folder)}, and run quorate init there`);
+  }
+}
+
+function has({ dependencies, devDependencies }: PackageJson, name: string): boolean {
+  return name in { ...dependencies, ...devDependencies };
+}
+
 /** Keeps all that the folder's manifest has, such as the way in which it installs Quorate. */
-function completeManifest(file: string): object {
-  const given = existsSync(file) ? readManifest(file) : {};
+function completeManifest(given: PackageJson, tarball: string | null): object {
   const tools = readManifest(packageFile("package.json")).devDependencies!;
-  const has = (name: string): boolean => name in { ...given.dependencies, ...given.devDependencies };
   // Another type of modules could break the files that a project has already.
   const isNew = Object.keys(given).every((field) => field === "dependencies");
   // `npm init` writes a test script that only fails.
@@ -59,9 +76,9 @@ function completeManifest(file: string): object {
     ...(isNew ? { private: true, type: "module" } : {}),
     ...given,
     scripts: { ...SCRIPTS, ...Object.fromEntries(ownScripts) },
-    dependencies: { ...given.dependencies, ...(has("quorate") ? {} : { quorate: `file:${packageFile(".")}` }) },
+    dependencies: { ...given.dependencies, ...(tarball === null ? {} : { quorate: `file:${tarball}` }) },
     devDependencies: {
-      ...Object.fromEntries(TOOLS.filter((name) => !has(name)).map((name) => [name, tools[name]])),
+      ...Object.fromEntries(TOOLS.filter((name) => !has(given, name)).map((name) => [name, tools[name]])),
       ...given.devDependencies,
     },
   };
