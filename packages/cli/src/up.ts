@@ -15,6 +15,7 @@ import { print, printJson, printMessage } from "./output.ts";
 import { LOCAL_CLUSTER, UpCluster } from "./up-cluster.ts";
 import { serveControl } from "./up-control.ts";
 import { ARBITER_SITE, type LayoutOptions, layoutOf, UP_NODES_MAX, type UpLayout } from "./up-layout.ts";
+import { findNeeds, flagsOf, rememberNeeds } from "./up-needs.ts";
 import { commandHere, STALL_TIMEOUT_MS, untilAllReady } from "./up-ready.ts";
 import type { UpReplica } from "./up-replica.ts";
 import {
@@ -39,6 +40,10 @@ interface UpOptions extends LayoutOptions, UpSiteOptions {
 }
 
 const DATA_FOLDER = ".quorate";
+
+const HELP = `
+The data folder remembers --machine, --actors and --allow-deploy (which --app includes) in up.json, and later starts
+add them. A file in --machine replaces the one that had the same machine. To start anew, remove the data folder.`;
 
 /** Adds the command `quorate up`, which runs replicas as processes on this machine until Ctrl-C. */
 export function addUp(program: Command): void {
@@ -71,6 +76,7 @@ export function addUp(program: Command): void {
     );
   addSiteOptions(command)
     .option("--json", "print JSON", false)
+    .addHelpText("after", HELP)
     .action((options: UpOptions) => up(options));
 }
 
@@ -130,6 +136,7 @@ async function up(options: UpOptions): Promise<void> {
   if (without !== undefined && (without > layout.nodes.length || layout.nodes.length === 1))
     throw new QuorateError("BAD_OPTION", "not-applied", `--without ${without} must name one of several nodes`);
   await refuseForeignFolders(data, layout);
+  const needs = await findNeeds(data, options);
   const endpoints = layout.nodes.map(({ address }) => `ws://${address}`);
   const controlUrl = await serveControl({ endpoints, cluster: () => cluster });
   let stopping = false;
@@ -147,9 +154,7 @@ async function up(options: UpOptions): Promise<void> {
     data,
     without,
     args: [
-      ...options.machine.flatMap((file) => ["--machine", file]),
-      ...(options.actors ? ["--actors"] : []),
-      ...(options.allowDeploy || options.app !== undefined ? ["--allow-deploy"] : []),
+      ...flagsOf(data, needs),
       ...(options.groups === undefined ? [] : ["--groups", `${options.groups}`]),
       ...(sites === undefined ? [] : SITE_ARGUMENTS),
       ...originArguments(options, layout),
@@ -164,6 +169,7 @@ async function up(options: UpOptions): Promise<void> {
   });
   try {
     await untilAllReady(cluster.processes, data);
+    await rememberNeeds(data, needs);
     await announce(cluster, options, startedMs);
     if (options.app !== undefined)
       await (await import("./up-app.ts")).deployOnSave(options.app, cluster.endpoints, options.json);
