@@ -127,7 +127,7 @@ const COMMANDS: readonly CommandEntry[] = [
   },
   {
     name: "token",
-    summary: "make, show and remove the tokens of clients",
+    summary: "make, extend, show and remove the tokens of clients",
     load: async () => (await import("./token.ts")).addToken,
   },
   {

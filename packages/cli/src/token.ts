@@ -1,6 +1,6 @@
 import { QuorateError } from "@quorate/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant, type StoredToken } from "@quorate/server";
+import { allowsRequests, type Grants, hashOf, newToken, parseRoomGrant } from "@quorate/server";
 import { changeTokens, readTokens } from "@quorate/server/tokens-file";
 import type { AppGrants } from "./app-grants.ts";
 import { parsePath } from "./options.ts";
@@ -26,10 +26,17 @@ interface AddOptions extends FileOptions {
   readonly app?: string;
 }
 
+interface ExtendOptions extends FileOptions {
+  readonly app: string;
+}
+
 const ADD_HELP = `
 Prints the token only this time, because the file contains only its hash. You can use each option several
 times. An empty prefix, as in --read "", stands for all names. Copy the file to every node that was started with
 --tokens. The nodes apply a changed file within a second.`;
+
+const EXTEND_HELP = `
+Prints the rights that it adds, and removes none. Copy the file to every node that was started with --tokens.`;
 
 /** Adds the command `quorate token`, which changes the file with the tokens of clients. */
 export function addToken(program: Command): void {
@@ -50,6 +57,11 @@ export function addToken(program: Command): void {
     .option("--deploy", "allow quorate deploy, and so running any code on the nodes", false)
     .addHelpText("after", ADD_HELP)
     .action((name: string, options: AddOptions) => add(name, options));
+  withFile(group.command("extend <name>"))
+    .description("let a token also use what a release adds to an application; its clients keep the token")
+    .requiredOption("--app <file>", "the application", parsePath)
+    .addHelpText("after", EXTEND_HELP)
+    .action((name: string, options: ExtendOptions) => extend(name, options));
   withFile(group.command("list"))
     .description("show the tokens and what they allow")
     .action((options: FileOptions) => list(options));
@@ -117,6 +129,24 @@ async function add(name: string, options: AddOptions): Promise<void> {
   else print(token);
 }
 
+async function extend(name: string, { tokens: file, json, app }: ExtendOptions): Promise<void> {
+  const { grantsOfApp, missingGrants } = await import("./app-grants.ts");
+  const wanted = await grantsOfApp(app);
+  let added: Partial<AppGrants> = {};
+  await changeTokens(file, (tokens) => {
+    const token = tokens.find((each) => each.name === name);
+    if (token === undefined) throw tokensError(`${file} has no token "${name}"`);
+    added = missingGrants(token, wanted);
+    const extended = { ...token };
+    for (const kind of Object.keys(added) as (keyof AppGrants)[])
+      extended[kind] = [...(token[kind] ?? []), ...added[kind]!];
+    return tokens.with(tokens.indexOf(token), extended);
+  });
+  if (json) printJson({ name, added });
+  else if (Object.keys(added).length === 0) print(`${name} allows all of ${app} already`);
+  else print(`${name} now also allows: ${describeGrants(added)}`);
+}
+
 function list({ tokens: file, json }: FileOptions): void {
   const tokens = readTokens(file);
   if (json) return printJson(tokens.map((token) => ({ ...token, sha256: undefined })));
@@ -136,8 +166,8 @@ async function remove(name: string, { tokens: file, json }: FileOptions): Promis
   else print(`removed ${name}`);
 }
 
-function describeGrants(token: StoredToken): string {
-  const { read, write, readKeyspace = [], writeKeyspace = [], lock, machines, metrics, admin } = token;
+function describeGrants(token: Partial<Grants>): string {
+  const { read, write, readKeyspace, writeKeyspace, lock, machines, metrics = false, admin = false } = token;
   const deploy = token.deploy === true ? ["deploy"] : [];
   if (admin) return ["everything", ...deploy].join(", ");
   const words = Object.entries({
@@ -149,7 +179,7 @@ function describeGrants(token: StoredToken): string {
     "write-room": token.writeRoom ?? [],
     lock,
     machine: machines,
-  }).flatMap(([permission, names]) => names.map((name) => `${permission} ${JSON.stringify(name)}`));
+  }).flatMap(([permission, names = []]) => names.map((name) => `${permission} ${JSON.stringify(name)}`));
   return [...words, ...(metrics ? ["metrics"] : []), ...deploy].join(", ");
 }
 

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { callCode, queryCode } from "@quorate/cluster";
 import { formatOwnerUri } from "@quorate/net/node";
 import { SCHEDULE_LOCKS } from "@quorate/sdk";
-import { connect, createNode, freePorts, oncePer } from "quorate";
+import { connect, createNode, freePorts, fromReducer, keyed, oncePer } from "quorate";
 import { WebSocket } from "ws";
 import { connect as connectAsPage } from "../../../packages/sdk/src/browser.ts";
 import { accounts, payments, receipts } from "../../../template/app.ts";
@@ -16,6 +17,7 @@ import { CLUSTER, startSecured } from "./cluster.ts";
 
 const APP = fileURLToPath(new URL("../../../template/app.ts", import.meta.url));
 const CODE = { id: 0, code: "return 1", about: "{}" };
+const notes = keyed(fromReducer({ name: "notes", version: 1, initial: 0, apply: () => [0, 0] }));
 const folder = exampleFolder();
 const tokensFile = join(folder.path, "tokens.json");
 const tokens = {};
@@ -44,7 +46,16 @@ before(async () => {
     tokens[name] = (await quorate(["token", "add", name, ...flags, "--tokens", tokensFile])).stdout.trim();
   const peers = { 1: `127.0.0.1:${(await freePorts(1))[0]}` };
   const data = join(folder.path, "data");
-  node = await createNode({ cluster: "c", id: 1, data, peers, tokens: tokensFile, allowDeploy: true, groups: 2 });
+  node = await createNode({
+    cluster: "c",
+    id: 1,
+    data,
+    peers,
+    tokens: tokensFile,
+    allowDeploy: true,
+    groups: 2,
+    machines: [notes],
+  });
   const { code, stderr } = await as("ci", "deploy", APP);
   assert.equal(code, 0, stderr);
 });
@@ -90,6 +101,38 @@ test("a token with --app allows all that the application's clients do, and nothi
   assert.equal(await oncePer(q, `${SCHEDULE_LOCKS}daily`, 60_000, () => undefined), true);
   await assert.rejects(q.kv.put("other", ""), { code: "DENIED" });
   await assert.rejects(q.keyspace("other").put("key", ""), { code: "DENIED" });
+});
+
+test("an extended token allows what a release adds, and no more, while its client goes on", async () => {
+  await using q = connect({ endpoints: [node.endpoint], token: tokens.web });
+  const [next, added] = [join(folder.path, "next.mjs"), join(folder.path, "added.mjs")];
+  writeFileSync(next, `export * from ${JSON.stringify(APP)}; export * from "./added.mjs";`);
+  writeFileSync(
+    added,
+    `import { room, table, typed } from "quorate";
+    export const tags = table({ name: "tags", record: typed(), key: "id" });
+    export const notes = room({ name: "notes", state: 0, methods: { add: (c) => ++c.state } });`,
+  );
+  const app = await import(pathToFileURL(added).href);
+  const putTag = () => q.table(app.tags).at("shop").put({ id: 1 });
+  const extend = (name) => quorate(["token", "extend", name, "--app", next, "--tokens", tokensFile]);
+  assert.equal((await as("ci", "deploy", next)).code, 0);
+  await assert.rejects(putTag(), { code: "DENIED", message: /quorate token extend/u });
+
+  const { stdout } = await extend("web");
+  assert.equal(stdout, 'web now also allows: write-keyspace "table.tags/", write-room "quorate.app/notes/"\n');
+  const isDenied = ({ code }) => (assert.equal(code, "DENIED"), true);
+  let deposits = 0;
+  do assert.equal(await q.room(accounts).at("zoe").deposit(1), 10_000 + ++deposits);
+  while (await putTag().then(() => false, isDenied));
+  assert.equal(await q.room(app.notes).at("a").add(), 1);
+  await assert.rejects(q.keyed(notes).at("a").call(null), { code: "DENIED" }, "a machine with the name of a room");
+  await assert.rejects(q.keyspace("table.other").put("key", ""), { code: "DENIED" });
+
+  // Release 0.3.0 wrote the rooms of --app by their names alone.
+  writeFileSync(tokensFile, readFileSync(tokensFile, "utf8").replace("quorate.app/accounts/", "accounts/"));
+  assert.match((await extend("web")).stdout, /^web allows all of .* already/u);
+  assert.match((await extend("nobody")).stderr, /has no token "nobody"/u);
 });
 
 test("an operator's certificate allows no deploy", async () => {

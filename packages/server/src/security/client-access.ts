@@ -2,6 +2,7 @@ import { REASONS } from "@quorate/base";
 import { APP_MACHINE } from "@quorate/app";
 import { ALL_KEYS, type KeyRights } from "@quorate/etcd";
 import type { Access, CertificateOwner, Rights } from "@quorate/net";
+import { TABLE_KEYSPACES } from "@quorate/sdk";
 import { ALL_RIGHTS, isDeployFrame, withoutDeploys } from "./deploy-rights.ts";
 import { framePermissions } from "./frame-permissions.ts";
 import { coversInKeyspace, keyspacePrefixes, narrowListing } from "./keyspace-permissions.ts";
@@ -10,6 +11,7 @@ import { allowsRooms } from "./room-permissions.ts";
 import { SessionQuota } from "./session-quota.ts";
 import { type Grants, hashOf, allowsRequests, type StoredToken } from "./tokens.ts";
 
+const EXTEND = "quorate token extend NAME --app FILE";
 const OPERATOR_RIGHTS = withoutDeploys(ALL_RIGHTS, "a certificate allows no deploy: use a token with --deploy");
 
 /**
@@ -148,6 +150,10 @@ function covers(prefix: string, names: NameSet): boolean {
   return names.kind !== "range" || names.end.startsWith(prefix);
 }
 
+function ifTable(key: string): string {
+  return key.startsWith(TABLE_KEYSPACES) ? `, or ${EXTEND}` : "";
+}
+
 function describe(permission: Permission): string {
   switch (permission.role) {
     case "admin":
@@ -158,7 +164,7 @@ function describe(permission: Permission): string {
       const machine = `the state machine "${permission.name}"`;
       if (use === null || use.role === "locate") return machine;
       if (permission.name === APP_MACHINE)
-        return `the rooms ${JSON.stringify(use.prefix)} (--${use.role}-room, or a new token with --app FILE)`;
+        return `the rooms ${JSON.stringify(use.prefix)} (--${use.role}-room, or ${EXTEND})`;
       const rooms = JSON.stringify(`${permission.name}/${use.prefix}`);
       return `${machine}, nor ${use.role === "read" ? "reading" : "writing"} ${rooms} (--${use.role}-room)`;
     }
@@ -167,11 +173,11 @@ function describe(permission: Permission): string {
     case "metrics":
       return "the metrics";
     case "tenant":
-      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces (--read-keyspace or --write-keyspace)`;
+      return `any key of ${JSON.stringify(permission.prefix)} in the keyspaces (--read-keyspace or --write-keyspace${ifTable(permission.prefix)})`;
     case "read-keyspace":
     case "write-keyspace": {
       const role = permission.role === "read-keyspace" ? "read" : "write";
-      return `${describe({ role, names: permission.names })} (--${permission.role})`;
+      return `${describe({ role, names: permission.names })} (--${permission.role}${ifTable(permission.names.from)})`;
     }
     case "lock":
     case "read":
