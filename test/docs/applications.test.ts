@@ -7,13 +7,12 @@ import { startTestCluster } from "quorate";
 import { finished, quorate } from "../quorate/command.ts";
 import { exampleFolder, examplesOf, runExample } from "./run-examples.ts";
 
-test("the examples of the README and the guide to applications compile, and print what they say", async () => {
+test("the examples of the guide to applications compile, and print what they say", async () => {
   const [app, client] = examplesOf("guide/applications.md");
-  const [[tables], [jobs, schedule], [migrated], [readme, counter], [transactions], [effects]] = [
+  const [[tables], [jobs, schedule], [migrated], [transactions], [effects]] = [
     "guide/tables.md",
     "guide/queues.md",
     "guide/deploys.md",
-    "../README.md",
     "guide/transactions.md",
     "guide/effects.md",
   ].map(examplesOf);
@@ -36,13 +35,6 @@ test("the examples of the README and the guide to applications compile, and prin
   assert.match(pending.stdout, /reminders\/invoice 2/u);
   await cluster.deploy(write("migrated.ts", migrated), { force: true });
   assert.equal((await command("room", "call", "accounts", "ann", '{"charge":300}')).stdout, "850\n");
-  const machines = [write("counter.mjs", counter)];
-  await using other = await startTestCluster({ app: write("readme.ts", readme), machines, nodes: 1 });
-  const counting = `import { connect } from "quorate"; import { counter } from "./counter.mjs";
-    const q = connect(endpoints); console.log(await q.machine(counter).call(1)); await q.close();`;
-  assert.equal((await runExample(folder.path, counting, other.endpoints)).stdout, "1\n");
-  const called = await quorate(["room", "call", "wallets", "ann", '{"add":5}', "--endpoints", other.endpoints.join()]);
-  assert.equal(called.stdout, "5\n", called.stderr);
 
   for (const [name, text] of Object.entries({ client, tables, jobs, schedule, transactions, effects }))
     write(`${name}.ts`, `declare const endpoints: string[];\n${text}`);

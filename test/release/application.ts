@@ -8,7 +8,7 @@ import { freePorts } from "quorate";
 import { PrintedLines } from "../examples/chat-servers.ts";
 import { runIn } from "./installed.ts";
 
-/** Follows the README from an empty folder, with the tarball of the release. */
+/** Follows the guide from an empty folder, with the tarball of the release. */
 export function testApplication(installed) {
   test("an application lives from init through changed rules and a migration to a restore without its file", async (t) => {
     const folder = join(installed().folder, "..", `quorate-application-${process.pid}`);

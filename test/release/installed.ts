@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { type Ended, finished } from "../quorate/command.ts";
 
 export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
+export const NPM_FLAGS: readonly string[] = ["--prefer-offline", "--no-audit", "--no-fund"];
 
 /** Runs a program in a folder, without the options that the tests themselves run with. */
 export async function runIn(folder: string, command: string, ...args: readonly string[]): Promise<Ended> {
@@ -15,9 +16,11 @@ export async function runIn(folder: string, command: string, ...args: readonly s
   return finished(spawn(command, args, { cwd: folder, env }));
 }
 
-async function succeeds(folder: string, command: string, ...args: readonly string[]): Promise<void> {
+/** Returns what the program has printed. */
+export async function succeeds(folder: string, command: string, ...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await runIn(folder, command, ...args);
   assert.equal(code, 0, `${command} ${args.join(" ")}\n${stdout}${stderr}`);
+  return stdout;
 }
 
 /**
@@ -30,6 +33,6 @@ export async function installRelease(...more: readonly string[]): Promise<string
   await succeeds(ROOT, "npm", "pack", "--silent", "--pack-destination", folder);
   const [tarball] = readdirSync(folder);
   writeFileSync(join(folder, "package.json"), "{}");
-  await succeeds(folder, "npm", "install", "--prefer-offline", "--no-audit", "--no-fund", `./${tarball}`, ...more);
+  await succeeds(folder, "npm", "install", ...NPM_FLAGS, `./${tarball}`, ...more);
   return folder;
 }

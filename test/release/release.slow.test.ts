@@ -11,7 +11,9 @@ import { missingTypes } from "./exported-types.ts";
 import { up } from "../quorate/command.ts";
 import { findBrokenLinks, pagesIn } from "../docs/pages.ts";
 import { installRelease, ROOT, runIn } from "./installed.ts";
-import { type Installed, testReadme } from "./readme-examples.ts";
+import { testBundler } from "./bundler.ts";
+import { type Installed, testGuides } from "./guide-examples.ts";
+import { testReadme } from "./readme.ts";
 import { testRooms } from "./rooms-example.ts";
 import { testRunbook } from "./runbook.ts";
 
@@ -61,8 +63,10 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-// First, since the revisions that the README shows are those of a new cluster.
+// First, since the revisions that the guide shows are those of a new cluster.
+testGuides(() => installed);
 testReadme(() => installed);
+testBundler(() => installed);
 testRunbook(() => folder);
 testRooms(() => folder);
 testApplication(() => installed);
@@ -77,7 +81,7 @@ describe("the release, installed alone into an empty folder", () => {
     assert.deepEqual(findBrokenLinks(root, ["README.md", ...pages]), []);
   });
 
-  test("has nothing to build when npm links it into the folder that init has written", async () => {
+  test("has nothing to build when npm packs it for the folder that init writes", async () => {
     const prepared = await runIn(join(folder, "node_modules/quorate"), "npm", "run", "prepare");
     assert.equal(prepared.code, 0, prepared.stderr);
   });

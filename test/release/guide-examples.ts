@@ -24,8 +24,8 @@ export interface Installed {
   readonly cluster: Up;
 }
 
-/** Tests the commands and JavaScript programs of the README and the guides in the folder in which the package is installed. */
-export function testReadme(installed: () => Installed): void {
+/** Tests the commands and JavaScript programs of the guides in the folder in which the package is installed. */
+export function testGuides(installed: () => Installed): void {
   /** Runs a block of commands as a reader would, and stops at the first one that fails. */
   const pasted = async (script: string): Promise<string> => {
     const { cluster, folder } = installed();
@@ -35,12 +35,8 @@ export function testReadme(installed: () => Installed): void {
   };
 
   describe("every example does what its page says, where the release is installed", () => {
-    const pages = ["README.md", "docs/guide/locks.md", "docs/guide/keys.md", "docs/operating/backups.md"];
+    const pages = ["docs/guide/locks.md", "docs/guide/keys.md", "docs/operating/backups.md"];
     const commands = pages.flatMap((page) => blocks(page, "sh")).filter((block) => block.includes("npx quorate"));
-
-    test("the installation names the tarball that the release makes", () => {
-      assert.match(commands.shift()!, new RegExp(`^npm install \\S*/${installed().tarball} .*\nnpx quorate up\n$`));
-    });
 
     test("the console session prints what it shows", async () => {
       const { cluster, bin } = installed();
@@ -60,17 +56,11 @@ export function testReadme(installed: () => Installed): void {
     });
 
     test("the programs run and print what their pages say", async () => {
-      const { cluster, folder } = installed();
-      const [tour, counter, rooms, ...others] = [
-        "README.md",
-        "docs/low-level/your-own-machine.md",
-        "docs/low-level/keyed.md",
-      ].flatMap((page) => blocks(page, "js"));
-      assert.ok(tour !== undefined && counter !== undefined && rooms !== undefined && others.length === 0);
-      const list = JSON.stringify(cluster.endpoints.split(","));
-      writeFileSync(join(folder, "tour.mjs"), tour.replace(/connect\(\[[^\]]*\]\)/, `connect(${list})`));
-      const toured = await runIn(folder, process.execPath, "tour.mjs");
-      assert.equal(toured.stdout, "hello\na token: true\n", toured.stderr);
+      const { folder } = installed();
+      const [counter, rooms, ...others] = ["docs/low-level/your-own-machine.md", "docs/low-level/keyed.md"].flatMap(
+        (page) => blocks(page, "js"),
+      );
+      assert.ok(counter !== undefined && rooms !== undefined && others.length === 0);
       writeFileSync(join(folder, "counter.mjs"), counter);
       const counted = await runIn(folder, process.execPath, "counter.mjs");
       assert.equal(counted.stdout, "count is 1\ncount is 3\ncount is 6\n", counted.stderr);

@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { freePorts } from "quorate";
+import { PrintedLines } from "../examples/chat-servers.ts";
+import type { Installed } from "./guide-examples.ts";
+import { NPM_FLAGS, ROOT, succeeds } from "./installed.ts";
+
+/** What the reader does: run a `command`, save a `file` with a `text`, or make a `call` from a client. */
+type Step = { readonly command: string } | { readonly file: string; readonly text: string } | { readonly call: string };
+
+/** Returns the steps in the order of the page. A file comes first in its paragraph, although its text follows. */
+function stepsOf(page: string): Step[] {
+  const steps: Step[] = [];
+  for (const { 0: found, groups, index } of page.matchAll(
+    /```(?<language>\w+)\n(?<block>[^]*?)```|`(?<code>[^`\n]+)`/gu,
+  )) {
+    const { language, block, code = "" } = groups!;
+    // `npm ci` begins the commands for a clone, which CI and `installRelease` run.
+    if (language === "sh" && !block!.startsWith("npm ci"))
+      steps.push(
+        ...block!
+          .trim()
+          .split("\n")
+          .map((line) => ({ command: line.replace(/ +#.*/u, "") })),
+      );
+    else if (page.endsWith("Save this as ", index))
+      steps.push({ file: code, text: /```\w+\n([^]*?)```/u.exec(page.slice(index + found.length))![1]! });
+    else if (/^(?:npm|npx|node) /u.test(code)) steps.push({ command: code });
+    else if (code.startsWith("await q.")) steps.push({ call: code });
+  }
+  return steps;
+}
+
+export function testReadme(installed: () => Installed): void {
+  test("the README works from top to bottom in one folder", async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-readme-"));
+    const [ports, etcdPorts] = await freePorts(6).then((free) => [free.slice(0, 3), free.slice(3)] as const);
+    const local = (text: string): string => text.replaceAll(/\b740([123])\b/gu, (_, node) => `${ports[node - 1]}`);
+    let stop = async (): Promise<unknown> => null;
+    t.after(() => stop().then(() => rmSync(folder, { recursive: true })));
+    const up = async (flags: string[]): Promise<void> => {
+      await stop();
+      const args = [
+        "up",
+        "--ports",
+        ports.join(),
+        ...flags.flatMap((flag) => (flag === "--etcd" ? [flag, etcdPorts.join()] : flag)),
+      ];
+      // Ctrl-C reaches the whole process group, but this signal would reach only npx.
+      const child = spawn("node_modules/.bin/quorate", args, {
+        cwd: folder,
+        env: { ...process.env, NODE_OPTIONS: "" },
+        stdio: ["ignore", "pipe", "inherit"],
+      });
+      const ended = once(child, "exit");
+      stop = () => (child.kill("SIGINT"), ended);
+      await new PrintedLines(child).find(flags.includes("--app") ? "is in force" : "Ctrl-C");
+    };
+    const imports: string[] = [];
+    const call = (code: string): Promise<string> => {
+      const program = `${imports.join("")} import { connect } from "quorate";
+        const q = connect("${local("127.0.0.1:7401")}"); console.log(${code}); await q.close();`;
+      writeFileSync(join(folder, "call.mts"), program);
+      return succeeds(folder, join(ROOT, "node_modules/.bin/tsx"), "call.mts");
+    };
+    const run = (command: string, cwd = folder): Promise<string> => {
+      const tarball = join(installed().folder, installed().tarball);
+      const [program, ...args] = command.replace(`/tmp/${installed().tarball}`, tarball).split(" ");
+      return succeeds(cwd, program!, ...args, ...(command.startsWith("npm install") ? NPM_FLAGS : []));
+    };
+
+    // Keeps npm from installing into a folder above.
+    writeFileSync(join(folder, "package.json"), "{}");
+    const printed: string[] = [];
+    const steps = stepsOf(local(readFileSync(join(ROOT, "README.md"), "utf8")));
+    for (const step of steps) {
+      if ("file" in step) {
+        writeFileSync(join(folder, step.file), step.text);
+        for (const [, name] of step.text.matchAll(/^export const (\w+)/gmu))
+          imports.push(`import { ${name} } from "./${step.file}";`);
+      } else if ("call" in step) printed.push(await call(step.call));
+      else if (step.command.startsWith("npx quorate up")) await up(step.command.split(" ").slice(3));
+      else if (step.command.startsWith("node ")) printed.push(await run(step.command));
+      else await run(step.command);
+    }
+    assert.deepEqual(printed, ["hello\na token: true\n", "5\n", "1\n"]);
+    const key = JSON.stringify({ key: btoa("greeting") });
+    const fromEtcd = await fetch(`http://127.0.0.1:${etcdPorts[0]}/v3/kv/range`, { method: "POST", body: key });
+    assert.match(await fromEtcd.text(), new RegExp(btoa("hello")));
+
+    // The next day, an `up` without flags has all of it.
+    await up([]);
+    const calls = steps.flatMap((step) => ("call" in step ? [step.call] : []));
+    assert.equal(await call(calls.join()), "10 2\n");
+
+    // The project of `init` needs nothing of the installation that wrote it.
+    await stop();
+    rmSync(join(folder, "node_modules"), { recursive: true });
+    for (const command of ["npm install", "npm test"]) await run(command, join(folder, "shop"));
+  });
+}
