@@ -44,7 +44,7 @@ export function keep(durable: DurableState, record: DurableRecord): DurableState
     case "chosen":
       return { ...durable, chosenTo: Math.max(durable.chosenTo, record.slot) };
     case "faulty":
-      return { ...durable, faulty: record.slots };
+      return { ...durable, faulty: record.slots, promisedLost: durable.promisedLost && !("regainedAt" in record) };
     case "heard":
       return { ...durable, heard: record.peers };
     case "lease":
@@ -83,6 +83,20 @@ export function damaged(durable: DurableState, slot: number, older: Entry | null
   const slots = allAbove ? Array.from({ length: SLOTS_OPEN }, (_, ahead) => slot + ahead) : [slot];
   const faulty = [...new Set([...durable.faulty, ...slots])].sort((one, other) => one - other);
   return { ...durable, accepted: accepted.sort(bySlot), faulty };
+}
+
+/** Returns the content of a disk that has lost its promise, and its votes above the chosen slots. */
+export function withoutPromise(durable: DurableState): DurableState {
+  const { accepted, chosenTo } = durable;
+  const slotLast = Math.max(chosenTo, accepted.at(-1)?.slot ?? 0) + SLOTS_OPEN;
+  const lost = Array.from({ length: slotLast - chosenTo }, (_, index) => chosenTo + 1 + index);
+  return {
+    ...durable,
+    promised: 0,
+    promisedLost: true,
+    accepted: accepted.filter(({ slot }) => slot <= chosenTo),
+    faulty: [...durable.faulty.filter((slot) => slot <= chosenTo), ...lost],
+  };
 }
 
 /**

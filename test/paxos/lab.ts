@@ -15,7 +15,7 @@ import {
 import type { Observer } from "../../sim/src/facts/observer.ts";
 import { probePromise } from "../../sim/src/world/probe-promise.ts";
 import { textsOf } from "./batches.ts";
-import { afterLeaving, damaged, keep, recovered, trimmed, voteFor } from "./disk.ts";
+import { afterLeaving, damaged, keep, recovered, trimmed, voteFor, withoutPromise } from "./disk.ts";
 import { compositeOf, GROUP, Judge } from "./judge.ts";
 import { LabClient } from "./lab-client.ts";
 import {
@@ -336,6 +336,13 @@ export class Lab {
   damage(node: LabNode, slot: number, older: boolean, allAbove: boolean): void {
     this.crash(node);
     node.durable = damaged(node.durable, slot, older ? (node.older.get(slot) ?? null) : null, allAbove);
+    this.observer.diskDamaged(node.id);
+  }
+
+  /** Makes the promised ballot and all undecided votes unreadable. The node is down afterwards. */
+  losePromise(node: LabNode): void {
+    this.crash(node);
+    node.durable = withoutPromise(node.durable);
     this.observer.diskDamaged(node.id);
   }
 

@@ -221,7 +221,11 @@ export class World extends Lab {
         }
       }
       const top = Math.max(...voters.map((node) => node.chosenTo));
-      if (proposed === 3 && top >= chosenBefore && voters.every((node) => node.chosenTo === top)) {
+      if (
+        proposed === 3 &&
+        top >= chosenBefore &&
+        voters.every((node) => node.chosenTo === top && !node.durable.promisedLost)
+      ) {
         return this.checkDisks();
       }
     }
@@ -297,11 +301,15 @@ export class World extends Lab {
     this.crash(node, luck % 2 === 0 ? 0 : luck % (records + 1));
   }
 
-  /** Damages the newest record of one of the last four slots of node 1. */
+  /** Damages the newest record of one of the last four slots of node 1, or its promised ballot. */
   private damageFirst(which: number, older: number): void {
     const node = this.nodes[0]!;
     const { accepted } = node.durable;
     if (!this.setup.damages || this.setup.voters < 3 || accepted.length === 0) return;
+    if (older % 3 === 2) {
+      this.losePromise(node);
+      return this.restart(node);
+    }
     const entry = accepted[accepted.length - 1 - (which % Math.min(4, accepted.length))]!;
     this.damage(node, entry.slot, older % 2 === 0, older % 5 === 0);
   }

@@ -21,13 +21,13 @@ async function read({ endpoint }: QuorateNode, page: string): Promise<string> {
   return (await fetch(`${endpoint.replace("ws", "http")}/${page}`)).text();
 }
 
-test("a node that lost its vote is not ready, and the metrics of the leader and the status show the problem", async () => {
+test("a node that lost its vote is not ready, and shows the problem until it has heard from all other voters", async () => {
   const data = mkdtempSync(join(tmpdir(), "quorate-lost-vote-"));
-  const ports = await freePorts(3);
+  const ports = await freePorts(5);
   const peers = new Map(ports.map((port, index) => [index + 1, `127.0.0.1:${port}`]));
   const start = (id: number): Promise<QuorateNode> =>
     createNode({ cluster: "test", id, data: join(data, String(id)), peers });
-  const nodes = await Promise.all([1, 2, 3].map(start));
+  const nodes = await Promise.all([1, 2, 3, 4, 5].map(start));
   const areVotesMissing = async (): Promise<boolean> => {
     const pages = await Promise.all(nodes.map((node) => read(node, "metrics")));
     return pages.some((page) => /^quorate_main_group_underreplicated 1$/mu.test(page));
@@ -36,6 +36,7 @@ test("a node that lost its vote is not ready, and the metrics of the leader and 
     await nodes[0]!.kv.put("a", "1");
     while (await areVotesMissing());
     await nodes[2]!.close();
+    await nodes.pop()!.close();
     damageEnd(join(data, "3"));
     nodes[2] = await start(3);
     assert.equal(nodes[2].status().vote, "lost");
@@ -44,6 +45,8 @@ test("a node that lost its vote is not ready, and the metrics of the leader and 
     const { code, stderr } = await quorate(["status", "--endpoints", [...peers.values()].join(",")]);
     assert.equal(code, 0, stderr);
     assert.match(stderr, /node 3 has lost its vote.*quorate member replace 3/u);
+    nodes.push(await start(5));
+    while ((await areVotesMissing()) || nodes[2].status().vote === "lost");
   } finally {
     await Promise.all(nodes.map((node) => node.close()));
     rmSync(data, { recursive: true });

@@ -10,6 +10,7 @@ const SCENARIOS = "test/paxos/scenarios.test.ts";
 const PARTITIONS = "test/paxos/partial-partitions.test.ts";
 const SLOW_DISKS = "test/paxos/slow-disks.test.ts";
 const LEAVING = "test/paxos/leaving.test.ts";
+const VOTE_RECOVERY = "test/paxos/vote-recovery.test.ts";
 const MEMBER_QUORUM = "test/paxos/member-quorum.test.ts";
 
 function ofBug(number: number): readonly Patch[] {
@@ -95,6 +96,30 @@ export const ENGINE: readonly Removal[] = [
       },
     ],
     test: SCHEDULES,
+  },
+  {
+    rule: 5,
+    without: "a node regains its vote under the leader that may have counted a lost vote",
+    patches: [
+      {
+        file: "packages/paxos/src/acceptor/vote-recovery.ts",
+        anchor: "lostBallotMax !== null && leaderBallot <= lostBallotMax",
+        replacement: "lostBallotMax !== null && leaderBallot < 0",
+      },
+    ],
+    test: VOTE_RECOVERY,
+  },
+  {
+    rule: 5,
+    without: "a node regains its vote although one voter has not told its ballot",
+    patches: [
+      {
+        file: "packages/paxos/src/acceptor/vote-recovery.ts",
+        anchor: "if (silent.length > 0)",
+        replacement: "if (silent.length > 1)",
+      },
+    ],
+    test: VOTE_RECOVERY,
   },
   {
     rule: 6,

@@ -175,14 +175,14 @@ function memoryProblemsIn(answers: readonly NodeAnswer[]): readonly string[] {
   });
 }
 
-/** Returns which nodes can never vote again in the main group, and what to do. */
+/** Returns which nodes cannot vote now in the main group, and what to do. */
 function lostVotesIn(answers: readonly NodeAnswer[]): readonly string[] {
   return answers
     .filter(({ vote }) => vote === "lost")
     .map(
       ({ node }) =>
         `node ${node} has lost its vote in the main group, so one more failure may stop all writes. ` +
-        `Stop this node, delete its data folder, start it with --join, and run: quorate member replace ${node}`,
+        `It regains the vote once all other voters run. If it does not, stop it, delete its data folder, start it with --join, and run: quorate member replace ${node}`,
     );
 }
 

@@ -5,6 +5,7 @@ import type { EngineConfig } from "./config.ts";
 import { Core } from "./core.ts";
 import { Election } from "./election/election.ts";
 import type { Engine, MemberChangeOptions, OrderOptions, ProposeResult, Refusal, RemainingInputs } from "./engine.ts";
+import { VoteRecovery } from "./acceptor/vote-recovery.ts";
 import { Follower } from "./acceptor/follower.ts";
 import { must } from "./invariants.ts";
 import { Leadership } from "./leader/leadership.ts";
@@ -43,6 +44,8 @@ class PaxosEngine implements Engine, EngineActions {
   private readonly removalNotifier: RemovalNotifier;
   private readonly election: Election;
   private readonly follower: Follower;
+  /** Null unless the acceptor abstains. */
+  voteRecovery: VoteRecovery | null;
   private started = false;
   private isPaused = false;
   /** Until this time, `advance` may replace `tick`. */
@@ -63,6 +66,7 @@ class PaxosEngine implements Engine, EngineActions {
     this.removalNotifier = new RemovalNotifier(this.core, this.catchUp, durable.chosenTo);
     this.election = new Election(this.core, this.catchUp, this.removalNotifier, this);
     this.follower = new Follower(this.core, this.election, this.catchUp, this.removalNotifier, this);
+    this.voteRecovery = durable.promisedLost ? new VoteRecovery(this.core) : null;
     this.earlierLeaseMs = durable.promised > 0 ? longestGrantMs(this.core) : durable.leaseMsMax;
     for (const membership of durable.memberships)
       must(membership.slot <= durable.chosenTo, "the slot of a membership in force is chosen (rule 17)");
@@ -140,6 +144,10 @@ class PaxosEngine implements Engine, EngineActions {
   receive(from: Sender, message: Message): void {
     if (this.isPaused) return;
     this.dispatch(from, message);
+    if (this.voteRecovery !== null) {
+      this.voteRecovery.takePossibleSteps();
+      if (!this.core.acceptor.abstains) this.voteRecovery = null;
+    }
     this.deliverLoopback();
   }
 
@@ -196,7 +204,11 @@ class PaxosEngine implements Engine, EngineActions {
     core.learner.onSnapshotInstalled(slot, membership);
     core.acceptor.onSnapshotInstalled(slot);
     this.recordedChosenTo = Math.max(this.recordedChosenTo, slot);
-    if (core.learner.membership !== membershipBefore) this.onMembershipChange(false);
+    if (core.learner.membership !== membershipBefore) {
+      // The snapshot may hide a change that removed this node (rule 5).
+      this.resign("a snapshot has other members", 0);
+      this.onMembershipChange(false);
+    }
     this.catchUp.markRecovered(() => this.onMembershipChange(false));
     core.acceptor.advance();
     core.durability.refreshDurable();
@@ -449,6 +461,7 @@ class PaxosEngine implements Engine, EngineActions {
       case "pre-vote":
         return this.election.onPreVote(peer, message);
       case "pre-vote-answer":
+        if (this.voteRecovery?.onPollAnswer(peer, message) === true) return;
         return this.election.onPreVoteAnswer(peer, message);
       case "resign":
         return this.election.onResign(peer, message);
@@ -484,6 +497,7 @@ class PaxosEngine implements Engine, EngineActions {
           return leadership.read(message.token, peer.node, from.life, false);
         return core.send([peer.node], { kind: "read-bound", life: from.life, token: message.token, bound: -1 });
       case "read-bound":
+        if (this.voteRecovery?.onReadBound(message) === true) return;
         if (message.life !== core.config.life || !core.reads.answerForwarded(message.token, message.bound))
           core.ignore(from.node, message.kind, "not asked for");
         return;

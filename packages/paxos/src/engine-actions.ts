@@ -1,3 +1,4 @@
+import type { VoteRecovery } from "./acceptor/vote-recovery.ts";
 import type { Ballot } from "./ballot.ts";
 
 /**
@@ -10,6 +11,8 @@ export interface EngineActions {
    * accepts chosen entries from other nodes although it campaigns or leads.
    */
   readonly leadership: { readonly ballot: Ballot; readonly wantsToLearn: boolean } | null;
+  /** Null unless this node has lost its promised ballot. */
+  readonly voteRecovery: Pick<VoteRecovery, "onLeaderMessage"> | null;
   campaign(ballot: Ballot): void;
   resign(why: string, successor: number): void;
   /** Called after the promised ballot was raised. */

@@ -17,7 +17,7 @@ export interface MemberState {
    * - `silent`: its replica does not run now, or its node does not report.
    * - `lost`: the replica must be replaced. Its node has been silent or crashing for
    *   `View.repairAfterMs`, or has used another disk for that long, or an operator has replaced its
-   *   disk, or the replica can never vote again (see `GroupReport.canVote`).
+   *   disk, or the replica cannot vote (see `GroupReport.canVote`).
    */
   readonly health: "running" | "silent" | "lost";
   /** Whether its replica runs, and has nearly all entries that the leader has. */

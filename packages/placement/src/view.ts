@@ -39,7 +39,7 @@ export interface GroupReport {
   readonly commandsPerSecond: number;
   /** How much of a snapshot has arrived, in bytes; 0 and 0 if the replica needs none. */
   readonly arriving: readonly [received: number, total: number];
-  /** False if the record of its promised ballot may be missing. The replica then never votes again. */
+  /** False if the record of its promised ballot may be missing. The replica then abstains. */
   readonly canVote: boolean;
 }
 

@@ -90,6 +90,10 @@ export class DiskFacts {
           this.membership = record.membership;
         return;
       case "faulty":
+        if (record.regainedAt !== undefined) {
+          this.promisedLost = false;
+          for (const slot of this.faulty) if (slot > record.regainedAt) this.faulty.delete(slot);
+        }
         for (const slot of record.slots) this.faulty.add(slot);
         return;
       case "promised-lost":

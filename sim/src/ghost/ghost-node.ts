@@ -76,6 +76,8 @@ export class GhostNode {
    * entries that it copied from a peer do not count.
    */
   everPromised = 0;
+  /** Since it has regained its vote, the node may forget votes above this slot in lower ballots (rule 5). */
+  regained: { readonly slot: number; readonly ballot: number }[] = [];
   lastSyncMs = 0;
   /** The highest slot in which this node has voted. The vote may not be durable yet. */
   highestVotedSlot = 0;
@@ -162,6 +164,7 @@ export class GhostNode {
     this.isRefused = false;
     this.everDurable = new DiskFacts();
     this.everPromised = 0;
+    this.regained = [];
     this.unsynced = [];
     this.highestVotedSlot = 0;
     this.prepareReceivedAt.clear();

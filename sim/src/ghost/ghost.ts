@@ -303,6 +303,10 @@ export class Ghost extends IgnoringObserver {
     const value = record.kind === "accepted" ? this.values.valueOf(record.entry) : null;
     this.#listener?.recordProduced(node, record, value);
     node.unsynced.push(record);
+    if (record.kind === "faulty" && record.regainedAt !== undefined) {
+      node.regained.push({ slot: record.regainedAt, ballot: node.promised });
+      node.everPromised = Math.min(node.everPromised, node.promised);
+    }
     if (record.kind === "promised") {
       node.promised = Math.max(node.promised, record.ballot);
       const existingBallot = this.ballots.get(record.ballot);

@@ -54,6 +54,7 @@ export class StorageChecker extends Checker {
     const recovered = new Map(durable.accepted.map((entry) => [entry.slot, entry]));
     for (const [slot, vote] of node.everDurable.votes) {
       if (slot <= durable.base || durable.faulty.includes(slot)) continue;
+      if (node.regained.some((at) => slot > at.slot && vote.ballot < at.ballot)) continue;
       const entry = recovered.get(slot);
       if (entry !== undefined && entry.ballot > vote.ballot) continue;
       const isSame = entry !== undefined && this.ghost.values.valueOf(entry) === vote.value;

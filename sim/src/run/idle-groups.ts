@@ -185,7 +185,7 @@ export class IdleGroupTest {
     for (const node of nodes) node.supervisor.start();
   }
 
-  /** Whether these nodes can elect a leader. Replicas that have lost votes do not vote any more. */
+  /** Whether these nodes can elect a leader. Replicas that have lost votes may still abstain. */
   #hasQuorum({ id: group, members: { currentMembers } }: ModelGroup, running: readonly VirtualNode[]): boolean {
     const voters = running.filter((node) => node.replicaOf(group)?.state().damage.abstains !== true);
     return (

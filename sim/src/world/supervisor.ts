@@ -1,5 +1,6 @@
 import type { Code, QuorateError } from "@quorate/base";
 import { checkWholeSnapshot, type MemoryDisk, type ReplicaState } from "@quorate/log";
+import { MAIN_GROUP } from "@quorate/ranges";
 import { DiskCondition } from "./disk-condition.ts";
 import { type CopiedGroup, copyDisk, type DiskCopy, findOutdatedGroups, isKnownAsOld } from "./disk-copy.ts";
 import type { Process } from "./process.ts";
@@ -243,21 +244,20 @@ export class Supervisor {
   }
 
   /**
-   * Checks whether all replicas have repaired their damage from peers. If one may have lost a vote,
-   * this incarnation can never vote again, and the node rejoins with an empty disk. If operators choose
-   * the members, or the keyed groups have yet to be created, it also does so if replicas that are added to this disk
-   * later could not vote.
+   * Checks whether all replicas have repaired their damage from peers, and have regained their votes.
    */
   #handleDamage(): void {
     const [node, condition] = [this.#node, this.#condition];
-    const { coverage, dataLossGuard, time, hasControllers, groups } = node.cluster;
+    const { coverage, dataLossGuard, time } = node.cluster;
     if (!condition.hasFoundDamage(node.startCount)) return;
     const damages = node.replicas.map((replica) => replica.state().damage);
     if (damages.some(({ repaired, faulty }) => repaired > 0 && faulty === 0))
       coverage.hit("corruption in the middle of a log repaired");
     if (time.nowMs - this.#servesFromMs < DAMAGE_REPORTED_MS) return;
-    const mayGetReplicas = !hasControllers || groups.length === 1;
-    if (damages.some(({ abstains }) => abstains) || (mayGetReplicas && node.hasLostPromises)) return this.rejoin();
+    // No leader talks to a removed replica, so it cannot regain its vote.
+    const abstaining = node.replicas.map((replica) => replica.state()).filter(({ damage }) => damage.abstains);
+    if (abstaining.some(({ group, role }) => group === MAIN_GROUP && role === "removed")) return this.rejoin();
+    if (abstaining.length > 0) return;
     // A replica whose snapshot was damaged does not serve before it has another snapshot. An old
     // copy is never trusted again, even if it is readable.
     if (!node.areAllServing || damages.some(({ faulty }) => faulty > 0) || condition.isOldCopy) return;

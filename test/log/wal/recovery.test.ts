@@ -621,3 +621,21 @@ function crc32cSlow(bytes: Uint8Array): number {
   }
   return ~crc >>> 0;
 }
+
+test("a regained vote outlasts a start, ends the faults above its slot, and hides no later damage below it", () => {
+  const log = new Process();
+  log.write(1, promised(B1), accepted(1, B1, "the value of slot 1"));
+  log.write(1, accepted(2, B1));
+  log.disk.overwrite(FIRST, 1_024, new Uint8Array(512).fill(0xaa));
+  let next = log.crash(LOSE_ALL);
+  next.write(1, accepted(1, B1, "learned in slot 1"), accepted(2, B1, "learned in slot 2"));
+  next.write(1, promised(B2), { kind: "chosen", slot: 2 }, { kind: "faulty", slots: [], regainedAt: 2 });
+  const restart = (): unknown => {
+    next = next.crash(LOSE_ALL);
+    const { promised: ballot, promisedLost, faulty } = next.opened.groups.get(1)!.durable;
+    return { ballot, promisedLost, faulty };
+  };
+  assert.deepEqual(restart(), { ballot: B2, promisedLost: false, faulty: [] });
+  next.disk.flipBit(FIRST, placeOf(next.disk, FIRST, "learned in slot 1"), 0);
+  assert.deepEqual(restart(), { ballot: B2, promisedLost: false, faulty: [1] });
+});

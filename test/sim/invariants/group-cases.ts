@@ -135,7 +135,7 @@ export const GROUP_CASES: readonly Case[] = [
     before: (scene) => {
       removed(scene);
       leaves(scene, 2);
-      // A damaged disk may have lost the members, but such a replica never votes again.
+      // A damaged disk may have lost the members, but such a replica abstains.
       scene.tell.diskDamaged(3);
       scene.begins(3, { promisedLost: true });
     },

@@ -132,7 +132,9 @@ class Inspection {
             "LOG_CORRUPT",
             WAL_FOLDER,
             0,
-            prefixWithGroup("the promised ballot may be lost: this incarnation never votes again"),
+            prefixWithGroup(
+              "the promised ballot may be lost: the node votes again only after it has heard from all other voters",
+            ),
           ),
         );
     }

@@ -93,7 +93,7 @@ export interface GroupReport {
   readonly slotTo: number;
   /** Damaged slots. This node cannot tell what it voted for in them. */
   readonly faulty: readonly number[];
-  /** Whether this incarnation may have lost its promised ballot. If so, it never votes again. */
+  /** Whether this incarnation may have lost its promised ballot. If so, it abstains (rule 5). */
   readonly promisedLost: boolean;
   /** The membership in force at the base, and all later ones. */
   readonly memberships: readonly MembershipEpoch[];

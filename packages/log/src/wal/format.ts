@@ -96,7 +96,7 @@ export const FLAG_ANCHORED = 1;
 export const FLAG_MOVED = 2;
 /**
  * Record flag: this node may have promised a higher ballot in this group, but the record of that
- * promise is lost. The node must then never vote again with this disk (rule 5).
+ * promise is lost. The node then abstains (rule 5).
  */
 export const FLAG_PROMISED_LOST = 4;
 /**

@@ -60,8 +60,10 @@ export class GroupFacts {
    * ends this doubt, because every record repeats the promised ballot.
    */
   #isPromiseInDoubt = false;
-  /** Whether the promised ballot counts as lost permanently. No later record can change that. */
+  /** Whether the promised ballot counts as lost until a record says that the node has regained its vote. */
   #isPromiseCertainlyLost = false;
+  /** Whether too many slots are damaged to mark them. They may be chosen, so a regained vote does not end this. */
+  #hasUnmarkedFaults = false;
   /** Whether records were lost, and the log has no record of that loss yet. */
   #isLossUnrecorded = false;
 
@@ -77,11 +79,10 @@ export class GroupFacts {
   hasLeft = false;
 
   /**
-   * Whether the promised ballot may be lost. If so, the node never promises or accepts again with
-   * this disk.
+   * Whether the promised ballot may be lost. If so, the node abstains.
    */
   get promisedLost(): boolean {
-    return this.#isPromiseCertainlyLost || this.#isPromiseInDoubt;
+    return this.#isPromiseCertainlyLost || this.#isPromiseInDoubt || this.#hasUnmarkedFaults;
   }
 
   get promised(): number {
@@ -176,7 +177,7 @@ export class GroupFacts {
   #markFaulty(slotFrom: number, slotTo: number): void {
     if (slotTo - slotFrom + this.#faulty.size >= FAULTY_SLOTS_MAX) {
       this.#isLossUnrecorded = true;
-      this.#isPromiseCertainlyLost = true;
+      this.#hasUnmarkedFaults = true;
       return;
     }
     for (let slot = slotFrom; slot <= slotTo; slot++) this.#faulty.add(slot);
@@ -216,6 +217,7 @@ export class GroupFacts {
         this.#chosenTo = Math.max(this.#chosenTo, record.slot);
         break;
       case "faulty":
+        if (record.regainedAt !== undefined) this.#regainVote(record.regainedAt);
         // Keep the damaged slots that recovery has found so far. They may have been damaged after
         // this record was written, so the record may lack them.
         for (const slot of record.slots) this.#faulty.add(slot);
@@ -245,6 +247,14 @@ export class GroupFacts {
         break;
     }
     this.#facts.set(record.kind, { record, segment });
+  }
+
+  /** Faults up to `chosenTo` stay: they may be newer than the record, and hide the chosen entry behind an older vote. */
+  #regainVote(chosenTo: number): void {
+    this.#isPromiseCertainlyLost = false;
+    this.#facts.delete("promised-lost");
+    for (const slot of this.#faulty) if (slot > chosenTo) this.#faulty.delete(slot);
+    this.#slotLast = chosenTo;
   }
 
   /**

@@ -205,6 +205,8 @@ export class GroupPart implements GroupLog, CommitListener {
    * of the vote is lost. Learned entries are recorded like votes, and count in the same way.
    */
   #updateSummary(record: StoredRecord): void {
+    if (record.kind === "faulty" && record.regainedAt !== undefined)
+      this.#summary = { promised: this.#summary.promised, promisedLost: false, slotLast: record.regainedAt };
     const { promised, promisedLost, slotLast } = this.#summary;
     const { ballot, slot } = record.kind === "accepted" ? record.entry : { ballot: 0, slot: 0 };
     const promisedByRecord = record.kind === "promised" ? record.ballot : ballot;

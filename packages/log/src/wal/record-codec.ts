@@ -47,8 +47,8 @@ export interface TrimRecord {
 }
 
 /**
- * This record says that the group's promised ballot may have been lost. The node then never
- * promises or accepts again with this disk (rule 5).
+ * This record says that the group's promised ballot may have been lost. The node then neither
+ * promises nor accepts until it has regained its vote (rule 5).
  */
 export interface PromisedLostRecord {
   readonly kind: "promised-lost";
@@ -81,7 +81,7 @@ export interface GroupSummary {
   readonly promised: number;
   /**
    * Whether this node may have promised a higher ballot in this group, but the record of that
-   * promise is lost. If so, the node never promises or accepts again with this disk (rule 5).
+   * promise is lost. If so, the node abstains (rule 5).
    */
   readonly promisedLost: boolean;
   /** The highest slot that was voted for, learned or found damaged. 0 means none. */
@@ -109,6 +109,8 @@ export function subjectOf(record: StoredRecord): number {
       return record.ballot;
     case "lease":
       return Math.ceil(record.leaseMsMax);
+    case "faulty":
+      return record.regainedAt ?? 0;
     default:
       return 0;
   }
@@ -329,7 +331,8 @@ function decodeRecord(type: number, flags: number, entry: Entry): StoredRecord |
       return { kind: "chosen", slot: entry.slot };
     case RecordType.faulty: {
       const slots = decodeSlots(entry.bytes);
-      return slots === null ? null : { kind: "faulty", slots };
+      if (slots === null) return null;
+      return entry.slot === 0 ? { kind: "faulty", slots } : { kind: "faulty", slots, regainedAt: entry.slot };
     }
     case RecordType.heard:
       return { kind: "heard", peers: decodePeers(entry.bytes) };

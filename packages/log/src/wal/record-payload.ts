@@ -8,7 +8,7 @@ const LEASE_BYTES = 16;
 
 /**
  * Maximum number of damaged slots that the log lists for one group. If more are damaged, the
- * promised ballot of the group counts as lost too. The node then never votes in this group again.
+ * promised ballot of the group counts as lost too. The node then abstains in this group.
  */
 export const FAULTY_SLOTS_MAX: number = 1 << 20;
 

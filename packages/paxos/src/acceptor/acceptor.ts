@@ -34,9 +34,9 @@ export class Acceptor {
   acceptedTo = 0;
   /**
    * Whether the record of the promised ballot may be missing from this disk. If so, this disk must
-   * never promise or accept again (rule 5).
+   * neither promise nor accept until `regainVote` (rule 5).
    */
-  readonly abstains: boolean;
+  abstains: boolean;
   /** Slots whose record on disk is unreadable. */
   readonly faulty: Set<number>;
   /** How many slots are unreadable or were repaired, for status output. */
@@ -244,6 +244,21 @@ export class Acceptor {
     if (this.voteBallot > 0 && this.acceptedTo < slot) this.acceptedTo = slot;
     this.advance();
     must(this.votes.firstSlot > slot, "no vote is kept that a snapshot covers");
+  }
+
+  /**
+   * Ends the abstention. The caller must know that no lost vote above chosenTo can have chosen an entry, and that no
+   * leader above `ballot` can use a lost promise (rule 5).
+   */
+  regainVote(ballot: Ballot): void {
+    must(this.abstains, "only a node that abstains regains its vote");
+    const { chosenTo } = this.learner;
+    this.raisePromise(ballot);
+    for (const slot of this.faulty) if (slot > chosenTo) this.faulty.delete(slot);
+    this.abstains = false;
+    this.damage = { ...this.damage, faulty: this.faulty.size, abstains: false };
+    this.durability.record({ kind: "chosen", slot: chosenTo });
+    this.durability.record({ kind: "faulty", slots: [...this.faulty].sort((a, b) => a - b), regainedAt: chosenTo });
   }
 
   private countRepaired(slotCount: number): void {

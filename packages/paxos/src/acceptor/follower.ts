@@ -174,6 +174,7 @@ export class Follower {
           return false;
         }
       }
+      this.actions.voteRecovery?.onLeaderMessage(peer.node, ballot);
       this.election.onLeaderMessage(peer, ballot);
       return true;
     }

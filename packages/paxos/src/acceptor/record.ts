@@ -42,6 +42,11 @@ export interface ChosenRecord {
 export interface FaultyRecord {
   readonly kind: "faulty";
   readonly slots: readonly number[];
+  /**
+   * Set when a node that had lost its promised ballot may vote again: the last slot that it knew to be chosen. The
+   * record ends `DurableState.promisedLost`, and all faults above this slot.
+   */
+  readonly regainedAt?: number;
 }
 
 /**
@@ -110,8 +115,8 @@ export interface DurableState {
   /** Unreadable slots above `base`, ascending (rule 5). */
   readonly faulty: readonly number[];
   /**
-   * Whether the record of the promised ballot may be lost. If so, the node must never promise or
-   * accept anything again with this disk (rule 5).
+   * Whether the record of the promised ballot may be lost. If so, the node neither promises nor
+   * accepts until it has regained its vote (rule 5).
    */
   readonly promisedLost: boolean;
   /** The longest lease that this node may have granted, in milliseconds (rule 19). */

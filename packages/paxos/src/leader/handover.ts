@@ -56,6 +56,11 @@ export class Handover {
     if (acceptedTo >= proposedTo && !isAnswerPresumed) this.actions.resign("handed over", voter.node);
   }
 
+  /** Whether this node has learned, in this ballot, of members in which it is no voter. */
+  get isRemoved(): boolean {
+    return this.resignAtMs < Infinity;
+  }
+
   onMembershipChange(): void {
     if (!this.core.isVoter) this.resignAtMs = this.core.nowMs + 2 * this.core.config.electionTimeoutMs;
   }

@@ -177,9 +177,11 @@ export class Leadership {
   /**
    * Whether an entry may be proposed in the next slot. No membership change may be in flight (rule
    * 10). All slots reported as chosen must be learned. The promises of a quorum of the membership
-   * in force must cover the slot (rules 7 and 11).
+   * in force must cover the slot (rules 7 and 11). A removed node proposes nothing, because a voter
+   * that regains its vote does not ask it for its ballot (rule 5).
    */
   private mayPropose(): boolean {
+    if (this.handover.isRemoved) return false;
     const accepts = this.accepts!;
     if (accepts.changeSlot !== 0 || !this.prepareRequests.learnReportedSlots()) return false;
     if (!this.hasPromises) this.hasPromises = this.prepare.hasQuorumFrom(this.core.learner.quorum, accepts.nextSlot);
@@ -353,7 +355,7 @@ export class Leadership {
       if (this.isOpen && this.standby.isOverdue) return this.actions.resign("the standby does not answer", 0);
     }
     if (isResting) return;
-    if (this.accepts.changeSlot !== 0 || this.mayPropose()) {
+    if (this.accepts.changeSlot !== 0 || this.handover.isRemoved || this.mayPropose()) {
       if (this.heartbeatRounds.isQuorumResponding()) this.deadline.onQuorumResponse();
     } else if (core.isVoter && this.prepareRequests.isDue) this.prepareRequests.askMissing();
     if (this.deadline.hasPassed) return this.actions.resign("no quorum answered for an election timeout", 0);

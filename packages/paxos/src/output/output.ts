@@ -56,8 +56,8 @@ export interface Damage {
    */
   readonly repaired: number;
   /**
-   * Whether the record of the promised ballot may be missing from this disk. If so, the node never
-   * promises or accepts anything again with this disk. It still learns chosen entries.
+   * Whether the record of the promised ballot may be missing from this disk. If so, the node neither
+   * promises nor accepts until it has regained its vote from the other voters. It still learns chosen entries.
    */
   readonly abstains: boolean;
 }

@@ -41,7 +41,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   "vote-lost": {
     level: "error",
     text: () =>
-      "may have forgotten a promise to the other nodes, so it no longer votes. Stop it, delete its data folder, start it with --join, and run: quorate member replace ID",
+      "may have forgotten a promise to the other nodes, so it does not vote until it has heard from a leader and all other voters. Start those that are down, and check the disk of this node",
   },
   "not-a-member": {
     level: "warn",

@@ -1,0 +1,119 @@
+import { type Ballot, ballotOf, NO_BALLOT } from "../ballot.ts";
+import type { Core } from "../core.ts";
+import type { MembershipEpoch } from "../membership/members.ts";
+import type { PreVoteAnswer, ReadBound } from "../message.ts";
+import type { Peer } from "../peers.ts";
+import { EAGER_TOKEN } from "../reads/read-index.ts";
+
+/** A poll is a pre-vote in a round above this one. No campaign gets that far. */
+const POLL_ROUND_MIN = 2 ** 40;
+
+/** A read, and then a poll of all other voters. */
+interface Survey {
+  /** Tells the answers of this survey from those of earlier ones. */
+  readonly number: number;
+  /** The leader's bound of the read; -1 until it has answered. */
+  bound: number;
+  /** The members that are polled; null until this node knows all slots up to `bound`. */
+  polled: MembershipEpoch | null;
+  /** The voters that have answered, as a bit set. */
+  answered: number;
+  askedMs: number;
+}
+
+/**
+ * Lets an acceptor that has lost its promised ballot vote again (rule 5). The first survey finds a ballot that is at
+ * least as high as any in which it has voted. The second one runs under a leader of a higher ballot, whom the other
+ * voters have elected alone. That leader has proposed again all that the lost votes may have chosen.
+ *
+ * It sends only reads, pre-votes and rejects, which every release answers. It needs no timer, because a leader keeps
+ * sending heartbeats to a member that does not answer.
+ *
+ * Source: B. Liskov, J. Cowling, *Viewstamped Replication Revisited*, section 4.3.
+ */
+export class VoteRecovery {
+  /** The highest ballot that any voter has reported as promised. */
+  private highestPromised: Ballot = NO_BALLOT;
+  /** `highestPromised` at the end of the first survey; null before. */
+  private lostBallotMax: Ballot | null = null;
+  private leader = 0;
+  private leaderBallot: Ballot = NO_BALLOT;
+  private survey: Survey = createSurvey(1);
+  private readonly core: Core;
+
+  constructor(core: Core) {
+    this.core = core;
+  }
+
+  onLeaderMessage(node: number, ballot: Ballot): void {
+    if (ballot < this.leaderBallot) return;
+    if (ballot > this.leaderBallot) this.survey.askedMs = -Infinity;
+    this.leader = node;
+    this.leaderBallot = ballot;
+  }
+
+  /** Returns false if the message answers another read. */
+  onReadBound({ life, token, bound }: ReadBound): boolean {
+    if (life !== this.core.config.life || token !== this.readToken) return false;
+    if (this.survey.bound < 0) this.survey.bound = bound;
+    return true;
+  }
+
+  /** Returns false if the message answers another pre-vote. */
+  onPollAnswer({ node, incarnation }: Peer, { ballot, promised }: PreVoteAnswer): boolean {
+    if (ballot !== this.pollBallot) return false;
+    this.highestPromised = Math.max(this.highestPromised, promised);
+    this.survey.answered |= this.core.learner.quorum.bit(node, incarnation);
+    return true;
+  }
+
+  /** Call after each message. */
+  takePossibleSteps(): void {
+    const { learner, acceptor, config } = this.core;
+    const { survey } = this;
+    if (this.leader === 0 || learner.pendingTakeover !== null) return;
+    if (survey.polled === null && survey.bound >= 0 && learner.chosenTo >= survey.bound) {
+      survey.polled = learner.membership;
+      survey.askedMs = -Infinity;
+    }
+    if (survey.polled === null) return this.ask([]);
+    if (survey.polled === learner.membership) {
+      const { quorum } = learner;
+      const silent = quorum.voters.filter(
+        ({ node, incarnation }) => node !== config.self && (survey.answered & quorum.bit(node, incarnation)) === 0,
+      );
+      if (silent.length > 0) return this.ask(silent.map(({ node }) => node));
+      if (this.lostBallotMax !== null) return acceptor.regainVote(this.highestPromised);
+      this.lostBallotMax = this.highestPromised;
+    }
+    this.survey = createSurvey(survey.number + 1);
+    this.ask([]);
+  }
+
+  /** Sends the request for which the survey waits, at most once per election timeout. */
+  private ask(silentVoters: readonly number[]): void {
+    const { core, survey, leader, leaderBallot, lostBallotMax } = this;
+    if (core.nowMs - survey.askedMs < core.config.electionTimeoutMs) return;
+    survey.askedMs = core.nowMs;
+    if (lostBallotMax !== null && leaderBallot <= lostBallotMax)
+      core.send([leader], { kind: "reject", ballot: leaderBallot, promised: lostBallotMax });
+    else if (survey.bound < 0) core.send([leader], { kind: "read-request", token: this.readToken });
+    else core.send(silentVoters, { kind: "pre-vote", ballot: this.pollBallot, chosenTo: core.learner.chosenTo });
+  }
+
+  /** The host counts its tokens up from 1. */
+  private get readToken(): number {
+    return EAGER_TOKEN - this.survey.number;
+  }
+
+  /** An answer names no process, but repeats the ballot. So the ballot must differ from those of earlier processes. */
+  private get pollBallot(): Ballot {
+    const { life, self } = this.core.config;
+    const offset = (life % 2 ** 32) * 2 ** 8 + this.survey.number;
+    return ballotOf(POLL_ROUND_MIN + offset, self);
+  }
+}
+
+function createSurvey(number: number): Survey {
+  return { number, bound: -1, polled: null, answered: 0, askedMs: -Infinity };
+}

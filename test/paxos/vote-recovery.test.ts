@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type Lab, labOf } from "./lab.ts";
+import type { LabNode } from "./lab-node.ts";
+import { majorityOf } from "./nodes.ts";
+
+function elect(lab: Lab, node: LabNode): void {
+  lab.turn(node, () => node.engine.campaignNow());
+  lab.run(100);
+  assert.equal(lab.leader, node);
+}
+
+function losePromise(lab: Lab, node: LabNode): void {
+  lab.losePromise(node);
+  lab.restart(node);
+}
+
+test("a node does not regain its vote while a leader can still count a vote that it has lost", () => {
+  const lab = labOf(majorityOf(1, 2, 3));
+  const [leader, damaged, other] = lab.nodes as [LabNode, LabNode, LabNode];
+  elect(lab, leader);
+  leader.syncs = false;
+  lab.proposeOne(leader, "counted");
+  lab.deliver(({ to }) => to === damaged.id);
+  lab.deliver(({ to }) => to === leader.id);
+  losePromise(lab, damaged);
+  for (let step = 0; step < 20; step++) {
+    lab.pass(10);
+    while (lab.wire.length > 0) {
+      lab.pick(({ message }) => message.kind === "accept");
+      lab.deliver(() => true);
+    }
+  }
+  lab.isolate(leader.id);
+  leader.syncs = true;
+  lab.sync(leader, Infinity);
+  // The judge objects if the two others now choose something else in that slot.
+  lab.run(2_000);
+  lab.cuts.clear();
+  lab.run(2_000);
+  assert.deepEqual([lab.texts(other.id), damaged.durable.promisedLost], [["counted"], false]);
+});
+
+test("a node regains its vote only with a promise that covers each candidate which may hold its lost one", () => {
+  const lab = labOf(majorityOf(1, 2, 3, 4, 5));
+  const [leader, damaged, candidate] = [1, 2, 5].map((id) => lab.node(id)) as [LabNode, LabNode, LabNode];
+  elect(lab, leader);
+  for (let round = 0; round < 10; round++) lab.turn(candidate, () => candidate.engine.campaignNow());
+  lab.deliver(({ from, to }) => from.node === candidate.id && to === damaged.id);
+  lab.deliver(({ to }) => to === candidate.id);
+  const { promised } = damaged.durable;
+  lab.isolate(candidate.id);
+  losePromise(lab, damaged);
+  lab.run(3_000);
+  assert.equal(damaged.durable.promisedLost, true);
+  lab.cuts.clear();
+  lab.run(3_000);
+  assert.equal(damaged.durable.promisedLost, false);
+  assert.ok(damaged.durable.promised >= promised);
+});
