@@ -98,3 +98,27 @@ test("`member remove` does not report success while no node answers", async () =
   const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, LIMIT);
   assert.equal(reports.size, 3);
 });
+
+test("`member remove` succeeds if a busy leader has carried out the request without answering in time", async () => {
+  const cluster = new ForgetfulCluster([
+    { role: "follower", applied: 8 },
+    { role: "removed", applied: 9 },
+  ]);
+  const carryOut = cluster.changeMembers.bind(cluster);
+  cluster.changeMembers = async (endpoint, change) => {
+    await carryOut(endpoint, change);
+    if (cluster.requests.length > 1) throw new QuorateError("BAD_OPTION", "not-applied", "node 3 is not a member");
+    throw new QuorateError("DEADLINE", "unknown", "no answer", { endpoint });
+  };
+  const reports = await completeChange(cluster, { action: "remove", node: 3, force: false }, LIMIT);
+  assert.equal(reports.get(3)?.role, "removed");
+});
+
+test("`member add` with --timeout 0 has no time limit", async () => {
+  const cluster = new ForgetfulCluster([
+    { role: "removed", applied: 8 },
+    { role: "follower", applied: 9 },
+  ]);
+  const reports = await completeChange(cluster, { action: "add", node: 3, force: false }, { timeoutMs: 0 });
+  assert.equal(reports.get(3)?.role, "follower");
+});

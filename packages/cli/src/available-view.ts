@@ -25,7 +25,7 @@ export async function readAvailableCatalog(
   const catalog = quorate.machine(catalogMachine);
   let state: CatalogState;
   try {
-    state = await catalog.read(null, { timeoutMs: Math.min(timeoutMs, LEADER_TIMEOUT_MS) });
+    state = await catalog.read(null, { timeoutMs: Math.min(timeoutMs || Infinity, LEADER_TIMEOUT_MS) });
   } catch (error) {
     if (!isTransient(error)) throw error;
     state = await catalog.read(null, { timeoutMs, level: "stale" });

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Quorate } from "@quorate/sdk";
 import { benchAvailability } from "./bench-availability.ts";
 import { Load, type Measurement, pause } from "./load.ts";
-import { type CommonOptions, parseDurationMs, wholeNumber, withCluster } from "./options.ts";
+import { type CommonOptions, parseDurationMs, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printTable } from "./output.ts";
 
 interface BenchOptions extends CommonOptions {
@@ -90,10 +90,11 @@ async function measureAll({ kv, lock }: Quorate, options: BenchOptions): Promise
   const value = new Uint8Array(options.valueBytes).fill(120);
   const keyOf = (caller: number, index: number): string =>
     `${KEY_PREFIX}${(caller + index * options.callers) % KEY_COUNT}`;
+  const limit = timeoutOf(options);
   const operations = {
-    puts: (caller: number, index: number) => kv.put(keyOf(caller, index), value, { ephemeral: true }),
-    gets: (caller: number, index: number) => kv.get(keyOf(caller, index)),
-    "lock rounds": (caller: number) => lock.withLock(`${KEY_PREFIX}${caller}`, () => undefined),
+    puts: (caller: number, index: number) => kv.put(keyOf(caller, index), value, { ...limit, ephemeral: true }),
+    gets: (caller: number, index: number) => kv.get(keyOf(caller, index), limit),
+    "lock rounds": (caller: number) => lock.withLock(`${KEY_PREFIX}${caller}`, () => undefined, limit),
   };
   const rows: Row[] = [];
   for (const [what, call] of Object.entries(operations)) {

@@ -1,8 +1,12 @@
 import { Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
+import { retryWithin } from "@quorate/client";
+import { isPassingRefusal } from "@quorate/cluster";
+import { createNodeClock } from "@quorate/log/node";
 import type { Quorate } from "@quorate/sdk";
 import { type CommonOptions, withCluster } from "./options.ts";
+import { printMessage } from "./output.ts";
 
 /** A wait that ends at its own time limit knows what is missing, so its error gets this long to come first. */
 const GRACE_MS = 1_000;
@@ -24,7 +28,8 @@ export function refuseFewer(fewer: string | null, saferStep: string): void {
 }
 
 /**
- * Like `withCluster`, for a change of many steps. `--timeout` limits them all together.
+ * Like `withCluster`, for a change of many steps. `--timeout` limits them all together. With it, `work` is repeated
+ * while it is refused for a reason that may pass.
  *
  * @param shownBy - the command that shows how far the change has come.
  */
@@ -33,8 +38,10 @@ export function withChange<T>(
   shownBy: string,
   work: (quorate: Quorate) => Promise<T>,
 ): Promise<T> {
-  const { timeout = 0 } = options;
-  if (timeout === 0 || timeout + GRACE_MS > TIMER_MS_MAX) return withCluster(options, work);
+  const { timeout } = options;
+  if (timeout === undefined) return withCluster(options, work);
+  const persist = (quorate: Quorate): Promise<T> => outwaitRefusals(timeout, () => work(quorate));
+  if (timeout === 0 || timeout + GRACE_MS > TIMER_MS_MAX) return withCluster(options, persist);
   const message = `the change is not complete within --timeout. What has begun may continue. See: quorate ${shownBy}`;
   return withCluster(
     options,
@@ -42,7 +49,16 @@ export function withChange<T>(
       new Promise<T>((resolve, reject) => {
         const timer = setTimeout(() => reject(new QuorateError("DEADLINE", "unknown", message)), timeout + GRACE_MS);
         timer.unref();
-        work(quorate).then(resolve, reject);
+        persist(quorate).then(resolve, reject);
       }),
   );
+}
+
+function outwaitRefusals<T>(timeoutMs: number, work: () => Promise<T>): Promise<T> {
+  let hasTold = false;
+  return retryWithin(createNodeClock(), { timeoutMs }, work, (error) => {
+    if (!isPassingRefusal(error)) return false;
+    if (!hasTold) printMessage(`trying again until --timeout: ${error.message}`);
+    return (hasTold = true);
+  });
 }

@@ -12,6 +12,8 @@ import { printJson, printMessage, printRow } from "./output.ts";
 export interface WatchCommandOptions {
   readonly json: boolean;
   readonly fromRevision: number;
+  /** Limits only the start of the watch. */
+  readonly timeoutMs: number;
   /** Where the watch of a keyspace resumes. */
   readonly cursor?: string | undefined;
   /** Command to run for each change, one at a time. If it is empty, changes are printed. */
@@ -29,10 +31,10 @@ export async function watchKeys(
   signal: AbortSignal,
 ): Promise<number> {
   if (isKeyspace(kv)) return watchKeyspace(kv, range, options, signal);
-  const watch = kv.watch(range, { fromRevision: options.fromRevision, signal });
-  const revisionBefore = await watch.started();
-  printMessage(`watching from revision ${revisionBefore + 1}`);
-  for await (const event of watch) {
+  const { timeoutMs } = options;
+  const fromRevision = 1 + (await kv.watch(range, { fromRevision: options.fromRevision, signal, timeoutMs }).started());
+  printMessage(`watching from revision ${fromRevision}`);
+  for await (const event of kv.watch(range, { fromRevision, signal })) {
     if (event.kind === "compacted") {
       printMessage(`the cluster no longer has the changes up to revision ${event.revision}: read the keys again`);
       return 1;
@@ -49,13 +51,14 @@ async function watchKeyspace(
   options: WatchCommandOptions,
   signal: AbortSignal,
 ): Promise<number> {
-  const watch = keyspace.watch(range, {
+  const start = {
     signal,
-    progress: true,
+    timeoutMs: options.timeoutMs,
     ...(options.cursor === undefined ? {} : { cursor: options.cursor }),
-  });
+  };
   // The cursor after the last event that was reported whole; empty if the watch cannot resume.
-  let cursor = await watch.started();
+  let cursor = await keyspace.watch(range, start).started();
+  const watch = keyspace.watch(range, { signal, progress: true, cursor });
   printMessage("watching");
   try {
     for await (const event of watch) {

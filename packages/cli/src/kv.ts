@@ -232,7 +232,7 @@ async function watch(prefix: string, command: readonly string[], options: WatchO
       watchKeys(
         kv,
         exact ? { key: prefix } : keysUnder(prefix),
-        { json, fromRevision: rev, cursor, command },
+        { json, fromRevision: rev, cursor, command, ...timeoutOf(options) },
         stopController.signal,
       ),
     );

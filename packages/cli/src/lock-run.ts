@@ -1,12 +1,13 @@
 import { constants } from "node:os";
 
-import { QuorateError } from "@quorate/base";
+import { QuorateError, waitBriefly } from "@quorate/base";
 import type { HeldLock, LockClient, LockListing } from "@quorate/lock";
+import { createNodeClock } from "@quorate/log/node";
 import type { CallOptions } from "@quorate/machine";
 
 import { checkPeriod, pauseAfter, type Quorate } from "@quorate/sdk";
 import { checkCanGuard, GuardedCommand, sharesTerminal } from "./guard/guarded-command.ts";
-import { type CommonOptions, timeoutOf, withCluster } from "./options.ts";
+import { type CommonOptions, deadlineOf, timeoutOf, withCluster } from "./options.ts";
 import { printMessage } from "./output.ts";
 
 /** Exit code if no cluster can be reached. This is EX_UNAVAILABLE in `sysexits.h`. */
@@ -140,8 +141,9 @@ async function acquire(
   // `describeBusy` asks the cluster who holds the lock. If this query fails, this process exits
   // with the error that no cluster can be reached. A process that waits for a long run on another
   // machine must not exit only because the cluster elects a new leader. So its queries get enough
-  // time for an election.
-  const queryOptions = { timeoutMs: waitsForRun ? timeoutMs : 1_000, signal: waitController.signal };
+  // time for an election. Other queries get the rest of the time, but at least a second.
+  const endMs = deadlineOf({ timeoutMs });
+  const queryMs = (): number => (waitsForRun ? timeoutMs : Math.max(1_000, Math.ceil(endMs - performance.now())));
   try {
     for (;;) {
       const held = await acquireWithin(timeoutMs, (remainingMs) => {
@@ -149,7 +151,7 @@ async function acquire(
         return options.try ? lock.tryAcquire(name, attemptOptions) : lock.acquire(name, attemptOptions);
       });
       if (held !== null) return held;
-      const listing = await describeBusy(lock, name, queryOptions);
+      const listing = await describeBusy(lock, name, { timeoutMs: queryMs(), signal: waitController.signal });
       if (waitsForRun) continue;
       if (!options.quiet) printMessage(`${name} is busy: ${describeHolders(listing)}`);
       return EXIT_LOCK_BUSY;
@@ -231,7 +233,9 @@ async function runHolding(
   onSuccess: () => Promise<void> = () => Promise.resolve(),
 ): Promise<number> {
   const atTerminal = sharesTerminal();
+  const stop = new AbortController();
   const forward = (signal: NodeJS.Signals): void => {
+    if (signal !== "SIGUSR2") stop.abort();
     if (!atTerminal || !TERMINAL_SIGNALS.includes(signal)) guardedCommand.signal(signal);
   };
   // Before the command starts, or its first Ctrl-C could end this process.
@@ -258,7 +262,7 @@ async function runHolding(
   guardedCommand.release();
   for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   if (code === 0 && !isLost) await onSuccess();
-  await release(held);
+  await waitBriefly(createNodeClock(), stop.signal, release(held), () => undefined);
   if (!isLost) return code;
   printMessage("the cluster did not confirm the lock in time, so the command was stopped (LOCK_LOST)");
   return EXIT_LOCK_LOST;

@@ -3,7 +3,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
-import type { Client, MemberChange, ReplicaReport } from "@quorate/client";
+import { type Client, type MemberChange, type ReplicaReport, retryWithin } from "@quorate/client";
+import { createNodeClock } from "@quorate/log/node";
 import { findMissingMachine, lacksVoters, type Note, showNote, survivesFewer } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { CatchUp, type ClusterView, groupsOn, readClusterView } from "@quorate/cluster";
@@ -11,12 +12,14 @@ import { parseNodeIds, type Quorate } from "@quorate/sdk";
 import { readAvailableCatalog, readAvailableView } from "./available-view.ts";
 import { allowFewerOption, type FewerOptions, refuseFewer, withChange } from "./change.ts";
 import { explainUndoneTransfer, explainUndoneVote } from "./member-undo.ts";
-import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
+import { type CommonOptions, deadlineOf, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
 import { isLeftBehind, requireOneCluster } from "./rivals.ts";
 
 /** Milliseconds between two checks of whether a membership change is complete. */
 const POLL_MS = 200;
+/** During a transfer, the leader accepts no writes. So one that has failed is not repeated sooner. */
+const TRANSFER_AGAIN_MS = 5_000;
 
 const ADD_HELP = `
 Start the new node first, with an empty folder and the addresses of the running nodes and its own:
@@ -91,7 +94,7 @@ async function list(options: CommonOptions): Promise<void> {
  * until each group has all its copies.
  */
 export async function waitForNode(node: number, options: CommonOptions): Promise<void> {
-  const endMs = performance.now() + timeoutOf(options).timeoutMs;
+  const endMs = deadlineOf(timeoutOf(options));
   await withChange(options, "group list", async (quorate) => {
     await quorate.kv.get("quorate/ready", { at: node, ...timeoutOf(options) });
     const catchUp = new CatchUp(node);
@@ -133,7 +136,7 @@ export function findObstacle(node: number, catchUp: CatchUp, { catalog, view, gr
 async function changeMember(change: MemberChange, doneText: string, options: ChangeOptions): Promise<void> {
   const { action, node } = change;
   const { isChanged, remainingGroups } = await withChange(options, "member list", async (quorate) => {
-    const before = await reportsOf(quorate.client, timeoutOf(options));
+    const before = await awaitReports(quorate.client, timeoutOf(options));
     const isChanged = !isDone(change, before);
     if (action === "remove")
       return { isChanged, remainingGroups: await removeMember(quorate, change, before, options) };
@@ -214,12 +217,13 @@ export async function completeChange(
   change: MemberChange,
   limit: { readonly timeoutMs: number },
 ): Promise<ReadonlyMap<number, Report>> {
-  const endMs = performance.now() + limit.timeoutMs;
+  const endMs = deadlineOf(limit);
   const isTransfer = change.action === "transfer";
   let why = "";
   let reports = await reportsOf(client, limit);
   // If the node already leads, there is nothing to transfer, and the leader would refuse the request.
   let hasBegun = isTransfer && isDone(change, reports);
+  let askAtMs = 0;
   // The applied slot of the last report that names the node as a member.
   let memberAt = Infinity;
   while (!hasBegun || !isDone(change, reports)) {
@@ -227,12 +231,17 @@ export async function completeChange(
     if (membersIn(reports).includes(change.node)) memberAt = applied;
     else if (change.action === "add" && applied > memberAt) throw removedError(change.node);
     if (performance.now() > endMs) throw timeoutError(change, hasBegun, why);
-    // During a transfer, the leader accepts no writes. Repeated requests would prolong this.
-    if (!hasBegun || !isTransfer) {
+    if (performance.now() >= askAtMs) {
       const refusals = await Promise.all(
         client.endpoints().map(({ endpoint }) => requestChange(client, endpoint, change, hasBegun)),
       );
-      hasBegun ||= refusals.includes(null);
+      // A busy leader may carry out a request whose answer has not come in time.
+      const leader = [...reports.values()].find(({ role }) => role === "leader")?.endpoint;
+      const isAccepted = refusals.some(
+        (refusal) => refusal === null || (refusal.outcome === "unknown" && refusal.detail["endpoint"] === leader),
+      );
+      hasBegun ||= isAccepted;
+      if (isTransfer && isAccepted) askAtMs = performance.now() + TRANSFER_AGAIN_MS;
       // Report the leader's reason, which says more than the `NO_LEADER` of the other nodes.
       const leadersRefusal = refusals.find((refusal) => refusal !== null && refusal.code !== "NO_LEADER");
       why = leadersRefusal?.message ?? "";
@@ -303,14 +312,27 @@ type ChangeClient = Pick<Client, "changeMembers" | "status"> & {
   endpoints(): readonly { readonly endpoint: string }[];
 };
 
+/** Like `reportsOf`, but waits until a node knows the members. Without them, no change could be checked. */
+function awaitReports(
+  client: ChangeClient,
+  limit: { readonly timeoutMs: number },
+): Promise<ReadonlyMap<number, Report>> {
+  return retryWithin(createNodeClock(), limit, async (attempt) => {
+    const reports = await reportsOf(client, attempt);
+    if (membersIn(reports).length > 0) return reports;
+    throw new QuorateError("NO_REPLICA", "not-applied", "no node that knows the members answers. See: quorate status");
+  });
+}
+
 /** Returns the status of every node that answers, by node id. */
 async function reportsOf(
   client: ChangeClient,
   limit: { readonly timeoutMs: number },
 ): Promise<ReadonlyMap<number, Report>> {
-  const timeoutMs = Math.min(limit.timeoutMs, 1_500);
+  const timeoutMs = Math.min(limit.timeoutMs || Infinity, 1_500);
   const reports: Report[] = [];
   const asked = new Set<string>();
+  const denials: QuorateError[] = [];
   // The first answer gives the client the addresses of all other nodes. So repeat this until every
   // known address was asked.
   for (;;) {
@@ -318,11 +340,15 @@ async function reportsOf(
     if (notAsked.length === 0) break;
     const ask = async ({ endpoint }: { readonly endpoint: string }): Promise<void> => {
       asked.add(endpoint);
-      const report = await client.status(endpoint, { timeoutMs }).catch(() => null);
+      const report = await client.status(endpoint, { timeoutMs }).catch((error: unknown) => {
+        if (error instanceof QuorateError && error.code === "DENIED") denials.push(error);
+        return null;
+      });
       if (report !== null) reports.push({ ...report, endpoint });
     };
     await Promise.all(notAsked.map(ask));
   }
+  if (reports.length === 0 && denials.length > 0) throw denials[0]!;
   const current = requireOneCluster(reports).filter((report) => !isLeftBehind(client.endpoints(), report));
   return new Map(current.map((report) => [report.node, report]));
 }

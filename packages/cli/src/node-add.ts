@@ -16,7 +16,7 @@ import type { Quorate } from "@quorate/sdk";
 import { createAskNode, readClusterView } from "@quorate/cluster";
 import { withChange } from "./change.ts";
 import { changeNodeState } from "./node-state.ts";
-import { type CommonOptions, timeoutOf } from "./options.ts";
+import { type CommonOptions, deadlineOf, timeoutOf } from "./options.ts";
 
 const POLL_MS = 200;
 
@@ -30,7 +30,7 @@ const POLL_MS = 200;
  */
 export function addNodeToCluster(node: number, options: CommonOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
-    const endMs = performance.now() + timeoutOf(options).timeoutMs;
+    const endMs = deadlineOf(timeoutOf(options));
     const addition = new NodeAddition(quorate, node, options);
     for (;;) {
       const missing = await addition.takeNextStep();

@@ -1,7 +1,7 @@
 import { QuorateError, readNotedNodes } from "@quorate/base";
 import { findFewerCopies, findRemovalObstacle, type GroupState, type Note, showNote } from "@quorate/placement";
 import type { Quorate } from "@quorate/sdk";
-import { type ClusterView, findNode, groupsOn, readClusterView } from "@quorate/cluster";
+import { type ClusterView, findNode, groupsOn, passingRefusal, readClusterView } from "@quorate/cluster";
 import { type FewerOptions, refuseFewer, withChange } from "./change.ts";
 import { changeNodeState, type ChangeProgress, waitForChange } from "./node-state.ts";
 import { type CommonOptions, timeoutOf } from "./options.ts";
@@ -45,11 +45,16 @@ export function drainNode(node: number, options: CommonOptions): Promise<string>
  */
 export function removeNode(node: number, options: FewerOptions): Promise<string> {
   return withChange(options, "node list", async (quorate) => {
-    const { catalog, view } = await readClusterView(quorate, timeoutOf(options));
+    const { catalog, view, groups } = await readClusterView(quorate, timeoutOf(options));
     if (findNode(catalog, node).state !== "removed") {
       const obstacle = findRemovalObstacle(view, node);
-      if (obstacle !== null)
-        throw new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
+      if (obstacle !== null) {
+        const error = new QuorateError("BAD_OPTION", "not-applied", `node ${node} cannot be removed. ${obstacle}`);
+        const isSilent = view.nodes.some(
+          (other) => other.node !== node && other.state !== "removed" && other.report === null,
+        );
+        throw isSilent || groups.some(({ leader }) => leader === 0) ? passingRefusal(error) : error;
+      }
       if (findNode(catalog, node).state !== "leaving" && !options.allowFewer)
         refuseFewer(findFewerCopies(view, { without: node }), "Add another node first");
       await changeNodeState(quorate, node, "leaving", options);

@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { catalogMachine, type NodeState } from "@quorate/catalog";
 import { pauseAfter, type Quorate } from "@quorate/sdk";
 import { type ClusterView, findNode, readClusterView } from "@quorate/cluster";
-import { type CommonOptions, timeoutOf } from "./options.ts";
+import { type CommonOptions, deadlineOf, timeoutOf } from "./options.ts";
 import { Progress } from "./progress.ts";
 
 /** Milliseconds between two reads of the state of the cluster. */
@@ -56,8 +56,8 @@ export async function waitForChange(
   what: string,
   measure: (cluster: ClusterView) => ChangeProgress | Promise<ChangeProgress>,
 ): Promise<void> {
-  const { timeout = Infinity, json } = options;
-  const endMs = performance.now() + timeout;
+  const { timeout = 0, json } = options;
+  const endMs = deadlineOf({ timeoutMs: timeout });
   const progress = new Progress(process.stderr);
   const { signal } = new AbortController();
   let last = "no node has answered yet";

@@ -98,6 +98,11 @@ export function timeoutOf({ timeout = TIMEOUT_MS }: Pick<CommonOptions, "timeout
   return { timeoutMs: timeout };
 }
 
+/** Returns the value of `performance.now()` at which a wait that begins now ends. 0 means no limit, as for a call. */
+export function deadlineOf({ timeoutMs }: { readonly timeoutMs: number }): number {
+  return performance.now() + (timeoutMs || Infinity);
+}
+
 /** Parses a duration such as `500ms`, `30 s` or `1h30m`; a plain number is in milliseconds. */
 export function parseDurationMs(text: string): number {
   const ms = durationMs(text);

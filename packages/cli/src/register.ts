@@ -2,9 +2,21 @@ import { setTimeout as delay } from "node:timers/promises";
 
 import type { Command } from "commander";
 
-import { type Quorums, registers, type Registers } from "@quorate/sdk";
+import type { QuorateError } from "@quorate/base";
+import { retryWithin } from "@quorate/client";
+import { createNodeClock } from "@quorate/log/node";
+import type { CallOptions } from "@quorate/machine";
+import { isTransient, type Quorums, REGISTER_CALL_MS_MAX, registers, type Registers } from "@quorate/sdk";
 import { jsonValue, printValue, valueFrom } from "./kv-value.ts";
-import { type CommonOptions, identityOf, parseEndpoints, timeoutOf, wholeNumber, withIdentity } from "./options.ts";
+import {
+  type CommonOptions,
+  deadlineOf,
+  identityOf,
+  parseEndpoints,
+  timeoutOf,
+  wholeNumber,
+  withIdentity,
+} from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 
 interface RegisterOptions extends Omit<CommonOptions, "endpoints"> {
@@ -46,10 +58,10 @@ export function addRegister(program: Command): void {
     .argument("<value>", "the value; - reads it from standard input")
     .action(async (name: string, key: string, value: string, options: RegisterOptions) => {
       const bytes = await valueFrom(value);
-      printWritten(key, options, await withStores(name, options, (all) => all.put(key, bytes, timeoutOf(options))));
+      printWritten(key, options, await callStores(name, options, (all, limit) => all.put(key, bytes, limit)));
     });
   addCall("del", "delete a register").action(async (name: string, key: string, options: RegisterOptions) =>
-    printWritten(key, options, await withStores(name, options, (all) => all.delete(key, timeoutOf(options)))),
+    printWritten(key, options, await callStores(name, options, (all, limit) => all.delete(key, limit))),
   );
   add("repair", "make all stores equal, and let new, wiped or restored stores count")
     .option("--accept-loss", "refill stores even if too few others are intact; acknowledged writes may be LOST", false)
@@ -57,7 +69,7 @@ export function addRegister(program: Command): void {
 }
 
 async function get(name: string, key: string, options: RegisterOptions & { readonly raw: boolean }): Promise<void> {
-  const entry = await withStores(name, options, (all) => all.get(key, timeoutOf(options)));
+  const entry = await callStores(name, options, (all, limit) => all.get(key, limit));
   if (entry === null) process.exitCode = 1;
   if (options.json)
     printJson({ key, ...(entry === null ? { value: null } : { ...jsonValue(entry), version: entry.version }) });
@@ -75,6 +87,20 @@ async function repair(name: string, options: RegisterOptions & { readonly accept
 function printWritten(key: string, { json }: RegisterOptions, { version }: { readonly version: string }): void {
   if (json) printJson({ key, version });
   else print(`version ${version}`);
+}
+
+/** One call may take only so long. For a longer `--timeout`, it is repeated unless it may have written something. */
+function callStores<T>(
+  name: string,
+  options: RegisterOptions,
+  call: (all: Registers, limit: CallOptions) => Promise<T>,
+): Promise<T> {
+  const mayRetry = ({ outcome, cause }: QuorateError): boolean => outcome === "not-applied" && isTransient(cause);
+  return withStores(name, options, (all) => {
+    const endMs = deadlineOf(timeoutOf(options));
+    const leftMs = (): number => Math.max(1, Math.min(REGISTER_CALL_MS_MAX, Math.ceil(endMs - performance.now())));
+    return retryWithin(createNodeClock(), timeoutOf(options), () => call(all, { timeoutMs: leftMs() }), mayRetry);
+  });
 }
 
 async function withStores<T>(name: string, options: RegisterOptions, work: (all: Registers) => Promise<T>): Promise<T> {

@@ -105,9 +105,9 @@ async function call(machine: string, key: string, text: string, options: CommonO
 async function watch(machine: string, prefix: string | undefined, options: WatchOptions): Promise<void> {
   const { json, exact, cursor } = options;
   if (exact && prefix === undefined) throw new QuorateError("BAD_OPTION", "not-applied", "--exact needs a key");
-  const stop = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stop.abort());
   await withRooms(machine, options, async ({ all: { rooms }, start }) => {
+    const stop = new AbortController();
+    for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.once(signal, () => stop.abort());
     const events = rooms.watchAll({
       prefix: start + (prefix ?? ""),
       signal: stop.signal,

@@ -1,9 +1,10 @@
-import { setTimeout as delay } from "node:timers/promises";
-
 import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { catalogMachine } from "@quorate/catalog";
+import { CLIENT_LIMITS, retryWithin, shareTimeLimit } from "@quorate/client";
+import { createNodeClock } from "@quorate/log/node";
+import type { CallOptions } from "@quorate/machine";
 import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { ACTIVATE_TOPIC, activationCodecs } from "@quorate/cluster";
@@ -38,8 +39,12 @@ export function addUpgrade(program: Command, withCommon: (command: Command) => C
     )
     .action(async (options: ActivateOptions) => {
       await withCluster(options, async (quorate) => {
-        await activate(quorate, options);
-        await activateKeyed(quorate, options);
+        const clock = createNodeClock();
+        const remaining = shareTimeLimit(clock, timeoutOf(options), CLIENT_LIMITS.timeoutMs);
+        await retryWithin(clock, remaining(), (limit) => activate(quorate, options, limit));
+        const { groups } = await quorate.machine(catalogMachine).read(null, remaining());
+        const waiting = new Set(groups.map((_group, index) => FIRST_KEYED_GROUP + index));
+        await retryWithin(clock, remaining(), (limit) => activateKeyed(quorate, waiting, options, limit));
       });
       if (options.json) printJson({ activated: true });
       else print("the newest versions are in force");
@@ -124,50 +129,44 @@ export function describePendingUpgrades(answers: readonly NodeAnswer[]): readonl
 }
 
 /** Activates the new versions of the state machines in the main group. Only its leader can do this. */
-async function activate({ client }: Quorate, options: ActivateOptions): Promise<void> {
-  const answers = requireOneCluster(await askAll(client, options));
+async function activate(
+  { client }: Quorate,
+  options: ActivateOptions,
+  limit: { readonly timeoutMs: number },
+): Promise<void> {
+  const answers = requireOneCluster(await askAll(client, { ...options, timeout: limit.timeoutMs }));
   const leader = answers.find(({ role }) => role === "leader");
   if (leader === undefined) throw new QuorateError("NO_LEADER", "not-applied", explainMissingLeader(answers));
-  await client.activateVersions(leader.endpoint, options.force, timeoutOf(options));
+  await client.activateVersions(leader.endpoint, options.force, limit);
   // If the release has brought the first keyed machines, their groups do not exist yet. One node is
   // enough to have them created.
-  await client.askNode(
-    leader.endpoint,
-    ACTIVATE_TOPIC,
-    activationCodecs.force.encode(options.force),
-    timeoutOf(options),
-  );
+  await client.askNode(leader.endpoint, ACTIVATE_TOPIC, activationCodecs.force.encode(options.force), limit);
 }
 
-/** Milliseconds between two rounds of requests to all nodes. */
-const ROUND_PAUSE_MS = 200;
-
 /**
- * Activates the new versions in the keyed groups. Each node does this for the
- * groups that it leads. The leaders may change meanwhile, so this function asks all nodes until
- * every group was named by one of them.
+ * Activates the new versions in the keyed groups. Each node does this for the groups that it leads, which are then
+ * taken from `waiting`.
+ *
+ * @throws QuorateError `NO_LEADER` if any are left, as after a change of their leader.
  */
-async function activateKeyed(quorate: Quorate, options: ActivateOptions): Promise<void> {
-  const { timeoutMs } = timeoutOf(options);
-  const endMs = performance.now() + timeoutMs;
-  const { groups } = await quorate.machine(catalogMachine).read(null, { timeoutMs });
-  const waiting = new Set(groups.map((_group, index) => FIRST_KEYED_GROUP + index));
-  const content = activationCodecs.force.encode(options.force);
-  while (waiting.size > 0) {
-    const endpoints = quorate.client.endpoints().filter(({ node }) => node !== 0);
-    const answers = await Promise.allSettled(
-      endpoints.map(({ endpoint }) => quorate.client.askNode(endpoint, ACTIVATE_TOPIC, content, { timeoutMs })),
-    );
-    for (const answer of answers) {
-      if (answer.status === "fulfilled")
-        for (const group of activationCodecs.groups.decode(answer.value)) waiting.delete(group);
-      else if (answer.reason instanceof QuorateError && answer.reason.code === "NOT_ACTIVE") throw answer.reason;
-    }
-    if (waiting.size === 0) return;
-    if (performance.now() > endMs) {
-      const why = `the new versions are not in force in ${waiting.size} groups, which have no leader: run the command again`;
-      throw new QuorateError("NO_LEADER", "unknown", why);
-    }
-    await delay(ROUND_PAUSE_MS);
+async function activateKeyed(
+  { client }: Quorate,
+  waiting: Set<number>,
+  { force }: ActivateOptions,
+  limit: CallOptions,
+): Promise<void> {
+  if (waiting.size === 0) return;
+  const content = activationCodecs.force.encode(force);
+  const endpoints = client.endpoints().filter(({ node }) => node !== 0);
+  const answers = await Promise.allSettled(
+    endpoints.map(({ endpoint }) => client.askNode(endpoint, ACTIVATE_TOPIC, content, limit)),
+  );
+  for (const answer of answers) {
+    if (answer.status === "fulfilled")
+      for (const group of activationCodecs.groups.decode(answer.value)) waiting.delete(group);
+    else if (answer.reason instanceof QuorateError && answer.reason.code === "NOT_ACTIVE") throw answer.reason;
   }
+  if (waiting.size === 0) return;
+  const why = `the new versions are not in force in ${waiting.size} groups, which have no leader: run the command again`;
+  throw new QuorateError("NO_LEADER", "unknown", why);
 }

@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { type CatalogState, catalogMachine } from "@quorate/catalog";
-import { routerOf } from "@quorate/client";
+import { retryWithin, routerOf } from "@quorate/client";
 import { addReports, isBuiltInMachine, listEffects, untilRepaired } from "@quorate/cluster";
 import { createNodeClock } from "@quorate/log/node";
 import { EFFECTS_MACHINE } from "@quorate/machine";
@@ -76,12 +76,13 @@ async function requireAnswers({ client }: Quorate, groups: readonly number[], li
 }
 
 async function* readAll(quorate: Quorate, catalog: CatalogState, limit: Limit): AsyncGenerator<Finding> {
-  const { groups } = await addReports(quorate, catalog);
-  const inForce = new Set(groups.flatMap(({ versions }) => versions.map(([name]) => name)));
-  if (groups.length <= catalog.groups.length) {
+  const groups = await retryWithin(createNodeClock(), limit, async () => {
+    const { groups: reported } = await addReports(quorate, catalog);
+    if (reported.length > catalog.groups.length) return reported;
     const message = "the machines of some groups are not known, because their nodes sent no report";
     throw new QuorateError("NO_REPLICA", "not-applied", `${message}. See: quorate node list`);
-  }
+  });
+  const inForce = new Set(groups.flatMap(({ versions }) => versions.map(([name]) => name)));
   yield { kind: "kv", name: "", count: await countOf(quorate.kv.scan(ALL, limit)) };
   yield { kind: "locks", name: "", count: await countOf(listLocks(quorate, limit)) };
   if (inForce.has(KEYSPACE_MACHINE)) {

@@ -1,4 +1,5 @@
 /** What the other packages of the workspace use. Users cannot import this file. */
+export { isPassingRefusal, passingRefusal } from "./admin/passing-refusal.ts";
 export { type AssembledNode, assembleNode } from "./assemble-node.ts";
 export { CatchUp } from "./groups/catch-up.ts";
 export {

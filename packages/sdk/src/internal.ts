@@ -25,6 +25,7 @@ export { createProvingDial } from "./proving-dial.ts";
 export { actor, type ActorDefinition, ACTORS_MACHINE, actorsMachine, type Send } from "@quorate/actor";
 export { type ActorWorker, serveActors } from "./actors/serve-actors.ts";
 export { voidFromOf } from "./registers/marker.ts";
+export { CALL_MS_MAX as REGISTER_CALL_MS_MAX } from "./registers/quorum.ts";
 export { type Quorums, registers, type Registers } from "./registers/registers.ts";
 export type { LiveMove, LiveRange, LiveRanges } from "./live-data.ts";
 export type { Atomic } from "./transactions/atomic.ts";

@@ -31,12 +31,12 @@ test("the settings change only if no node that may return runs an older release"
     [{ state: "leaving" }, null],
   ] as const)
     assert.deepEqual(await change(third, machines as never), { replicas: 5 });
-  for (const [third, machines] of [
-    [{}, supporting(1)],
-    [{}, null],
-    [null, supporting(2)],
+  for (const [third, machines, detail] of [
+    [{}, supporting(1), { nodes: "3" }],
+    [{}, null, { nodes: "3", mayPass: 1 }],
+    [null, supporting(2), { nodes: "3", mayPass: 1 }],
   ] as const)
-    await assert.rejects(change(third, machines as never), { code: "NOT_ACTIVE", detail: { nodes: "3" } });
+    await assert.rejects(change(third, machines as never), { code: "NOT_ACTIVE", detail });
 });
 
 test("a refusal of the catalog, or an answer of another kind, is an error", async () => {

@@ -187,3 +187,18 @@ test("a fall-back has not finished while a group waits or has no leader", async 
     assert.match(await outcomeOf(operator.fallBack(false)), /^DEADLINE: the fall-back has not finished/);
   }
 });
+
+test("a node that is busy at the start of a fall-back gets its permit later", async () => {
+  for (const topics of [[TOPICS.report, TOPICS.standby], [STANDBY_TOPICS.fallBack]]) {
+    const { clock, cluster, world, operator, outcomeOf } = start();
+    world.state = "waiting";
+    cluster.on[STANDBY_TOPICS.fallBack] = ({ at }) => (at === 1 && (world.state = "fallen-back"), NO_BYTES);
+    for (const topic of topics) {
+      const answer = cluster.on[topic];
+      cluster.on[topic] = (request) =>
+        request.at === 1 && clock.nowMs() < 500 ? failure("DEADLINE") : answer(request);
+    }
+    assert.equal(await outcomeOf(operator.fallBack(false)), "ok");
+    clock.assertSoonAfter(500);
+  }
+});

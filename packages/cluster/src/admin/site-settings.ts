@@ -3,6 +3,7 @@ import { type CatalogCommand, catalogMachine, type SiteSettings } from "@quorate
 import { MAIN_GROUP } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import { type ClusterView, readClusterView } from "../groups/cluster-view.ts";
+import { passingRefusal } from "./passing-refusal.ts";
 
 /**
  * Changes the settings in `change`, and returns all settings.
@@ -35,7 +36,10 @@ export async function refuseOlderNodes(
   const message =
     `the settings of the sites cannot change, because ${nameNodes(unready)} may run an older release, which would ignore them. ` +
     `Start this release on every node, or remove the nodes that will not return`;
-  throw new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: unready.join(", ") });
+  const error = new QuorateError("NOT_ACTIVE", "not-applied", message, { nodes: unready.join(", ") });
+  const hasAnswered = (id: number): boolean =>
+    view.view.nodes.some(({ node, report }) => node === id && report !== null);
+  throw unready.some(hasAnswered) ? error : passingRefusal(error);
 }
 
 /**

@@ -12,6 +12,7 @@ import { describeStandby, readStandbyReports, readStandbyStatus, type StandbySta
 import { isTransient, type Quorate } from "@quorate/sdk";
 import { createAskNode } from "../groups/cluster-view.ts";
 import { unlessBug } from "../runtime/bugs.ts";
+import { passingRefusal } from "./passing-refusal.ts";
 import { refuseOlderNodes } from "./site-settings.ts";
 import { refusal } from "../standby/context.ts";
 import {
@@ -71,9 +72,8 @@ export class StandbyOperator {
       running.map(({ node }) =>
         this.#ask(node, STANDBY_TOPICS.tryArbiter, addressesCodec.encode({ addresses }), TRY_ARBITER_MS_MAX).catch(
           (error: unknown) => {
-            throw refusal(
-              `the standby was not changed, because node ${node} cannot use the arbiter: ${unlessBug(error).message}`,
-            );
+            const why = `the standby was not changed, because node ${node} cannot use the arbiter: ${unlessBug(error).message}`;
+            throw isTransient(error) ? passingRefusal(refusal(why)) : refusal(why);
           },
         ),
       ),
@@ -101,9 +101,18 @@ export class StandbyOperator {
     return status;
   }
 
-  /** Returns the first status for which `holds` is true. `what` names that state in the error. */
-  async until(what: string, holds: (status: StandbyStatus) => boolean): Promise<StandbyStatus> {
-    for (const endMs = this.#clock.nowMs() + this.#limit.timeoutMs; ; await pause(this.#clock, POLL_MS)) {
+  /**
+   * Returns the first status for which `holds` is true. `what` names that state in the error.
+   *
+   * @param step - called before each reading.
+   */
+  async until(
+    what: string,
+    holds: (status: StandbyStatus) => boolean,
+    step?: () => Promise<void>,
+  ): Promise<StandbyStatus> {
+    for (const endMs = this.#clock.nowMs() + (this.#limit.timeoutMs || Infinity); ; await pause(this.#clock, POLL_MS)) {
+      await step?.();
       const status = await this.status();
       if (holds(status)) return status;
       if (this.#clock.nowMs() < endMs) continue;
@@ -125,7 +134,9 @@ export class StandbyOperator {
       const reports = await readStandbyReports(inSite, createAskNode(this.#quorate.client));
       const silent = inSite.filter((node) => !reports.has(node));
       if (silent.length > 0)
-        throw refusal(`no switchover, because there is no answer from ${nameNodes(silent)} in site ${site}`);
+        throw passingRefusal(
+          refusal(`no switchover, because there is no answer from ${nameNodes(silent)} in site ${site}`),
+        );
       await this.#requireReady(before);
     }
     await this.#call({ kind: "switch-over", to: site });
@@ -197,13 +208,25 @@ export class StandbyOperator {
         `without an arbiter, site ${settings.standby} may have taken over, or may do so later. If you rule that out, use --force`,
       );
     const present = nodes.filter(({ state }) => state !== "removed").map(({ node }) => node);
-    const reports = await readStandbyReports(present, createAskNode(this.#quorate.client));
-    const [left] = [...reports].filter(([, report]) => report.isPaused || report.timeline > (timeline?.number ?? 0));
-    if (left !== undefined)
-      throw refusal(`node ${left[0]} has begun a failover, so a fall-back would make two primaries`);
     const content = forceCodec.encode({ isForced });
-    await Promise.all([...reports.keys()].map((node) => this.#ask(node, STANDBY_TOPICS.fallBack, content, 2_000)));
-    return this.until("the fall-back", ({ groups }) => !groups.waiting && !groups["no-leader"]);
+    const permitted = new Set<number>();
+    const permit = async (node: number): Promise<void> => {
+      try {
+        await this.#ask(node, STANDBY_TOPICS.fallBack, content, 2_000);
+        permitted.add(node);
+      } catch (error) {
+        if (!isTransient(error)) throw error;
+      }
+    };
+    // A node that is busy now gets its permit in a later round.
+    const permitAll = async (): Promise<void> => {
+      const reports = await readStandbyReports(present, createAskNode(this.#quorate.client));
+      const [left] = [...reports].filter(([, report]) => report.isPaused || report.timeline > (timeline?.number ?? 0));
+      if (left !== undefined)
+        throw refusal(`node ${left[0]} has begun a failover, so a fall-back would make two primaries`);
+      await Promise.all([...reports.keys()].filter((node) => !permitted.has(node)).map(permit));
+    };
+    return this.until("the fall-back", ({ groups }) => !groups.waiting && !groups["no-leader"], permitAll);
   }
 
   async #requireReady(first: StandbyStatus): Promise<void> {
@@ -213,14 +236,13 @@ export class StandbyOperator {
       if ((status.isReady && (status.lagMs ?? Infinity) <= SWITCHOVER_LAG_MS_MAX) || status.groups.moving !== undefined)
         return;
       if (this.#clock.nowMs() < endMs) continue;
-      throw refusal(
-        [`no switchover, because site ${status.standby} is not ready.`, ...describeStandby(status)].join("\n"),
-      );
+      const lines = [`no switchover, because site ${status.standby} is not ready.`, ...describeStandby(status)];
+      throw passingRefusal(refusal(lines.join("\n")));
     }
   }
 
   async #untilRecorded(timeline: number): Promise<void> {
-    const endMs = this.#clock.nowMs() + this.#limit.timeoutMs;
+    const endMs = this.#clock.nowMs() + (this.#limit.timeoutMs || Infinity);
     const catalog = this.#quorate.machine(catalogMachine);
     let why = "the catalog does not name it";
     for (; this.#clock.nowMs() < endMs; await pause(this.#clock, POLL_MS)) {
