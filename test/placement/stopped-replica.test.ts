@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { findRemovalObstacle, type GroupReport, NO_MEMBERSHIP, plan, type View } from "@quorate/placement";
+import { findRemovalObstacle, type GroupReport, groupsOf, NO_MEMBERSHIP, plan, type View } from "@quorate/placement";
 import { findEmptiedNodes } from "../../packages/placement/src/removal.ts";
 import { ModelCluster } from "./model-cluster.ts";
 
@@ -41,6 +41,23 @@ test("a node on which a replica has stopped gets no new replica of this group", 
     plan(view).steps.flatMap((step) => (step.kind === "change" ? step.target.nonVoters.map(({ node }) => node) : []));
   assert.deepEqual(targetsOf(cluster.view()), [4]);
   assert.deepEqual(targetsOf(viewWithStopped(cluster, 4)), [5]);
+});
+
+test("a new replica that abstains gets time to regain its vote", () => {
+  const view = clusterOf(3).view();
+  const healthAfter = (membershipMs: number): string => {
+    const change = (node: number, replica: GroupReport): GroupReport => ({
+      ...replica,
+      membershipMs,
+      ...(node === 3 ? { role: "non-voter", canVote: false } : {}),
+    });
+    const nodes = view.nodes.map(({ report, ...each }) => ({
+      ...each,
+      report: { ...report!, groups: report!.groups.map((replica) => change(each.node, replica)) },
+    }));
+    return groupsOf({ ...view, nodes }).at(-1)!.voters[2]!.health;
+  };
+  assert.deepEqual([healthAfter(1_000), healthAfter(300_000)], ["running", "lost"]);
 });
 
 test("a node cannot be removed if the only free node has a replica of the same group that has stopped", () => {

@@ -165,7 +165,9 @@ function readMember(
     !isRunning &&
     report !== null &&
     (isReplaced || (report.upMs >= nodes.repairAfterMs && (!isSameDisk || membershipMs >= nodes.repairAfterMs)));
-  const isLost = nodes.isDead(member.node) || isMissing || (isRunning && !canVote);
+  // A disk that returns to a group in which it has lost a promise regains its vote once it has the data.
+  const isMute = isRunning && !canVote && (replica.role === "follower" || membershipMs >= nodes.repairAfterMs);
+  const isLost = nodes.isDead(member.node) || isMissing || isMute;
   const state = nodes.stateOf(member);
   const arriving = isRunning ? replica.arriving : ([0, 0] as const);
   const knowsRole = isRunning && replica.role !== "fetching" && replica.role !== "removed";

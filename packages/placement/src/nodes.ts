@@ -113,19 +113,13 @@ export class Nodes {
     return site !== undefined && this.sites.leaders?.includes(site) === true;
   }
 
-  /** Returns whether a node can get more replicas, and can become the leader of more groups. */
+  /** Returns whether a node can get more replicas (but see `canRun`), and can become the leader of more groups. */
   isAvailable(node: ViewedNode): boolean {
     return this.isHealthy(node) && node.report!.upMs >= this.stableAfterMs;
   }
 
   /** Returns whether a node is available, or will be once it has run for `stableAfterMs`. */
   isHealthy({ incarnation, state, report }: ViewedNode): boolean {
-    return (
-      state === "up" &&
-      report !== null &&
-      report.incarnation === incarnation &&
-      !report.diskFull &&
-      !report.hasLostPromises
-    );
+    return state === "up" && report !== null && report.incarnation === incarnation && !report.diskFull;
   }
 }

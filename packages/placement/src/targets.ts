@@ -5,9 +5,11 @@ import type { NodeReport, ViewedNode } from "./view.ts";
 
 /**
  * Returns whether a node can run a new replica of a group. Its program must support the state machines
- * of the group, in their versions. And it must not have a replica of the group that has stopped.
+ * of the group, in their versions. It must not have a replica of the group that has stopped, and its disk must
+ * be able to vote in new groups.
  */
 export function canRun({ report }: ViewedNode, { group, versions }: GroupState): boolean {
+  if (report?.hasLostPromises === true) return false;
   if (report?.groups.some((replica) => replica.group === group && replica.role === "stopped")) return false;
   return versions.every((needed) => report !== null && supports(report, needed));
 }

@@ -60,7 +60,7 @@ export interface NodeReport {
    * `NodeReporterOptions.repairAfterMs`). If true, the node gets no more replicas.
    */
   readonly diskFull: boolean;
-  /** See `HostStatus.hasLostPromises`. If true, the node gets no more replicas. */
+  /** The opposite of `HostStatus.votesInNewGroups`. If true, the node gets no more replicas. */
   readonly hasLostPromises: boolean;
   /** The state machines that the node's program supports. */
   readonly machines: readonly SupportedMachine[];

@@ -44,7 +44,7 @@ export interface DiskReader {
   /** Whether a file is a snapshot of the group, or an unfinished one. */
   isSnapshot(path: string): boolean;
   /** Returns the newest complete snapshot; null if there is none. */
-  newestSnapshot(node: number): SnapshotOnDisk | null;
+  newestSnapshot(node: number, onBroken?: (slot: number) => void): SnapshotOnDisk | null;
   /**
    * Returns the state in a complete snapshot of this slot, in chunks; null if there is no such
    * snapshot.
@@ -140,10 +140,12 @@ export class FileReader implements DiskReader {
     return path.startsWith(`snapshot/${this.#group}-`);
   }
 
-  newestSnapshot(node: number): SnapshotOnDisk | null {
+  newestSnapshot(node: number, onBroken?: (slot: number) => void): SnapshotOnDisk | null {
     for (const path of this.#run.filePaths(node).toSorted().reverse()) {
-      const head = this.isSnapshot(path) ? this.#readSnapshot(node, path, null) : null;
+      if (!this.isSnapshot(path)) continue;
+      const head = this.#readSnapshot(node, path, null);
       if (head !== null) return head;
+      if (path.endsWith(".snap")) onBroken?.(Number.parseInt(path.slice(path.indexOf("-") + 1), 10));
     }
     return null;
   }

@@ -39,6 +39,8 @@ export class GhostNode {
   isRefused = false;
   /** Whether synced data on the disk may be damaged. */
   isDamaged = false;
+  /** The slots of the snapshot files that were damaged, or lacked a file on which they build, while they were the newest. */
+  readonly brokenSnapshots: Set<number> = new Set<number>();
   /** The highest ballot that the engine has promised. This promise may not be durable yet. */
   promised = 0;
   /**

@@ -156,7 +156,9 @@ export class Ghost extends IgnoringObserver {
     node.changeIdentity(node.member);
     node.isRefused = true;
     // An old copy of the disk may include the damaged data, so the node stays marked as damaged.
-    if (empty) node.isDamaged = false;
+    if (!empty) return;
+    node.isDamaged = false;
+    node.brokenSnapshots.clear();
   }
 
   /** Handles a record that has become durable on a node. */
@@ -218,7 +220,7 @@ export class Ghost extends IgnoringObserver {
   }
 
   #readSnapshots(node: GhostNode): void {
-    const snapshot = this.#disks.newestSnapshot(node.id);
+    const snapshot = this.#disks.newestSnapshot(node.id, (slot) => node.brokenSnapshots.add(slot));
     const to = snapshot?.slot ?? 0;
     node.disk.snapshotTo = to;
     // A node that starts from a snapshot has promised the lowest ballot that its members allow.

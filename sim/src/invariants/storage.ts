@@ -142,7 +142,8 @@ export class StorageChecker extends Checker {
     const { snapshotTo, trimmedTo } = node.disk;
     // A start does not read the blocks of rows, so it may take a snapshot in which one is damaged. And the older
     // snapshot that it fetches in place of a damaged one may complete the chain of a newer file again.
-    const isNewest = durable.base === snapshotTo || node.isDamaged;
+    const isExcused = node.isDamaged && node.brokenSnapshots.has(Math.max(durable.base, snapshotTo));
+    const isNewest = durable.base === snapshotTo || isExcused;
     if (!isNewest || durable.base < trimmedTo) {
       const diskContent = `its newest complete snapshot is of slot ${snapshotTo}, and its log is trimmed up to slot ${trimmedTo}`;
       this.report("M4", `node ${node.id} starts from a snapshot of slot ${durable.base}, but ${diskContent}`);

@@ -138,7 +138,7 @@ function findFreeNodes({ world, placement, core }: HealedWorld, group: ModelGrou
     (node) =>
       node.replicaOf(MAIN_GROUP) !== null &&
       placement.isUp(node) &&
-      !node.hasLostPromises &&
+      node.assembled.host!.status().votesInNewGroups &&
       voters.every((voter) => voter.node !== node.id || voter.incarnation !== node.incarnation) &&
       supports(world.systemUnderTest.machinesOf(group.id), node.release, versions),
   );

@@ -42,8 +42,6 @@ export class DataLossGuard {
   lossesMax: number = Infinity;
   readonly #cluster: GuardedCluster;
   readonly #lost = new Set<string>();
-  /** The repaired disks that have lost promises. They cannot vote in a group that is added later. */
-  readonly #unfit = new Set<string>();
 
   constructor(cluster: GuardedCluster) {
     this.#cluster = cluster;
@@ -65,18 +63,15 @@ export class DataLossGuard {
     // all initial nodes were lost, these nodes would form a second cluster.
     if (!initialNodes.some((initialNode) => initialNode.id !== id && initialNode.incarnation > 0)) return false;
     const isIntact = (node: number, diskIncarnation: number): boolean =>
-      (node !== id || diskIncarnation !== incarnation) &&
-      !this.isLost(node, diskIncarnation) &&
-      !this.#unfit.has(diskKeyOf(node, diskIncarnation));
+      (node !== id || diskIncarnation !== incarnation) && !this.isLost(node, diskIncarnation);
     const memberships = groups.flatMap(({ operator }) => operator.possibleMemberships());
     if (!memberships.every((members) => areBothQuorums(members, isIntact))) return false;
     this.#lost.add(identity);
     return true;
   }
 
-  /** Records that a damaged disk was repaired. */
-  repaired({ id, incarnation }: GuardedNode, hasLostPromises: boolean = false): void {
-    if (hasLostPromises) this.#unfit.add(diskKeyOf(id, incarnation));
+  /** Records that a damaged disk was fully repaired. */
+  repaired({ id, incarnation }: GuardedNode): void {
     this.#lost.delete(diskKeyOf(id, incarnation));
   }
 }

@@ -266,7 +266,7 @@ export class Supervisor {
     if (condition.hasBadBlock) return this.rejoin();
     if (this.#hasDamagedSnapshot()) return;
     condition.repaired();
-    dataLossGuard.repaired(node, node.hasLostPromises);
+    dataLossGuard.repaired(node);
   }
 
   /** A start reads only a part of a snapshot with rows, so the node may find such damage much later. */

@@ -37,7 +37,6 @@ export interface NodeView extends End {
   readonly assembled: AssembledNode;
   readonly replicas: readonly Replica[];
   readonly areAllServing: boolean;
-  readonly hasLostPromises: boolean;
   readonly startCount: number;
   savedAddresses: readonly NodeAddress[];
   incarnation: number;

@@ -248,10 +248,7 @@ export class VirtualCluster {
     this.groups.push(group);
     this.#connectObservers();
     group.observer.runBegan(this.observedRun);
-    // Also after a repair, a log with a gap cannot know that the gap had no records of this group.
-    for (const { id, supervisor } of this.nodes)
-      if (supervisor.hasDamage || this.groups[0]!.checks?.ghost.node(id).isDamaged === true)
-        group.observer.diskDamaged(id);
+    for (const node of this.nodes) if (node.supervisor.hasDamage) group.observer.diskDamaged(node.id);
   }
 
   /** Others keep `observer`, so it stays the same object. */

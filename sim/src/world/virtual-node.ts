@@ -98,11 +98,6 @@ export class VirtualNode implements End {
     return this.running?.node.host!.status().diskFull ?? false;
   }
 
-  /** See `HostStatus.hasLostPromises`; false while no process runs. */
-  get hasLostPromises(): boolean {
-    return this.running?.node.host!.status().hasLostPromises ?? false;
-  }
-
   /** Returns the ballot in which this node leads a group and accepts requests; 0 if it does not. */
   openBallotIn(group: number): number {
     return this.running?.replicas.openBallotIn(group) ?? 0;

@@ -248,7 +248,7 @@ describe("upgrading a machine", () => {
       cluster
         .node(2)
         .disk.paths()
-        .some((path) => path.endsWith(".new"));
+        .some((path) => path.endsWith(".snap.new"));
     for (let index = 0; !isSaving(); index++) client.appended(`w${index}`);
     let isClosed = false;
     host!.close(() => {

@@ -13,12 +13,14 @@ import { MAIN_GROUP } from "./failure-scope.ts";
 import type { HostOptions } from "./host-options.ts";
 import { type Identity, readIdentity, writeIdentity } from "./identity.ts";
 import { random48Bits } from "./keyed-random.ts";
+import { readRoster, Roster, type StoredRoster } from "./roster.ts";
 
 /** The contents of an open data folder. */
 export interface OpenedFolder {
   readonly identity: Identity;
   readonly snapshots: Snapshots;
   readonly log: OpenedWal;
+  readonly roster: Roster;
   readonly rulings: RulingFile;
   readonly applied: AppliedFile | undefined;
   /**
@@ -43,6 +45,7 @@ export class DataFolder {
   #identityFaults: readonly WalFault[] = [];
   #snapshots: Snapshots | null = null;
   #log: OpenedWal | null = null;
+  #roster: Roster | null = null;
   #rulings: RulingFile | null = null;
   #isOpening = false;
   /** Whether another process took over the folder. */
@@ -68,7 +71,8 @@ export class DataFolder {
 
   /** Parts of the identity, the snapshots and the log that were unreadable at the start. */
   get faults(): readonly WalFault[] {
-    return [...this.#identityFaults, ...(this.#log?.faults ?? []), ...(this.#snapshots?.faults ?? [])];
+    const parts = [this.#log, this.#roster, this.#snapshots];
+    return [...this.#identityFaults, ...parts.flatMap((part) => part?.faults ?? [])];
   }
 
   /** Opens the folder. `done` is not called if the folder is closed meanwhile. */
@@ -100,13 +104,15 @@ export class DataFolder {
       done(error, undefined);
     };
     const closeLog = (): void => (this.#log === null ? onLogClosed(null) : this.#log.wal.close(onLogClosed));
-    const closeRulings = (): void => (this.#rulings === null ? closeLog() : this.#rulings.close(closeLog));
+    const closeRoster = (): void => (this.#roster === null ? closeLog() : this.#roster.close(closeLog));
+    const closeRulings = (): void => (this.#rulings === null ? closeRoster() : this.#rulings.close(closeRoster));
     if (this.#applied === undefined) closeRulings();
     else this.#applied.flush(closeRulings);
   }
 
   /** Releases the folder without closing the log. For a log that has failed or was never opened. */
   release(): void {
+    this.#roster?.close(() => undefined);
     this.#rulings?.close(() => undefined);
     this.#applied?.close();
     this.#release();
@@ -136,13 +142,19 @@ export class DataFolder {
       this.#continueOpening(error, onOpened, () => {
         this.#snapshots = snapshots;
         checkCompleteness(disk, identity, snapshots, (missing) => {
-          this.#continueOpening(missing, onOpened, () => this.#openLog(identity, snapshots, onOpened));
+          this.#continueOpening(missing, onOpened, () => this.#readRoster(identity, snapshots, onOpened));
         });
       });
     });
   }
 
-  #openLog(identity: Identity, snapshots: Snapshots, onOpened: Done<OpenedFolder>): void {
+  #readRoster(identity: Identity, snapshots: Snapshots, onOpened: Done<OpenedFolder>): void {
+    readRoster(this.#options.disk, identity.incarnation, (error, roster) => {
+      this.#continueOpening(error, onOpened, () => this.#openLog(identity, snapshots, roster, onOpened));
+    });
+  }
+
+  #openLog(identity: Identity, snapshots: Snapshots, roster: StoredRoster, onOpened: Done<OpenedFolder>): void {
     const { disk, clock, cluster, walLimits, protocol } = this.#options;
     const options = {
       disk,
@@ -151,6 +163,7 @@ export class DataFolder {
       limits: walLimits,
       openSlots: slotsAheadMax(protocol.limits),
       coveredTo: (group: number): number => snapshots.latest(group)?.slot ?? 0,
+      roster: roster.groups,
       mayRetry: (): boolean => this.#onClosed === null && !this.#isClaimLost,
       onFailed: this.#onFailed,
     };
@@ -158,19 +171,30 @@ export class DataFolder {
       if (error === null) this.#log = log;
       this.#continueOpening(error, onOpened, () => {
         deleteLeftSnapshots(snapshots, log, (deleteError) => {
-          this.#continueOpening(deleteError, onOpened, () => this.#openRulings({ identity, snapshots, log }, onOpened));
+          this.#continueOpening(deleteError, onOpened, () =>
+            this.#openRulings({ identity, snapshots, log }, roster, onOpened),
+          );
         });
       });
     });
   }
 
-  #openRulings(folder: Omit<OpenedFolder, "rulings" | "applied" | "unitAtStart">, onOpened: Done<OpenedFolder>): void {
+  #openRulings(
+    folder: Pick<OpenedFolder, "identity" | "snapshots" | "log">,
+    storedRoster: StoredRoster,
+    onOpened: Done<OpenedFolder>,
+  ): void {
     const { disk, clock } = this.#options;
     readRulings(disk, (error, stored) => {
       this.#continueOpening(error, onOpened, () => {
         const rulings = (this.#rulings = new RulingFile(disk, clock, stored));
         const applied = this.#applied;
-        const finish = (): void => onOpened(null, { ...folder, rulings, applied, unitAtStart: folder.log.wal.unit });
+        const finish = (): void => {
+          // Last, because a full disk delays the earlier steps, and must not delay the roster.
+          const options = { disk, clock, incarnation: folder.identity.incarnation, onFailed: this.#onFailed };
+          const roster = (this.#roster = new Roster(options, folder.log, storedRoster));
+          onOpened(null, { ...folder, roster, rulings, applied, unitAtStart: folder.log.wal.unit });
+        };
         if (applied === undefined) finish();
         else applied.load(() => this.#continueOpening(null, onOpened, finish));
       });

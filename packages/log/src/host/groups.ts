@@ -92,7 +92,11 @@ export class Groups {
     if (initialMembership instanceof QuorateError) return callbacks.refuse(done, initialMembership);
     this.#requestedGroups.add(group);
     this.#failures.delete(group);
-    this.#restoreSnapshot({ options, initialMembership, done }, identity);
+    this.#context.folder.roster.enrol(group, () => {
+      const stopReason = this.#context.stopError();
+      if (stopReason === null) this.#restoreSnapshot({ options, initialMembership, done }, identity);
+      else callbacks.refuse(done, stopReason);
+    });
   }
 
   /**

@@ -52,9 +52,11 @@ export interface HostStatus {
   readonly data?: DataStatus;
   /**
    * Whether the log has lost records, so that records of promised ballots may be missing. This node
-   * then never votes again in the affected groups, unless it gets a new disk.
+   * then abstains in the affected groups, until it has regained its vote (rule 5).
    */
   readonly hasLostPromises: boolean;
+  /** False if that includes the groups that have never run here, because the damaged log has no roster (rule 59). */
+  readonly votesInNewGroups: boolean;
   /**
    * The error message of a shortage of file descriptors or memory that has lasted for more than a
    * second; "" if there is none. During the start, this includes a shortage of disk space. The node

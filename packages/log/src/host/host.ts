@@ -129,6 +129,7 @@ class RunningHost implements Host {
       memoryFull: this.#isMemoryFull,
       ...(parts === null ? {} : { data: parts.dataBudget.status }),
       hasLostPromises: this.#folder.log?.hasLostPromises ?? false,
+      votesInNewGroups: this.#folder.log?.initialState.promisedLost !== true,
       shortage: this.#disk.shortage?.message ?? "",
       faults: this.#folder.faults,
       fetching: parts?.missingSnapshots.groups ?? [],

@@ -10,7 +10,7 @@ import { checkFile, readOutline, type SnapshotFile } from "../snapshot/read-snap
 import { Snapshot } from "../snapshot/snapshot-chain.ts";
 import { readOpenFile, UNFINISHED_SNAPSHOT_SUFFIX } from "../snapshot/snapshot-file.ts";
 import { parseSnapshotName, SNAPSHOT_FOLDER } from "../snapshot/snapshot-format.ts";
-import { segmentPath, WAL_FOLDER } from "../wal/format.ts";
+import { ROSTER_FILE, segmentPath, WAL_FOLDER } from "../wal/format.ts";
 import type { RecoveredPart, Recovery } from "../wal/recovered.ts";
 import { recover } from "../wal/recovery.ts";
 import { fileOffset, findWrittenEnd } from "../wal/sector-stamp.ts";
@@ -86,7 +86,7 @@ class Inspection {
         this.#faults.push(createFault("LOG_CORRUPT", file, offset, why));
       this.#listUnfinished(
         WAL_FOLDER,
-        (name) => name.endsWith(UNFINISHED_SUFFIX),
+        (name) => name.endsWith(UNFINISHED_SUFFIX) && name !== ROSTER_FILE,
         this.#onSuccess(() => this.#recover(identity.cluster)),
       );
     });

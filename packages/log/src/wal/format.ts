@@ -15,6 +15,9 @@ export const WAL_VERSION = 1;
 /** Folder of the segments, inside the data folder. */
 export const WAL_FOLDER = "wal";
 
+/** Releases that do not keep the roster take this name in `WAL_FOLDER` for an unfinished segment, and delete it. */
+export const ROSTER_FILE = "roster.new";
+
 /**
  * Size in bytes of the stamp at the end of each sector. If a power loss leaves a sector half
  * written, at least its last 16 bytes are unchanged. The stamp must fit in there, so that such a

@@ -65,15 +65,20 @@ export class RecoveredGroups {
   /**
    * Marks the slots whose votes may be lost at the end of the log, and returns everything that was
    * collected. Must be called after the last record was added.
-   *
-   * @param openSlots - how many slots above the last chosen one may have votes.
    */
-  finish(openSlots: number): Pick<Recovery, "parts" | "faults" | "mayMissGroups" | "slotsBeyondLast"> {
+  finish({
+    openSlots,
+    roster = null,
+  }: RecoveryOptions): Pick<Recovery, "parts" | "faults" | "hasLostRecords" | "mayMissGroups" | "slotsBeyondLast"> {
+    const hasLostRecords = this.#mayMissGroups;
+    // A listed group without a readable record may have lost them all. Any other has never run here (rule 59).
+    if (hasLostRecords) for (const group of roster ?? []) this.#partOf(group, false);
+    const mayMissGroups = hasLostRecords && roster === null;
     // The record of each lost vote was at least as long as a record header. So the number of
     // unreadable bytes limits how many votes were lost.
     const slotsBeyondLast = openSlots + Math.ceil(this.#unreadableBytes / RECORD_HEADER_BYTES);
     for (const part of this.#parts.values()) part.facts.markLostTailVotes(slotsBeyondLast);
-    return { parts: this.#parts, faults: this.faults, mayMissGroups: this.#mayMissGroups, slotsBeyondLast };
+    return { parts: this.#parts, faults: this.faults, hasLostRecords, mayMissGroups, slotsBeyondLast };
   }
 
   #addRecord(segment: Segment, found: FoundRecord): void {

@@ -19,6 +19,8 @@ export interface RecoveryOptions {
    * no snapshot. Recovery keeps no entry up to this slot in memory.
    */
   readonly coveredTo: (group: number) => number;
+  /** All groups whose replicas have ever run on this disk (rule 59). By default, they are unknown. */
+  readonly roster?: ReadonlySet<number> | null;
   /**
    * Called after the first pass with a text that names all unreadable places; empty if there are
    * none. If it returns false, recovery fails before it repairs anything. By default, all read
@@ -47,9 +49,9 @@ export interface RecoveredPart {
 export interface Recovery {
   readonly parts: ReadonlyMap<number, RecoveredPart>;
   readonly faults: readonly WalFault[];
-  /**
-   * Whether records of unknown groups were lost. They may belong to a group that is not in `parts`.
-   */
+  /** Whether records of unknown groups were lost. */
+  readonly hasLostRecords: boolean;
+  /** Whether those records may have had promises of a group that is not in `parts`. */
   readonly mayMissGroups: boolean;
   /**
    * If a group may have lost records after its last readable one, it may have lost votes in up to

@@ -3,7 +3,15 @@ import type { Disk, Done } from "../disk/disk.ts";
 import { diskFailed } from "../disk/disk-errors.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logNewer, wrongCluster } from "../errors.ts";
-import { CONTENT_BYTES, getSegmentHeader, parseSegmentName, segmentPath, WAL_FOLDER, WAL_VERSION } from "./format.ts";
+import {
+  CONTENT_BYTES,
+  getSegmentHeader,
+  parseSegmentName,
+  ROSTER_FILE,
+  segmentPath,
+  WAL_FOLDER,
+  WAL_VERSION,
+} from "./format.ts";
 import {
   fileOffset,
   findWrittenEnd,
@@ -98,7 +106,7 @@ class Recoverer {
     this.#disk.list(WAL_FOLDER, (error, names) => {
       if (error !== null) return this.#fail(error);
       const unfinishedPaths = names
-        .filter((name) => name.endsWith(UNFINISHED_SUFFIX))
+        .filter((name) => name.endsWith(UNFINISHED_SUFFIX) && name !== ROSTER_FILE)
         .map((name) => `${WAL_FOLDER}/${name}`);
       const numbers = names.map(parseSegmentName).filter((number) => number > lastStale);
       runInOrder(
@@ -399,7 +407,7 @@ class Recoverer {
 
   #finish(): void {
     this.#done(null, {
-      ...this.#groups.finish(this.#options.openSlots),
+      ...this.#groups.finish(this.#options),
       segments: this.#segments.slice(0, this.#currentIndex + 1),
       spares: this.#segments.slice(this.#currentIndex + 1),
       position: this.#position,

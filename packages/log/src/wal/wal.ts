@@ -42,9 +42,11 @@ export interface OpenedWal {
   readonly faults: readonly WalFault[];
   /**
    * The initial state of a group without records in this log. If the log has lost records of
-   * unknown groups, this state marks the promises and votes of the group as possibly lost.
+   * unknown groups and has no roster, this state marks the promises and votes of the group as possibly lost.
    */
   readonly initialState: DurableState;
+  /** See `Recovery.hasLostRecords`. */
+  readonly hasLostRecords: boolean;
   /** Whether any group may have lost its promised ballot. */
   readonly hasLostPromises: boolean;
 }
@@ -81,7 +83,8 @@ function finishOpening(options: WalOptions, recovery: Recovery, done: Done<Opene
   wal.start(recovery);
   const states = [initialState, ...[...groups.values()].map(({ durable }) => durable)];
   const hasLostPromises = states.some(({ promisedLost }) => promisedLost);
-  done(null, { wal, groups, faults: recovery.faults, initialState, hasLostPromises });
+  const { faults, hasLostRecords } = recovery;
+  done(null, { wal, groups, faults, initialState, hasLostRecords, hasLostPromises });
 }
 
 /** Returns the state of each group in a recovered log, and the initial state of any other group. */

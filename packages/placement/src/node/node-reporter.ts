@@ -40,7 +40,7 @@ export class NodeReporter {
   report(): NodeReport {
     const { clock, host, replicas, machines } = this.#options;
     const status = host.status();
-    const { node, incarnation, life, hasLostPromises, silences, fetching, arriving } = status;
+    const { node, incarnation, life, votesInNewGroups, silences, fetching, arriving } = status;
     const nowMs = clock.nowMs();
     const allStates = [...replicas()].map((replica) => replica.state());
     const states = allStates.filter(({ error }) => error === null);
@@ -57,7 +57,7 @@ export class NodeReporter {
       upMs: Math.round(nowMs - this.#startedMs),
       silences: silences.map((silence) => ({ node: silence.node, silentMs: Math.round(silence.silentMs) })),
       diskFull: this.#spaceShortage.lasts(nowMs, nowMs - status.noSpaceAgeMs) || status.diskFull || status.memoryFull,
-      hasLostPromises,
+      hasLostPromises: !votesInNewGroups,
       machines,
       groups: [
         ...states.map((state) => reportReplica(state, rates.get(state.group)!, snapshots.get(state.group))),

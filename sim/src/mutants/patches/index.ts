@@ -72,6 +72,7 @@ import { stepSkippedEarly } from "./70-step-skipped-early.ts";
 import { statesNotCompared } from "./71-states-not-compared.ts";
 import { readForgotten } from "./72-read-forgotten.ts";
 import { largeClusterBugs } from "./73-large-cluster.ts";
+import { rosterWrong } from "./74-roster-wrong.ts";
 import { registerBugs } from "./100-registers.ts";
 import { actorBugs } from "./110-actors.ts";
 import { rangeBugs } from "./160-ranges.ts";
@@ -158,6 +159,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...statesNotCompared,
   ...readForgotten,
   ...largeClusterBugs,
+  ...rosterWrong,
   ...siteBugs,
   ...standbyBugs,
   ...registerBugs,

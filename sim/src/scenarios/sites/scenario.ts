@@ -49,11 +49,6 @@ export const sites: Scenario = {
     await Promise.all([mix.load(FAULTS_MS), run.disturb({ ms: FAULTS_MS, ...faults })]);
     await mix.verify();
     await awaitRecovery(world.cluster);
-    // The controllers give such a node nothing to lead, and ask for an empty folder.
-    for (const node of world.cluster.nodes.filter(({ hasLostPromises }) => hasLostPromises)) {
-      node.supervisor.rejoin();
-      await awaitRecovery(world.cluster);
-    }
     await world.loseSite(await world.untilPlaced());
   },
 };
