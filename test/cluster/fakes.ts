@@ -20,6 +20,8 @@ import {
 } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { KEYSPACE_MACHINE } from "@quorate/ranges";
+import { NO_MEMBERSHIP } from "@quorate/placement";
+import { DISK_TOPIC, diskCodecs, type DiskReport } from "../../packages/cluster/src/groups/disk-survey.ts";
 import { Bugs } from "../../packages/cluster/src/runtime/bugs.ts";
 import { createNodeContext } from "../../packages/cluster/src/runtime/node-context.ts";
 import { rangesAnswers } from "../../packages/machine/src/system/transactions/queries.ts";
@@ -272,11 +274,16 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
     read: (query, options) => script.answer({ kind: "catalog", query, ...options }),
     call: async (command) => ({ kind: "ranges", refusal: "", revision: 1, ...(await script.answer(command)) }),
   };
+  /** Unless a test says otherwise, all disks can vote in a new group. */
+  const ask = async (at: number, kind: string, content: Uint8Array) =>
+    kind === DISK_TOPIC && script.on[kind] === undefined
+      ? diskCodecs.report.encode(diskReportOf(at))
+      : script.answer({ kind, at, content });
   const client = {
     ...callerOf(1),
     groups: { router, callerOf: () => callerOf(9) },
     endpoints: () => nodes.map((node) => ({ node, endpoint: `node:${node}` })),
-    askNode: (endpoint, kind, content) => script.answer({ kind, at: Number(endpoint.slice(5)), content }),
+    askNode: (endpoint, kind, content) => ask(Number(endpoint.slice(5)), kind, content),
   };
   const quorate = {
     client,
@@ -292,7 +299,7 @@ export function fakeCluster(nodes: readonly number[] = [1, 2, 3]) {
     connect: () => (cluster.open++, quorate),
     /** Stands in for an `OwnClient`. */
     ownClient: { use: async (work) => work(quorate) } as never,
-    ask: (at: number, kind: string, content: Uint8Array) => script.answer({ kind, at, content }),
+    ask,
     rangeOf: (_key: string) => ({ from: "", end: "~", group: 9 }),
   });
   return cluster;
@@ -333,4 +340,8 @@ export function nodeReportOf(node: number, groups: readonly object[], more: obje
     groups: groups.map((group) => ({ ...follower, ...group })),
     ...more,
   } as never;
+}
+
+export function diskReportOf(node: number, more: object = {}): DiskReport {
+  return { ...diskOf(node), isFit: true, main: NO_MEMBERSHIP, lostGroups: [], begunGroups: [], ...more };
 }

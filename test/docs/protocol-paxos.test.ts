@@ -27,8 +27,9 @@ test("every scenario illustrates something on the page on the protocol", () => {
 test("the page states every rule, by its number and in order", () => {
   const stated = [...page.matchAll(/^(\d+)\. \*\*/gm)].map((match) => Number(match[1]));
   assert.ok(stated.length >= 27, `${stated.length} rules`);
+  // Rules 30 to 58 are on other pages.
   assert.deepEqual(
     stated,
-    stated.map((_, index) => index + 1),
+    stated.map((_, index) => (index < 29 ? index + 1 : index + 30)),
   );
 });

@@ -1,3 +1,4 @@
+import { BIRTH } from "./birth.ts";
 import { ENGINE } from "./engine.ts";
 import { FAULTY_MACHINES } from "./faults.ts";
 import { IDLE_GROUPS } from "./idle-groups.ts";
@@ -6,6 +7,11 @@ import { ROWS } from "./rows.ts";
 import { SESSIONS } from "./sessions.ts";
 
 /** All removals, sorted by rule. */
-export const REMOVALS: readonly Removal[] = [...ENGINE, ...SESSIONS, ...IDLE_GROUPS, ...FAULTY_MACHINES, ...ROWS].sort(
-  (one, other) => one.rule - other.rule,
-);
+export const REMOVALS: readonly Removal[] = [
+  ...ENGINE,
+  ...SESSIONS,
+  ...IDLE_GROUPS,
+  ...FAULTY_MACHINES,
+  ...ROWS,
+  ...BIRTH,
+].sort((one, other) => one.rule - other.rule);

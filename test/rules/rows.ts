@@ -7,7 +7,7 @@ const COLD_GROUPS = "test/log/host/cold-groups.test.ts";
 
 type Change = readonly [file: string, anchor: string, replacement: string];
 
-function removal(rule: number, without: string, test: string, [file, anchor, replacement]: Change): Removal {
+export function removal(rule: number, without: string, test: string, [file, anchor, replacement]: Change): Removal {
   return { rule, without, patches: [{ file: `packages/${file}`, anchor, replacement }], test };
 }
 

@@ -34,12 +34,14 @@ export interface CatalogNode extends NodeDisk {
  * A keyed group. The catalog does not know its present members: they are in the log of the group.
  */
 export interface CatalogGroup {
-  /** The members with which the group began, in the order of their node ids. They never change. */
+  /** The members with which the group began, in the order of their node ids. They change only with `emptyAt`. */
   readonly firstMembers: readonly NodeDisk[];
   /** The standby with which the group began, so that a failover cannot overlook its first writes. */
   readonly standby?: Pick<StandbySettings, "mode" | "arbiter"> & { readonly replicas: readonly NodeDisk[] };
   /** The timeline in which it began; missing before the first failover. */
   readonly timeline?: number;
+  /** The slot after which its log begins; missing unless it was created anew (rule 61). Needs version 3. */
+  readonly emptyAt?: number;
 }
 
 /** What an operator has chosen by `quorate site set`. A setting that was never chosen is missing. */

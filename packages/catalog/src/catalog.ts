@@ -33,12 +33,9 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
   ...fromReducer({
     // Applications may have machines of their own, so no short name such as "catalog" is used here.
     name: "quorate.catalog",
-    version: 2,
+    version: 3,
     versionMin: 1,
-    versionFor: (command: CatalogCommand) =>
-      findExtension(command.kind) !== undefined || (command.kind === "register" && command.node.site !== undefined)
-        ? 2
-        : 1,
+    versionFor,
     initial: { nodes: [], groups: [], inMainGroup: [] } as CatalogState,
     checkCommand: checkCatalogCommand,
     apply(state: CatalogState, command: CatalogCommand, at: At): readonly [CatalogState, CatalogResult] {
@@ -57,6 +54,12 @@ export const catalogMachine: ReducerMachineDefinition<CatalogState, CatalogComma
       query === "without-groups" ? { ...state, groups: [] } : state,
   }),
 };
+
+function versionFor(command: CatalogCommand): number {
+  if (command.kind === "recreate-groups") return 3;
+  const hasSite = command.kind === "register" && command.node.site !== undefined;
+  return hasSite || findExtension(command.kind) !== undefined ? 2 : 1;
+}
 
 function register(state: CatalogState, node: Omit<CatalogNode, "state">): readonly [CatalogState, CatalogResult] {
   const known = state.nodes.find((other) => isSameDisk(other, node));
@@ -106,6 +109,6 @@ function changeState(
   ];
 }
 
-function isSameDisk(one: NodeDisk, other: NodeDisk): boolean {
+export function isSameDisk(one: NodeDisk, other: NodeDisk): boolean {
   return one.node === other.node && one.incarnation === other.incarnation;
 }

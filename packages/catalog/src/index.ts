@@ -1,4 +1,4 @@
-export { catalogMachine, type CatalogQuery, REMOVED_MAX } from "./catalog.ts";
+export { catalogMachine, type CatalogQuery, isSameDisk, REMOVED_MAX } from "./catalog.ts";
 export { type CatalogCommand, type CatalogResult, ZONE_LENGTH_MAX } from "./catalog-command.ts";
 export type {
   CatalogGroup,

@@ -16,6 +16,7 @@ function checkObject<T>(checks: { readonly [K in keyof T]: Check<T[K]> }): Check
 
 const natural = checkInt(0, Number.MAX_SAFE_INTEGER);
 const group = checkInt(FIRST_KEYED_GROUP, FIRST_KEYED_GROUP + GROUPS_MAX - 1);
+const nodes = checkList(checkInt(1, 1_023), 1_023);
 const bound = checkText(16_384);
 const text = checkText(MOVE_TEXT_LENGTH_MAX);
 const checkName = checkText(MACHINE_NAME_LENGTH_MAX);
@@ -47,9 +48,10 @@ export const RANGE_COMMAND_CHECKS: Readonly<Record<string, Check<object>>> = {
   "add-groups": checkObject({
     count: checkInt(1, GROUPS_MAX),
     existing: natural,
-    nodes: checkList(checkInt(1, 1_023), 1_023),
+    nodes,
     isKept: checkBoolean,
   }),
+  "recreate-groups": checkObject({ groups: checkList(checkObject({ group, nodes }), GROUPS_MAX), plannedAt: natural }),
   "order-move": checkObject({
     order: checkObject({ from: group, to: group, spans: checkList(range, RANGES_MAX), bytes: natural, why: text }),
     cut: checkNullable(checkObject({ machine, key: bound })),

@@ -33,6 +33,12 @@ export type RangeCommand =
       /** Whether `groupsMin` rises, too. */
       readonly isKept: boolean;
     }
+  /** Gives groups that can never elect a leader new first members among `nodes` (rule 61). Needs version 3. */
+  | {
+      readonly kind: "recreate-groups";
+      readonly groups: readonly { readonly group: number; readonly nodes: readonly number[] }[];
+      readonly plannedAt: number;
+    }
   | {
       readonly kind: "order-move";
       readonly order: MoveOrder;
@@ -68,6 +74,9 @@ type Of<K> = Extract<RangeCommand, { kind: K }>;
 
 const ENDED_MAX = new Knob("moves.endedMax", 256);
 const MOVES_MAX = 2 * GROUPS_MAX;
+/** A group that is created anew skips this many slots, so that no replica takes the old log for the new one. */
+const SKIPPED_SLOTS = 1_000_000;
+const NO_CANDIDATES = "a node that should get the groups is leaving, or has not registered. Try again";
 const OUTDATED = "the ranges have changed meanwhile. Try again";
 const TABLE_FULL = `the root table would have more than ${RANGES_MAX} ranges. Merge some first`;
 
@@ -82,6 +91,7 @@ export const rangeCommands: CatalogExtension<RangeCommand, RangeResult> = {
     const change = findChange(state, command, at);
     if (typeof change === "string") return [state, { ...result, refusal: change }];
     const changed = { ...state, ranges: { ...rangesOf(state), ...change } };
+    if (command.kind === "recreate-groups") return [{ ...changed, groups: recreateGroups(state, command) }, result];
     if (command.kind !== "add-groups") return [changed, result];
     const added = createGroupRecords(state, findCandidates(state, command), command.count);
     return [{ ...changed, groups: [...state.groups, ...added] }, result];
@@ -104,6 +114,8 @@ function findChange(state: CatalogState, command: RangeCommand, { revision }: At
       return { movable: [...new Set([...ranges.movable, command.machine])] };
     case "add-groups":
       return addGroups(state, command);
+    case "recreate-groups":
+      return findRecreationObstacle(state, command) ?? { changedAt: revision };
     case "order-move":
       return orderMove(state, command, revision);
     case "end-move": {
@@ -140,16 +152,36 @@ function findChange(state: CatalogState, command: RangeCommand, { revision }: At
   }
 }
 
-function findCandidates({ nodes }: CatalogState, command: Of<"add-groups">): CatalogState["nodes"] {
+function findCandidates({ nodes }: CatalogState, command: Pick<Of<"add-groups">, "nodes">): CatalogState["nodes"] {
   return nodes.filter(({ node, state }) => (state === "up" || state === "drained") && command.nodes.includes(node));
 }
 
+function hasCandidates(state: CatalogState, command: Pick<Of<"add-groups">, "nodes">): boolean {
+  return command.nodes.length > 0 && findCandidates(state, command).length >= command.nodes.length;
+}
+
+function findRecreationObstacle(state: CatalogState, { groups }: Of<"recreate-groups">): string | null {
+  const { moves, repair } = rangesOf(state);
+  if (moves.length > 0 || repair !== null) return "a move or repair is under way";
+  if (!groups.every(({ group }) => exists(state, group))) return "only groups that exist can be created anew";
+  return groups.every((each) => hasCandidates(state, each)) ? null : NO_CANDIDATES;
+}
+
+function recreateGroups(state: CatalogState, command: Of<"recreate-groups">): CatalogState["groups"] {
+  const groups = [...state.groups];
+  for (const each of command.groups) {
+    const index = each.group - FIRST_KEYED_GROUP;
+    const [record] = createGroupRecords({ ...state, groups }, findCandidates(state, each), 1);
+    groups[index] = { ...record!, emptyAt: (groups[index]!.emptyAt ?? 0) + SKIPPED_SLOTS };
+  }
+  return groups;
+}
+
 function addGroups(state: CatalogState, command: Of<"add-groups">): Change {
-  const { count, existing, nodes, isKept } = command;
+  const { count, existing, isKept } = command;
   if (existing !== state.groups.length) return OUTDATED;
   if (existing + count > GROUPS_MAX) return `the cluster has ${existing} keyed groups, and the limit is ${GROUPS_MAX}`;
-  if (nodes.length === 0 || findCandidates(state, command).length < nodes.length)
-    return "a node that should get the groups is leaving, or has not registered. Try again";
+  if (!hasCandidates(state, command)) return NO_CANDIDATES;
   const { groupsMin, repair } = rangesOf(state);
   return repair !== null ? "a repair is under way" : { groupsMin: groupsMin + (isKept ? count : 0) };
 }

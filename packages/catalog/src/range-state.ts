@@ -53,7 +53,7 @@ export interface RangeCatalog {
   readonly movable: readonly string[];
   /** Sorted by machine. A machine without an entry has its initial ranges. */
   readonly root: readonly RootEntry[];
-  /** The revision of the last change of `root`, or of the last move's order or end; 0 if nothing has ever moved. */
+  /** The revision of the last change of `root`, of the last move's order or end, or of a group's re-creation; else 0. */
   readonly changedAt: number;
   readonly cuts: readonly Cut[];
   /** A move waits for the earlier ones with which it shares a group. */

@@ -8,7 +8,7 @@ import type { ClusterView } from "@quorate/cluster";
 import { readAvailableView } from "./available-view.ts";
 import { type CommonOptions, timeoutOf, wholeNumber, withCluster } from "./options.ts";
 import { print, printJson, printMessage, printTable } from "./output.ts";
-import { operate } from "./range.ts";
+import { operate, withOperator } from "./range.ts";
 import { showBytes, showDuration, showShare } from "./units.ts";
 
 /** The argument `<group>` of commands for one group. */
@@ -21,7 +21,7 @@ export const GROUP_ARGUMENT: readonly [name: string, description: string, parse:
 const LIST_HELP = `
 The size is that of the newest snapshot. A group with little data has none yet.`;
 
-/** Adds the commands `quorate group list`, `show` and `add`. */
+/** Adds the commands `quorate group list`, `show`, `add` and `recreate`. */
 export function addGroup(program: Command, withCommon: (command: Command) => Command): void {
   const group = program.command("group");
   withCommon(group.command("list"))
@@ -71,6 +71,18 @@ export function addGroup(program: Command, withCommon: (command: Command) => Com
         return [added, `added ${options.count === 1 ? "group" : "groups"} ${added.groups.join(", ")}`];
       }),
     );
+  addRecreate(withCommon(group.command("recreate")));
+}
+
+function addRecreate(command: Command): void {
+  command
+    .description("give new members to the groups that can never elect their first leader")
+    .option("--accept-loss", "also if they own keys, and disks that are gone may have had data of them")
+    .action(async (options: CommonOptions & { readonly acceptLoss?: boolean }) => {
+      const groups = await withOperator(options, (operator) => operator.recreateGroups(options.acceptLoss === true));
+      if (options.json) printJson({ groups });
+      else print(`created ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")} anew`);
+    });
 }
 
 function readView(options: CommonOptions): Promise<ClusterView> {

@@ -98,7 +98,7 @@ export async function operate(
   if (!options.json) print(summary);
 }
 
-async function withOperator<T>(
+export async function withOperator<T>(
   options: CommonOptions,
   work: (operator: RangeOperator, quorate: Quorate) => Promise<T>,
 ): Promise<T> {

@@ -17,7 +17,7 @@ export { stepCodec } from "./messages/step.ts";
 export { findGroupsLackingVoters } from "./node/missing-copies.ts";
 export { startStep } from "./node/start-step.ts";
 export { NodeReporter, type NodeReporterOptions } from "./node/node-reporter.ts";
-export { showNote } from "./notes.ts";
+export { nameGroups, showNote } from "./notes.ts";
 export { plan } from "./plan.ts";
 export { findFewerCopies, survivesFewer } from "./fewer-copies.ts";
 export { findMissingMachine } from "./missing-machine.ts";

@@ -68,7 +68,7 @@ async function begin(catalog: object, setup: Message = {}) {
     ...{ beforeOpen: (options: unknown) => options, observe: (opened: unknown) => opened, report: nothing },
     ...context,
   } as never);
-  const status = { state: "formed", incarnation: 101, life: 1, fetching: [], ...hostState };
+  const status = { state: "formed", incarnation: 101, life: 1, fetching: [], silences: [], ...hostState };
   const open = (options: Message, done) => {
     node.opened.push(Object.assign(fakeReplica({ group: options.group, ...replica }), { leave: options.onLeft }));
     done(replica.error ?? null, node.opened.at(-1));

@@ -10,7 +10,8 @@ import {
   rangesByMachine,
   readRangeView,
 } from "../../../packages/cluster/src/ranges/range-view.ts";
-import { catalogOf, failure, fakeCluster, nodeOf } from "../fakes.ts";
+import { diskCodecs } from "../../../packages/cluster/src/groups/disk-survey.ts";
+import { catalogOf, diskReportOf, failure, fakeCluster, nodeOf } from "../fakes.ts";
 import { fakeRanges, groupOf, keyspace, rooms, segmentsOf, TENANT, TENANT_END } from "./fake-ranges.ts";
 
 /** Group 2 gives the keys from "b" to "k" to group 3. */
@@ -159,18 +160,27 @@ test("a tail is split off again only if the writes have passed the middle of the
   }
 });
 
-test("new groups begin on the staying nodes of the primary site, and on those that answer if there are three", async () => {
+test("new groups begin on staying nodes of the primary site, of which a majority must answer and be able to vote", async () => {
   const states = ["up", "drained", "up", "up", "leaving", "removed"];
   const nodes = states.map((state, index) => nodeOf(index + 1, { state, site: index < 2 ? "east" : undefined }));
-  for (const [answering, standby, expected] of [
-    [[1, 2, 4, 5], undefined, [1, 2, 4]],
-    [[1, 2, 5], undefined, [1, 2, 3, 4]],
-    [[1, 2, 3, 4], { primary: "east" }, [1, 2]],
-    [[1, 2, 3, 4], { primary: "north" }, [1, 2, 3, 4]],
-  ] as const) {
+  for (const { answering, unfit = [], older = [], standby, expected } of [
+    { answering: [1, 2, 4, 5], expected: [1, 2, 4] },
+    { answering: [1, 2, 3, 4], unfit: [2], expected: [1, 3, 4] },
+    { answering: [1, 2, 3, 4], unfit: [2], older: [3], expected: [1, 3, 4] },
+    { answering: [3, 4, 5], expected: [3, 4, 1] },
+    { answering: [3, 4, 5], unfit: [4], expected: null },
+    { answering: [1, 2, 3, 4], standby: { primary: "east" }, expected: [1, 2] },
+    { answering: [1, 2, 3, 4], standby: { primary: "north" }, expected: [1, 2, 3, 4] },
+  ]) {
     const cluster = fakeCluster();
+    const ask = async (node: number) => {
+      if (older.includes(node)) throw failure("BAD_COMMAND");
+      return diskCodecs.report.encode(diskReportOf(node, { isFit: !unfit.includes(node) }));
+    };
     const view = { catalog: catalogOf(2, {}, { nodes, standby }), reports: answering.map((node) => ({ node })) };
-    await addEmptyGroups(cluster.quorate, view as never, { count: 1, isKept: true }, { timeoutMs: 1 });
-    assert.deepEqual(cluster.take(), [{ kind: "add-groups", count: 1, existing: 2, nodes: expected, isKept: true }]);
+    const added = addEmptyGroups(cluster.quorate, ask, view as never, { count: 1, isKept: true }, { timeoutMs: 1 });
+    await (expected === null ? assert.rejects(added, /would have no quorum, because nodes 1, 2/) : added);
+    const command = { kind: "add-groups", count: 1, existing: 2, nodes: expected, isKept: true };
+    assert.deepEqual(cluster.take(), expected === null ? [] : [command]);
   }
 });

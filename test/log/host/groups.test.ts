@@ -205,6 +205,22 @@ describe("opening a group", () => {
     }
   });
 
+  it("Begins anew above an old log, whose replica leaves, and whose leader it ignores.", () => {
+    const node = new LoneHost();
+    const members = { ...pair, voters: [...pair.voters, stranger], nonVoters: [] };
+    node.open(2, { members });
+    assert.equal(node.host.supersede(2, 1_000), true);
+    node.clock.advance(10);
+    const replica = node.open(2, { members, emptyAt: 1_000 });
+    assert.deepEqual([replica.state().chosenTo, node.host.supersede(2, 1_000)], [1_000, false]);
+    const leaderAfter = (startSlot: number): number => {
+      const slots = { startSlot, ackFrom: startSlot, ackTo: startSlot - 1, chosenTo: startSlot - 1 };
+      node.hear(senderOf(3), 2, { kind: "heartbeat", ballot: ballotOf(9, 3), round: 1, ...slots } as never);
+      return replica.state().leader;
+    };
+    assert.deepEqual([leaderAfter(1), leaderAfter(1_001)], [0, 3]);
+  });
+
   it("Can be repeated with the machine that was missing.", () => {
     const { node } = restartWithCheckpoint();
     assert.throws(() => node.open(2, { machine: compose([count]) }));

@@ -16,6 +16,7 @@ import {
   readRangeView,
   survey,
 } from "../ranges/range-view.ts";
+import { findStillborn, recreateGroups } from "../ranges/stillborn-groups.ts";
 import { clearLossReport } from "../ranges/repair-report.ts";
 
 /** Options of {@link RangeOperator}. */
@@ -131,7 +132,7 @@ export class RangeOperator {
       ranges.some(({ machine, keys }) => keys > 0 && !fixed.includes(machine)),
     );
     if (fixed.length > 0 && !hasMovableKeys) throw noConsent(fixed[0]!);
-    await addEmptyGroups(this.#quorate, before, { count, isKept: true }, this.#limit);
+    await addEmptyGroups(this.#quorate, this.#ask, before, { count, isKept: true }, this.#limit);
     const groups = Array.from(
       { length: count },
       (_, index) => FIRST_KEYED_GROUP + before.catalog.groups.length + index,
@@ -149,6 +150,24 @@ export class RangeOperator {
     return { groups, fixed, ...all };
   }
 
+  /** Creates the groups anew that can never elect their first leader, waits for their leaders, and returns them. */
+  async recreateGroups(acceptsLoss: boolean): Promise<readonly number[]> {
+    const view = await this.read();
+    if (isComplete(view)) throw refusal("all groups have a leader, so none needs to be created anew");
+    const stillborn = await findStillborn(view, this.#ask);
+    if (stillborn === null)
+      throw refusal(
+        "a group without a leader may still elect one, or a node may have entries of it. Start or replace all nodes that are down. See: quorate group list",
+      );
+    if (!stillborn.areEmpty && !acceptsLoss)
+      throw refusal(
+        "no node has an entry of these groups, but their replaced or damaged disks may have had some. If their rooms and keyspaces have never taken a write, add --accept-loss",
+      );
+    await recreateGroups(this.#quorate, view, stillborn, this.#limit);
+    await this.#readSettled();
+    return stillborn.groups.map(({ group }) => group);
+  }
+
   async allowMoves(machine: string): Promise<void> {
     const { nodes } = await this.#quorate.machine(catalogMachine).read("without-groups", this.#limit);
     if (!nodes.some(({ keyed }) => keyed.includes(machine))) throw unknownMachine(machine);
@@ -161,6 +180,11 @@ export class RangeOperator {
 
   get #limit(): { readonly timeoutMs: number } {
     return { timeoutMs: this.#options.timeoutMs };
+  }
+
+  /** For the nodes that have just sent a report. */
+  get #ask(): AskNode {
+    return createAskNode(this.#quorate.client, this.#options.timeoutMs);
   }
 
   #readSettled(within?: MachineRange): Promise<RangeView> {
@@ -202,7 +226,7 @@ export class RangeOperator {
   }
 
   async #addEmptyGroup(view: RangeView): Promise<number> {
-    await addEmptyGroups(this.#quorate, view, { count: 1, isKept: false }, this.#limit);
+    await addEmptyGroups(this.#quorate, this.#ask, view, { count: 1, isKept: false }, this.#limit);
     const group = findEmptyGroup(await this.#readSettled());
     if (group !== undefined) return group;
     throw new QuorateError("TOO_STALE", "not-applied", "another split took the new group. Try again");

@@ -124,6 +124,7 @@ export class GroupReplicas {
       group,
       machine: machines.composeKeyedGroup(group, knownGroups),
       members: firstMembersOf(record),
+      emptyAt: record.emptyAt ?? 0,
       upgradesAutomatically,
       priority: this.#priorities[group - FIRST_KEYED_GROUP]!,
       leavesWhenRemoved: true,

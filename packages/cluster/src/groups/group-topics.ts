@@ -1,5 +1,6 @@
 import { GROUP_MAP_TOPIC } from "@quorate/client";
 import { type AnswerTopic, decodeContent } from "../runtime/node-requests.ts";
+import { DISK_TOPIC, diskCodecs } from "./disk-survey.ts";
 import { ACTIVATE_TOPIC, activateGroups, activationCodecs } from "./group-upgrades.ts";
 import type { KeyedGroups } from "./keyed-groups.ts";
 
@@ -7,6 +8,7 @@ import type { KeyedGroups } from "./keyed-groups.ts";
 export function groupTopics(groups: KeyedGroups): Readonly<Record<string, AnswerTopic>> {
   return {
     [GROUP_MAP_TOPIC]: () => groups.encodeMap(),
+    [DISK_TOPIC]: (content) => diskCodecs.report.encode(groups.reportDisk(decodeContent(diskCodecs.request, content))),
     [ACTIVATE_TOPIC]: async (content) => {
       const force = decodeContent(activationCodecs.force, content);
       groups.activateMachines();

@@ -90,9 +90,10 @@ function groupsOfDisk(bytes: Uint8Array, incarnation: number): SavedGroups | nul
  * checksum is needed because a group that starts with wrong members could lose acknowledged data.
  */
 function encodeGroups({ incarnation, map, groups, meta, machines }: SavedGroups): string {
-  const details = groups.map(({ standby, timeline }) => ({
+  const details = groups.map(({ standby, timeline, emptyAt }) => ({
     ...(standby === undefined ? {} : { standby }),
     ...(timeline === undefined ? {} : { timeline }),
+    ...(emptyAt === undefined ? {} : { emptyAt }),
   }));
   const hasDetails = details.some((each) => Object.keys(each).length > 0);
   const saved = {

@@ -1,5 +1,13 @@
 import { type Code, QuorateError } from "@quorate/base";
-import { type CatalogCommand, catalogMachine, type CatalogState, rangesOf } from "@quorate/catalog";
+import {
+  type CatalogCommand,
+  type CatalogGroup,
+  catalogMachine,
+  type CatalogState,
+  isSameDisk,
+  type NodeDisk,
+  rangesOf,
+} from "@quorate/catalog";
 import { groupMapAnswer } from "@quorate/client";
 import type { Disk, Host, Replica } from "@quorate/log";
 import { machineAddress } from "@quorate/machine";
@@ -9,6 +17,7 @@ import type { Duty } from "../runtime/duty.ts";
 import type { NodeContext } from "../runtime/node-context.ts";
 import { entryBeforeActivation, explainMissingGroups, nextCatalogCommand, type OwnEntry } from "./catalog-steps.ts";
 import { CatalogWatch, type ReadCatalog } from "./catalog-watch.ts";
+import { type DiskReport, DiskSurvey, type GroupStart, hasLeftBefore, reportDisk } from "./disk-survey.ts";
 import { initialCountOf, type KnownGroups, knownGroupsOf } from "./known-groups.ts";
 import { type GroupCounts, GroupReplicas, type GroupReplicasContext } from "./group-replicas.ts";
 import { GroupsFile, type SavedGroups } from "./groups-file.ts";
@@ -35,6 +44,9 @@ const URGENT_MS = 5_000;
 
 /** How long a starting node waits for the leaders of its keyed groups, in milliseconds. */
 const LEADER_WAIT_MS = 1_000;
+
+/** A node that has been silent for this long is not asked whether it can vote in the first groups. */
+const SILENT_MS = 1_000;
 
 /** The number of groups in a cluster that cannot add any yet, because it has nodes of an older release. */
 const FIXED_GROUPS_DEFAULT = 64;
@@ -199,6 +211,10 @@ export class KeyedGroups {
     else if (this.#mayOpen) this.#replicas.open(this.#host!, group, this.#knownGroups);
   }
 
+  reportDisk(requested: readonly GroupStart[]): DiskReport {
+    return reportDisk(this.#host, this.#main, this.replicas, requested);
+  }
+
   /** Describes the keyed groups for the status of the node. */
   status(): Readonly<Record<string, string | number>> {
     const { open, led, withoutLeader } = this.counts;
@@ -262,8 +278,10 @@ export class KeyedGroups {
 
   async #check(): Promise<number> {
     await this.#update();
-    const command = this.#nextCommand();
+    let command = this.#nextCommand();
     try {
+      if (command?.kind === "create-groups")
+        command = { ...command, candidates: await this.#chooseCandidates(command.candidates) };
       if (command !== null && !this.#closing.signal.aborted) await this.#call(command);
     } finally {
       await this.#save();
@@ -272,6 +290,15 @@ export class KeyedGroups {
     const areGroupsKnown = this.#knownGroups !== null || !this.#needsGroups;
     if (command === null && !this.#isCatalogOutdated && areGroupsKnown) return CHECK_MS.idle;
     return this.#context.clock.nowMs() < this.#urgentUntilMs ? CHECK_MS.urgent : CHECK_MS.normal;
+  }
+
+  async #chooseCandidates(voters: readonly NodeDisk[]): Promise<readonly NodeDisk[]> {
+    const catalog = this.#catalog!.state;
+    const silent = this.#host!.status().silences.filter(({ silentMs }) => silentMs >= SILENT_MS);
+    const asked = voters.map(({ node }) => node).filter((node) => silent.every((each) => each.node !== node));
+    const survey = await DiskSurvey.take(this.#context.ask, asked);
+    const among = catalog.nodes.filter((disk) => voters.some((voter) => isSameDisk(voter, disk)));
+    return survey.chooseNodes(catalog, among).map(({ node, incarnation }) => ({ node, incarnation }));
   }
 
   /** Checks the catalog immediately, and then often for `URGENT_MS`. */
@@ -307,6 +334,7 @@ export class KeyedGroups {
         `node ${node} was started with groups=${groupCount}, which has no effect: the cluster has ${count} initial groups. To add groups, run: quorate group add`,
       );
     if (this.#openedCount < this.#knownGroups.groups.length) this.#openGroups(this.#knownGroups, incarnation);
+    this.#renewGroups(this.#knownGroups, incarnation);
   }
 
   #adopt(catalog: ReadCatalog): void {
@@ -339,16 +367,26 @@ export class KeyedGroups {
     const host = this.#host!;
     const { node } = this.#context;
     const storedGroups = new Map(host.storedGroups().map(({ group, hasLeft }) => [group, hasLeft]));
-    for (const [index, { firstMembers, standby }] of knownGroups.groups.entries()) {
+    for (const [index, record] of knownGroups.groups.entries()) {
       if (index < this.#openedCount) continue;
       const group = FIRST_KEYED_GROUP + index;
-      const isFirstMember = [...firstMembers, ...(standby?.replicas ?? [])].some(
-        (member) => member.node === node && member.incarnation === incarnation,
-      );
-      const hasLeft = storedGroups.get(group) ?? !isFirstMember;
+      const hasLeft = storedGroups.get(group) ?? !isFirstMember(record, { node, incarnation });
       if (!hasLeft) this.#replicas.open(host, group, knownGroups);
     }
     this.#openedCount = knownGroups.groups.length;
+  }
+
+  /** Ends the old replicas of groups that were created anew, and opens those of their new first members (rule 61). */
+  #renewGroups(knownGroups: KnownGroups, incarnation: number): void {
+    const [host, disk] = [this.#host!, { node: this.#context.node, incarnation }];
+    for (const [index, record] of knownGroups.groups.entries()) {
+      const [group, emptyAt] = [FIRST_KEYED_GROUP + index, record.emptyAt];
+      if (emptyAt === undefined) continue;
+      if (host.supersede(group, emptyAt)) this.#checkSoon();
+      const isNew = host.storedGroups().every((stored) => stored.group !== group);
+      if (isFirstMember(record, disk) && (isNew || hasLeftBefore(host, { group, emptyAt })))
+        this.#replicas.open(host, group, knownGroups);
+    }
   }
 
   #findMissingMachines(): readonly string[] {
@@ -408,6 +446,10 @@ export class KeyedGroups {
     const changed = { ...this.#knownGroups, incarnation, machines: [...savedMachines, ...newMachines] };
     if (await this.#file.write(changed)) this.#saved = changed;
   }
+}
+
+function isFirstMember({ firstMembers, standby }: CatalogGroup, disk: NodeDisk): boolean {
+  return [...firstMembers, ...(standby?.replicas ?? [])].some((member) => isSameDisk(member, disk));
 }
 
 function missingMachines(node: number, names: readonly string[]): QuorateError {

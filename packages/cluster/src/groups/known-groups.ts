@@ -4,7 +4,7 @@ import { FIRST_KEYED_GROUP, type GroupMap, KEYSPACE_MACHINE, MAIN_GROUP, type Ra
 /** The keyed groups of the cluster, as this node has read them from the catalog. */
 export interface KnownGroups {
   readonly map: GroupMap;
-  /** The first members of each group, from `FIRST_KEYED_GROUP` on. They never change. */
+  /** The first members of each group, from `FIRST_KEYED_GROUP` on. */
   readonly groups: readonly CatalogGroup[];
   /** The ranges of the meta table; missing while it has no rows. With `map`, this is the root table. */
   readonly meta?: readonly RangeHint[];

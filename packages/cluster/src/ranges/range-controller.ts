@@ -1,7 +1,15 @@
-import { SPLIT_WORDS } from "@quorate/base";
+import { QuorateError, SPLIT_WORDS } from "@quorate/base";
 import { type CatalogState, mayMove, rangesOf, runnableMoves } from "@quorate/catalog";
-import { bytesOf, chooseShare, LoadHistory, planRanges, type RangeLimits, type RangeStep } from "@quorate/placement";
-import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint, ROUTING_END } from "@quorate/ranges";
+import {
+  bytesOf,
+  chooseShare,
+  LoadHistory,
+  nameGroups,
+  planRanges,
+  type RangeLimits,
+  type RangeStep,
+} from "@quorate/placement";
+import { initialHints, KEYSPACE_MACHINE, META_KEYS, overlaps, type RangeHint } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
 import type { Duty } from "../runtime/duty.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
@@ -9,6 +17,7 @@ import type { NodeContext } from "../runtime/node-context.ts";
 import { writeMetaTable } from "./meta-table.ts";
 import {
   addEmptyGroups,
+  coverAllKeys,
   findLowerPart,
   findTail,
   isComplete,
@@ -17,6 +26,7 @@ import {
   readRangeView,
 } from "./range-view.ts";
 import { repairGroups } from "./repair.ts";
+import { findStillborn, recreateGroups } from "./stillborn-groups.ts";
 
 /** What {@link RangeController} needs from its node. */
 export interface RangeControllerContext extends NodeContext {
@@ -96,6 +106,16 @@ export class RangeController {
     } finally {
       if (ranges.changedAt > 0) await this.#updateTables(view);
     }
+    if (step === null) await this.#replaceStillborn(view);
+  }
+
+  async #replaceStillborn(view: RangeView): Promise<void> {
+    const { ask, client } = this.#context;
+    const stillborn = await findStillborn(view, ask);
+    if (stillborn === null) return;
+    if (stillborn.areEmpty) return client.use((quorate) => recreateGroups(quorate, view, stillborn, LIMIT));
+    const message = `${nameGroups(stillborn.groups.map(({ group }) => group))} can never elect a leader, and no node has an entry. Restore a backup, or run: quorate group recreate`;
+    throw new QuorateError("NO_LEADER", "not-applied", message);
   }
 
   async #begin(quorate: Quorate, view: RangeView, step: RangeStep, history: LoadHistory): Promise<void> {
@@ -113,7 +133,7 @@ export class RangeController {
     if (part.spans.length === 0) return by === "tail" ? undefined : history.rest(from, clock.nowMs());
     if (to === null) {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
-      return addEmptyGroups(quorate, view, { count: 1, isKept: false }, LIMIT);
+      return addEmptyGroups(quorate, ask, view, { count: 1, isKept: false }, LIMIT);
     }
     const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}` };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
@@ -152,10 +172,6 @@ export class RangeController {
       this.#metaRows = describe(hints);
     }
   }
-}
-
-function coverAllKeys(hints: readonly RangeHint[]): boolean {
-  return hints.at(-1)?.end === ROUTING_END && hints.every(({ from }, index) => from === (hints[index - 1]?.end ?? ""));
 }
 
 function describe(hints: readonly RangeHint[]): string {

@@ -1,12 +1,5 @@
 import { QuorateError } from "@quorate/base";
-import {
-  type CatalogState,
-  FIRST_MEMBER_COUNT,
-  type MachineRange,
-  mayMove,
-  type MoveOrder,
-  rangesOf,
-} from "@quorate/catalog";
+import { type CatalogState, type MachineRange, mayMove, type MoveOrder, rangesOf } from "@quorate/catalog";
 import {
   type AskNode,
   bytesOf,
@@ -29,9 +22,11 @@ import {
   KEYSPACE_MACHINE,
   overlaps,
   ROUTING_END,
+  type Span,
   tenantOf,
 } from "@quorate/ranges";
 import type { Quorate } from "@quorate/sdk";
+import { DiskSurvey } from "../groups/disk-survey.ts";
 import { changeRanges } from "../runtime/group-calls.ts";
 
 /** The ranges of a cluster, as the leaders of its groups report them. */
@@ -68,6 +63,11 @@ export async function readRangeView(catalog: CatalogState, ask: AskNode, measure
 
 export function isComplete({ catalog, groups }: RangeView): boolean {
   return groups.length === catalog.groups.length;
+}
+
+/** @param spans - in ascending order. */
+export function coverAllKeys(spans: readonly Span[]): boolean {
+  return spans.at(-1)?.end === ROUTING_END && spans.every(({ from }, index) => from === (spans[index - 1]?.end ?? ""));
 }
 
 /** Returns the ranges of each machine in ascending order. */
@@ -193,18 +193,15 @@ function findStart(segments: readonly Segment[], cut: string, share: number): st
   return start < cut && 2 * weightOf(inTenant) >= share * weightOf(segments) ? start : "";
 }
 
-/** Adds empty groups to the catalog, on nodes that answer if there are enough. */
+/** Adds empty groups to the catalog, on nodes that run and can vote (rule 60). */
 export async function addEmptyGroups(
   quorate: Quorate,
+  ask: AskNode,
   { catalog, reports }: RangeView,
   { count, isKept }: { readonly count: number; readonly isKept: boolean },
   limit: { readonly timeoutMs: number },
 ): Promise<void> {
-  const staying = catalog.nodes.filter(({ state }) => state === "up" || state === "drained");
-  // With a standby, only the nodes of the primary become voters.
-  const inPrimary = staying.filter(({ site }) => catalog.standby !== undefined && site === catalog.standby.primary);
-  const present = (inPrimary.length > 0 ? inPrimary : staying).map(({ node }) => node);
-  const running = present.filter((node) => reports.some((report) => report.node === node));
-  const nodes = running.length >= FIRST_MEMBER_COUNT ? running : present;
+  const answering = reports.map(({ node }) => node);
+  const nodes = (await DiskSurvey.take(ask, answering)).chooseNodes(catalog, catalog.nodes).map(({ node }) => node);
   await changeRanges(quorate, { kind: "add-groups", count, existing: catalog.groups.length, nodes, isKept }, limit);
 }

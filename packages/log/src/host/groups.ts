@@ -55,6 +55,8 @@ export class Groups {
   readonly #failures = new Map<number, QuorateError>();
   /** The replicas that were removed from their groups in this turn, and that must leave now. */
   readonly #removed = new Map<number, ReplicaOptions>();
+  /** The options of the replicas in `#replicas`. */
+  readonly #options = new Map<number, ReplicaOptions>();
   readonly #leaving: LeavingGroups;
   readonly #checkpointQueue: CheckpointQueue;
   readonly #auditBudget = new AuditBudget();
@@ -127,13 +129,30 @@ export class Groups {
       this.#removed.delete(group);
       // The node may have become a member again in the same turn.
       if (replica === undefined || replica.failure !== null || replica.state().role !== "removed") continue;
-      this.#replicas.delete(group);
-      replica.end(leftGroup(group));
-      this.#leaving.leave(group, replica, (durable) => {
-        this.#context.folder.log.groups.set(group, { durable, hasLeft: true });
-        this.#close(options, replica.claim);
-      });
+      this.#leave(replica, options);
     }
+  }
+
+  /** See `Host.supersede`. */
+  supersede(group: number, emptyAt: number): boolean {
+    const replica = this.#replicas.get(group);
+    if (replica?.failure !== null) return false;
+    replica.emptyAt = emptyAt;
+    // It may have installed a snapshot of the new log, and voted there.
+    if (replica.state().chosenTo >= emptyAt || !this.#context.timeline().isOpen) return false;
+    this.#leave(replica, this.#options.get(group)!);
+    return true;
+  }
+
+  #leave(replica: GroupReplica, options: ReplicaOptions): void {
+    const { group } = options;
+    this.#replicas.delete(group);
+    this.#options.delete(group);
+    replica.end(leftGroup(group));
+    this.#leaving.leave(group, replica, (durable) => {
+      this.#context.folder.log.groups.set(group, { durable, hasLeft: true });
+      this.#close(options, replica.claim);
+    });
   }
 
   /** Makes a group that this node has left ready to be opened again. */
@@ -174,7 +193,7 @@ export class Groups {
     const { snapshots } = this.#context.folder;
     const head = snapshots.latest(group);
     const recovered = this.#findRecovered(group);
-    const emptyAt = findEmptyStart(this.#context.timeline(), group);
+    const emptyAt = Math.max(findEmptyStart(this.#context.timeline(), group), opening.options.emptyAt ?? 0);
     if (Math.max(head?.slot ?? 0, recovered?.durable.base ?? 0) < emptyAt)
       return this.#writeEmptySnapshot(opening, identity, emptyAt);
     const slotNeeded = (recovered?.durable.base ?? 0) + (recovered?.hasLeft === true ? 1 : 0);
@@ -201,7 +220,7 @@ export class Groups {
     this.#fetchSnapshot(opening, identity, head.slot + (isSecond ? 1 : 0));
   }
 
-  /** All voters write the same snapshot, in place of the one that a failover has lost (standby rule 9). */
+  /** All voters write the same snapshot, in place of a log that is lost or given up (standby rule 9, rule 61). */
   #writeEmptySnapshot(opening: GroupOpening, identity: Identity, slot: number): void {
     const { options, folder, snapshotReceiver, callbacks, stopError } = this.#context;
     const { group, machine } = opening.options;
@@ -327,7 +346,9 @@ export class Groups {
     if (head !== null && head.slot > (recovered?.base ?? 0)) context.log.trim(head.slot, head.membership);
     const replica = new GroupReplica(context, engine, durable, start);
     log.groups.delete(group);
+    replica.emptyAt = opening.options.emptyAt ?? 0;
     this.#replicas.set(group, replica);
+    this.#options.set(group, opening.options);
     callbacks.add(opening.done, null, replica);
     wakeGroup(group);
   }

@@ -117,6 +117,11 @@ export interface Host {
    */
   open(options: ReplicaOptions, done: Done<Replica>): void;
   /**
+   * Tells the running replica of a group that the group was created anew (`ReplicaOptions.emptyAt`). Returns true if
+   * it is a replica of the old log. It then leaves, and can be opened again after `onLeft`.
+   */
+  supersede(group: number, emptyAt: number): boolean;
+  /**
    * Returns the groups that have data on the disk of this node, open or not. Returns none until the
    * data folder was read, that is, before the first group is open.
    */

@@ -107,6 +107,11 @@ export interface ReplicaOptions {
    */
   readonly members: Members;
   /**
+   * The slot after which the log begins with `members` and an empty state, the same at every node. The replica drops
+   * whatever it has up to there, and follows no leader of those slots (rule 61). The default is 0.
+   */
+  readonly emptyAt?: number;
+  /**
    * Whether new versions of state machines are activated as soon as all voters of this group and of
    * the main group support them. If false, they are activated only by `Replica.activate`. The
    * default is true.

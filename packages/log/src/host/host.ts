@@ -153,6 +153,12 @@ class RunningHost implements Host {
     return this.#parts?.fence ?? null;
   }
 
+  supersede(group: number, emptyAt: number): boolean {
+    const isOld = this.#parts?.groups.supersede(group, emptyAt) ?? false;
+    if (isOld) this.#schedule.wake();
+    return isOld;
+  }
+
   storedGroups(): readonly StoredGroup[] {
     return this.#parts?.groups.findStored() ?? [];
   }

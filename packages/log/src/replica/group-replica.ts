@@ -33,6 +33,8 @@ const NO_ACTIVATIONS: readonly Activation[] = [];
  * their input; `turn` then processes all of it.
  */
 export class GroupReplica implements Replica {
+  /** See `ReplicaOptions.emptyAt`. */
+  emptyAt: number = 0;
   readonly #context: ReplicaContext;
   readonly #engine: Engine;
   readonly #parts: ReplicaParts;
@@ -232,7 +234,8 @@ export class GroupReplica implements Replica {
 
   /** Queues a peer's message for the next turn. */
   receive(from: Sender, message: Message): void {
-    this.#parts.inbox.receive(from, message);
+    const isOfOldLog = this.emptyAt > 0 && "startSlot" in message && message.startSlot <= this.emptyAt;
+    if (!isOfOldLog) this.#parts.inbox.receive(from, message);
   }
 
   receiveDigest(from: Sender, report: DigestReport): void {
