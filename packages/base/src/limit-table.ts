@@ -11,6 +11,8 @@ export interface Limit {
   /** The value must be a multiple of this. */
   readonly step?: number;
   readonly isPowerOfTwo?: true;
+  /** Whether 0 is allowed below `min`, and switches the limit off. */
+  readonly isZeroOff?: true;
   /** Values below `floor` and above `cap` count as these. They are not refused, because some nodes work with them. */
   readonly floor?: number;
   readonly cap?: number;
@@ -152,7 +154,7 @@ export const LIMIT_TABLE: Readonly<Record<LimitPart, LimitRows>> = {
       meaning: "The size of the unanswered requests of one connection; a larger request is admitted alone." },
   },
   memory: {
-    memoryBytesMax: { default: 0, unit: "bytes",
-      meaning: "The memory for the heap and buffers, at 75 % of which writes get `MEMORY_FULL`; 0 means the size of the heap." },
+    memoryBytesMax: { default: 0, unit: "bytes", min: 1_000_000, isZeroOff: true,
+      meaning: "The memory for the heap and buffers, or with 0 the size of the heap; below about 32 MB, a node only serves reads." },
   },
 };

@@ -26,15 +26,17 @@ export function usableLimits<Limits extends object>(rows: LimitRows, limits: Lim
   return usable as Limits;
 }
 
-function isInRange({ min = 0, max = Infinity, step, isPowerOfTwo }: Limit, value: number): boolean {
+function isInRange({ min = 0, max = Infinity, step, isPowerOfTwo, isZeroOff }: Limit, value: number): boolean {
+  if (value === 0 && isZeroOff === true) return true;
   if (!(value >= min && value <= max)) return false;
   if (value === Infinity) return true;
   return (step === undefined || value % step === 0) && (isPowerOfTwo !== true || (value & (value - 1)) === 0);
 }
 
-export function describeRange({ min = 0, max, step, isPowerOfTwo }: Limit): string {
+export function describeRange({ min = 0, max, step, isPowerOfTwo, isZeroOff }: Limit): string {
   if (isPowerOfTwo === true) return "0 or a power of two";
   const range = max === undefined ? `${min} or more` : `${min} to ${max}`;
+  if (isZeroOff === true) return `0, or ${range}`;
   if (step === undefined) return range;
   return `${range}, ${step === 1 ? "a whole number" : `a multiple of ${step}`}`;
 }
