@@ -137,6 +137,13 @@ for (const isAscending of [true, false]) {
   });
 }
 
+test("a group splits although its replicas take only one read at a time", async (t) => {
+  const options = { machines: [], limits: { readsMax: 1 }, rangeLimits: { ...FAST, splitBytes: 100_000 } };
+  const { quorate, rangesIn, eventually } = await startRanges(t, options);
+  for (const key of names(30)) await quorate.keyspace("orders").put(key, "x".repeat(5_000));
+  await eventually(async () => (await rangesIn(ORDERS)).length > 1);
+});
+
 test("an import that is faster than the rounds fills one group after the other, which split once it has ended", async (t) => {
   const rangeLimits = { splitBytes: 200_000, moveRetryMs: 10_000 };
   const { cluster, world, quorate, eventually } = await startRanges(t, { machines: [], groups: 1, rangeLimits });
