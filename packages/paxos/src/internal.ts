@@ -9,5 +9,5 @@ export { CLOCK_PAUSE_MS_MAX } from "./reads/lease.ts";
 export { SLOT_MAX } from "./message.ts";
 export { ARBITER_LENGTH_MAX, STANDBY_MODES } from "./standby/standby-codec.ts";
 export { isSynchronous, plainMember, standbyReplicasOf } from "./standby/standby-replicas.ts";
-export { findLogEnd } from "./standby/lost-entries.ts";
+export { findLogEnd, keepLogEnd } from "./standby/lost-entries.ts";
 export { must } from "./invariants.ts";

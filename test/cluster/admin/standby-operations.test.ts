@@ -125,12 +125,12 @@ test("a switchover begins only if all nodes of the standby that are up answer, a
 const resultOf = (isOpen: boolean) =>
   failoverCodecs.result.encode({ timeline: 1, participants: [4], isOpen, losses: [] });
 
-test("a failover asks the nodes of the site in order, and the next one only after a refusal", async () => {
+test("a failover asks the nodes of the site in order, and again if it may have begun", async () => {
   for (const [answers, expected, asked] of [
     [[resultOf(false)], /^ok$/, [4]],
     [[failure("BAD_OPTION"), resultOf(false)], /^ok$/, [4, 5]],
     [[failure("BAD_OPTION"), failure("NO_REPLICA")], /^BAD_OPTION/, [4, 5]],
-    [[failure("DEADLINE", "unknown")], /^DEADLINE/, [4]],
+    [[failure("DEADLINE", "unknown"), failure("BAD_OPTION"), resultOf(false)], /^ok$/, [4, 5, 4]],
   ] as const) {
     const { cluster, world, operator, outcomeOf } = start({}, nodeOf(6, { site: "west", state: "removed" }));
     world.down = [];
@@ -141,6 +141,10 @@ test("a failover asks the nodes of the site in order, and the next one only afte
       asked,
     );
   }
+  const stalled = start();
+  stalled.cluster.on[STANDBY_TOPICS.failover] = failure("DEADLINE", "unknown");
+  assert.match(await stalled.outcomeOf(stalled.operator.failOver("west")), /^DEADLINE/);
+  stalled.clock.assertSoonAfter(1_000);
   const { world, operator } = start();
   await assert.rejects(operator.failOver("north"), /no node is in site north/);
   world.down = [4, 5];

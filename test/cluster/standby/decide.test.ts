@@ -25,6 +25,8 @@ async function decide(setup: object = {}) {
   const decisions = [];
   const participant = {
     problem: "its disk is slow",
+    timeline: FIRST,
+    detached: null,
     survey: async () => surveyOf(node),
     async collect(decision) {
       decisions.push(decision);
@@ -160,7 +162,7 @@ test("an unfinished failover is continued as it was decided, and its loss can be
   assert.match(outcome, /^BAD_OPTION: nodes 4.* 5 have begun a failover without node 6/);
 });
 
-test("a failover that has lost a participant is replaced, which counts as a loss (standby rule 7)", async () => {
+test("with a node of an earlier release, replacing a failover counts as a loss (standby rule 17)", async () => {
   const rival = { ...DECISION, participants: [5, 6].map(diskOf) };
   for (const [surveys, participants] of [
     [{ 4: PAUSED, 6: {} }, [4, 6]],
@@ -172,8 +174,24 @@ test("a failover that has lost a participant is replaced, which counts as a loss
   }
 });
 
+test("a failover is replaced without a loss only by its own site, and needs no arbiter for that", async () => {
+  const surveys = { 4: { ...PAUSED, opened: null }, 6: { opened: null } };
+  const recordOf = (decision) => ({ timeline: timelineOf(decision), decision, marks: [] });
+  const ofEast = { ...DECISION, number: 2, site: "east", participants: [1, 2].map(diskOf) };
+  const accepting = { ...DECISION, acceptsLoss: true };
+  for (const { what, setup, outcome, recorded } of [
+    { what: "its own", setup: { record: recordOf(DECISION) }, outcome: "open", recorded: 2 },
+    { what: "a silent arbiter", setup: { answer: failure("DEADLINE") }, outcome: "open", recorded: 0 },
+    { what: "one that stops the primary", setup: { record: recordOf(accepting) }, outcome: "open", recorded: 1 },
+    { what: "one of the other site", setup: { record: recordOf(ofEast) }, outcome: "not open", recorded: 2 },
+  ]) {
+    const run = await decide({ surveys, ...setup });
+    assert.deepEqual([run.outcome, run.arbiter.record.timeline.number], [outcome, recorded], what);
+  }
+});
+
 test("the request waits for the new timeline to open, for some seconds at most, or until the reports show a loss", async () => {
-  const lossy = { isOpen: false, verdicts: [LOSS] };
+  const lossy = { isOpen: false, verdicts: [{ ...LOSS, needsConsent: true }] };
   for (const [setup, expected, tookMs] of [
     [{ collected: inTurn({ verdicts: "node 5 is slow" }, { isOpen: false }, { id: 1 }, {}) }, /^open$/, 60],
     [{ collected: inTurn(lossy) }, /^not open$/, 0],

@@ -1,33 +1,79 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { arbiterRecordCodec } from "@quorate/cluster";
-import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites } from "./start.ts";
+import type { TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
+import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
 
-for (const step of ["decided", "detached", "reported", "open", "elected", "first batch"] as const) {
+const STEPS = ["decided", "detached", "reported", "open", "all open", "elected", "first batch"] as const;
+
+/** Loses the primary under load, begins a failover, and resolves once that has reached `step`. */
+async function startUntil(t, step: (typeof STEPS)[number], options: Partial<TwoSitesOptions> = {}, request = {}) {
+  const sites = await startTwoSites(t, {
+    mode: "availability",
+    hasArbiter: true,
+    sizes: [1, 3],
+    groups: 1,
+    ...options,
+  });
+  const { world, west } = sites;
+  const ledger = await startLoad(sites);
+  const records = await sites.arbiterCluster?.connect().kv.follow("standby/");
+  losePrimary(sites);
+  await world.sleep(500);
+  const timelines = () => west.map((node) => node.assembled.host!.timelines!.current);
+  const states = () => west.map((node) => node.replica()!.state());
+  const command = failOver(sites, request).catch((error) => error);
+  await world.until(
+    {
+      decided: () => [...records!.values()].some(({ value }) => arbiterRecordCodec.decode(value).decision !== null),
+      detached: () => timelines().some(({ number }) => number === 1),
+      reported: () => timelines().some(({ notes }) => notes !== "" && !notes.endsWith("f6")),
+      open: () => timelines().some(({ number, isOpen }) => number === 1 && isOpen),
+      "all open": () => timelines().every(({ number, isOpen }) => number === 1 && isOpen),
+      elected: () => states().some(({ role }) => role === "leader"),
+      "first batch": () => states().some((state) => state.revision > 1e9),
+    }[step],
+  );
+  return { sites, world, west, ledger, command };
+}
+
+for (const step of STEPS) {
   test(`a failover continues after all participants crash at the step "${step}"`, async (t) => {
-    const sites = await startTwoSites(t, { mode: "availability", hasArbiter: true, sizes: [1, 3], groups: 1 });
-    const { world, west } = sites;
-    const ledger = await startLoad(sites);
-    const records = await world.connect({ endpoints: [sites.arbiter[0]!.endpoint] }).kv.follow("standby/");
-    losePrimary(sites);
-    await world.sleep(500);
-    const timelines = () => west.map((node) => node.assembled.host!.timelines!.current);
-    const states = () => west.map((node) => node.replica()!.state());
-    void failOver(sites).catch(() => undefined);
-    await world.until(
-      {
-        decided: () => [...records.values()].some(({ value }) => arbiterRecordCodec.decode(value).decision !== null),
-        detached: () => timelines().some(({ number }) => number === 1),
-        reported: () => timelines().some(({ notes }) => notes !== "" && !notes.endsWith("f6")),
-        open: () => timelines().some(({ number, isOpen }) => number === 1 && isOpen),
-        elected: () => states().some(({ role }) => role === "leader"),
-        "first batch": () => states().some((state) => state.revision > 1e9),
-      }[step],
-    );
+    const { sites, world, west, ledger } = await startUntil(t, step);
     for (const node of west) node.losePower();
     await Promise.all(west.map((node) => node.start()));
     await world.until(() => west.every((node) => sites.timelineOf(node) === 1), 15_000);
     await assertNothingLost(sites, ledger);
+  });
+
+  // The command asks the first node.
+  for (const victim of [0, 2]) {
+    test(`a failover and its command succeed if participant ${victim} dies at the step "${step}"`, async (t) => {
+      const { sites, west, ledger, command } = await startUntil(t, step);
+      west[victim]!.losePower();
+      const { isOpen, losses, message } = await command;
+      assert.deepEqual({ isOpen, losses }, { isOpen: true, losses: [] }, message);
+      await assertNothingLost(sites, ledger);
+    });
+  }
+}
+
+for (const step of ["detached", "all open"] as const) {
+  test(`what an operator has confirmed or accepted still holds if a participant dies at "${step}"`, async (t) => {
+    for (const [mode, request] of [
+      ["protection", { isForced: true }],
+      ["performance", { acceptsLoss: true, lockPauseMs: 0 }],
+    ] as const) {
+      const { sites, world, west, ledger } = await startUntil(t, step, { mode, hasArbiter: false }, request);
+      west[2]!.losePower();
+      await world.until(() => sites.timelineOf(west[0]!) === 2);
+      const { isLossy } = west[0]!.assembled.host!.timelines!.current.takeover!.start;
+      assert.equal(isLossy, mode === "performance");
+      if (isLossy) await sites.connect(west).kv.put("serves", "");
+      else await assertNothingLost(sites, ledger);
+      await sites.restart(west[2]!);
+      await world.until(() => sites.superseded.has(west[2]!));
+    }
   });
 }
 
@@ -48,20 +94,24 @@ for (const hasArbiter of [true, false]) {
   });
 }
 
-test("if a participant is lost, the others begin another timeline, but only if a loss is accepted", async (t) => {
-  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, sizes: [1, 3] });
-  const { world, west } = sites;
-  const ledger = await startLoad(sites);
-  losePrimary(sites);
+test("if the only node with the last writes dies during a failover with a loss, the others wait for consent", async (t) => {
+  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 3], groups: 1 });
+  const { world, east, west } = sites;
+  const [ahead, ...behind] = west.toReversed();
+  await sites.connect().kv.put("shared", "");
   await world.sleep(500);
-  const first = failOver(sites);
-  await world.until(() => sites.timelineOf(west[2]!) === null);
-  west[2]!.losePower();
-  await assert.rejects(first, /has begun, but is not open yet/);
-  assert.match((await failOver(sites)).losses[0]!.why, /has not finished/);
+  world.cut(east, behind);
+  await sites.connect(east).kv.put("last", "");
+  await world.sleep(500);
+  losePrimary(sites);
+  // The node that is ahead can lead, but cannot pass on what only it has.
+  world.drop((packet) => packet.kind === "peer" && packet.message.kind === "fetch");
+  await assert.rejects(failOver(sites, { acceptsLoss: true }), /timeline 1 is open, but/);
+  assert.equal(ahead!.replica()!.state().openBallot, 0, "it acknowledges nothing that depends on one disk");
+  ahead!.losePower();
+  await world.sleep(20_000);
+  assert.match((await statusOf(sites, behind)).problems.join(), /Start that node. If it is gone .* --accept-loss/);
   assert.equal((await failOver(sites, { acceptsLoss: true })).timeline, 2);
-  await ledger.stop();
-  assert.deepEqual(await ledger.findLostKeys(sites.connect(west)), []);
-  await sites.restart(west[2]!);
-  await world.until(() => sites.superseded.has(west[2]!));
+  const { kv } = sites.connect(behind);
+  assert.deepEqual([(await kv.get("shared")) !== null, await kv.get("last")], [true, null]);
 });

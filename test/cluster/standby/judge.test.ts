@@ -107,11 +107,11 @@ test("standby rule 3: the arbiter takes no late mark, and none of an older timel
 
 test("standby rule 7: a node takes part in one failover for each number, and only with the logs of its base", () => {
   const opened = { number: 1, id: 5 };
-  assert.ok(canContinue({ timeline: FIRST, pausedFor: null }, DECISION));
-  assert.ok(!canContinue({ timeline: opened, pausedFor: DECISION }, DECISION));
-  assert.ok(canContinue({ timeline: opened, pausedFor: DECISION }, { ...DECISION, number: 2 }));
-  assert.ok(!canContinue({ timeline: opened, pausedFor: null }, { ...DECISION, number: 2 }));
-  assert.ok(!canContinue({ timeline: FIRST, pausedFor: null }, { ...DECISION, number: 2, base: opened }));
+  assert.ok(canContinue({ timeline: FIRST, pausedFor: null }, DECISION, 4));
+  assert.ok(!canContinue({ timeline: opened, pausedFor: DECISION }, DECISION, 4));
+  assert.ok(canContinue({ timeline: opened, pausedFor: DECISION }, { ...DECISION, number: 2 }, 4));
+  assert.ok(!canContinue({ timeline: opened, pausedFor: null }, { ...DECISION, number: 2 }, 4));
+  assert.ok(!canContinue({ timeline: FIRST, pausedFor: null }, { ...DECISION, number: 2, base: opened }, 4));
 });
 
 test("standby rule 9: an incomplete log keeps its undecided votes, unless an earlier failover may have dropped them", () => {

@@ -36,7 +36,7 @@ test("participants pass the decision on, store their reports, and open the same 
   const { clock, four, five, warnings } = start();
   assert.deepEqual(
     [four.detached, await four.survey()],
-    [null, { timeline: FIRST, pausedFor: null, holdings: holdingsOf(4) }],
+    [null, { timeline: FIRST, pausedFor: null, holdings: holdingsOf(4), opened: null }],
   );
   assert.deepEqual(await four.detach(DECISION), { decision: DECISION, holdings: null });
   await clock.pass(1_000);

@@ -123,7 +123,8 @@ const NOTES = Buffer.from(detachedCodec.encode({ decision: DECISION, holdings: n
 
 function afterFailover(groups: object[] = [], more: object = {}) {
   const takeover = { start: { isLossy: true }, participants: DECISION.participants, groups };
-  return start({ timeline: { number: 1, id: 7, notes: NOTES, takeover, ...more } });
+  const state = { membership: { members: { ...membershipOf([4]).members, timeline: 1 } } };
+  return start({ state, timeline: { number: 1, id: 7, notes: NOTES, takeover, ...more } });
 }
 
 test("a node that restarts during a failover continues it, and serves no timeline to clients", async () => {

@@ -151,32 +151,28 @@ export class StandbyOperator {
    * the failover waits until the loss is accepted.
    */
   async failOver(site: string, options: Partial<FailoverRequest> = {}): Promise<FailoverResult> {
-    const request = failoverCodecs.request.encode({
-      acceptsLoss: false,
-      isForced: false,
-      isDryRun: false,
-      lockPauseMs: null,
-      ...options,
-    });
-    const { nodes } = await this.#readOldCatalog();
+    const endMs = this.#clock.nowMs() + (this.#limit.timeoutMs || Infinity);
+    const first = { acceptsLoss: false, isForced: false, isDryRun: false, lockPauseMs: null, ...options };
+    const { nodes, timeline } = await this.#readOldCatalog();
     const inSite = nodes.filter((node) => node.site === site && node.state !== "removed").map(({ node }) => node);
     if (inSite.length === 0) throw refusal(`no node is in site ${site}`);
     inSite.sort((one, other) => one - other);
-    const errors: QuorateError[] = [];
-    for (const node of (await readStandbyReports(inSite, createAskNode(this.#quorate.client))).keys()) {
-      try {
-        const result = failoverCodecs.result.decode(
-          await this.#ask(node, STANDBY_TOPICS.failover, request, FAILOVER_MS_MAX),
-        );
-        if (result.isOpen) await this.#untilRecorded(result.timeline);
-        return result;
-      } catch (error) {
-        // Another node may be in better shape, but only a refusal has certainly changed nothing.
-        if (!(error instanceof QuorateError) || error.outcome !== "not-applied") throw error;
-        errors.push(error);
+    /** The last error after which the failover may have begun. */
+    let doubt: QuorateError | undefined;
+    for (; ; await pause(this.#clock, POLL_MS)) {
+      const refusals: QuorateError[] = [];
+      for (const node of (await readStandbyReports(inSite, createAskNode(this.#quorate.client))).keys()) {
+        const answer = await this.#askForFailover(node, { ...first, after: doubt && (timeline?.number ?? 0) });
+        if (!(answer instanceof QuorateError)) return answer;
+        // Another node may be in better shape, or replace the failover of one that has died.
+        if (answer.outcome === "not-applied") refusals.push(answer);
+        else doubt = answer;
+        if (answer.code === "CLOSED" || (doubt !== undefined && this.#clock.nowMs() >= endMs)) throw doubt ?? answer;
       }
+      if (doubt === undefined)
+        throw refusals[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
+      if (this.#clock.nowMs() >= endMs) throw doubt;
     }
-    throw errors[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
   }
 
   /** Returns the safest step after a failover with these losses was refused. Changes nothing. */
@@ -241,7 +237,20 @@ export class StandbyOperator {
     }
   }
 
-  async #untilRecorded(timeline: number): Promise<void> {
+  /** Returns the error if asking again may help. */
+  async #askForFailover(node: number, request: FailoverRequest): Promise<FailoverResult | QuorateError> {
+    const content = failoverCodecs.request.encode(request);
+    const answer = await this.#ask(node, STANDBY_TOPICS.failover, content, FAILOVER_MS_MAX).catch(unlessBug);
+    if (answer instanceof QuorateError) return answer;
+    const result = failoverCodecs.result.decode(answer);
+    const recorded = result.isOpen ? await this.#untilRecorded(result.timeline) : result.timeline;
+    if (recorded === result.timeline) return result;
+    const why = `timeline ${recorded} has replaced timeline ${result.timeline}. See: quorate site status`;
+    return new QuorateError("DEADLINE", "unknown", why);
+  }
+
+  /** Returns the timeline that the catalog names, which may be a later one. */
+  async #untilRecorded(timeline: number): Promise<number> {
     const endMs = this.#clock.nowMs() + (this.#limit.timeoutMs || Infinity);
     const catalog = this.#quorate.machine(catalogMachine);
     let why = "the catalog does not name it";
@@ -250,7 +259,8 @@ export class StandbyOperator {
         if (unlessBug(error).code === "CLOSED") throw error;
         why = unlessBug(error).message;
       });
-      if (state?.timeline?.number === timeline) return;
+      const recorded = state?.timeline?.number ?? 0;
+      if (recorded >= timeline) return recorded;
     }
     throw new QuorateError("DEADLINE", "unknown", `timeline ${timeline} is open, but ${why}. See: quorate site status`);
   }

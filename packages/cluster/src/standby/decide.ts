@@ -5,7 +5,8 @@ import { isSameTimeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { refusal, type StandbyContext } from "./context.ts";
-import { type GroupVerdict, judge, limitParticipants } from "./judge.ts";
+import { findOldestTimeline, listEarlier } from "./earlier-failovers.ts";
+import { type GroupVerdict, judge, limitParticipants, mayOpen } from "./judge.ts";
 import {
   type ArbiterRecord,
   type Decision,
@@ -15,7 +16,9 @@ import {
   STANDBY_TOPICS,
   type Survey,
   surveyCodec,
+  type TimelineId,
   timelineOf,
+  WITH_OPENED,
 } from "./messages.ts";
 import { canContinue, type NodeFailover } from "./node-failover.ts";
 
@@ -34,6 +37,8 @@ interface SiteSurvey {
   readonly surveys: readonly Survey[];
   /** Why the other nodes have not answered. */
   readonly failures: readonly string[];
+  /** The newest timeline whose logs one of them has. */
+  readonly base: TimelineId;
 }
 
 /** A decision, and what it would lose. */
@@ -56,29 +61,21 @@ export async function failOverHere(
   request: FailoverRequest,
 ): Promise<FailoverResult> {
   const site = await surveySite(context, failover);
-  const arbiter = addressesOfArbiter(context.main.state().membership.members.standby?.arbiter ?? "");
-  const mayContinue = ({ verdicts }: Proposal): boolean =>
-    !request.isDryRun && (request.acceptsLoss || verdicts.every(({ why }) => why === ""));
-  let proposal: Proposal | undefined;
-  // The dry run comes first, because the change at the arbiter keeps the primary from falling back.
-  const decide = (record: ArbiterRecord | null): ArbiterRecord | null => {
-    proposal = propose(context, site, request, record === null ? "" : context.arbiter(arbiter).nameOf(record), record);
-    const { decision, isNew } = proposal;
-    if (record === null || !isNew || !mayContinue(proposal)) return null;
-    must(decision.number > record.timeline.number, "a failover raises the timeline at the arbiter");
-    return { ...record, timeline: timelineOf(decision), decision, marks: [] };
-  };
-  if (arbiter === "" || !(await isAnswering(context, arbiter, request))) decide(null);
-  else await context.arbiter(arbiter).update(decide);
-  const { decision, verdicts } = proposal!;
-  if (!mayContinue(proposal!)) return resultOf(decision, verdicts, false);
+  const { timeline: present, detached: own } = failover;
+  const isDone =
+    present.number > (request.after ?? Infinity) && own !== null && findUnfinished(site, null) === undefined;
+  const proposal = isDone ? { decision: own.decision, verdicts: [] } : await decide(context, site, request);
+  let { decision } = proposal;
+  if (!mayBegin(proposal.verdicts, request)) return resultOf(decision, proposal.verdicts, false);
   for (const endMs = context.clock.nowMs() + OPEN_MS_MAX; ; await pause(context.clock, POLL_MS)) {
     const final = await failover.collect(decision);
     const { timeline, detached } = failover;
     if (typeof final !== "string" && isSameTimeline(timeline, timelineOf(decision))) {
-      const isStopped = final.some(({ why }) => why !== "") && !detached!.decision.acceptsLoss;
+      const isStopped = !mayOpen(final, detached!.decision.acceptsLoss);
       if (timeline.isOpen || isStopped) return resultOf(decision, final, timeline.isOpen);
     }
+    // A participant may have replaced the decision.
+    if (timeline.number > decision.number && detached !== null) decision = detached.decision;
     if (context.clock.nowMs() < endMs && !context.signal.aborted) continue;
     const why = typeof final === "string" ? final : failover.problem;
     throw new QuorateError(
@@ -89,13 +86,62 @@ export async function failOverHere(
   }
 }
 
-async function isAnswering(context: StandbyContext, arbiter: string, { isForced }: FailoverRequest): Promise<boolean> {
+/**
+ * Replaces an unfinished failover if it lacks a participant (standby rule 15).
+ *
+ * @throws QuorateError `BAD_OPTION` if too few nodes are left, or if an operator must accept a loss.
+ */
+export async function replaceFailover(
+  context: StandbyContext,
+  failover: NodeFailover,
+  lockPauseMs: number | null,
+): Promise<void> {
+  const site = await surveySite(context, failover);
+  if (findUnfinished(site, null) === undefined) return;
+  const request = { acceptsLoss: false, isForced: false, isDryRun: false, lockPauseMs };
+  const { decision, verdicts, isNew } = await decide(context, site, request);
+  if (!isNew) return;
+  const loss = verdicts.find(({ needsConsent }) => needsConsent);
+  if (loss !== undefined)
+    throw refusal(
+      `the failover has lost a node, without which group ${loss.group} may lose writes: ${loss.why}. ` +
+        `Start that node. If it is gone for good, run: quorate site failover ${site.site} --accept-loss`,
+    );
+  await failover.detach(decision);
+}
+
+function mayBegin(verdicts: readonly GroupVerdict[], { isDryRun, acceptsLoss }: FailoverRequest): boolean {
+  return !isDryRun && mayOpen(verdicts, acceptsLoss);
+}
+
+/** Stores a new decision at the arbiter, if it may begin. */
+async function decide(context: StandbyContext, site: SiteSurvey, request: FailoverRequest): Promise<Proposal> {
+  const arbiter = addressesOfArbiter(context.main.state().membership.members.standby?.arbiter ?? "");
+  let proposal: Proposal | undefined;
+  // The dry run comes first, because the change at the arbiter keeps the primary from falling back.
+  const change = (record: ArbiterRecord | null): ArbiterRecord | null => {
+    proposal = propose(context, site, request, record === null ? "" : context.arbiter(arbiter).nameOf(record), record);
+    const { decision, verdicts, isNew } = proposal;
+    if (record === null || !isNew || !mayBegin(verdicts, request)) return null;
+    must(decision.number > record.timeline.number, "a failover raises the timeline at the arbiter");
+    // The old primary stops only for a decision that accepts a loss.
+    const isCovered = decision.earlier?.some((each) => each.acceptsLoss && isSameTimeline(each, record.timeline));
+    if (isCovered === true && !decision.acceptsLoss) return null;
+    return { ...record, timeline: timelineOf(decision), decision, marks: [] };
+  };
+  const isNeeded = !request.isForced && findUnfinished(site, null) === undefined;
+  if (arbiter === "" || !(await isAnswering(context, arbiter, isNeeded))) change(null);
+  else await context.arbiter(arbiter).update(change);
+  return proposal!;
+}
+
+async function isAnswering(context: StandbyContext, arbiter: string, isNeeded: boolean): Promise<boolean> {
   try {
     await context.arbiter(arbiter).read();
     return true;
   } catch (error) {
     const { message } = context.bugs.triage("failover", error);
-    if (isForced) return false;
+    if (!isNeeded) return false;
     throw refusal(
       `the arbiter ${arbiter} does not answer, so nothing keeps the primary from continuing alone: ${message}. ` +
         `Bring the arbiter back, and run the command again. Only if that is impossible and the primary is certainly down, use --force --accept-loss`,
@@ -113,7 +159,7 @@ async function surveySite(context: StandbyContext, failover: NodeFailover): Prom
   const answers = await Promise.allSettled(
     nodes.map(async (disk) => {
       if (disk.node === context.node) return failover.survey();
-      const survey = surveyCodec.decode(await context.ask(disk.node, STANDBY_TOPICS.survey, new Uint8Array(0)));
+      const survey = surveyCodec.decode(await context.ask(disk.node, STANDBY_TOPICS.survey, WITH_OPENED));
       if (!isSameDisk(survey.holdings, disk)) throw refusal(`node ${disk.node} has another disk`);
       return survey;
     }),
@@ -122,7 +168,19 @@ async function surveySite(context: StandbyContext, failover: NodeFailover): Prom
   const failures = answers.flatMap((answer) =>
     answer.status === "rejected" ? [context.bugs.triage("failover", answer.reason).message] : [],
   );
-  return { site, catalog, size: nodes.length, surveys, failures };
+  const base = surveys
+    .map(({ timeline, pausedFor }) => pausedFor?.base ?? timeline)
+    .reduce((newest, other) => (other.number > newest.number ? other : newest), { number: 0, id: 0 });
+  return { site, catalog, size: nodes.length, surveys, failures, base };
+}
+
+/** Returns the newest failover that has not opened, or that has a group without its new members. */
+function findUnfinished({ surveys, base }: SiteSurvey, recorded: Decision | null): Decision | undefined {
+  const isBaseFinished = findOldestTimeline(surveys) >= base.number;
+  return [recorded, ...surveys.map(({ pausedFor, opened }) => (isBaseFinished ? null : opened?.decision) ?? pausedFor)]
+    .filter((decision) => decision !== null)
+    .filter((decision) => decision.number > base.number || isSameTimeline(timelineOf(decision), base))
+    .sort((one, other) => other.number - one.number)[0];
 }
 
 /** @param record - what `arbiter` has; null if none is used. */
@@ -133,18 +191,18 @@ function propose(
   arbiter: string,
   record: ArbiterRecord | null,
 ): Proposal {
-  const { site, catalog, size, surveys, failures } = siteSurvey;
-  const base = surveys
-    .map(({ timeline, pausedFor }) => pausedFor?.base ?? timeline)
-    .reduce((newest, other) => (other.number > newest.number ? other : newest), { number: 0, id: 0 });
+  const { site, catalog, size, surveys, failures, base } = siteSurvey;
   const recorded = record !== null && record.timeline.number > base.number ? record.decision : null;
-  const [unfinished] = [recorded, ...surveys.map(({ pausedFor }) => pausedFor)]
-    .filter((decision) => decision !== null)
-    .sort((one, other) => other.number - one.number);
-  const continued = unfinished === undefined ? null : continueDecision(context, unfinished, surveys, request);
+  const unfinished = findUnfinished(siteSurvey, recorded);
+  const continued = unfinished === undefined ? null : continueDecision(context, unfinished, siteSurvey, request);
   if (continued !== null) return continued;
-  const isOtherTimeline =
-    record !== null && record.timeline.number >= base.number && !isSameTimeline(record.timeline, base);
+  const earlier =
+    unfinished !== undefined && surveys.every(({ opened }) => opened !== undefined)
+      ? listEarlier(surveys, recorded?.site === site ? recorded : null, base)
+      : undefined;
+  const isExplained = (timeline: TimelineId): boolean =>
+    [base, ...(earlier ?? [])].some((each) => isSameTimeline(each, timeline));
+  const isOtherTimeline = record !== null && record.timeline.number >= base.number && !isExplained(record.timeline);
   // The catalog of a restored cluster names a timeline that its nodes do not know.
   const usedNumbers = [record?.timeline, catalog.timeline, ...surveys.map(({ timeline }) => timeline)];
   const wallMs = context.clock.wallMs();
@@ -156,12 +214,13 @@ function propose(
     arbiter,
     marks: record !== null && isSameTimeline(record.timeline, base) ? record.marks : [],
     isConfirmed: request.isForced,
-    isRetry: unfinished !== undefined || isOtherTimeline,
+    isRetry: (unfinished !== undefined && earlier === undefined) || isOtherTimeline,
     lockPauseMs: request.lockPauseMs,
     acceptsLoss: request.acceptsLoss,
     revision: wallMs > 0 && wallMs < WALL_MS_MAX ? Math.floor(wallMs) * 1_000 : 0,
+    ...(earlier === undefined ? {} : { earlier }),
   };
-  const able = surveys.filter((survey) => canContinue(survey, draft)).map(({ holdings }) => holdings);
+  const able = surveys.filter((each) => canContinue(each, draft, each.holdings.node)).map(({ holdings }) => holdings);
   const nodes = limitParticipants(draft, able, context.node);
   if (2 * nodes.length <= size || nodes.every(({ node }) => node !== context.node)) {
     throw refusal(
@@ -171,7 +230,7 @@ function propose(
   }
   const decision = { ...draft, participants: nodes.map(({ node, incarnation }) => ({ node, incarnation })) };
   const verdicts = judge(decision, nodes);
-  if (!decision.isRetry) refuseNeedless(context, siteSurvey, request, verdicts);
+  if (unfinished === undefined && !isOtherTimeline) refuseNeedless(context, siteSurvey, request, verdicts);
   return { decision, verdicts, isNew: true };
 }
 
@@ -179,21 +238,22 @@ function propose(
 function continueDecision(
   { node }: StandbyContext,
   decision: Decision,
-  surveys: readonly Survey[],
+  { surveys, base }: SiteSurvey,
   { acceptsLoss }: FailoverRequest,
 ): Proposal | null {
   const present = surveys
     .filter(({ holdings }) => decision.participants.some((each) => isSameDisk(each, holdings)))
-    .filter((survey) => isSameTimeline(survey.timeline, timelineOf(decision)) || canContinue(survey, decision));
+    .filter(
+      (each) => isSameTimeline(each.timeline, timelineOf(decision)) || canContinue(each, decision, each.holdings.node),
+    );
   if (present.length < decision.participants.length) return null;
   if (decision.participants.every((each) => each.node !== node))
     throw refusal(
       `${nameNodes(decision.participants.map((each) => each.node))} have begun a failover without node ${node}`,
     );
-  const verdicts = judge(
-    decision,
-    present.map(({ holdings }) => holdings),
-  );
+  const holdings = present.map((each) => each.holdings);
+  // One that has opened has been judged.
+  const verdicts = decision.number === base.number ? [] : judge(decision, holdings);
   return { decision: { ...decision, acceptsLoss: decision.acceptsLoss || acceptsLoss }, verdicts, isNew: false };
 }
 

@@ -1,6 +1,7 @@
 import { addressesOfArbiter, type NodeDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { findLogEnd, isSynchronous, type LogEnd, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
+import { decisionsOver, weighEarlier } from "./earlier-failovers.ts";
 import { type Decision, type GroupHoldings, type GroupLoss, isSameDisk, type NodeHoldings } from "./messages.ts";
 
 /** How one group continues after a failover. `why` is empty if it is complete. */
@@ -8,8 +9,10 @@ export interface GroupVerdict extends GroupLoss {
   readonly voters: readonly NodeDisk[];
   /** The newest members that a participant knows to be chosen; null if none has a replica. */
   readonly members: Members | null;
-  /** Null if it is complete. */
+  /** Null if the voters have every chosen entry. */
   readonly end: LogEnd | null;
+  /** Whether it may lose more than an operator has accepted for an earlier failover. */
+  readonly needsConsent: boolean;
   /** Whether the participants may even lack entries that a majority of the standby replicas had. */
   readonly lacksStandby: boolean;
   /** See `Timeline`. */
@@ -42,6 +45,7 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
       group,
       why: "no participant has a replica, so it starts empty",
       end: findLogEnd([]),
+      needsConsent: true,
       revision: 0,
       silentMs: null,
       voters: nodes.map(diskOf),
@@ -54,23 +58,27 @@ function judgeGroup(decision: Decision, nodes: readonly NodeHoldings[], group: n
   const newest = replicas.reduce((best, other) => (other.chosen.slot > best.chosen.slot ? other : best));
   // An undecided membership may have been chosen, and may have chosen more entries since.
   const possible = [newest.chosen.members, ...replicas.flatMap(({ undecided }) => undecided)];
-  const reasons = possible.map((members) => explainGap(decision, members, voters, newest));
-  const isUnfinished = decision.isRetry || newest.isProvisional;
+  const gaps = possible.flatMap((members) => {
+    const reasons = decisionsOver(decision, members).map((each) => explainGap(each, members, voters, newest));
+    return reasons.includes("") ? [] : [{ members, why: reasons[0]! }];
+  });
+  const tails = replicas.map(({ tail }) => tail);
   const silences = replicas.flatMap(({ silentMs }) => silentMs ?? []);
-  const why = isUnfinished ? "an earlier failover has not finished" : (reasons.find((reason) => reason !== "") ?? "");
-  // The undecided votes may lie above the end that the last failover has chosen.
-  const tails = replicas.map(({ tail }) => (newest.isProvisional ? { ...tail, runs: [] } : tail));
+  const { lacksStandby, ...loss } = weighEarlier(decision, { newest, voters, tails, gaps });
   return {
     group,
-    why,
-    end: why === "" ? null : findLogEnd(tails),
+    ...loss,
     revision: Math.max(...replicas.map(({ revision }) => revision)),
     silentMs: silences.length === 0 ? null : Math.min(...silences),
     voters,
     members: newest.chosen.members,
-    lacksStandby:
-      isUnfinished || possible.some((members, index) => reasons[index] !== "" && lacksStandbyMajority(members, voters)),
+    lacksStandby: lacksStandby || gaps.some(({ members }) => lacksStandbyMajority(members, voters)),
   };
+}
+
+/** Whether a failover with these verdicts needs nothing more from an operator. */
+export function mayOpen(verdicts: readonly GroupVerdict[], acceptsLoss: boolean): boolean {
+  return acceptsLoss || verdicts.every(({ needsConsent }) => !needsConsent);
 }
 
 function lacksStandbyMajority(members: Members, holders: readonly NodeDisk[]): boolean {

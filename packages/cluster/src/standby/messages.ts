@@ -10,10 +10,12 @@ import {
   listField,
   messageCodec,
   objectField,
+  optionalField,
 } from "@quorate/base";
 import type { NodeDisk } from "@quorate/catalog";
 import {
   ARBITER_LENGTH_MAX,
+  type LogEnd,
   type LogTail,
   type Members,
   type MembershipEpoch,
@@ -25,7 +27,7 @@ import { membersField, membershipField } from "@quorate/placement";
 /**
  * The topics of the node requests for a standby site, besides `TOPICS.standby` of the placement:
  *
- * - `survey`: what the node could contribute to a failover (`surveyCodec`).
+ * - `survey`: what the node could contribute to a failover (`surveyCodec`). The request is `WITH_OPENED`, or empty.
  * - `detach`: makes the node take part in a failover (`decisionCodec`, `detachedCodec`).
  * - `failover`: lets the node decide on a failover to its site (`failoverCodecs`).
  * - `fallBack`: allows the node to continue without the standby (`forceCodec`).
@@ -39,6 +41,9 @@ export const STANDBY_TOPICS = {
   fallBack: "fall-back",
   tryArbiter: "try-arbiter",
 } as const;
+
+/** Asks for `Survey.opened`. Releases before 0.4.0 ignore this request, and cannot decode that field. */
+export const WITH_OPENED: Uint8Array = Uint8Array.of(1);
 
 export interface TimelineId {
   readonly number: number;
@@ -63,13 +68,31 @@ export interface Decision {
   readonly marks: readonly GroupMark[];
   /** Whether an operator has confirmed that the primary has not fallen back. */
   readonly isConfirmed: boolean;
-  /** Whether it replaces an unfinished failover, which may have opened some groups. */
+  /** Whether it replaces a failover that `earlier` does not explain, and that may have opened some groups. */
   readonly isRetry: boolean;
   readonly lockPauseMs: number | null;
   /** An operator may set this later. */
   readonly acceptsLoss: boolean;
   /** See `TimelineStart.revision`. */
   readonly revision: number;
+  /** Only if it replaces an unfinished failover, and no participant runs a release before 0.4.0 (standby rule 16). */
+  readonly earlier?: readonly EarlierFailover[] | undefined;
+}
+
+/** How the groups began in a timeline. See `Timeline.takeover`. */
+export interface Outcome {
+  readonly isLossy: boolean;
+  readonly groups: readonly {
+    readonly group: number;
+    readonly voters: readonly NodeDisk[];
+    readonly end: LogEnd | null;
+    readonly lacksStandby: boolean;
+  }[];
+}
+
+export interface EarlierFailover extends Omit<Decision, "earlier">, TimelineId {
+  /** Null unless a node is known to have opened it. */
+  readonly outcome: Outcome | null;
 }
 
 /** What a node has of one group. */
@@ -99,6 +122,8 @@ export interface Survey {
   /** The failover for which the node pauses; null if it does not. */
   readonly pausedFor: Decision | null;
   readonly holdings: NodeHoldings;
+  /** The failover that has opened the node's timeline, if it took part. Missing in releases before 0.4.0. */
+  readonly opened?: { readonly decision: Decision; readonly outcome: Outcome } | null | undefined;
 }
 
 /** A participant's part in a failover. It stores this in its identity, and answers `detach` with it. */
@@ -129,6 +154,8 @@ export interface FailoverRequest {
   readonly isDryRun: boolean;
   /** See `TimelineStart.lockPauseMs`. */
   readonly lockPauseMs: number | null;
+  /** In a repeated request, the timeline before the first one. A later timeline is then the answer. */
+  readonly after?: number | undefined;
 }
 
 /** A group that may lose writes in a failover. */
@@ -173,11 +200,26 @@ function nullable<T>({ encode, decode }: Conversion<T>): Conversion<T | null> {
   };
 }
 
-const decisionField = objectField<Decision>({
+const disksField = listField(objectField<NodeDisk>(diskFields), NODE_MAX);
+
+const outcomeField = objectField<Outcome>({
+  isLossy: checkBoolean,
+  groups: listField(
+    objectField<Outcome["groups"][number]>({
+      group: natural,
+      voters: disksField,
+      end: nullable(objectField<LogEnd>({ slot: natural, ballot: natural })),
+      lacksStandby: checkBoolean,
+    }),
+    GROUPS_MAX,
+  ),
+});
+
+const decisionFields = {
   number: checkInt(1, 2 ** 32 - 1),
   base: timelineField,
   site: text,
-  participants: listField(objectField<NodeDisk>(diskFields), NODE_MAX),
+  participants: disksField,
   arbiter: text,
   marks: marksField,
   isConfirmed: checkBoolean,
@@ -185,6 +227,13 @@ const decisionField = objectField<Decision>({
   lockPauseMs: checkNullable(natural),
   acceptsLoss: checkBoolean,
   revision: natural,
+};
+
+const earlierField = objectField<EarlierFailover>({ ...decisionFields, id: natural, outcome: nullable(outcomeField) });
+
+const decisionField = objectField<Decision>({
+  ...decisionFields,
+  earlier: optionalField(listField(earlierField, GROUPS_MAX)),
 });
 
 const holdingsField = objectField<NodeHoldings>({
@@ -212,7 +261,14 @@ const holdingsField = objectField<NodeHoldings>({
 export const decisionCodec: Codec<Decision> = messageCodec(decisionField);
 
 export const surveyCodec: Codec<Survey> = messageCodec(
-  objectField<Survey>({ timeline: timelineField, pausedFor: nullable(decisionField), holdings: holdingsField }),
+  objectField<Survey>({
+    timeline: timelineField,
+    pausedFor: nullable(decisionField),
+    holdings: holdingsField,
+    opened: optionalField(
+      nullable(objectField<NonNullable<Survey["opened"]>>({ decision: decisionField, outcome: outcomeField })),
+    ),
+  }),
 );
 
 export const detachedCodec: Codec<Detached> = messageCodec(
@@ -236,6 +292,7 @@ export const failoverCodecs: { readonly request: Codec<FailoverRequest>; readonl
       isForced: checkBoolean,
       isDryRun: checkBoolean,
       lockPauseMs: checkNullable(natural),
+      after: optionalField(natural),
     }),
   ),
   result: messageCodec(

@@ -3,7 +3,7 @@ import { isSameTimeline, type Timeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { type Duty, IDLE } from "../runtime/duty.ts";
 import { refusal, silenceOf, type StandbyContext } from "./context.ts";
-import { type GroupVerdict, judge } from "./judge.ts";
+import { type GroupVerdict, judge, mayOpen } from "./judge.ts";
 import {
   type Decision,
   decisionCodec,
@@ -13,6 +13,7 @@ import {
   type NodeHoldings,
   STANDBY_TOPICS,
   type Survey,
+  type TimelineId,
   timelineOf,
 } from "./messages.ts";
 
@@ -27,6 +28,8 @@ export class NodeFailover {
   /** Changes of the timeline run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve();
   #decoded: { readonly notes: string; readonly detached: Detached | null } = { notes: "", detached: null };
+  /** Those by which this process has opened a timeline. A participant may have died since. */
+  #verdicts: { readonly timeline: TimelineId; readonly verdicts: readonly GroupVerdict[] } | null = null;
 
   constructor(context: StandbyContext) {
     this.#context = context;
@@ -51,9 +54,13 @@ export class NodeFailover {
   }
 
   async survey(): Promise<Survey> {
-    const { number, id, isOpen } = this.timeline;
-    const pausedFor = isOpen ? null : this.detached!.decision;
-    return { timeline: { number, id }, pausedFor, holdings: (await this.#readHoldings()).holdings };
+    const { holdings } = await this.#readHoldings();
+    const { timeline, detached } = this;
+    const { number, id, isOpen, takeover } = timeline;
+    const survey = { timeline: { number, id }, pausedFor: isOpen ? null : detached!.decision, holdings };
+    if (takeover === null || detached === null) return { ...survey, opened: null };
+    const groups = takeover.groups.map((plan) => ({ ...plan, lacksStandby: plan.lacksStandby === true }));
+    return { ...survey, opened: { decision: detached.decision, outcome: { isLossy: takeover.start.isLossy, groups } } };
   }
 
   /** Takes part in a failover, unless this node has promised itself to another one. */
@@ -66,7 +73,7 @@ export class NodeFailover {
       const { node, incarnation } = this.#context.host.status();
       if (!decision.participants.some((each) => isSameDisk(each, { node, incarnation })))
         throw refusal(`node ${node} is no participant of this failover`);
-      if (!canContinue({ timeline, pausedFor: timeline.isOpen ? null : detached!.decision }, decision))
+      if (!canContinue({ timeline, pausedFor: timeline.isOpen ? null : detached!.decision }, decision, node))
         throw refusal(`node ${node} is in timeline ${timeline.number} of another failover`);
       this.#context.warn("failover-begun", `a failover to site ${decision.site} begins timeline ${decision.number}`);
       return withNotes(
@@ -82,6 +89,8 @@ export class NodeFailover {
   /** Passes `decision` on to all participants. Returns the verdicts, or the reason why one has not reported. */
   async collect(decision: Decision): Promise<readonly GroupVerdict[] | string> {
     const { node: self, ask } = this.#context;
+    if (this.#verdicts !== null && isSameTimeline(this.#verdicts.timeline, timelineOf(decision)))
+      return this.#verdicts.verdicts;
     const answers = await Promise.allSettled(
       decision.participants.map(async ({ node }) =>
         node === self
@@ -129,8 +138,10 @@ export class NodeFailover {
     }
     const verdicts = await this.collect(decision);
     if (typeof verdicts === "string") return verdicts;
+    // The next failover may have replaced this one meanwhile, and accept a loss.
+    if (!isCurrent(this.timeline)) return "";
     const isLossy = verdicts.some(({ why }) => why !== "");
-    if (isLossy && !this.detached!.decision.acceptsLoss)
+    if (!mayOpen(verdicts, this.detached!.decision.acceptsLoss))
       return `writes may be lost. To continue, run: quorate site failover ${decision.site} --accept-loss`;
     must(
       verdicts.every(({ voters }) => voters.length > 0),
@@ -146,6 +157,7 @@ export class NodeFailover {
     }));
     const takeover = { start, groups, participants: decision.participants };
     await this.#change((timeline) => (isCurrent(timeline) ? { ...timeline, isOpen: true, takeover } : null));
+    this.#verdicts = { timeline: timelineOf(decision), verdicts };
     return "";
   }
 
@@ -197,9 +209,21 @@ export class NodeFailover {
  * Whether a node can enter the timeline of `decision`. It takes part in one failover for each number.
  * And its logs must be those of the base: a node that an opened failover has left out has others.
  */
-export function canContinue({ timeline, pausedFor }: Omit<Survey, "holdings">, decision: Decision): boolean {
-  const hasBase = [timeline, pausedFor?.base ?? timeline].some((each) => isSameTimeline(each, decision.base));
-  return hasBase && timeline.number < decision.number;
+export function canContinue(
+  { timeline, pausedFor }: Pick<Survey, "timeline" | "pausedFor">,
+  { number, base, earlier }: Decision,
+  node: number,
+): boolean {
+  if (timeline.number >= number) return false;
+  if (isSameTimeline(timeline, base)) return true;
+  if (pausedFor === null) return false;
+  if (earlier === undefined) return isSameTimeline(pausedFor.base, base);
+  // A participant of the base has its logs, even if it has left for another failover before it could open it.
+  const tookPart = earlier.some(
+    (each) => isSameTimeline(each, base) && each.participants.some((disk) => disk.node === node),
+  );
+  const hasLogs = isSameTimeline(pausedFor.base, base) || (tookPart && pausedFor.base.number < base.number);
+  return hasLogs && earlier.some((each) => isSameTimeline(each, timeline));
 }
 
 function withNotes(timeline: Timeline, detached: Detached): Timeline {

@@ -13,6 +13,7 @@ import { readLocally } from "../runtime/read-locally.ts";
 import { Arbiter, type ConnectArbiter } from "./arbiter.ts";
 import { refusal, type StandbyContext } from "./context.ts";
 import { failOverHere } from "./decide.ts";
+import { FailoverRetry } from "./failover-retry.ts";
 import { FailoverWatch } from "./failover-watch.ts";
 import { MarkKeeper } from "./mark-keeper.ts";
 import {
@@ -48,6 +49,7 @@ interface Parts {
   readonly context: StandbyContext;
   readonly keeper: MarkKeeper;
   readonly failover: NodeFailover;
+  readonly retry: FailoverRetry;
   readonly watch: FailoverWatch;
 }
 
@@ -83,6 +85,7 @@ export class NodeStandby implements NodePart {
       context,
       failover,
       keeper: new MarkKeeper(context),
+      retry: new FailoverRetry(context, failover),
       watch: new FailoverWatch(context, failover),
     };
     const hasStandby = main.state().membership.members.standby !== undefined;
@@ -125,7 +128,10 @@ export class NodeStandby implements NodePart {
 
   readonly topics: Readonly<Record<string, AnswerTopic>> = {
     [TOPICS.standby]: () => standbyReportCodec.encode(this.#report()),
-    [STANDBY_TOPICS.survey]: async () => surveyCodec.encode(await this.#started.failover.survey()),
+    [STANDBY_TOPICS.survey]: async (content) => {
+      const survey = await this.#started.failover.survey();
+      return surveyCodec.encode(content.length === 0 ? { ...survey, opened: undefined } : survey);
+    },
     [STANDBY_TOPICS.detach]: async (content) =>
       detachedCodec.encode(await this.#started.failover.detach(decodeContent(decisionCodec, content))),
     [STANDBY_TOPICS.failover]: async (content) => {
@@ -162,24 +168,26 @@ export class NodeStandby implements NodePart {
   }
 
   #report(): StandbyReport {
-    const { keeper, failover, watch } = this.#started;
+    const { keeper, failover, retry, watch } = this.#started;
     const { problem } = this.#duty;
     const unfinished = problem === "" ? "" : `the catalog has not recorded the failover: ${problem}`;
+    const problems = [retry.duty.problem, failover.problem, unfinished, keeper.duty.problem, watch.duty.problem];
     return {
       timeline: failover.timeline.number,
       isPaused: !failover.timeline.isOpen,
       mayFallBack: keeper.permit !== null,
       isForced: keeper.permit?.isForced ?? false,
-      problem: (failover.problem || unfinished || keeper.duty.problem || watch.duty.problem).slice(0, 2_000),
+      problem: (problems.find((each) => each !== "") ?? "").slice(0, 2_000),
       groups: keeper.groups,
     };
   }
 
   #tick(parts: Parts): number {
-    const { keeper, watch, failover } = parts;
+    const { keeper, watch, retry, failover } = parts;
     if (this.#isActive) {
       keeper.duty.start();
       watch.duty.start();
+      retry.duty.start();
     }
     const { isOpen, number } = failover.timeline;
     if (isOpen && number > this.#finishedTimeline) this.#duty.spawn("finish", () => this.#finish(parts));

@@ -211,10 +211,19 @@ export class Leadership {
 
   /** Proposes the first batch of a new timeline, and then its members. The leader opens after both. */
   private proposeTakeover(takeover: Takeover): void {
+    if (this.hasProposedFirstBatch && takeover.end !== null && !this.isLogOnQuorum()) return;
     this.accepts!.openSlot = this.accepts!.nextSlot;
     if (!this.hasProposedFirstBatch) this.proposeAt("batch", takeover.firstBatch);
     else this.proposeAt("members", encodeMembers(firstMembers(takeover, this.core.learner.membership.members)));
     this.hasProposedFirstBatch = true;
+  }
+
+  /** After a loss, the entries that this leader has learned may be on one disk only (standby rule 10). */
+  private isLogOnQuorum(): boolean {
+    const { learner, peers, durability, config } = this.core;
+    const chosenToOf = (node: number, incarnation: number): number =>
+      node === config.self ? durability.durable.chosenTo : peers.findOrCreate(node, incarnation).chosenTo;
+    return learner.quorum.isAcceptQuorum(votersWithVote(this.accepts!.ackFrom - 1, learner.quorum, chosenToOf));
   }
 
   // ── phase 2 ──
