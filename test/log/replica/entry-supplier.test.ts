@@ -35,6 +35,7 @@ class Bench {
       messageEntriesMax: 2,
       restoredTo: () => restoredTo,
       appliedTo: () => 20,
+      nowMs: () => 0,
       chosenTo: () => 21,
       queuedBytes: () => this.queuedBytes,
       send: (to, message) => this.sent.push([to, message]),
@@ -120,6 +121,8 @@ it("entries are read up to the last applied one, sent once in a turn that is ask
   entrySupplier.send();
   assert.equal(sent.length, 2, "a full message is not followed by an empty one");
   entrySupplier.supply({ to: 2, slotFrom: 20, slotTo: 99 });
+  assert.equal(reads.length, 0, "entries that are on their way are not read again");
+  entrySupplier.supply({ to: 2, slotFrom: 18, slotTo: 99 });
   // The log was trimmed during the read.
   reads.pop()!.done(null, []);
   assert.deepEqual([bench.offered, entrySupplier.snapshotsOffered], [[2], 1]);

@@ -1,5 +1,6 @@
 import type { Entry, Learn, Supply } from "@quorate/paxos";
 import type { LogLimits } from "../limits.ts";
+import { SendWindow } from "../transport/send-window.ts";
 import type { GroupLog } from "../wal/group-log.ts";
 import type { MembershipHistory } from "./membership-history.ts";
 
@@ -16,6 +17,7 @@ export interface EntrySupplierContext {
    */
   restoredTo(): number;
   appliedTo(): number;
+  nowMs(): number;
   chosenTo(): number;
   queuedBytes(node: number): number;
   send(to: number, message: Learn): void;
@@ -30,14 +32,21 @@ export interface EntrySupplierContext {
   wake(): void;
 }
 
+/** The entries that one peer gets. */
+interface Stream {
+  readonly window: SendWindow;
+  slotTo: number;
+  /** At most one read of the log is in progress for each peer. */
+  isReading: boolean;
+}
+
 /**
  * Sends lagging peers the chosen entries that they lack, read from the log. If the log no longer
  * has them, offers a snapshot.
  */
 export class EntrySupplier {
   readonly #context: EntrySupplierContext;
-  /** The peers for which a read of the log is in progress; at most one read for each. */
-  readonly #readingFor = new Set<number>();
+  readonly #streams = new Map<number, Stream>();
   #readyToSend: { readonly to: number; readonly entries: readonly Entry[] }[] = [];
   #closed = false;
   entriesSupplied = 0;
@@ -52,22 +61,39 @@ export class EntrySupplier {
     this.#readyToSend = [];
   }
 
-  /**
-   * Handles a peer's request for entries. Drops the request if an earlier one is still in progress,
-   * or if too much data waits to be sent to the peer. The peer then repeats it.
-   */
+  /** Handles a peer's request for entries. The peer repeats it until it has them. */
   supply({ to, slotFrom, slotTo }: Supply): void {
+    const stream = this.#streams.get(to) ?? {
+      window: new SendWindow(this.#context.limits.supplyBytesPerTurn),
+      slotTo,
+      isReading: false,
+    };
+    this.#streams.set(to, stream);
+    stream.slotTo = slotTo;
+    stream.window.onRequest(slotFrom, this.#context.nowMs());
+    if (this.#hasEntry(slotFrom)) this.#context.retainLogFor(to, slotFrom);
+    this.#readNext(to, stream);
+  }
+
+  /**
+   * Up to `restoredTo`, the log may contain votes for entries that were not chosen. Only the snapshot is certain to
+   * contain the chosen ones.
+   */
+  #hasEntry(slot: number): boolean {
+    return slot > this.#context.restoredTo() && slot >= this.#context.log.slotFirst;
+  }
+
+  #readNext(to: number, stream: Stream): void {
     const { limits, log } = this.#context;
-    if (this.#readingFor.has(to) || this.#context.queuedBytes(to) > limits.supplyQueuedBytesMax) return;
-    const last = Math.min(slotTo, this.#context.appliedTo());
+    const { window } = stream;
+    if (stream.isReading || !window.hasRoom || this.#context.queuedBytes(to) > limits.supplyQueuedBytesMax) return;
+    const slotFrom = window.position;
+    const last = Math.min(stream.slotTo, this.#context.appliedTo());
     if (last < slotFrom) return;
-    // Up to `restoredTo`, the log may contain votes for entries that were not chosen. Only the
-    // snapshot is certain to contain the chosen ones.
-    if (slotFrom <= this.#context.restoredTo() || slotFrom < log.slotFirst) return this.#offerSnapshot(to);
-    this.#context.retainLogFor(to, slotFrom);
-    this.#readingFor.add(to);
+    if (!this.#hasEntry(slotFrom)) return this.#offerSnapshot(to);
+    stream.isReading = true;
     log.entries(slotFrom, last, limits.supplyBytesPerTurn, (error, entries) => {
-      this.#readingFor.delete(to);
+      stream.isReading = false;
       if (this.#closed) return;
       if (error !== null) {
         // The log entry at `slotFrom` became unreadable after this process started. This replica
@@ -76,6 +102,8 @@ export class EntrySupplier {
         return this.#offerSnapshot(to);
       }
       if (entries.length === 0) return this.#offerSnapshot(to);
+      // The peer may have requested other entries meanwhile.
+      if (window.position === slotFrom) window.onSent(slotFrom + entries.length, this.#context.nowMs());
       this.#readyToSend.push({ to, entries });
       this.#context.wake();
     });
@@ -87,6 +115,7 @@ export class EntrySupplier {
     const readyEntries = this.#readyToSend;
     this.#readyToSend = [];
     for (const { to, entries } of readyEntries) this.#sendTo(to, entries);
+    for (const { to } of readyEntries) this.#readNext(to, this.#streams.get(to)!);
   }
 
   #sendTo(to: number, entries: readonly Entry[]): void {

@@ -253,6 +253,7 @@ function createEntrySupplier(
     membershipHistory,
     restoredTo: () => checkpoints.restoredTo,
     appliedTo: () => applier.appliedTo,
+    nowMs: () => context.clock.nowMs(),
     chosenTo: () => view.chosenTo,
     send: (to, message) => send(sender(), [to], message),
     onUnreadable: (slot) => {

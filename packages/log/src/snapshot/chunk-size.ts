@@ -1,15 +1,10 @@
-/** Below this round trip, larger chunks gain little. Above the upper limit, the link may be slow rather than long. */
-const ROUND_MS_MIN = 20;
-const ROUND_MS_MAX = 250;
-/** A chunk may take this much longer than the fastest one. Heartbeats wait behind it for that time. */
-const EXTRA_MS_MAX = 50;
+import { CAUTIOUS_PIECES, EXTRA_MS_MAX, mayGrow } from "../transport/send-window.ts";
+
 const GROWTH_MAX = 8;
 const GROWN_BYTES_MAX = 2 * 1024 * 1024;
-/** After a chunk that took too long, this many are sent before the size grows again. */
-const CAUTIOUS_CHUNKS = 32;
 
 /**
- * Chooses the size of the chunks of one transfer. A receiver requests one chunk per round trip, so between
+ * Chooses the size of the chunks that a client downloads. It requests one chunk per round trip, so between
  * distant sites, the size bounds the rate. It grows as long as larger chunks take hardly any longer.
  */
 export class ChunkSize {
@@ -39,11 +34,10 @@ export class ChunkSize {
     const roundMs = position === this.#sentTo ? nowMs - this.#sentMs : Infinity;
     this.#fastestMs = Math.min(this.#fastestMs, roundMs);
     const extraMs = roundMs === Infinity ? Infinity : roundMs - this.#fastestMs;
-    const isDistant = ROUND_MS_MIN <= this.#fastestMs && this.#fastestMs <= ROUND_MS_MAX;
     if (extraMs > EXTRA_MS_MAX) {
       this.bytes = Math.max(this.#bytesMin, Math.floor(this.bytes / 2));
-      this.#cautiousChunks = CAUTIOUS_CHUNKS;
+      this.#cautiousChunks = CAUTIOUS_PIECES;
     } else if (this.#cautiousChunks > 0) this.#cautiousChunks--;
-    else if (isDistant && 2 * extraMs <= EXTRA_MS_MAX) this.bytes = Math.min(this.#bytesMax, 2 * this.bytes);
+    else if (mayGrow(roundMs, this.#fastestMs)) this.bytes = Math.min(this.#bytesMax, 2 * this.bytes);
   }
 }

@@ -4,8 +4,8 @@ import { defaultLimits } from "@quorate/base";
 export interface SnapshotLimits {
   /**
    * Size of one chunk in bytes, in the file and on the network. Larger chunks need fewer round
-   * trips; smaller ones delay other traffic less. On a fast link with a long round trip, chunks
-   * grow to up to eight times this size. The default is 256 KiB.
+   * trips; smaller ones delay other traffic less. On a fast link with a long round trip, up to
+   * 8 MiB of chunks are in flight. The default is 256 KiB.
    */
   readonly chunkBytes: number;
   /**

@@ -1,5 +1,6 @@
 import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { DiskFile } from "../disk/disk.ts";
+import { PIECES_MAX } from "../transport/send-window.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { SnapshotLimits } from "./limits.ts";
@@ -86,6 +87,8 @@ interface IncomingSnapshot {
   reservedBytes: number;
   /** Whether the file is being created, written or checked. */
   isBusy: boolean;
+  /** The chunks that have arrived while another one was written. Null unless that is so. */
+  early: { readonly from: number; readonly chunk: SnapshotChunk }[] | null;
   /** When the last chunk was written, or the transfer began. */
   progressMs: number;
   /** How long to wait for a chunk before its request is repeated. */
@@ -118,7 +121,7 @@ class Receiver implements SnapshotReceiver {
 
   receiveChunk(group: number, from: number, message: SnapshotChunk, appliedTo: number): void {
     if (this.#onClosed !== null) return;
-    const { slot, position, bytesTotal, checksum, bytes } = message;
+    const { slot, bytesTotal } = message;
     const storedSlot = this.#options.snapshots.latest(group)?.slot ?? 0;
     if (slot <= appliedTo || slot <= storedSlot) return;
     let incoming = this.#incoming.get(group);
@@ -130,6 +133,13 @@ class Receiver implements SnapshotReceiver {
       incoming = this.#begin(group, from, slot, bytesTotal);
     }
     if (incoming.slot !== slot || incoming.bytesTotal !== bytesTotal) return;
+    this.#take(incoming, from, message);
+  }
+
+  #take(incoming: IncomingSnapshot, from: number, chunk: SnapshotChunk): void {
+    const { group, bytesTotal, early } = incoming;
+    const { position, checksum, bytes } = chunk;
+    if (early !== null && early.length < PIECES_MAX && position > incoming.position) early.push({ from, chunk });
     if (incoming.isBusy || position + bytes.length > bytesTotal) return;
     const isOffer = bytes.length === 0;
     if (isOffer || position !== incoming.position || crc32c(bytes) !== checksum) {
@@ -229,6 +239,7 @@ class Receiver implements SnapshotReceiver {
       file: null,
       reservedBytes: 0,
       isBusy: true,
+      early: null,
       progressMs: this.#options.clock.nowMs(),
       retryMs: this.#options.limits.retryMs,
       cancelRetry: () => undefined,
@@ -279,8 +290,11 @@ class Receiver implements SnapshotReceiver {
   }
 
   #write(incoming: IncomingSnapshot, bytes: Uint8Array): void {
+    const early: IncomingSnapshot["early"] = [];
     incoming.isBusy = true;
+    incoming.early = early;
     incoming.file!.write(incoming.position, [bytes], (error) => {
+      incoming.early = null;
       this.#continue(incoming, error, () => {
         incoming.isBusy = false;
         incoming.position += bytes.length;
@@ -288,8 +302,9 @@ class Receiver implements SnapshotReceiver {
         const chunkMs = clock.nowMs() - incoming.progressMs;
         incoming.retryMs = Math.max(limits.retryMs, Math.min(2 * chunkMs, limits.giveUpMs / 2));
         incoming.progressMs = clock.nowMs();
-        if (incoming.position < incoming.bytesTotal) this.#requestNextChunk(incoming);
-        else this.#finish(incoming);
+        if (incoming.position === incoming.bytesTotal) return this.#finish(incoming);
+        this.#requestNextChunk(incoming);
+        for (const { from, chunk } of early) this.#take(incoming, from, chunk);
       });
     });
   }

@@ -1,5 +1,6 @@
 import { type Clock, crc32c, type QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
+import { SendWindow } from "../transport/send-window.ts";
 import type { SnapshotChunk, SnapshotWanted } from "../transport/transport.ts";
 import type { BackupReader } from "./backup-reader.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
@@ -20,7 +21,7 @@ export interface SnapshotSenderOptions {
   readonly onUnreadable: (group: number, slot: number, error: QuorateError) => void;
 }
 
-/** Sends snapshots to peers and clients, one chunk per request. */
+/** Sends snapshots to peers, who may have several chunks in flight, and to clients, one chunk per request. */
 export interface SnapshotSender {
   /**
    * Offers the group's newest snapshot to a peer by sending a chunk without bytes. A peer that
@@ -47,6 +48,8 @@ export interface SnapshotSender {
 interface Transfer {
   readonly slot: number;
   readonly release: () => void;
+  /** The first paces a peer, the second a client. */
+  readonly window: SendWindow;
   readonly chunkSize: ChunkSize;
   /** The size of the snapshot; null before the first chunk. */
   bytesTotal: number | null;
@@ -103,27 +106,40 @@ class ChunkSender implements SnapshotSender {
     this.#endIdleTransfers();
     if (this.#isClosed) return;
     const transfer = this.#startOrContinueTransfer(group, transferName(group, from), message.slot);
-    if (transfer.isBusy) return;
-    transfer.isBusy = true;
     const { snapshots } = this.#options;
     const isNewest = snapshots.latest(group)?.slot === message.slot;
     // The newest snapshot may build on the files of an older one.
     if (message.position === (isNewest ? snapshots.fileBytes(group) : transfer.bytesTotal)) {
+      if (transfer.isBusy) return;
+      transfer.isBusy = true;
       return snapshots.check(group, (error) => this.#stop(group, from, transfer, error));
     }
-    transfer.chunkSize.onRequest(message.position, transfer.activeMs);
-    const send = this.#paced(message.slot, message.position, (error, chunk) => {
+    transfer.window.onRequest(message.position, transfer.activeMs);
+    this.#sendNextChunk(group, from, transfer);
+  }
+
+  #sendNextChunk(group: number, to: number, transfer: Transfer): void {
+    const { snapshots, clock, limits } = this.#options;
+    const { slot, window } = transfer;
+    const { position } = window;
+    if (transfer.isBusy || !window.hasRoom || position === transfer.bytesTotal) return;
+    transfer.isBusy = true;
+    const send = this.#paced(slot, position, (error, chunk) => {
       if (this.#isClosed) return;
-      if (error !== null || chunk === null) return this.#stop(group, from, transfer, error);
-      this.#readyChunks.add(from, chunk.bytes.length, () => {
+      if (error !== null || chunk === null) return this.#stop(group, to, transfer, error);
+      this.#readyChunks.add(to, chunk.bytes.length, () => {
         transfer.isBusy = false;
         transfer.bytesTotal = chunk.bytesTotal;
-        transfer.activeMs = this.#options.clock.nowMs();
-        transfer.chunkSize.onSent(chunk.position + chunk.bytes.length, transfer.activeMs);
-        this.#options.send(group, from, chunk);
+        transfer.activeMs = clock.nowMs();
+        // The peer may have requested another position meanwhile.
+        if (window.position === position) {
+          window.onSent(position + chunk.bytes.length, transfer.activeMs);
+          this.#options.send(group, to, chunk);
+        }
+        if (this.#transfers.get(transferName(group, to)) === transfer) this.#sendNextChunk(group, to, transfer);
       });
     });
-    snapshots.readBytes(group, message.slot, message.position, transfer.chunkSize.bytes, send);
+    snapshots.readBytes(group, slot, position, limits.chunkBytes, send);
   }
 
   readPart(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void {
@@ -195,6 +211,7 @@ class ChunkSender implements SnapshotSender {
     const transfer: Transfer = {
       slot,
       release: this.#options.snapshots.retain(group, slot),
+      window: new SendWindow(this.#options.limits.chunkBytes),
       chunkSize: new ChunkSize(this.#options.limits.chunkBytes),
       bytesTotal: null,
       activeMs: nowMs,
