@@ -155,6 +155,7 @@ export const INVARIANTS = {
   Y14: "A node that a failover has left behind stops when it meets the new primary.",
   Y15: "An old primary stops when the arbiter has recorded a failover that accepts a loss.",
   Y16: "After a loss, an effect is repeated only with its cause, and new ones arrive. After a brief lag, each has its cause and one result.",
+  Y17: "A failover finishes although a minority of its site dies, and needs no loss if it has begun without one.",
   Z1: "A healed cluster soon has as many voters as were set, spread as evenly over the sites as possible.",
   Z2: "A healed cluster soon has all leaders in the sites that were set.",
   Z3: "The loss of a site stops exactly the groups that the status has named, and loses no acknowledged write.",

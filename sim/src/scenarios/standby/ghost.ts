@@ -40,8 +40,6 @@ export class StandbyGhost extends IgnoringObserver {
   readonly #appliedTo = new Map<number, Map<number, number>>();
   /** By timeline and group: the first slot that differs from the first timeline. */
   readonly #lostFrom = new Map<string, number>();
-  /** The nodes that have started again after they had applied entries. */
-  readonly #restarted = new Set<number>();
 
   constructor(run: ScenarioRun, cluster: VirtualCluster) {
     super();
@@ -52,10 +50,6 @@ export class StandbyGhost extends IgnoringObserver {
 
   override applied(node: number, entry: Entry, _tookEffect: boolean, { revision }: Composite, group: number): void {
     this.#applied(this.#cluster.node(node), group, entry, revision);
-  }
-
-  override processStarted(node: number): void {
-    if (this.#appliedTo.get(MAIN_GROUP)?.has(node) === true) this.#restarted.add(node);
   }
 
   /** Checks Y12 until a failover begins. */
@@ -94,11 +88,7 @@ export class StandbyGhost extends IgnoringObserver {
     } else if (values.has(FIRST)) {
       const log = `${timeline} ${group}`;
       const lostFrom = this.#lostFrom.get(log) ?? Infinity;
-      const { number, takeover } = node.assembled.host!.timelines!.current;
-      // A second failover keeps only what its participants know to be chosen, which a restart may forget (standby rule 9).
-      const participants = (takeover?.participants ?? []).filter(
-        (each) => number < 2 || !this.#restarted.has(each.node),
-      );
+      const { participants = [] } = node.assembled.host!.timelines!.current.takeover ?? {};
       if (values.get(FIRST) !== value) {
         this.#lostFrom.set(log, Math.min(slot, lostFrom));
         if (participants.some((each) => (appliedTo.get(each.node) ?? 0) >= slot))

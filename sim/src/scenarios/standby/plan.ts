@@ -31,6 +31,8 @@ export interface Plan {
   /** Whether the site that dies or is cut off is the target of the switchover, and not the primary. */
   readonly losesTarget: boolean;
   readonly crashStep: Step | null;
+  /** Whether that crash is of one node, which stays down. */
+  readonly isFatal: boolean;
   /** Whether random faults strike during the failover, in place of the crash at a step. */
   readonly isDisturbed: boolean;
 }
@@ -53,6 +55,17 @@ const UNEVEN = { ...STEADY, mode: "performance", sizes: [1, 3], prelude: "uneven
 
 const DISTURBED = { ...STEADY, climax: "death", crashStep: null, isDisturbed: true } as const;
 
+const fatal: Story = (random) => ({
+  sizes: random.pick([
+    [1, 3],
+    [3, 3],
+    [1, 4],
+  ] as const),
+  isSwitching: false,
+  crashStep: random.pick(STEPS),
+  isFatal: true,
+});
+
 const automatic: Story = (random) => ({ mode: random.pick(SYNCHRONOUS), hasArbiter: true, isAutomatic: true });
 
 /** Each story fixes what a rare order of events needs. The rest of the plan is random. */
@@ -74,6 +87,9 @@ const STORIES: readonly Story[] = [
   () => ({ prelude: "faults", hasArbiter: true }),
   (random) => ({ ...DISTURBED, mode: random.pick(SYNCHRONOUS) }),
   () => ({ ...DISTURBED, mode: "protection", prelude: "faults" }),
+  (random) => ({ ...fatal(random), ...automatic(random), prelude: random.pick(["none", "straggler"] as const) }),
+  (random) => ({ ...fatal(random), mode: "protection", isAutomatic: false }),
+  (random) => ({ ...fatal(random), ...UNEVEN, prelude: random.pick(["none", "uneven"] as const) }),
 ];
 
 /** Consecutive runs take the stories in turn, so that a short campaign has all of them. */
@@ -91,6 +107,7 @@ export function drawPlan(turn: number, random: Random): Plan {
     climax: random.pick(["death", "cut-off"] as const),
     losesTarget: random.fraction() < 0.4,
     crashStep: random.fraction() < 0.7 ? random.pick(STEPS) : null,
+    isFatal: false,
     isDisturbed: false,
   } as const;
   const story = STORIES[(turn + STORIES.length - 1) % STORIES.length]!(random);

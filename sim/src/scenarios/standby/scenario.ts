@@ -9,7 +9,7 @@ import type { Random } from "../random.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { readRecord, StandbyGhost, unlessBug } from "./ghost.ts";
 import { counter, Ledger } from "./ledger.ts";
-import { drawPlan, type Plan, STEPS } from "./plan.ts";
+import { drawPlan, type Plan, type Step, STEPS } from "./plan.ts";
 import { disturbSites, PRELUDES } from "./preludes.ts";
 import { type Site, Takeover } from "./takeover.ts";
 import { TwoSites } from "./two-sites.ts";
@@ -32,8 +32,6 @@ export const standby: Scenario = {
   steps: ["import", "opened", "marks-stored", "release", "timeline-entered", "timeline-opened"],
   // The ledger reads under a lease, and a lock must stay held.
   excludes: ["clock-drift"],
-  // With one entry or 256 bytes for each round trip, a distant standby would never catch up with the ledger.
-  keeps: ["log.supplyBytesPerTurn", "snapshot.chunkBytes"],
   always: ["site"],
   gapMs: 400,
   events: [
@@ -48,6 +46,8 @@ export const standby: Scenario = {
     "failover during a switchover",
     "failover tried in both sites",
     ...STEPS.map((step) => `crash at "${step}"`),
+    "participant dead for good",
+    "second loss accepted",
     "crash while joining",
     "failback",
   ],
@@ -68,6 +68,7 @@ class StandbyRun {
   #winner: Site;
   #lastLoad: Promise<void> = Promise.resolve();
   #mendArbiter = (): void => undefined;
+  #revive = (): Promise<void> => Promise.resolve();
 
   constructor(run: ScenarioRun) {
     const random = run.random("run");
@@ -156,6 +157,7 @@ class StandbyRun {
       .catch(() => run.fail("Y5", `lock lost: ${held.signal.aborted}; the map has ${followed.size} of ${count} keys`));
     for (const fault of lasting) fault.end();
     heal();
+    await this.#revive();
     await this.#failBack(timeline, count);
   }
 
@@ -247,11 +249,14 @@ class StandbyRun {
     const takeover = takeoverOf(this.#winner);
     const victims = plan.prelude === "uneven" ? takeover.nodes.slice(-1) : this.#random.some(takeover.nodes);
     const isOpen = takeover.opened !== undefined;
-    const crash = plan.crashStep === null || isOpen ? null : takeover.crashAt(plan.crashStep, victims);
+    const strike = (step: Step): Promise<void> =>
+      plan.isFatal ? takeover.killAt(step, this.#random.pick(victims)) : takeover.crashAt(step, victims);
+    const crash = plan.crashStep === null || isOpen ? null : strike(plan.crashStep);
+    this.#revive = () => takeover.revive();
     const disturbed = plan.isDisturbed && disturbSites(run, sites, this.#mix, DISTURBED_MS, false);
     if (plan.isAutomatic && plan.climax !== "rivals") await takeover.expectAutomatic();
-    const result = await takeover.byHand(!plan.layout.hasArbiter || plan.climax !== "death");
-    if (takeover.opened !== undefined || result !== null) await run.world.until(() => takeover.isRecorded);
+    let result = await takeover.byHand(!plan.layout.hasArbiter || plan.climax !== "death");
+    if (takeover.opened !== undefined || result !== null) result = (await takeover.untilFinished()) ?? result;
     takeover.end();
     await crash;
     if (disturbed !== false) await disturbed.then(() => awaitRecovery(sites.cluster));

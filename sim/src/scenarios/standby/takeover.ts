@@ -12,6 +12,8 @@ export type Site = "east" | "west";
 /** The lock of a lost site and `failoverAfterMs` end long before, even if nodes and the arbiter have just restarted. */
 const AUTOMATIC_MS_MAX = 25_000;
 const ATTEMPTS_MAX = 20;
+/** Longer than a crashed node stays down, and than the others need to replace their failover twice. */
+const FINISH_MS_MAX = 40_000;
 
 /** The failover to one site, as its operator sees it. */
 export class Takeover {
@@ -21,6 +23,10 @@ export class Takeover {
   readonly #ghost: StandbyGhost;
   readonly #site: Site;
   #isOver = false;
+  /** The node that has died during the failover, and stays down until `revive`. */
+  #dead: VirtualNode | undefined;
+  /** Whether that has happened to a failover that had begun without a loss. */
+  #hasLostMinority = false;
 
   constructor(run: ScenarioRun, sites: TwoSites, ghost: StandbyGhost, site: Site) {
     this.nodes = sites[site];
@@ -37,8 +43,17 @@ export class Takeover {
       .sort((one, other) => other.number - one.number)[0];
   }
 
-  get isRecorded(): boolean {
-    return this.nodes.some((node) => node.isUp && node.assembled.keyedGroups.catalog?.timeline !== undefined);
+  /** Whether all running nodes of the newest timeline have opened it, with new members in each group, and its record. */
+  get #isFinished(): boolean {
+    const { number = 0 } = this.opened ?? {};
+    const nodes = this.nodes.filter((node) => this.#sites.timelineOf(node) === number);
+    const hasNewMembers = ({ replicas }: VirtualNode): boolean =>
+      replicas.every((replica) => replica.state().membership.members.timeline === number);
+    return (
+      this.#timelines.every((timeline) => timeline.number <= number) &&
+      nodes.every(hasNewMembers) &&
+      nodes.some((node) => node.assembled.keyedGroups.catalog?.timeline?.number === number)
+    );
   }
 
   /** Runs `site failover` once. Returns the message of its error, if it has one. */
@@ -73,41 +88,78 @@ export class Takeover {
   /** Tries first without a loss. Returns null if no failover is needed, or if one has opened without an answer. */
   async byHand(isForced: boolean): Promise<FailoverResult | null> {
     let answer: FailoverResult | string = "";
-    for (let attempt = 0, acceptsLoss = false; this.opened === undefined || this.#isAbandoned; attempt++) {
+    for (let attempt = 0, acceptsLoss = false; this.opened === undefined; attempt++) {
       if (attempt === ATTEMPTS_MAX) throw new Error(`no failover was possible: ${JSON.stringify(answer)}`);
       answer = await this.command({ acceptsLoss, isForced });
       if (typeof answer !== "string" && answer.isOpen) {
         this.#run.hit(answer.losses.length === 0 ? "failover by hand" : "failover with a loss");
         return answer;
       }
-      if (typeof answer !== "string") acceptsLoss = true;
-      else if (isNeedless(answer)) break;
+      if (typeof answer !== "string") {
+        if (this.#hasLostMinority && !acceptsLoss) this.#run.fail("Y17", JSON.stringify(answer.losses));
+        acceptsLoss = true;
+      } else if (isNeedless(answer)) break;
       else await this.#run.world.sleep(700);
     }
     return null;
   }
 
+  /** Checks Y17. Returns the answer of the command if a node has died with entries that a loss had spared. */
+  async untilFinished(): Promise<FailoverResult | null> {
+    const hasFinished = (): Promise<boolean> =>
+      this.#run.world
+        .until(() => this.#isFinished, FINISH_MS_MAX)
+        .then(
+          () => true,
+          () => false,
+        );
+    if (await hasFinished()) return null;
+    const { problems } = await this.#sites.operate((operator) => operator.status(), this.nodes);
+    const isAsked = this.#ghost.mayLose && this.#dead !== undefined && problems.join().includes("--accept-loss");
+    const answer = isAsked ? await this.command({ acceptsLoss: true }) : problems.join();
+    if (typeof answer === "string" || !(await hasFinished())) {
+      this.#run.fail("Y17", `the failover to ${this.#site} does not finish: ${JSON.stringify(answer)}`);
+      return null;
+    }
+    this.#run.hit("second loss accepted");
+    return answer;
+  }
+
   /** Lets some participants lose power when the failover reaches `step`. Resolves once they run again, or after `end`. */
   async crashAt(step: Step, victims: readonly VirtualNode[]): Promise<void> {
-    const { world } = this.#run;
-    const random = this.#run.random("crash");
-    const hasReached = this.#conditionOf(step, world.nowMs + random.below(600));
-    await world.until(() => this.#isOver || hasReached(), 300_000);
-    if (this.#isOver) return;
+    if (!(await this.#reach(step))) return;
     this.#run.hit(`crash at "${step}"`);
     const running = victims.filter(({ isUp }) => isUp);
     for (const node of running) node.losePower();
-    await world.sleep(random.pick([0, 1_500, 1_500, 9_000]));
+    await this.#run.world.sleep(this.#run.random("rest").pick([0, 1_500, 1_500, 9_000]));
     await Promise.all(running.map((node) => this.#sites.restart(node)));
+  }
+
+  async killAt(step: Step, victim: VirtualNode): Promise<void> {
+    if (!(await this.#reach(step))) return;
+    this.#run.hit("participant dead for good");
+    this.#hasLostMinority = !this.#ghost.mayLose && this.#timelines.some(({ number }) => number > 0);
+    this.#dead = victim;
+    victim.losePower();
+    victim.supervisor.keepsDown = true;
+  }
+
+  async revive(): Promise<void> {
+    if (this.#dead === undefined) return;
+    this.#dead.supervisor.keepsDown = false;
+    await this.#sites.restart(this.#dead);
   }
 
   end(): void {
     this.#isOver = true;
   }
 
-  /** Whether a participant has left the open timeline before it had a leader. The command then asks to be repeated. */
-  get #isAbandoned(): boolean {
-    return !this.isRecorded && this.#timelines.some(({ number }) => number > this.opened!.number);
+  /** Returns false if the failover has ended without that step. */
+  async #reach(step: Step): Promise<boolean> {
+    const { world } = this.#run;
+    const hasReached = this.#conditionOf(step, world.nowMs + this.#run.random("crash").below(600));
+    await world.until(() => this.#isOver || hasReached(), 300_000);
+    return !this.#isOver;
   }
 
   get #timelines(): readonly Timeline[] {
