@@ -8,6 +8,7 @@ function bug(id: string, what: string, expects: readonly string[], ...changes: r
 }
 
 const ARBITER = "cluster/src/standby/arbiter.ts";
+const EARLIER = "cluster/src/standby/earlier-failovers.ts";
 const JUDGE = "cluster/src/standby/judge.ts";
 const KEEPER = "cluster/src/standby/mark-keeper.ts";
 const PARTICIPANT = "cluster/src/standby/node-failover.ts";
@@ -16,7 +17,7 @@ const FENCE = "log/src/host/timeline-fence.ts";
 const LOST_ENTRIES = "paxos/src/standby/lost-entries.ts";
 const WAIT = "paxos/src/standby/standby-wait.ts";
 
-/** In the order of the standby rules 1 to 11. The bugs of the automatic failover follow. */
+/** In the order of the standby rules 1 to 11. The bugs of the automatic failover, and of its replacement, follow. */
 export const standbyBugs: readonly Mutant[] = [
   bug(
     "144a",
@@ -178,5 +179,21 @@ export const standbyBugs: readonly Mutant[] = [
     "Only a main group without a leader causes a failover.",
     ["Y13"],
     [WATCH, "!replicas().some((each)", "![main].some((each)"],
+  ),
+  bug(
+    "155c",
+    "Only a failover that has not opened is replaced.",
+    ["Y17"],
+    ["cluster/src/standby/failover-retry.ts", "leaders?.has(group) === false", "leaders?.has(-group) === true"],
+  ),
+  bug(
+    "155d",
+    "A second failover drops the votes that are not known to be chosen.",
+    ["Y1"],
+    [
+      EARLIER,
+      "end: keptEnd,",
+      "end: keptEnd ?? (outcomes.length === 0 ? null : findLogEnd(tails.map((tail) => ({ ...tail, runs: [] })))),",
+    ],
   ),
 ];
