@@ -58,3 +58,22 @@ test("a node regains its vote only with a promise that covers each candidate whi
   assert.equal(damaged.durable.promisedLost, false);
   assert.ok(damaged.durable.promised >= promised);
 });
+
+test("a candidate gives up its ballot if a snapshot hides that it was removed and added again", () => {
+  const lab = labOf(majorityOf(1, 2, 3, 4, 5));
+  const [leader, candidate] = [1, 5].map((id) => lab.node(id)) as [LabNode, LabNode];
+  elect(lab, leader);
+  lab.isolate(candidate.id);
+  for (const members of [majorityOf(1, 2, 3, 4), majorityOf(1, 2, 3, 4, 5)]) {
+    lab.turn(leader, () => assert.equal(leader.engine.changeMembers(members, { force: true }), null));
+    lab.run(100);
+  }
+  for (const node of lab.nodes) lab.checkpoint(node);
+  lab.cuts.clear();
+  lab.turn(candidate, () => candidate.engine.campaignNow());
+  const { promised } = candidate.durable;
+  lab.settle();
+  assert.equal(candidate.membership.slot, leader.membership.slot);
+  assert.ok(candidate.events.some((event) => event.kind === "resigned" && event.ballot === promised));
+  lab.elect();
+});

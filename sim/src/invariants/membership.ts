@@ -252,7 +252,7 @@ export class MembershipChecker extends Checker {
 
   /**
    * Checks that a replica that had deleted its data knows no older members than before (P6). A
-   * replica whose disk may have lost promises is an exception, because it never votes again.
+   * replica whose disk may have lost promises is an exception: it learns the members before it votes again.
    */
   override replicaRecovered(node: GhostNode, { memberships, promisedLost }: DurableState): void {
     const { hasLeft, membership: known } = node.everDurable;
