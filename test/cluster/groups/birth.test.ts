@@ -17,16 +17,17 @@ async function replace(cluster: VirtualCluster, node: VirtualNode): Promise<void
   await cluster.join(node);
 }
 
-test("a node that has lost a block of its log gives later groups their quorum", async (t) => {
+test("nodes that have lost a block of their log give later groups their quorum", async (t) => {
   const { cluster, quorate } = await startRanges(t, NO_MACHINES);
-  const damaged = cluster.node(1);
   for (let key = 0; key < 40; key++) await quorate.kv.put(`key/${key}`, "v".repeat(200));
-  await damaged.stop();
-  for (let at = 8_192; at < 12_288; at += 8) damaged.disk.memory.flipBit("wal/0000000000000001.seg", at, 0);
-  await damaged.start();
-  await quorate.kv.put("repaired", "", LIMIT);
-  await cluster.world.until(() => damaged.replica()!.state().damage.faulty === 0);
-  assert.notDeepEqual(damaged.assembled.host!.status().faults, []);
+  for (const damaged of [cluster.node(1), cluster.node(2)]) {
+    await damaged.stop();
+    for (let at = 8_192; at < 12_288; at += 8) damaged.disk.memory.flipBit("wal/0000000000000001.seg", at, 0);
+    await damaged.start();
+    await quorate.kv.put("repaired", "", LIMIT);
+    await cluster.world.until(() => damaged.replica()!.state().damage.faulty === 0);
+    assert.notDeepEqual(damaged.assembled.host!.status().faults, []);
+  }
   cluster.node(3).kill();
   await quorate.keyspace("orders").put("first", "order", LIMIT);
 });
