@@ -94,7 +94,7 @@ export {
 export { machinesOf } from "./compose/compose.ts";
 export type { ActiveMachines } from "./system/active-machines.ts";
 export { decodeKeyHead, type KeyHead } from "./rooms/keyed/key-head.ts";
-export { encodeTimelineBatch, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
+export { encodeTimelineBatch, readTimelineStart, REVISION_JUMP, TIMELINE_ACTIVATION } from "./compose/timeline.ts";
 export { earlierAbort, KEY_RESERVED, mayPass, readAbort, RESERVED_WORDS } from "./system/transactions/aborts.ts";
 export { CALL_MARK, isOlder } from "./system/transactions/claims.ts";
 export { type MachineAccess, SpanIndex } from "./system/transactions/span-index.ts";

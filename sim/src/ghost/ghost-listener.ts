@@ -2,7 +2,7 @@ import type { PeerMessage, StoredRecord } from "@quorate/log";
 import type { DurableState, DurableRecord, Entry, Output, Sender } from "@quorate/paxos";
 import { IgnoringObserver } from "../facts/observer.ts";
 import type { GhostBallot } from "./ghost-ballot.ts";
-import type { VoteTally } from "./ghost-log.ts";
+import type { GhostLog, VoteTally } from "./ghost-log.ts";
 import type { GhostNode } from "./ghost-node.ts";
 import type { Value } from "./value.ts";
 
@@ -28,6 +28,8 @@ export class GhostListener extends IgnoringObserver {
   fileGone(_node: GhostNode, _path: string): void {}
   /** A replica begins. The ghost has read its disk again. */
   replicaRecovered(_node: GhostNode, _durable: DurableState): void {}
+  /** A replica that began in another timeline continues in this one. `earlier` is the log of that timeline. */
+  replicaArrived(_node: GhostNode, _earlier: GhostLog): void {}
   /** An engine produced an output. `recordProduced` was already called for each record in it. */
   outputProduced(_node: GhostNode, _output: Output, _clockMs: number): void {}
   /**

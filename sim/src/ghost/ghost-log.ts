@@ -1,4 +1,5 @@
 import { decodeMembers, type Member, type Members } from "@quorate/paxos";
+import type { GhostTakeover } from "./ghost-takeover.ts";
 import { type PlainQuorum, plainQuorumOf } from "./plain-quorum.ts";
 import { showValue, type Value } from "./value.ts";
 
@@ -14,6 +15,9 @@ export interface VoteTally {
 /** A chosen membership, and the slot in which it was chosen. It is in force for the slots above. */
 export interface GhostMembership {
   readonly slot: number;
+  /** The members as the log has them. */
+  readonly chosenMembers: Members;
+  /** The members that decide. They differ from `chosenMembers` if those are of an older timeline. */
   readonly members: Members;
   readonly quorum: PlainQuorum;
 }
@@ -41,17 +45,27 @@ export class GhostLog {
   chosenTo = 0;
   /** The initial membership, followed by all memberships that were chosen, in slot order. */
   readonly memberships: GhostMembership[] = [];
+  /** Null in the first timeline. */
+  readonly takeover: GhostTakeover | null;
   readonly #votes: MutableVoteTally[][] = [];
   readonly #chosen: VoteTally[] = [];
   readonly #onChosen: OnChosen;
 
-  constructor(onChosen: OnChosen) {
+  constructor(onChosen: OnChosen, takeover: GhostTakeover | null) {
     this.#onChosen = onChosen;
+    this.takeover = takeover;
+  }
+
+  /** Begins the log of a later timeline with entries that count as chosen before any of its ballots. */
+  inherit(values: readonly Value[], memberships: readonly GhostMembership[]): void {
+    for (const value of values) this.#chosen[value.slot] = { ballot: 0, value, voters: [], isChosen: true };
+    this.chosenTo = values.length;
+    for (const { slot, chosenMembers } of memberships) this.#addMembership(slot, chosenMembers);
   }
 
   /** Sets the initial membership. Further calls have no effect. */
   setInitialMembership(members: Members): void {
-    if (this.memberships.length === 0) this.memberships.push({ slot: 0, members, quorum: plainQuorumOf(members) });
+    if (this.memberships.length === 0) this.#addMembership(this.takeover?.emptyAt ?? 0, members);
   }
 
   /** Returns the value chosen in a slot; null above {@link chosenTo}. */
@@ -167,7 +181,12 @@ export class GhostLog {
     const members = decodeMembers(bytes);
     // If the change cannot be decoded, the check of G1 has already reported this when the leader
     // proposed it.
-    if (members !== null) this.memberships.push({ slot: this.chosenTo, members, quorum: plainQuorumOf(members) });
+    if (members !== null) this.#addMembership(this.chosenTo, members);
+  }
+
+  #addMembership(slot: number, chosenMembers: Members): void {
+    const members = this.takeover?.readMembers(chosenMembers) ?? chosenMembers;
+    this.memberships.push({ slot, chosenMembers, members, quorum: plainQuorumOf(members) });
   }
 }
 

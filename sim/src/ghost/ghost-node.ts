@@ -50,6 +50,10 @@ export class GhostNode {
   promisedBefore = 0;
   /** The engine of the node knows that the log is chosen up to this slot. */
   chosenTo = 0;
+  /** Like `chosenTo`, but with what a new engine has not reported yet; -1 if the node has no replica. */
+  knownChosenTo = -1;
+  /** The number of the last timeline that the node has opened. */
+  timeline = 0;
   appliedTo = 0;
   membership: MembershipEpoch | null = null;
   leader = 0;
@@ -83,7 +87,11 @@ export class GhostNode {
   lastSyncMs = 0;
   /** The highest slot in which this node has voted. The vote may not be durable yet. */
   highestVotedSlot = 0;
+  /** For each slot: the value of `Ghost.eventCount` when recovery last found the vote there to be unreadable. */
+  readonly unreadableAt: Map<number, number> = new Map<number, number>();
   #chosenDurableTo = 0;
+  /** The log to which `#chosenDurableTo` refers. */
+  #log: GhostLog | null = null;
   readonly #votesWritten = new BySlot<WrittenVote[]>();
   #deletedVotes: DeletedVote[] = [];
 
@@ -142,6 +150,9 @@ export class GhostNode {
   /** Returns the slot up to which the disk has every chosen value. */
   chosenDurableTo(log: GhostLog): number {
     const { snapshotTo, votes } = this.disk;
+    // The logs of two timelines may differ above what the node knows to be chosen.
+    if (log !== this.#log) this.#chosenDurableTo = Math.min(this.#chosenDurableTo, this.knownChosenTo);
+    this.#log = log;
     if (this.#chosenDurableTo < snapshotTo) this.#chosenDurableTo = snapshotTo;
     while (this.#chosenDurableTo < log.chosenTo) {
       const slot = this.#chosenDurableTo + 1;
@@ -164,6 +175,7 @@ export class GhostNode {
   changeIdentity(member: Member): void {
     this.member = member;
     this.isRefused = false;
+    this.knownChosenTo = -1;
     this.everDurable = new DiskFacts();
     this.everPromised = 0;
     this.regained = [];
@@ -183,6 +195,7 @@ export class GhostNode {
     this.highestVotedSlot = 0;
     this.openBallot = 0;
     this.leader = 0;
+    this.knownChosenTo = -1;
     const { leftAt } = this.everDurable;
     for (const [, votes] of this.#votesWritten) for (const vote of votes) this.#deletedVotes.push({ ...vote, leftAt });
     this.#votesWritten.clear();

@@ -18,23 +18,28 @@ import type { DiskReader } from "./disk-reader.ts";
 import { GhostBallot } from "./ghost-ballot.ts";
 import { GhostLog } from "./ghost-log.ts";
 import { GhostNode } from "./ghost-node.ts";
+import { type GhostTakeover, noopAt } from "./ghost-takeover.ts";
 import { StepOutcomes } from "./step-outcomes.ts";
 import { type Value, Values } from "./value.ts";
 
+/** What the ghosts of all timelines of a group share. A node takes its disk along into the next timeline. */
+interface CommonFacts {
+  eventCount: number;
+  readonly values: Values;
+  readonly nodes: Map<number, GhostNode>;
+  /** In the order in which their timelines began. */
+  readonly ghosts: Ghost[];
+}
+
 /**
- * The global state of one group, against which the invariants are checked. The ghost sees every
+ * The global state of one group in one timeline, against which the invariants are checked. The ghost sees every
  * disk, message and clock at the same time.
  *
  * To know what is durable, the ghost does not rely on the hosts. It reads each disk: new records as
  * they are synced, and the whole disk when a process starts.
  */
 export class Ghost extends IgnoringObserver {
-  /**
-   * A logical clock. It advances when an engine starts or produces an output, and when a prepare
-   * message arrives.
-   */
-  eventCount = 0;
-  readonly values: Values = new Values();
+  readonly values: Values;
   readonly log: GhostLog;
   /** Outcomes of the requests in the step that a replica is currently taking. */
   readonly outcomes: StepOutcomes = new StepOutcomes();
@@ -43,12 +48,23 @@ export class Ghost extends IgnoringObserver {
   /** The number of the group. */
   readonly group: number;
   readonly #disks: DiskReader;
-  readonly #nodes = new Map<number, GhostNode>();
+  readonly #common: CommonFacts;
+  readonly #nodes: Map<number, GhostNode>;
   #listener: GhostListener | null = null;
 
   /** @param disks - reads the records and snapshots of the group. */
-  constructor(run: ObservedRun, group: number, disks: DiskReader) {
+  constructor(
+    run: ObservedRun,
+    group: number,
+    disks: DiskReader,
+    takeover: GhostTakeover | null = null,
+    common: CommonFacts = { eventCount: 0, values: new Values(), nodes: new Map(), ghosts: [] },
+  ) {
     super();
+    this.#common = common;
+    common.ghosts.push(this);
+    this.values = common.values;
+    this.#nodes = common.nodes;
     this.run = run;
     this.group = group;
     this.#disks = disks;
@@ -56,7 +72,40 @@ export class Ghost extends IgnoringObserver {
       const ballot = this.ballots.get(vote.ballot);
       if (ballot !== undefined) ballot.hasChosen = true;
       this.#listener?.chosen(vote, firstValue);
-    });
+    }, takeover);
+  }
+
+  /**
+   * A logical clock. It advances when an engine starts or produces an output, and when a prepare
+   * message arrives.
+   */
+  get eventCount(): number {
+    return this.#common.eventCount;
+  }
+
+  get timeline(): number {
+    return this.log.takeover?.timeline ?? 0;
+  }
+
+  /** Returns the ghost of a later timeline, whose log begins with this one up to `chosenTo`; -1 if nothing survives. */
+  branch(takeover: GhostTakeover, chosenTo: number): Ghost {
+    const ghost = new Ghost(this.run, this.group, this.#disks, takeover, this.#common);
+    const valueAt = (slot: number): Value =>
+      slot <= chosenTo ? this.log.chosen(slot)! : this.values.valueOf(noopAt(slot, 0));
+    ghost.log.inherit(
+      Array.from({ length: Math.max(chosenTo, takeover.emptyAt) }, (_, index) => valueAt(index + 1)),
+      this.log.memberships.filter(({ slot }) => slot <= chosenTo),
+    );
+    return ghost;
+  }
+
+  /** Handles a node that has opened this timeline. `earlier` is the log of its last one. */
+  admit(id: number, earlier: GhostLog): void {
+    const node = this.node(id);
+    node.timeline = this.timeline;
+    if (node.knownChosenTo < 0) return;
+    this.log.setInitialMembership(node.membership!.members);
+    this.#listener?.replicaArrived(node, earlier);
   }
 
   /**
@@ -81,6 +130,12 @@ export class Ghost extends IgnoringObserver {
     return (
       ghostBallot.hasChosen || (ghostBallot.startSlot > 0 && ghostBallot.startSlot <= Math.min(slot, this.log.chosenTo))
     );
+  }
+
+  /** Finds a ballot of this timeline or of an older one, which nodes follow until they promise a newer ballot. */
+  findBallot(ballot: number): GhostBallot | undefined {
+    const isOlderWithIt = (other: Ghost): boolean => other.timeline < this.timeline && other.ballots.has(ballot);
+    return this.ballots.get(ballot) ?? this.#common.ghosts.findLast(isOlderWithIt)?.ballots.get(ballot);
   }
 
   /** Returns the state of a node, and creates it if necessary. */
@@ -167,7 +222,8 @@ export class Ghost extends IgnoringObserver {
     const { hasLeft: hadLeft } = node.everDurable;
     node.addDurableRecord(record, value, moved);
     if (!moved) this.#removeUnsynced(node, record);
-    if (record.kind === "accepted" && !node.isRefused) this.log.addVote(node.member, record.entry.ballot, value!);
+    if (record.kind === "accepted" && !node.isRefused && this.#isOfTimeline(record.entry.ballot))
+      this.log.addVote(node.member, record.entry.ballot, value!);
     const isLeaving = node.everDurable.hasLeft && !hadLeft;
     if (isLeaving) {
       node.leave();
@@ -175,6 +231,11 @@ export class Ghost extends IgnoringObserver {
     }
     this.#listener?.recordDurable(node, record, value);
     if (isLeaving) this.#listener?.replicaLeft(node, node.everDurable.trimmedTo);
+  }
+
+  /** Votes in the ballots of an older timeline choose nothing in this one, which has other quorums. */
+  #isOfTimeline(ballot: number): boolean {
+    return this.log.takeover === null || this.ballots.has(ballot);
   }
 
   /** Reads everything that a power loss would leave on the disk of a node. */
@@ -245,10 +306,11 @@ export class Ghost extends IgnoringObserver {
   // ── engines ──
 
   override replicaBegan(id: number, self: Member, life: number, durable: DurableState): void {
-    this.eventCount += 1;
+    this.#common.eventCount += 1;
     const node = this.node(id);
     this.log.setInitialMembership(durable.memberships[0]!.members);
     if (node.member.incarnation !== self.incarnation) node.changeIdentity(self);
+    node.knownChosenTo = durable.chosenTo;
     if (node.isDamaged) {
       this.#addRecoveredRecords(node, durable);
       node.startFromDamagedDisk(durable.base);
@@ -286,7 +348,7 @@ export class Ghost extends IgnoringObserver {
   }
 
   override output(id: number, output: Output, clockMs: number): void {
-    this.eventCount += 1;
+    this.#common.eventCount += 1;
     const node = this.node(id);
     node.promisedBefore = node.promised;
     node.membershipBefore = node.membership;
@@ -294,6 +356,7 @@ export class Ghost extends IgnoringObserver {
     for (const record of output.records) this.#addProducedRecord(node, record);
     this.#listener?.outputProduced(node, output, clockMs);
     node.chosenTo = output.chosenTo;
+    node.knownChosenTo = output.chosenTo;
     node.membership = output.membership;
     node.leader = output.leader;
     const isOpened = output.openBallot !== 0 && output.openBallot !== node.openBallot;
@@ -367,7 +430,7 @@ export class Ghost extends IgnoringObserver {
     for (const { sender, message } of parts) {
       if (message.kind === "prepare") {
         const { prepareReceivedAt } = this.node(to);
-        this.eventCount += 1;
+        this.#common.eventCount += 1;
         if (!prepareReceivedAt.has(message.ballot)) prepareReceivedAt.set(message.ballot, this.eventCount);
       } else if (message.kind === "promise" && nodeOf(message.ballot) === to) {
         this.ballots

@@ -77,6 +77,10 @@ export class GhostSessions {
     this.#endedNow.push({ id, command: this.#commandIndex });
   }
 
+  endAll(why: string): void {
+    for (const id of this.#living.keys()) this.end(id, why);
+  }
+
   /** Advances log time and ends the sessions that have expired. */
   advanceTo(logTimeMs: number): void {
     for (const [id, { ttlMs, renewedMs }] of this.#living) {

@@ -1,4 +1,4 @@
-import { type Batch, type BatchCommand, decodeBatch, TIMELINE_ACTIVATION } from "@quorate/machine";
+import { type Batch, type BatchCommand, decodeBatch, readTimelineStart, TIMELINE_ACTIVATION } from "@quorate/machine";
 import { type Entry, type EntryKind, showBallot } from "@quorate/paxos";
 import { valueIdentity } from "./value-identity.ts";
 
@@ -55,6 +55,13 @@ export function commandsOf(bytes: Uint8Array): readonly BatchCommand[] {
 /** Returns the number of the timeline that a batch begins; 0 if it begins none. */
 export function timelineOf(bytes: Uint8Array): number {
   return batchOf(bytes).activations.find(({ machine }) => machine === TIMELINE_ACTIVATION)?.version ?? 0;
+}
+
+/** Whether a batch begins a timeline that may have lost entries. */
+export function beginsLossyTimeline(bytes: Uint8Array): boolean {
+  return batchOf(bytes).activations.some(
+    (each) => each.machine === TIMELINE_ACTIVATION && readTimelineStart(each, 0).isLossy,
+  );
 }
 
 /** Describes a value briefly, for reports. */

@@ -129,7 +129,7 @@ export class AcceptorChecker extends Checker {
    * the disk must have a vote in this ballot, or the value that was chosen.
    */
   #checkVotesAreDurable(node: GhostNode, ballot: number, acceptedTo: number, kind: string): void {
-    const ghostBallot = this.ghost.ballots.get(ballot);
+    const ghostBallot = this.ghost.findBallot(ballot);
     if (ghostBallot === undefined || ghostBallot.startSlot === 0) {
       if (acceptedTo > 0) {
         this.report("A2", `node ${node.id} sends "${kind}" for ballot ${showBallot(ballot)}, in which no node led`);

@@ -1,7 +1,7 @@
 import { DATE_MACHINE } from "@quorate/machine";
 import { type DurableState, type Entry, type Output, showBallot } from "@quorate/paxos";
 import type { GhostNode } from "../ghost/ghost-node.ts";
-import type { VoteTally } from "../ghost/ghost-log.ts";
+import type { GhostLog, VoteTally } from "../ghost/ghost-log.ts";
 import { commandsOf, showValue, type Value } from "../ghost/value.ts";
 import { Checker } from "./checker.ts";
 
@@ -11,7 +11,21 @@ import { Checker } from "./checker.ts";
  */
 export class AgreementChecker extends Checker {
   /** Checksums of the commands of each request, by session and number. A transaction has one for each attempt. */
-  readonly #sentCommandDigests = new Map<string, readonly number[]>();
+  #sentCommandDigests = new Map<string, readonly number[]>();
+
+  override continueFrom(earlier: this): void {
+    this.#sentCommandDigests = earlier.#sentCommandDigests;
+  }
+
+  /** Checks that a new timeline has all entries that a replica knows to be chosen (C1). */
+  override replicaArrived({ id, knownChosenTo }: GhostNode, earlier: GhostLog): void {
+    for (let slot = 1; slot <= knownChosenTo; slot++) {
+      const [known, chosen] = [earlier.chosen(slot)!, this.ghost.log.chosen(slot)];
+      if (known === chosen) continue;
+      const there = `the timeline has ${chosen === null ? "nothing" : showValue(chosen)} there`;
+      return this.report("C1", `node ${id} arrives with ${showValue(known)} chosen in slot ${slot}, but ${there}`);
+    }
+  }
 
   override requestSent(_client: number, session: number, number: number, machine: string, command: Uint8Array): void {
     const id = `${session}:${number}`;
@@ -114,6 +128,8 @@ export class AgreementChecker extends Checker {
         // promise, or the replica has left the group.
         if (node.member.incarnation !== voter.incarnation || node.isRefused) return;
         if (node.disk.promisedLost || node.disk.hasLeft) return;
+        // Nor can one that has gone on to a later timeline.
+        if (node.timeline > this.ghost.timeline) return;
         // This node is down, and its disk may be damaged. The node reports its unreadable slots
         // only when it restarts. This check then runs again, so it ignores the node for now.
         if (node.isDamaged && !node.isAlive) return;

@@ -65,6 +65,13 @@ export class ApplyChecker extends Checker {
   #nextHashSlot = FIRST_HASH_SLOT;
   #hashDistanceMin = FIRST_HASH_SLOT;
 
+  override continueFrom(earlier: this, chosenTo: number): void {
+    for (const [slot, summary] of earlier.#summaries.entries()) if (slot <= chosenTo) this.#summaries[slot] = summary;
+    for (const [slot, image] of earlier.#images) if (slot <= chosenTo) this.#images.set(slot, image);
+    for (const [name, machine] of earlier.#machines) this.#machines.set(name, machine);
+    this.#limits = earlier.#limits;
+  }
+
   override replicaBegan(id: number, _self: Member, _life: number, durable: DurableState, composite: Composite): void {
     this.#limits = composite.limits;
     for (const machine of composite.machines) {
@@ -164,7 +171,7 @@ export class ApplyChecker extends Checker {
     const first = this.#summaries[slot];
     const summary: Summary = { node, revision, logTimeMs, digest, results };
     if (first === undefined) {
-      if (invariant === "D5") this.#summaries[slot] = summary;
+      if (invariant === "D5" || slot === this.ghost.log.takeover?.emptyAt) this.#summaries[slot] = summary;
       else this.report("E1", `node ${node} has a snapshot of the state after slot ${slot}, which no node had applied`);
       return;
     }

@@ -19,4 +19,7 @@ export class Checker extends GhostListener {
     this.report = report;
     this.coverage = coverage;
   }
+
+  /** Takes over from the checker of an earlier timeline, whose log this timeline shares up to `chosenTo`. */
+  continueFrom(_earlier: this, _chosenTo: number): void {}
 }

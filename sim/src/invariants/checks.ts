@@ -39,6 +39,7 @@ export class Checks {
   readonly calm: CalmChecker;
   /** The observers, in the order in which they must be called. */
   readonly observers: readonly Observer[];
+  readonly #checkers: readonly Checker[];
   readonly #keyed: KeyedChecker | null;
   readonly #hasStore: boolean;
   readonly #hasLocks: boolean;
@@ -70,6 +71,12 @@ export class Checks {
     if (this.#keyed !== null) checkers.push(this.#keyed);
     ghost.setListeners(checkers, Checker.prototype);
     this.observers = [ghost, ...checkers];
+    this.#checkers = checkers;
+  }
+
+  /** See `Checker.continueFrom`. */
+  continueFrom(earlier: Checks, chosenTo: number): void {
+    for (const [index, checker] of this.#checkers.entries()) checker.continueFrom(earlier.#checkers[index]!, chosenTo);
   }
 
   /** Called when a client received the revision of its write. */

@@ -76,6 +76,11 @@ export class LeaseChecker extends Checker {
    */
   readonly #sleepsAtFirstLease = new Map<number, number>();
 
+  /** Old leases still bind the voters of a new timeline (standby rule 9). */
+  override continueFrom(earlier: this): void {
+    for (const [disk, grant] of earlier.#grants) this.#grants.set(disk, grant);
+  }
+
   override processStarted(process: number): void {
     this.#leases.delete(process);
   }

@@ -74,9 +74,11 @@ export class MembershipChecker extends Checker {
     const chosen = log.memberships.find(({ slot }) => slot === membership.slot);
     // Slot 0 is not in the log. It has the lease length of a node's own settings, or of the sender of its snapshot.
     const { leaseMs } = (chosen?.slot === 0 ? chosen : membership).members;
-    if (chosen === undefined || !sameMembers(chosen.members, { ...membership.members, leaseMs })) {
+    // A node that joined after a failover reads the members of older timelines as the log has them.
+    const expected = log.takeover?.isParticipant(node.member) === true ? chosen?.members : chosen?.chosenMembers;
+    if (expected === undefined || !sameMembers(expected, { ...membership.members, leaseMs })) {
       const there =
-        chosen === undefined ? "no membership was chosen there" : `chosen there was ${showMembers(chosen.members)}`;
+        expected === undefined ? "no membership was chosen there" : `chosen there was ${showMembers(expected)}`;
       const reportedMembership = `node ${node.id} reports the membership ${showMembers(membership.members)} of slot ${membership.slot}`;
       this.report("G1", `${reportedMembership}, but ${there}`);
     }
@@ -153,7 +155,10 @@ export class MembershipChecker extends Checker {
     this.#changeSlots.add(slot);
     if (value.origin !== ghostBallot.ballot) return;
     const isOpen = node.openBallot === ghostBallot.ballot || node.openBallotBefore === ghostBallot.ballot;
-    if (slot - 1 > log.chosenTo || !isOpen || !this.ghost.hasChosen(ghostBallot.ballot, slot - 1)) {
+    // A leader proposes the first members of a timeline before it opens (standby rule 10).
+    const { members: inForce, chosenMembers } = log.membershipAt(slot);
+    const mayPropose = isOpen || inForce !== chosenMembers;
+    if (slot - 1 > log.chosenTo || !mayPropose || !this.ghost.hasChosen(ghostBallot.ballot, slot - 1)) {
       const why =
         slot - 1 > log.chosenTo
           ? `only the slots up to ${log.chosenTo} are chosen`
@@ -259,7 +264,8 @@ export class MembershipChecker extends Checker {
     if (!hasLeft || known === null || promisedLost) return;
     this.coverage.hit("removed replica returned");
     const { slot, members } = memberships.at(-1)!;
-    if (slot >= known.slot) return;
+    // A failover may have lost the members that it knew.
+    if (slot >= known.slot || (known.members.timeline ?? 0) < (members.timeline ?? 0)) return;
     const what = `the members ${showMembers(members)} of slot ${slot}`;
     this.report("P6", `node ${node.id} returns to its group with ${what}, but knew those of slot ${known.slot}`);
   }

@@ -121,7 +121,7 @@ export class OrderChecker extends Checker {
    */
   #checkPredecessor(slot: number, value: Value): void {
     const below = this.ghost.log.chosen(slot - 1);
-    const proposed = this.ghost.ballots.get(value.origin)?.proposals.get(slot - 1);
+    const proposed = this.ghost.findBallot(value.origin)?.proposals.get(slot - 1);
     if (proposed === undefined || proposed === below) return;
     const chosen = `${below === null ? "nothing" : showValue(below)} is chosen in the slot below, where ballot ${showBallot(value.origin)} had proposed ${showValue(proposed)}`;
     this.report("O1", `${showValue(value)} takes effect in slot ${slot}, but ${chosen}`);
@@ -130,6 +130,10 @@ export class OrderChecker extends Checker {
   override replicaBegan(id: number, _self: Member, _life: number, durable: DurableState, composite: Composite): void {
     this.#states.set(id, stateOf(composite));
     this.#appliedLogTimes.set(id, { slot: durable.base, logTimeMs: composite.logTimeMs });
+  }
+
+  override replicaArrived({ id }: GhostNode): void {
+    this.#states.delete(id);
   }
 
   override snapshotInstalled(id: number, { slot }: SnapshotHead, composite: Composite): void {
@@ -158,9 +162,7 @@ export class OrderChecker extends Checker {
     if (isChanged || before === undefined) this.#states.set(id, stateOf(composite));
     if (tookEffect && entry.kind === "batch") this.#checkLogTimeRate(entry, composite.logTimeMs);
     this.#lastWrittenMs[slot] ??= this.#lastBatch?.writtenMs;
-    const lastApplied = this.#appliedLogTimes.get(id)!;
-    lastApplied.slot = slot;
-    lastApplied.logTimeMs = composite.logTimeMs;
+    this.#appliedLogTimes.set(id, { slot, logTimeMs: composite.logTimeMs });
   }
 
   /**

@@ -202,6 +202,7 @@ export class ProposerChecker extends Checker {
     const { log } = this.ghost;
     const { slot } = value;
     const { quorum } = log.membershipIn(ghostBallot.ballot, slot);
+    const isProposed = (voted: Value | null): boolean => voted !== null && this.#readVote(voted) === value;
     const reportedBallots: number[] = quorum.voters.map(() => -1);
     let highestBallotOfValue = 0;
     let first: Value | null = null;
@@ -209,7 +210,7 @@ export class ProposerChecker extends Checker {
       reportedBallots[index] = ballot;
       first ??= voted;
       if (voted !== null && voted !== first) this.coverage.hit("promises of two values for one slot");
-      if (voted === value) highestBallotOfValue = Math.max(highestBallotOfValue, ballot);
+      if (isProposed(voted)) highestBallotOfValue = Math.max(highestBallotOfValue, ballot);
     };
     quorum.voters.forEach((voter, index) => {
       if (voter.node === node.id) {
@@ -231,7 +232,7 @@ export class ProposerChecker extends Checker {
     // proposed the value in that ballot.
     for (const { nextPageSlot, votes } of ghostBallot.promises.values()) {
       const vote = votes.get(slot);
-      if (nextPageSlot > slot && vote?.value === value && vote.ballot < ghostBallot.ballot) {
+      if (nextPageSlot > slot && vote !== undefined && isProposed(vote.value) && vote.ballot < ghostBallot.ballot) {
         highestBallotOfValue = Math.max(highestBallotOfValue, vote.ballot);
       }
     }
@@ -260,6 +261,12 @@ export class ProposerChecker extends Checker {
       "B3",
       `node ${node.id} proposes ${what} (vote of ${showBallot(entry.ballot)}), but ${why}: ${heardPromises}`,
     );
+  }
+
+  /** Returns the value that a leader must propose for a reported vote. After a loss, it may be a no-op. */
+  #readVote(voted: Value): Value {
+    const replacement = this.ghost.log.takeover?.replacementOf(voted) ?? null;
+    return replacement === null ? voted : this.ghost.values.valueOf(replacement);
   }
 
   /**

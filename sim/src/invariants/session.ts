@@ -1,5 +1,5 @@
 import { crc32c, type RequestId } from "@quorate/base";
-import { commandsOf } from "../ghost/value.ts";
+import { beginsLossyTimeline, commandsOf, timelineOf } from "../ghost/value.ts";
 import {
   type BatchCommand,
   type Composite,
@@ -19,6 +19,15 @@ interface Effect {
   readonly replyChecksum: number;
   /** The ballot in which the batch with this request was first proposed. */
   origin: number;
+}
+
+/** A slot, as the first node has applied it. */
+interface Step {
+  readonly node: number;
+  readonly entry: Entry;
+  readonly tookEffect: boolean;
+  readonly logTimeMs: number;
+  readonly settledRequests: readonly SettledRequest[];
 }
 
 /**
@@ -44,24 +53,38 @@ export class SessionChecker extends Checker {
   readonly #calls = new Map<number, number>();
   /** The highest revision in any reply to a command so far. */
   #highestAnswered = 0;
-  #appliedTo = 0;
+  readonly #steps: Step[] = [];
+  /** The last timeline that a batch has begun. */
+  #timeline = 0;
+
+  override continueFrom(earlier: this, chosenTo: number): void {
+    for (const step of earlier.#steps) if (step.entry.slot <= chosenTo) this.#take(step);
+  }
 
   /**
    * Checks the effect of each request. When the first node applies a slot, this method also updates
    * the sessions, and checks that the sessions of the commands were alive.
    */
-  override applied(node: number, entry: Entry, tookEffect: boolean, composite: Composite): void {
-    const settledRequests = this.ghost.outcomes.all;
+  override applied(node: number, entry: Entry, tookEffect: boolean, { logTimeMs }: Composite): void {
+    this.#take({ node, entry, tookEffect, logTimeMs, settledRequests: this.ghost.outcomes.all });
+  }
+
+  #take(step: Step): void {
+    const { node, entry, tookEffect, logTimeMs, settledRequests } = step;
     for (const settled of settledRequests) this.#recordEffect(node, settled);
-    if (entry.slot <= this.#appliedTo) return;
-    this.#appliedTo = entry.slot;
+    if (entry.slot <= (this.#steps.at(-1)?.entry.slot ?? 0)) return;
+    this.#steps.push(step);
     if (!tookEffect || entry.kind !== "batch") return;
     this.sessions.beginBatch();
-    this.sessions.advanceTo(composite.logTimeMs);
+    this.sessions.advanceTo(logTimeMs);
+    if (timelineOf(entry.bytes) > this.#timeline) {
+      this.#timeline = timelineOf(entry.bytes);
+      if (beginsLossyTimeline(entry.bytes)) this.sessions.endAll("a failover has lost entries");
+    }
     const commands = commandsOf(entry.bytes);
     for (const [index, command] of commands.entries()) {
       this.sessions.setCommandIndex(index);
-      this.#checkSettlement(node, entry, command, settledRequests[index]!, composite.logTimeMs);
+      this.#checkSettlement(node, entry, command, settledRequests[index]!, logTimeMs);
     }
   }
 

@@ -56,6 +56,10 @@ export class SnapshotChecker extends Checker {
     this.#nextSlots.delete(id);
   }
 
+  override replicaArrived({ id }: GhostNode): void {
+    this.replicaBegan(id);
+  }
+
   override snapshotInstalled(id: number, head: SnapshotHead, composite: Composite): void {
     const node = this.ghost.node(id);
     this.#installed.set(id, { slot: head.slot, promised: node.promised, openBallot: node.openBallot });

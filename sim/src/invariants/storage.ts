@@ -18,11 +18,6 @@ export class StorageChecker extends Checker {
    */
   readonly #syncFailedMs = new Map<number, number>();
   /**
-   * For each node and slot: when recovery last found the vote there to be unreadable. The time is a
-   * value of `Ghost.eventCount`.
-   */
-  readonly #unreadable = new Map<number, Map<number, number>>();
-  /**
    * Nodes on whose disk only a part of the last log write is left (a torn write). A node is removed
    * when it restarts.
    */
@@ -31,10 +26,7 @@ export class StorageChecker extends Checker {
   override replicaRecovered(node: GhostNode, durable: DurableState): void {
     const isTorn = this.#nodesWithTornLog.delete(node.id);
     if (!node.isRefused) this.#checkRecoveredState(node, durable, isTorn);
-    if (durable.faulty.length === 0) return;
-    const unreadable = this.#unreadable.get(node.id) ?? new Map<number, number>();
-    this.#unreadable.set(node.id, unreadable);
-    for (const slot of durable.faulty) unreadable.set(slot, this.ghost.eventCount);
+    for (const slot of durable.faulty) node.unreadableAt.set(slot, this.ghost.eventCount);
   }
 
   #checkRecoveredState(node: GhostNode, durable: DurableState, isTorn: boolean): void {
@@ -79,7 +71,7 @@ export class StorageChecker extends Checker {
    * sent the value with a lower ballot, or an older vote for the value may still be readable.
    */
   #isLearnedAnew(node: GhostNode, { slot, ballot }: Entry): boolean {
-    const foundAt = this.#unreadable.get(node.id)?.get(slot);
+    const foundAt = node.unreadableAt.get(slot);
     return (
       foundAt !== undefined && node.votesWritten(slot).some((each) => each.ballot <= ballot && each.writtenAt > foundAt)
     );

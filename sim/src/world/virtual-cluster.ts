@@ -13,6 +13,7 @@ import { checkFinalName } from "../invariants/final-names.ts";
 import { DataLossGuard } from "./data-loss-guard.ts";
 import type { SimulatedNetwork } from "./network.ts";
 import { ELECTION_TIMEOUT_MS, type NodeOptions, type NodeOptionsSource, withLowLimits } from "./node-options.ts";
+import { NodeTimelines } from "./node-timelines.ts";
 import { createObjectLinks } from "./object-links.ts";
 import type { RollingHash } from "./rolling-hash.ts";
 import type { RunningTime } from "./running-time.ts";
@@ -69,6 +70,7 @@ export class VirtualCluster {
   readonly electionTimeoutMs: number;
   /** All machines, also those that are down. */
   readonly nodes: VirtualNode[] = [];
+  readonly timelines: NodeTimelines = new NodeTimelines(this.nodes);
   /** The machines that form the cluster. */
   readonly initialNodes: readonly VirtualNode[];
   /** The groups that any node has opened, in ascending order of their numbers. The first one is group 1. */
@@ -254,7 +256,7 @@ export class VirtualCluster {
   /** Others keep `observer`, so it stays the same object. */
   #connectObservers(): void {
     const groups = this.groups.map(
-      ({ id, observer, members }) => [id, this.#hasFailedOver ? members : observer] as const,
+      ({ id, observer, observerOfTimelines }) => [id, this.#hasFailedOver ? observerOfTimelines : observer] as const,
     );
     const ofGroups = groups.length === 0 ? [] : [combineGroupObservers(new Map(groups))];
     Object.assign(this.observer, combineObservers([...ofGroups, ...this.#observers]));

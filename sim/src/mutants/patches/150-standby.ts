@@ -125,13 +125,13 @@ export const standbyBugs: readonly Mutant[] = [
   bug(
     "152a",
     "A majority of the participants elects the first leader.",
-    ["Y2"],
+    ["G1", "Y2"],
     ["paxos/src/standby/takeover.ts", "prepare: voters.length,", "prepare: (voters.length >> 1) + 1,"],
   ),
   bug(
     "152b",
     "Entries above a lost one take effect.",
-    ["Y2"],
+    ["B3", "Y2"],
     [LOST_ENTRIES, "entry.slot <= end.slot", "entry.slot > 0"],
   ),
   bug(
@@ -139,6 +139,36 @@ export const standbyBugs: readonly Mutant[] = [
     "A vote that was never chosen hides a lost entry.",
     ["Y2"],
     [LOST_ENTRIES, "ballotAt(slot + 1) <= below", "below > 0"],
+  ),
+  bug(
+    "152d",
+    "After a failover, an `accepted` message reports votes that are not on disk yet.",
+    ["A2"],
+    [
+      "paxos/src/acceptor/follower.ts",
+      "const { durable } = core.durability;\n    const { promised, voteBallot, abstains }",
+      "const durable = core.learner.membership.members.timeline ? core.createMark(0) : core.durability.durable;\n    const { promised, voteBallot, abstains }",
+    ],
+  ),
+  bug(
+    "152e",
+    "The first leader of a timeline chooses entries with its own vote alone.",
+    ["B4", "C2"],
+    [
+      "paxos/src/leader/leadership.ts",
+      "      if (\n        !core.learner.quorum.isAcceptQuorum(",
+      "      if (\n        (core.learner.pendingTakeover === null || accepts.watermarkOf(core.config.self, core.config.incarnation) < slot) &&\n        !core.learner.quorum.isAcceptQuorum(",
+    ],
+  ),
+  bug(
+    "152f",
+    "After a failover, a restart forgets the undecided votes.",
+    ["M2", "E4"],
+    [
+      "log/src/host/groups.ts",
+      "engine = createEngine(config, durable);",
+      "const { accepted, chosenTo } = durable;\n      const { number, isOpen } = this.#context.timeline();\n      if (number > 0 && isOpen) durable = { ...durable, accepted: accepted.filter(({ slot }) => slot <= chosenTo) };\n      engine = createEngine(config, durable);",
+    ],
   ),
   bug(
     "153a",
