@@ -26,6 +26,7 @@ export type {
   RepairPlan,
   RepairReport,
 } from "./range-state.ts";
+export { NOT_STARTED, restoredCatalog } from "./restored-catalog.ts";
 export { explainMissingSites, isSiteName, nodesBySite, REPLICA_COUNTS, SITE_NAME_RULE } from "./sites.ts";
 export {
   addressesOfArbiter,

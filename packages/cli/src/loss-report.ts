@@ -1,4 +1,5 @@
 import type { LossReport } from "@quorate/cluster";
+import type { MissingGroup } from "@quorate/log";
 import type { GroupWrites, MachineSpan } from "@quorate/machine";
 import { isOneKey, KEYSPACE_MACHINE, roomOfRoutingKey, showBound } from "@quorate/ranges";
 
@@ -31,6 +32,15 @@ export function describeReport(report: LossReport | null): readonly string[] {
     ...(halves.length > 0 || uncertain.length === 0 ? [`${count} applied in part`] : []),
     ...(uncertain.length > 0 ? [`transactions with ${names} may be applied in part, and not listed here`] : []),
   ];
+}
+
+/** Returns the lines that say what a partial backup lacks. */
+export function describeMissing(missing: readonly MissingGroup[]): readonly string[] {
+  return missing.flatMap(({ group, reason, ranges }) => [
+    `PARTIAL: group ${group} is MISSING in the file. ${reason}`,
+    ...ranges.map((span) => `PARTIAL: group ${group} owned ${showSpan({ machine: span.machine, span })}`),
+    ...(ranges.length === 0 ? [`PARTIAL: no range of group ${group} is known`] : []),
+  ]);
 }
 
 function showWrites(state: string, writes: readonly GroupWrites[]): readonly string[] {

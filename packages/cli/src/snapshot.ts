@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { QuorateError } from "@quorate/base";
 import { shellWord } from "@quorate/io";
@@ -17,6 +17,7 @@ import {
   toSavedCluster,
 } from "@quorate/server";
 import { actorsOption, allowDeployOption, loadMachines, machineOption } from "./load-machines.ts";
+import { describeMissing } from "./loss-report.ts";
 import { type CommonOptions, parsePath, splitList, timeoutOf, withCluster } from "./options.ts";
 import { print, printJson, printMessage } from "./output.ts";
 import { type SkippedSteps, skipStepOption } from "./skip-steps.ts";
@@ -27,6 +28,7 @@ interface SaveOptions extends CommonOptions {
   readonly actors: boolean;
   readonly allowDeploy: boolean;
   readonly skipStep?: SkippedSteps;
+  readonly allowPartial: boolean;
 }
 
 interface RestoreOptions {
@@ -34,6 +36,7 @@ interface RestoreOptions {
   readonly nodes: readonly number[];
   readonly cluster?: string;
   readonly unsafeReplace: boolean;
+  readonly allowPartial: boolean;
   readonly json: boolean;
 }
 
@@ -51,6 +54,11 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
         "save from the data folder of a stopped node instead, if a majority of the disks of a group is lost; repeat this option for each folder that is left",
         (folder: string, earlierFolders?: readonly string[]) => [...(earlierFolders ?? []), parsePath(folder)],
       )
+      .addOption(
+        new Option("--allow-partial", "leave out the keyed groups that do not answer within --timeout, and name them")
+          .default(false)
+          .conflicts("data"),
+      )
       .addOption(machineOption().env("QUORATE_MACHINE"))
       .addOption(actorsOption())
       .addOption(allowDeployOption("with --data: run the deployed code that the folders have"))
@@ -59,13 +67,16 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
 
   group
     .command("verify")
-    .description("check a saved snapshot: exit code 0 if it is intact, 1 if it is damaged")
+    .description("check a saved snapshot: exit code 0 if it is intact, 1 if it is damaged or partial")
     .argument("<file>")
+    .option("--allow-partial", "exit with 0 even if the file lacks groups", false)
     .option("--json", "print JSON", false)
-    .action(async (file: string, options: { readonly json: boolean }) => {
+    .action(async (file: string, options: { readonly json: boolean; readonly allowPartial: boolean }) => {
       const savedSnapshot = toSavedCluster(await readSavedFile(file));
       if (options.json) printJson({ ...snapshotToJson(file, savedSnapshot), sound: true });
       else print(`no damage: ${describeSnapshot(savedSnapshot)}`);
+      for (const line of describeMissing(savedSnapshot.missing)) printMessage(line);
+      if (savedSnapshot.missing.length > 0 && !options.allowPartial) process.exitCode = 1;
     });
 
   group
@@ -80,19 +91,21 @@ export function addSnapshot(program: Command, withCommon: (command: Command) => 
       "replace the old cluster under the same name; everything that it has written after the snapshot is LOST",
       false,
     )
+    .option("--allow-partial", "accept a file that lacks groups; their data is LOST", false)
     .option("--json", "print JSON", false)
     .action((file: string, options: RestoreOptions) => restore(file, options));
 }
 
 async function save(file: string, options: SaveOptions): Promise<void> {
-  const { data, endpoints, machine, json, skipStep = [] } = options;
+  const { data, endpoints, machine, json, allowPartial, skipStep = [] } = options;
   if (data === undefined) {
     if (skipStep.length > 0) throw new QuorateError("BAD_OPTION", "not-applied", "--skip-step needs --data");
     const saved = await withCluster(options, (quorate) =>
-      saveSnapshot(quorate, { endpoints, file, ...timeoutOf(options) }),
+      saveSnapshot(quorate, { endpoints, file, allowPartial, ...timeoutOf(options) }),
     );
     if (json) printJson(snapshotToJson(file, saved));
     else print(`saved ${describeSnapshot(saved)}`);
+    for (const line of describeMissing(saved.missing)) printMessage(line);
     return;
   }
   const saved = await saveFolders({
@@ -112,15 +125,21 @@ async function save(file: string, options: SaveOptions): Promise<void> {
 }
 
 async function restore(file: string, options: RestoreOptions): Promise<void> {
-  const { data, nodes, cluster, unsafeReplace, json } = options;
+  const { data, nodes, cluster, unsafeReplace, allowPartial, json } = options;
   const restored = await restoreSnapshot({
     file,
     data,
     nodes,
     replace: unsafeReplace,
+    allowPartial,
     ...(cluster === undefined ? {} : { cluster }),
   });
   if (restored.cluster === restored.note.cluster) for (const line of replacementWarnings(restored)) printMessage(line);
+  for (const line of describeMissing(restored.missing)) printMessage(line);
+  if (restored.missing.length > 0)
+    printMessage(
+      "PARTIAL: these ranges begin empty, and transactions with them may be applied in part. Once the nodes run, see: quorate range report",
+    );
   if (json) {
     const { cluster: name, revision, nodes: made } = restored;
     printJson({
@@ -192,18 +211,27 @@ function folderWarnings({ incompleteGroups, missingGroups, failedSteps }: SavedF
   return warnings;
 }
 
-function describeSnapshot({ note, head, keyedGroups }: SavedCluster): string {
+function describeSnapshot({ note, head, keyedGroups, missing }: SavedCluster): string {
   const voters = head.membership.members.voters.map(({ node }) => node).join(" ");
   const bytes = [note, ...keyedGroups.map((group) => group.note)].reduce((sum, each) => sum + each.bytes, 0);
   const groups = keyedGroups.length === 0 ? "" : `${keyedGroups.length} groups of keyed state machines, `;
+  const lacks = missing.length === 0 ? "" : `, PARTIAL: without group ${missing.map(({ group }) => group).join(", ")}`;
   return (
     `cluster ${note.cluster}, group ${head.group}, slot ${head.slot}, revision ${head.revision}, digest ${hex(head.digest)}, ` +
-    `voters ${voters}, ${groups}${bytes} bytes, from node ${note.node} at ${note.savedAt}`
+    `voters ${voters}, ${groups}${bytes} bytes, from node ${note.node} at ${note.savedAt}${lacks}`
   );
 }
 
-function snapshotToJson(file: string, { keyedGroups, ...main }: SavedCluster): Readonly<Record<string, unknown>> {
-  return { file, ...groupToJson(main), keyedGroups: keyedGroups.map(groupToJson) };
+function snapshotToJson(
+  file: string,
+  { keyedGroups, missing, ...main }: SavedCluster,
+): Readonly<Record<string, unknown>> {
+  return {
+    file,
+    ...groupToJson(main),
+    keyedGroups: keyedGroups.map(groupToJson),
+    ...(missing.length === 0 ? {} : { missing }),
+  };
 }
 
 function groupToJson({ note, head }: SavedSnapshot): Readonly<Record<string, unknown>> {

@@ -19,7 +19,7 @@ export { changeSiteSettings } from "./admin/site-settings.ts";
 export type { NodeTransactions } from "./transactions/node-transactions.ts";
 export { FREEZE_TOPIC, freezeCodec } from "./transactions/backup-images.ts";
 export { type BackupSources, findSources } from "./transactions/backup-sources.ts";
-export { freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
+export { blameGroup, freezeGroups, type FrozenGroup } from "./transactions/freeze-groups.ts";
 export { callEffects, callGroup, queryGroup } from "./runtime/group-calls.ts";
 export { type LossReport, readLossReport, untilRepaired } from "./ranges/repair-report.ts";
 export type { RangeCounts } from "./ranges/node-ranges.ts";

@@ -24,7 +24,7 @@ export type { PendingUpgrade } from "./replica/upgrades.ts";
 export type { ReplicaObserver } from "./replica/replica-observer.ts";
 export type { SnapshotProgress } from "./snapshot/receive.ts";
 export { SNAPSHOT_DEFAULTS, type SnapshotLimits } from "./snapshot/limits.ts";
-export { type SavedNote, type SavedSnapshot } from "./snapshot/saved-snapshot.ts";
+export { type MissingGroup, type SavedNote, type SavedSnapshot } from "./snapshot/saved-snapshot.ts";
 export { memoryNetwork } from "./transport/memory-transport.ts";
 export type { FramePart, FrameSchedule, MemoryNetwork } from "./transport/memory-transport.ts";
 export type {

@@ -11,7 +11,8 @@ export {
 export { KEY_LENGTH_MAX, KEY_LIST_MAX } from "./rooms/keyed/definition.ts";
 export { LogTimeStamper, nextLogTimeMs } from "./contract/log-time.ts";
 export { type OwnedPositions, RANGES_MACHINE, rangesMachine, type RangesShape } from "./system/ranges-machine.ts";
-export { machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
+export { changeReducerState } from "./compose/change-state.ts";
+export { lostImage, machinesInImage, raiseRevision } from "./compose/raise-revision.ts";
 export { LocalLease, localLeaseMs, DRIFT_DEFAULT } from "./session/local-lease.ts";
 export { SESSION_MACHINE } from "./session/command.ts";
 export { type ListedSession, SESSION_LIST_MAX, sessionListQuery } from "./session/query.ts";

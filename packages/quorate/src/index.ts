@@ -1,4 +1,4 @@
-export type { LogLimits, Replica, SavedSnapshot, SnapshotLimits, WalLimits } from "@quorate/log";
+export type { LogLimits, MissingGroup, Replica, SavedSnapshot, SnapshotLimits, WalLimits } from "@quorate/log";
 export type { PerClientLimits } from "@quorate/net";
 export * from "@quorate/sdk/client-exports";
 export {

@@ -61,6 +61,7 @@ const saveSnapshotRules: Rules<SaveSnapshotOptions> = {
   endpoints: listOf(endpointRule, 1),
   file: text(1),
   timeoutMs: optional(argument.duration),
+  allowPartial: optional(flag),
 };
 export const SAVE_SNAPSHOT_ARGUMENTS: Signature = { quorate: fields({}), options: knownFields(saveSnapshotRules) };
 
@@ -80,5 +81,6 @@ const restoreSnapshotRules: Rules<RestoreSnapshotOptions> = {
   nodes: listOf(nodeIdRule, 1),
   cluster: optional(clusterNameRule),
   replace: optional(flag),
+  allowPartial: optional(flag),
 };
 export const RESTORE_SNAPSHOT_ARGUMENTS: Signature = { options: knownFields(restoreSnapshotRules) };

@@ -4,10 +4,12 @@ export { hashOf, type StoredToken } from "./security/tokens.ts";
 export { downloadCluster } from "./snapshot/download.ts";
 export { restoreFolders } from "./snapshot/restore-folders.ts";
 export { planSalvage } from "./snapshot/salvage-cluster.ts";
+export { toSavedCluster } from "./snapshot/saved-cluster.ts";
 export {
   type OnSnapshot,
   promiseOf,
   readSnapshots,
+  type SavedGroup,
   type WriteSnapshot,
   writeSnapshots,
 } from "./snapshot/saved-snapshots.ts";

@@ -2,7 +2,7 @@ import { QuorateError } from "@quorate/base";
 import { KV_NAME, kvMachine } from "@quorate/kv";
 import { MemoryDisk } from "@quorate/log";
 import type { Composite } from "@quorate/machine";
-import { restoreFolders } from "@quorate/server/portable";
+import { restoreFolders, toSavedCluster } from "@quorate/server/portable";
 import { keyedFraction, Purpose } from "../facts/keyed-random.ts";
 import { MAIN_GROUP } from "../model/machines-under-test.ts";
 import { RESTORED_CLUSTER, RESTORED_MEMBER, startRestoredNode } from "../model/restored-node.ts";
@@ -63,7 +63,8 @@ export async function saveAndRestore(
   }
   world.coverage.hit(world.areFaultsActive ? "backup saved during faults" : "backup saved after healing");
   const read = await openBackup(bytes, client.process.clock);
-  const revisions = new Map((await read()).map(({ head }) => [head.group, head.revision]));
+  const main = toSavedCluster(await read());
+  const revisions = new Map([main, ...main.keyedGroups].map(({ head }) => [head.group, head.revision]));
   for (const [index, revision] of acknowledged.entries()) {
     const saved = revisions.get(MAIN_GROUP + index) ?? 0;
     const lacks = `has group ${MAIN_GROUP + index} at revision ${saved}, but ${revision} was acknowledged before it began`;

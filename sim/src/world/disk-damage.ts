@@ -33,6 +33,8 @@ interface BadWrite {
 
 /** Silently corrupts one disk: damages bytes whose sync had succeeded. */
 export class DiskDamage {
+  /** The files in which bits were flipped, with their lengths. A download may outlast a file, so none is removed. */
+  readonly flippedFiles: { readonly path: string; readonly bytes: number }[] = [];
   readonly #disk: () => MemoryDisk;
   readonly #runAfterStep: (run: () => void) => void;
   /** How far each log file was written, in bytes. */
@@ -181,15 +183,19 @@ export class DiskDamage {
    * that may be damaged.
    */
   flipSyncedBits(randomBits: number): boolean {
-    const disk = this.#disk();
     const place = this.#pickSyncedPosition(randomBits);
     if (place === null) return false;
     const { path, position, end } = place;
     const flipsManyBits = (randomBits >>> 3) % 4 === 0;
     const to = Math.min(end, flipsManyBits ? position + SECTOR_BYTES / 2 : position + 1);
     if (this.#overlapsRevealingWrite({ path, position, end: to })) return false;
-    for (let at = position; at < to; at += 7) disk.flipBit(path, at, (randomBits >>> 9) % 8);
+    for (let at = position; at < to; at += 7) this.flipBit(path, at, (randomBits >>> 9) % 8);
     return true;
+  }
+
+  flipBit(path: string, position: number, bit: number): void {
+    this.#disk().flipBit(path, position, bit);
+    this.flippedFiles.push({ path, bytes: this.#disk().bytes(path).length });
   }
 
   #pickSyncedFile(randomBits: number): string | null {

@@ -24,8 +24,6 @@ export class Supervisor {
   keepsDown = false;
   /** Called when the node has started with an empty disk. Somebody must then make it a member again. */
   onRejoined: () => void = () => undefined;
-  /** Whether a fault has ever damaged synced data of this machine. */
-  hasHadDamage = false;
   readonly #node: NodeView;
   /** What faults have done to the disk. */
   readonly #condition = new DiskCondition();
@@ -110,7 +108,7 @@ export class Supervisor {
   /** Flips a bit in a snapshot. The running process must find and repair that. */
   rotRows(path: string, randomBits: number): void {
     const { disk, startCount } = this.#node;
-    disk.memory.flipBit(path, (randomBits >>> 3) % disk.memory.bytes(path).length, randomBits % 8);
+    disk.damage.flipBit(path, (randomBits >>> 3) % disk.memory.bytes(path).length, randomBits % 8);
     this.#recordDamage(this.#condition.hasUnfoundDamage(startCount) ? startCount + 1 : startCount);
   }
 
@@ -237,7 +235,6 @@ export class Supervisor {
   }
 
   #recordDamage(foundBy: number = this.#node.startCount + 1): void {
-    this.hasHadDamage = true;
     this.#condition.damaged(foundBy);
     this.#node.cluster.observer.diskDamaged(this.#node.id);
     this.watch();

@@ -50,9 +50,25 @@ test("a file must have all its snapshots in order, and its end", () => {
   assert.match(read(snapshotOf().subarray(0, -1)), /^LOG_CORRUPT.*cut short/);
 });
 
+test("only the note of a missing group has version 3, and it may list any number of ranges", () => {
+  const ranges = Array.from({ length: 5_000 }, (_, index) => ({
+    machine: "rooms",
+    from: `${index}`,
+    end: `${index}0`,
+  }));
+  const noteOf = (missing: object): Buffer =>
+    Buffer.from(encodeSavedNote({ ...NOTE, bytes: 0, part: 2, parts: 2, missing: missing as never }));
+  const [first, missing] = [snapshotOf({ parts: 2 }), { group: 2, reason: "silent", ranges }];
+  assert.match(first.toString(), /quorate snapshot 2\n/);
+  assert.match(noteOf(missing).toString(), /^quorate snapshot 3\n/);
+  assert.equal(read(first, noteOf(missing)), `0,${first.length}`);
+  for (const wrong of [{ group: 3 }, { reason: null }, { ranges: [null] }])
+    assert.match(read(first, noteOf({ ...missing, ...wrong })), /^LOG_CORRUPT/, JSON.stringify(wrong));
+});
+
 test("a note that is damaged, or of a newer format, is refused", () => {
   assert.match(read(Buffer.from(snapshotOf().toString().replace("shop", "shoe"))), /^LOG_CORRUPT.*its note is damaged/);
-  const body = "quorate snapshot 3\n{}\n";
+  const body = "quorate snapshot 4\n{}\n";
   const lastLine = [body.length, crc32c(Buffer.from(body))].map((value) => value.toString(16).padStart(8, "0"));
   assert.match(read(Buffer.from(`${body}${lastLine.join(" ")}\n`)), /^LOG_NEWER/);
 });

@@ -30,6 +30,7 @@ const LIMIT = { timeoutMs: 60_000 };
 const TYPESCRIPT = { NODE_OPTIONS: process.execArgv.join(" ") };
 
 const folder = mkdtempSync(join(tmpdir(), "quorate-lost-disks-"));
+const PARTIAL = join(folder, "partial");
 after(() => rmSync(folder, { recursive: true, force: true }));
 
 async function startNodes(data: string, ids: readonly number[] = NODES): Promise<readonly QuorateNode[]> {
@@ -88,12 +89,51 @@ test("a backup fails while a group has no majority, and the error names these gr
     await assert.rejects(saveSnapshot(client, { endpoints, file: join(folder, "backup") }), (error) => {
       assert.ok(error instanceof QuorateError && error.code === "NO_REPLICA");
       assert.match(error.message, new RegExp(`^Groups? ${withoutMajority.join(", ")}: most replicas do not run`, "u"));
-      assert.match(error.message, /nodes 4, 5.*quorate snapshot save --data FOLDER/u);
+      assert.match(error.message, /nodes 4, 5.*--allow-partial.*quorate snapshot save --data FOLDER/u);
       return true;
     });
+    const saved = await quorate([
+      "snapshot",
+      "save",
+      PARTIAL,
+      "--allow-partial",
+      "--json",
+      "--endpoints",
+      endpoints.join(),
+    ]);
+    assert.equal(saved.code, 0, saved.stderr);
+    assert.deepEqual(
+      JSON.parse(saved.stdout).missing.map(({ group }) => group),
+      withoutMajority,
+    );
+    assert.match(saved.stderr, new RegExp(`PARTIAL: group ${withoutMajority[0]} owned rooms from `, "u"));
   } finally {
     await client.close();
     await Promise.all(nodes.map((node) => node.close()));
+  }
+});
+
+test("a partial backup passes verify and restore only with the flag, and the new cluster has the rooms of all other groups", async () => {
+  const data = join(folder, "partly");
+  for (const [command, refusal] of [
+    [["verify", PARTIAL], 1],
+    [["restore", PARTIAL, "--data", data, "--nodes", "1", "--unsafe-replace"], 2],
+  ] as const) {
+    assert.equal((await quorate(["snapshot", ...command])).code, refusal);
+    const { code, stderr } = await quorate(["snapshot", ...command, "--allow-partial"]);
+    assert.equal(code, 0, stderr);
+    for (const group of withoutMajority) assert.match(stderr, new RegExp(`group ${group} is MISSING`, "u"));
+  }
+  const [node] = await startNodes(data, [1]);
+  const client = connect([node!.endpoint]);
+  try {
+    assert.deepEqual(
+      await speak(client),
+      GROUPS.map((group) => (withoutMajority.includes(group) ? 1 : 2)),
+    );
+  } finally {
+    await client.close();
+    await node!.close();
   }
 });
 

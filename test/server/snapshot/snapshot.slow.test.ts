@@ -112,12 +112,12 @@ describe("a snapshot of a running cluster", () => {
       assert.ok(Number(detail["offset"]) <= bytes.length);
     }
     const newer = bytes.toString("latin1").replace(/quorate snapshot 1\n(.*\n).*\n$/, (_, fields: string) => {
-      const body = `quorate snapshot 3\n${fields}`;
+      const body = `quorate snapshot 4\n${fields}`;
       return `${body}${hex(body.length)} ${hex(crc32c(Buffer.from(body)))}\n`;
     });
     const { code, message } = await refusal(Buffer.from(newer, "latin1"));
     assert.equal(code, "LOG_NEWER");
-    assert.match(message, /version 3, and this program supports up to 2/);
+    assert.match(message, /version 4, and this program supports up to 3/);
     const told = await quorate(["snapshot", "verify", damaged]);
     assert.deepEqual([told.code, /start the newer program \(LOG_NEWER\)/.test(told.stderr)], [1, true], told.stderr);
   });

@@ -38,7 +38,8 @@ export interface FreezeOptions {
  * Freezes the states of all groups so that they have each transaction fully or not at all (rule 43). The main group
  * comes first, also in the result.
  *
- * @throws QuorateError `TOO_STALE` if a pause has expired; the error of a group that does not answer.
+ * @throws QuorateError `TOO_STALE` if a pause has expired; the error of a group that does not answer, with
+ * `group` in its details.
  */
 export async function freezeGroups(
   quorate: Quorate,
@@ -89,8 +90,17 @@ async function send(
   command: Extract<RangesCommand, { kind: "pause" | "resume" }>,
   timeoutMs: number,
 ): Promise<boolean> {
-  if (group === MAIN_GROUP) return (await callEffects({ client }, group, command, { timeoutMs })) === "done";
-  return (await callRanges({ client }, group, command, { timeoutMs })).kind === "done";
+  try {
+    if (group === MAIN_GROUP) return (await callEffects({ client }, group, command, { timeoutMs })) === "done";
+    return (await callRanges({ client }, group, command, { timeoutMs })).kind === "done";
+  } catch (error) {
+    throw error instanceof QuorateError ? blameGroup(error, group) : error;
+  }
+}
+
+/** Returns the error with the group in its details, so that a partial backup can leave that group out. */
+export function blameGroup(error: QuorateError, group: number): QuorateError {
+  return new QuorateError(error.code, error.outcome, error.message, { ...error.detail, group }, error.request, error);
 }
 
 /** Asks the next node whenever one refuses or is slow. Not all at once, because each that succeeds writes a snapshot. */
@@ -125,7 +135,7 @@ function freeze(
       cancelHedge();
       if (reasons.size === known.length) {
         const message = `no node froze the state of group ${group}. ${[...reasons.values()].join("; ")}`;
-        return reject(new QuorateError("NO_REPLICA", "not-applied", message));
+        return reject(new QuorateError("NO_REPLICA", "not-applied", message, { group }));
       }
       const endpoint = unasked.shift();
       if (endpoint === undefined) return;

@@ -30,6 +30,17 @@ export interface SavedNote {
   readonly part: number;
   /** How many snapshots the file has. */
   readonly parts: number;
+  /** Present if the group was not saved. The note then follows no snapshot: `bytes` is 0. */
+  readonly missing?: MissingGroup;
+}
+
+/** A keyed group that a partial backup lacks. */
+export interface MissingGroup {
+  readonly group: number;
+  /** The error with which the group has failed, for people. */
+  readonly reason: string;
+  /** The routing keys that it owned, as far as the other groups knew. `end` is not in a range. */
+  readonly ranges: readonly { readonly machine: string; readonly from: string; readonly end: string }[];
 }
 
 /** A snapshot in a file that was not read yet. */
@@ -47,26 +58,29 @@ export interface SavedSnapshot {
 
 const FIRST_LINE_START = "quorate snapshot ";
 /**
- * The newest format version that this code reads. It writes version 1 if the file has only one
- * snapshot, so that older releases can read it.
+ * The newest format version that this code reads. It writes the lowest that it can, so that older releases can read
+ * the file: 1 if that has only one snapshot, and 3 only for a missing group, which they must not overlook.
  */
-const SAVED_VERSION = 2;
+const SAVED_VERSION = 3;
 /**
  * The last line of the file: the length in bytes of the two lines before it, and their CRC-32C.
  * Both are hexadecimal.
  */
 const LAST_LINE = /^(?<length>[0-9a-f]{8}) (?<checksum>[0-9a-f]{8})\n$/;
 const LAST_LINE_BYTES = 18;
-const NOTE_BYTES_MAX = 64 * 1024;
+/** Only the ranges of a missing group make a note longer than the first read. */
+const FIRST_READ_BYTES = 64 * 1024;
+const NOTE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * Encodes the note as three lines: `quorate snapshot` and the version, the fields as JSON, and the
  * last line with length and checksum. The note must directly follow its snapshot in the file.
  */
 export function encodeSavedNote(note: SavedNote): Uint8Array {
-  const { cluster, node, savedAt, bytes, chosenTo, part, parts } = note;
-  const fields = { cluster, node, savedAt, bytes, chosenTo, ...(parts === 1 ? {} : { part, parts }) };
-  const body = `${FIRST_LINE_START}${parts === 1 ? 1 : SAVED_VERSION}\n${JSON.stringify(fields)}\n`;
+  const { cluster, node, savedAt, bytes, chosenTo, part, parts, missing } = note;
+  const fields = { cluster, node, savedAt, bytes, chosenTo, ...(parts === 1 ? {} : { part, parts }), missing };
+  const version = missing !== undefined ? 3 : parts > 1 ? 2 : 1;
+  const body = `${FIRST_LINE_START}${version}\n${JSON.stringify(fields)}\n`;
   const encoded = new TextEncoder().encode(body);
   return new TextEncoder().encode(`${body}${hex(encoded.length)} ${hex(crc32c(encoded))}\n`);
 }
@@ -125,16 +139,18 @@ export function readSavedSnapshot(
 }
 
 /** Reads the note that ends at `end`. */
-function readNote(file: DiskFile, end: number, done: Done<SavedPart>): void {
+function readNote(file: DiskFile, end: number, done: Done<SavedPart>, readBytes: number = FIRST_READ_BYTES): void {
   const reportDamage = (offset: number, why: string): void => {
     done(logCorrupt(file.path, offset, why), undefined as never);
   };
-  const tailOffset = Math.max(0, end - NOTE_BYTES_MAX);
+  const tailOffset = Math.max(0, end - readBytes);
   file.read(tailOffset, end - tailOffset, (error, tail) => {
     if (error !== null) return done(error, undefined as never);
     const bodyEnd = tail.length - LAST_LINE_BYTES;
     const lastLine = LAST_LINE.exec(new TextDecoder().decode(tail.subarray(Math.max(0, bodyEnd))));
     const length = Number.parseInt(lastLine?.groups?.["length"] ?? "", 16);
+    if (length > bodyEnd && tailOffset > 0 && length <= NOTE_BYTES_MAX && readBytes === FIRST_READ_BYTES)
+      return readNote(file, end, done, length + LAST_LINE_BYTES);
     if (!(length <= bodyEnd)) {
       return reportDamage(
         Math.max(0, end - LAST_LINE_BYTES),
@@ -162,11 +178,30 @@ function parseNote(fields: string): SavedNote | null {
   } catch {
     return null; // the caller reports where and why
   }
-  const { cluster, node, savedAt, bytes, chosenTo, part = 1, parts = 1 } = (value ?? {}) as Record<string, unknown>;
+  const {
+    cluster,
+    node,
+    savedAt,
+    bytes,
+    chosenTo,
+    part = 1,
+    parts = 1,
+    missing,
+  } = (value ?? {}) as Record<string, unknown>;
   if (typeof cluster !== "string" || typeof node !== "number" || typeof savedAt !== "string") return null;
   if (typeof bytes !== "number" || typeof chosenTo !== "number") return null;
   if (typeof part !== "number" || typeof parts !== "number") return null;
-  return { cluster, node, savedAt, bytes, chosenTo, part, parts };
+  const note = { cluster, node, savedAt, bytes, chosenTo, part, parts };
+  if (missing === undefined) return note;
+  // The snapshots are in the order of their groups, and the first is never missing.
+  return isMissingGroup(missing) && missing.group === part && part > 1 && bytes === 0 ? { ...note, missing } : null;
+}
+
+function isMissingGroup(value: unknown): value is MissingGroup {
+  const { reason, ranges } = (value ?? {}) as Record<string, unknown>;
+  const isRange = (range: Record<string, unknown> | null): boolean =>
+    ["machine", "from", "end"].every((name) => typeof range?.[name] === "string");
+  return typeof reason === "string" && Array.isArray(ranges) && ranges.every(isRange);
 }
 
 /** Returns a view of `bytes` bytes of a file, from `offset` on, for reading. */

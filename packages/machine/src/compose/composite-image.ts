@@ -45,13 +45,13 @@ import { encodeRowRecords, RowRecordReader } from "./row-records.ts";
 
 /** Format version: the first item of the head. */
 const IMAGE_FORMAT = 1;
-/** The format of a log that has seen a failover. Its head has three more items. */
+/** The format of a log that has seen a failover, or has lost all its entries. Its head has three more items. */
 const FORMAT_WITH_TIMELINE = 2;
 /**
  * Size of the chunks in which the images of the machines are read. Each chunk becomes one record.
  * So the size must be constant, or equal states would not give equal bytes.
  */
-const MACHINE_CHUNK_BYTES = 64 << 10;
+export const MACHINE_CHUNK_BYTES: number = 64 << 10;
 const MACHINES_MAX = 1_000;
 const NUMBER_MAX = Number.MAX_SAFE_INTEGER;
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -66,8 +66,7 @@ export interface LogPosition {
 const checkNatural: Check<number> = checkInt(0, NUMBER_MAX);
 const checkTimeMs: Check<number> = checkNumber(0, Number.MAX_VALUE);
 
-type Head = readonly [
-  format: number,
+type HeadItems = readonly [
   revision: number,
   logTimeMs: number,
   digest: number,
@@ -76,6 +75,7 @@ type Head = readonly [
   /** The versions in force. */
   machines: readonly (readonly [name: string, version: number])[],
 ];
+type Head = readonly [format: number, ...HeadItems];
 type TimelineHead = readonly [...Head, timeline: number, locksFromMs: number, hasLostAll: boolean];
 const headChecks = [
   checkNatural,
@@ -98,8 +98,20 @@ function decodeHead(bytes: Uint8Array): TimelineHead {
 
 /** Returns the head for a restored cluster, which begins with `revision` and in timeline 0. */
 export function restoredHeadRecord(bytes: Uint8Array, revision: number): Uint8Array {
-  const [, , logTimeMs, digest, limits, sessionCount, machines] = decodeHead(bytes);
-  return headCodec.encode([IMAGE_FORMAT, revision, logTimeMs, digest, limits, sessionCount, machines]);
+  const [, , logTimeMs, digest, limits, sessionCount, machines, , , hasLostAll] = decodeHead(bytes);
+  return encodeHead([revision, logTimeMs, digest, limits, sessionCount, machines], 0, 0, hasLostAll);
+}
+
+/** Returns the head of a log that has not begun, with the session limits of another one. */
+export function emptyHeadRecord(other: Uint8Array, hasLostAll: boolean): Uint8Array {
+  const [, , , , limits] = decodeHead(other);
+  return encodeHead([0, 0, 0, limits, 0, []], 0, 0, hasLostAll);
+}
+
+function encodeHead(items: HeadItems, timeline: number, locksFromMs: number, hasLostAll: boolean): Uint8Array {
+  return timeline === 0 && !hasLostAll
+    ? headCodec.encode([IMAGE_FORMAT, ...items])
+    : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
 }
 
 export function machinesInHeadRecord(bytes: Uint8Array): readonly (readonly [name: string, version: number])[] {
@@ -107,14 +119,21 @@ export function machinesInHeadRecord(bytes: Uint8Array): readonly (readonly [nam
   return machines;
 }
 
-/** Returns how many of the records of an image come before its rows. */
-export function countRecordsBeforeRows(records: readonly Uint8Array[]): number {
+/** Says which records of an image belong to each machine, without the empty one that follows them. */
+export function outlineRecords(records: readonly Uint8Array[]): {
+  readonly places: ReadonlyMap<string, { readonly from: number; readonly end: number }>;
+  readonly rowsFrom: number;
+} {
   const [, , , , , sessionCount, machines] = decodeHead(records[0]!);
   let count = 1;
   for (let left = sessionCount; left > 0; left--) count += 1 + decodeRecord(sessionCodec, records[count]!)[6];
-  for (let left = machines.filter(([name]) => name !== SESSION_MACHINE).length; left > 0; count++)
-    if (records[count]!.length === 0) left--;
-  return count;
+  const places = new Map<string, { from: number; end: number }>();
+  for (const [name] of machines.filter(([each]) => each !== SESSION_MACHINE)) {
+    const from = count;
+    while (records[count]!.length > 0) count++;
+    places.set(name, { from, end: count++ });
+  }
+  return { places, rowsFrom: count };
 }
 
 type SessionTuple = readonly [
@@ -164,10 +183,7 @@ export function compositeImage(
   const sessions = table.freeze();
   const images = all.map((active) => createFaultReportingImage(active, onFault));
   const items = [revision, logTimeMs, digest, limitsList(table.limits), sessions.length, [...versions]] as const;
-  const headRecord =
-    timeline === 0
-      ? headCodec.encode([IMAGE_FORMAT, ...items])
-      : timelineHeadCodec.encode([FORMAT_WITH_TIMELINE, ...items, timeline, locksFromMs, hasLostAll]);
+  const headRecord = encodeHead(items, timeline, locksFromMs, hasLostAll);
   const tables = rowTables.map((each) => ({ name: each.name, ...each.freezeAll() }));
   function* encodeAll(): Generator<Uint8Array, void> {
     yield* encodeRecords(headRecord, sessions, images);

@@ -1,6 +1,6 @@
 import { concatenate } from "@quorate/base";
-import { machinesInHeadRecord, restoredHeadRecord } from "./composite-image.ts";
-import { corruptImage } from "../contract/record-image.ts";
+import { emptyHeadRecord, machinesInHeadRecord, restoredHeadRecord } from "./composite-image.ts";
+import { corruptImage, readWholeImage, recordImage } from "../contract/record-image.ts";
 
 const LENGTH_BYTES = 4;
 
@@ -28,6 +28,16 @@ export function raiseRevision(chunks: readonly Uint8Array[], revision: number): 
 /** Returns the machines that a program needs to restore an image, with their versions. Throws like `raiseRevision`. */
 export function machinesInImage(chunks: readonly Uint8Array[]): readonly (readonly [name: string, version: number])[] {
   return machinesInHeadRecord(splitHead(chunks).record);
+}
+
+/**
+ * Returns the image of a log whose entries are all lost. Its first leader adds the machines, as to a new log.
+ *
+ * @param other - the image of another log of the same cluster.
+ * @param needsRepair - whether the machines then learn of the loss, so that the group closes (rule 44).
+ */
+export function lostImage(other: readonly Uint8Array[], needsRepair: boolean): Uint8Array {
+  return readWholeImage(recordImage([emptyHeadRecord(splitHead(other).record, needsRepair)].values()));
 }
 
 /** `rest` is what follows the head in the chunks that were read. */

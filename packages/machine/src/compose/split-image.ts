@@ -3,7 +3,7 @@ import { noRows } from "../contract/rows/row-bytes.ts";
 import type { RowCapture } from "../contract/rows/row-machine.ts";
 import type { FrozenTable, Row } from "../contract/rows/stored-rows.ts";
 import type { Image } from "../contract/state-machine.ts";
-import { countRecordsBeforeRows } from "./composite-image.ts";
+import { outlineRecords } from "./composite-image.ts";
 import { RowRecordReader } from "./row-records.ts";
 
 const CHUNK_BYTES = 64 << 10;
@@ -24,6 +24,6 @@ export function splitImage(whole: Image): Pick<RowCapture, "image" | "tables"> {
     tables.push({ name, unchanged: noRows(), changedBytes: 0, changes: () => rows, release: () => undefined });
     return (key, value) => void rows.push([key, value]);
   });
-  for (const record of records.splice(countRecordsBeforeRows(records))) reader.read(record);
+  for (const record of records.splice(outlineRecords(records).rowsFrom)) reader.read(record);
   return { image: recordImage(records.values()), tables };
 }

@@ -87,7 +87,7 @@ export class ActiveMachines implements MachineContext {
   /** See `Composite.timeline`. */
   timeline = 0;
   locksFromMs = 0;
-  /** Whether a failover has lost the whole log, and there has been no machine to tell yet. */
+  /** Whether a failover or a restore has lost the whole log, and there has been no machine to tell yet. */
   hasLostAll = false;
   readonly #definitions: ReadonlyMap<string, MachineDefinition<Shape>>;
   readonly #byName = new Map<string, ActiveMachine>();

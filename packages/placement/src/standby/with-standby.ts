@@ -1,3 +1,5 @@
+import { nameNodes } from "@quorate/base";
+import { NOT_STARTED } from "@quorate/catalog";
 import { type Members, plainMember } from "@quorate/paxos";
 import { groupsOf, MAIN_GROUP } from "../groups.ts";
 import type { GroupReport, Plan, Step, View, ViewedNode } from "../view.ts";
@@ -23,6 +25,14 @@ export function planWithStandby(view: View, planVoters: (view: View) => Plan): P
   ) {
     const hasStandby = replicas.some(({ membership }) => membership.members.standby !== undefined);
     return hasStandby ? merge({ steps: removeStandby(view), notes: [] }, planVoters(view)) : planVoters(view);
+  }
+  // Otherwise the first restored node that starts in the primary site would become the only voter.
+  const awaited = view.nodes
+    .filter(({ life, state }) => life === NOT_STARTED && state === "up")
+    .map(({ node }) => node);
+  if (awaited.length > 0) {
+    const text = `The standby is set up once all restored nodes have started. Start or remove ${nameNodes(awaited)}.`;
+    return merge({ steps: [], notes: [{ text, groups: [] }] }, planVoters(view));
   }
   const own = new StandbyPlan(view, settings);
   const isMoving = new Set(

@@ -1,18 +1,18 @@
-import { type Clock, type Code, nameNodes, QuorateError } from "@quorate/base";
-import { catalogMachine } from "@quorate/catalog";
+import { type Clock, type Code, QuorateError } from "@quorate/base";
+import { catalogMachine, type CatalogState } from "@quorate/catalog";
 import { pause } from "@quorate/client";
 import {
   type BackupSources,
+  blameGroup,
   findSources,
   freezeGroups,
   type FrozenGroup,
   hasEffects,
   queryGroup,
-  readClusterView,
 } from "@quorate/cluster";
-import { type GroupState, showNote } from "@quorate/placement";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
 import { endpointOf, type Quorate } from "@quorate/sdk";
+import { describeMissing, explainFailures, SAVE_FOLDERS_ADVICE } from "./missing-groups.ts";
 import type { SnapshotWriter, WriteSnapshot } from "./saved-snapshots.ts";
 import type { SaveSnapshotOptions } from "./snapshot-options.ts";
 
@@ -25,8 +25,10 @@ const FIRST_PART_MS_MAX = 600_000;
 
 const TIMEOUT_MS = 10_000;
 
-/** How often a save with a pause may begin. */
-const PAUSED_TRIES_MAX = 3;
+/** A save with a pause begins this often at least, and then again until its time is used up. */
+const PAUSED_TRIES_MIN = 3;
+/** Between these further tries, because each one makes transactions wait. */
+const PAUSED_RETRY_MS = 1_000;
 
 /**
  * Passes the downloads of all groups to `write`, and again if they must be repeated (see `saveSnapshot`).
@@ -40,23 +42,43 @@ export async function downloadCluster<T>(
   createId: () => string,
   write: (downloads: readonly WriteSnapshot[]) => Promise<T>,
 ): Promise<T> {
-  const history: History = { needsPause: false, misses: 0, avoided: new Set() };
+  const { timeoutMs = TIMEOUT_MS, allowPartial = false } = options;
+  if (allowPartial && timeoutMs === 0) {
+    const message = "--allow-partial needs a --timeout above 0, after which it leaves a group out";
+    throw new QuorateError("BAD_OPTION", "not-applied", message);
+  }
+  const history: History = { needsPause: false, misses: 0, endMs: null, avoided: new Set(), failures: new Map() };
   for (;;) {
+    const survey = await surveyCluster(quorate, clock, timeoutMs, history);
+    if (history.failures.size > 0 && !allowPartial) throw await explainFailures(quorate, history.failures, timeoutMs);
     try {
-      return await write(await planDownloads(quorate, clock, options, createId(), history));
+      return await write(await planDownloads(quorate, clock, options, createId(), survey, history));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (!history.needsPause && error.reason !== "needs-pause") throw error;
-      if (history.needsPause) {
-        if (isFinal(error, options.file)) throw error;
-        if (++history.misses === PAUSED_TRIES_MAX) {
-          const lost = await explainLostMajorities(quorate, options.timeoutMs ?? TIMEOUT_MS);
-          throw lost === "" ? error : new QuorateError("NO_REPLICA", "not-applied", lost);
-        }
+      if (!history.needsPause && error.reason === "needs-pause") history.needsPause = true;
+      else if (isFinal(error, options.file)) throw error;
+      else if (!history.needsPause || !(await waitForNextTry(clock, error, timeoutMs, history))) {
+        const group = Number(error.detail["group"]);
+        if (!survey.keyedGroups.includes(group) || history.failures.has(group)) throw error;
+        history.failures.set(group, error);
+        [history.misses, history.endMs] = [0, null];
       }
-      history.needsPause = true;
     }
   }
+}
+
+/** Counts a failed try with a pause. Returns false if it was the last one. */
+async function waitForNextTry(
+  clock: Clock,
+  { code }: QuorateError,
+  timeoutMs: number,
+  history: History,
+): Promise<boolean> {
+  history.endMs ??= clock.nowMs() + (timeoutMs || Infinity);
+  if (++history.misses < PAUSED_TRIES_MIN) return true;
+  if (clock.nowMs() >= history.endMs || !(PASSING_ERRORS.has(code) || SILENCES.has(code))) return false;
+  await pause(clock, Math.min(PAUSED_RETRY_MS, history.endMs - clock.nowMs()));
+  return true;
 }
 
 /** What the earlier tries of a save have learned. */
@@ -65,8 +87,58 @@ interface History {
   needsPause: boolean;
   /** The tries with a pause that have failed. */
   misses: number;
+  /** Until this time, further ones may begin; null before the first miss. */
+  endMs: number | null;
   /** The endpoints that have frozen a group, and then failed to send it. */
   readonly avoided: Set<string>;
+  /** The keyed groups that the save has given up. */
+  readonly failures: Map<number, QuorateError>;
+}
+
+/** The cluster at the start of a try. */
+interface Survey {
+  /** That of the main group. */
+  readonly revision: number;
+  /** Null in a release that has none. */
+  readonly catalog: CatalogState | null;
+  readonly keyedGroups: readonly number[];
+  readonly sources: BackupSources;
+}
+
+/** Asks all groups at once, so that the save waits for the silent ones once, and not while others are paused. */
+async function surveyCluster(quorate: Quorate, clock: Clock, timeoutMs: number, history: History): Promise<Survey> {
+  const revision = await readMainRevision(quorate, timeoutMs);
+  const catalog = await readCatalog(quorate, timeoutMs);
+  const keyedGroups = (catalog?.groups ?? []).map((_, index) => FIRST_KEYED_GROUP + index);
+  const askGroup = async (group: number): Promise<void> => {
+    try {
+      const { isEntangled } = await queryGroup(quorate, group, { kind: "status" }, { timeoutMs });
+      // Without a pause, a download can move on to another replica. So the groups are paused only if one needs it.
+      history.needsPause ||= isEntangled;
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      // After any other error, such as that of an older release, the download decides (rule 43).
+      if (SILENCES.has(error.code)) history.failures.set(group, error);
+    }
+  };
+  const asked = keyedGroups.filter((group) => !history.failures.has(group));
+  const [found] = await Promise.all([
+    findSources(quorate, clock, [MAIN_GROUP, ...asked], timeoutMs || TIMEOUT_MS),
+    ...asked.map(askGroup),
+  ]);
+  const sources = new Map([...found].filter(([endpoint]) => !history.avoided.has(endpoint)));
+  return { revision, catalog, keyedGroups, sources };
+}
+
+async function readMainRevision(quorate: Quorate, timeoutMs: number): Promise<number> {
+  try {
+    return (await quorate.kv.read("quorate/snapshot", { timeoutMs })).revision;
+  } catch (error) {
+    if (!(error instanceof QuorateError) || !SILENCES.has(error.code)) throw error;
+    const why = `nothing was saved: even a partial backup needs the main group, which lists all others`;
+    const message = `${why}. ${error.message.replace(/\.$/u, "")}. ${SAVE_FOLDERS_ADVICE}`;
+    throw new QuorateError(error.code, error.outcome, message, error.detail, null, error);
+  }
 }
 
 async function planDownloads(
@@ -74,67 +146,54 @@ async function planDownloads(
   clock: Clock,
   options: SaveSnapshotOptions,
   id: string,
+  { revision, catalog, keyedGroups, sources }: Survey,
   history: History,
 ): Promise<readonly WriteSnapshot[]> {
   const { timeoutMs = TIMEOUT_MS } = options;
-  const { revision } = await quorate.kv.read("quorate/snapshot", { timeoutMs });
-  const groupCount = await countKeyedGroups(quorate, timeoutMs);
-  const keyedGroups = Array.from({ length: groupCount }, (_, index) => FIRST_KEYED_GROUP + index);
-  const found = await findSources(quorate, clock, [MAIN_GROUP, ...keyedGroups], timeoutMs || TIMEOUT_MS);
-  const sources = new Map([...found].filter(([endpoint]) => !history.avoided.has(endpoint)));
-  // Without a pause, a download can move on to another replica. So the groups are paused only if one needs it.
-  history.needsPause ||= await isAnyEntangled(quorate, keyedGroups, timeoutMs || TIMEOUT_MS);
-  const { needsPause, misses } = history;
+  const { needsPause, misses, failures } = history;
+  const savedGroups = keyedGroups.filter((group) => !failures.has(group));
+  const missing = catalog === null ? [] : await describeMissing(quorate, catalog, savedGroups, failures, timeoutMs);
   const pausesMain = needsPause && (await hasEffects(quorate, MAIN_GROUP, { timeoutMs }));
   const freezing = { clock, id, sources, timeoutMs, misses, pausesMain };
-  const frozen = needsPause ? await freezeGroups(quorate, keyedGroups, freezing) : [];
+  const frozen = needsPause ? await freezeGroups(quorate, savedGroups, freezing) : [];
   const download = createDownload(quorate, clock, options, sources, timeoutMs);
   const save: Download = async (group, minRevision, writer) => {
-    const place = frozen[group - MAIN_GROUP];
+    const place = frozen[[MAIN_GROUP, ...savedGroups].indexOf(group)];
     if (place === undefined) return download(group, minRevision, writer);
     try {
       await downloadFrom(quorate, clock, place, { group, minRevision: 0, timeoutMs }, writer);
       return await describeSource(quorate, clock, place.endpoint, timeoutMs);
     } catch (error) {
       history.avoided.add(place.endpoint);
-      throw error;
+      throw error instanceof QuorateError && !isFinal(error, options.file) ? blameGroup(error, group) : error;
     }
   };
+  let mainNote: Awaited<ReturnType<WriteSnapshot>>;
   const saveMainGroup: WriteSnapshot = async (writer) => {
-    const note = await save(MAIN_GROUP, revision, writer);
+    const note = (mainNote = await save(MAIN_GROUP, revision, writer));
     // If keyed groups were created meanwhile, the saved catalog may name groups that are not in the
     // file.
-    if ((await countKeyedGroups(quorate, timeoutMs)) === groupCount) return note;
+    if (((await readCatalog(quorate, timeoutMs))?.groups.length ?? 0) === keyedGroups.length) return note;
     throw new QuorateError(
       "TOO_STALE",
       "not-applied",
       "the cluster has just created groups for keyed machines: save it again",
     );
   };
-  // The revision can be 0: a snapshot of these groups always has all acknowledged writes.
-  const saveKeyedGroups = keyedGroups.map(
-    (group): WriteSnapshot =>
-      (writer) =>
-        save(group, 0, writer),
-  );
+  const saveKeyedGroups = keyedGroups.map((group): WriteSnapshot => {
+    const left = missing.find((each) => each.group === group);
+    // The revision can be 0: a snapshot of these groups always has all acknowledged writes.
+    return left === undefined ? (writer) => save(group, 0, writer) : async () => ({ ...mainNote, missing: left });
+  });
   return [saveMainGroup, ...saveKeyedGroups];
 }
 
-/** Saves the download of the groups before the first that would refuse. That refusal still decides (rule 43). */
-async function isAnyEntangled(quorate: Quorate, groups: readonly number[], timeoutMs: number): Promise<boolean> {
-  const answers = await Promise.allSettled(
-    groups.map((group) => queryGroup(quorate, group, { kind: "status" }, { level: "stale", timeoutMs })),
-  );
-  return answers.some((answer) => answer.status === "fulfilled" && answer.value.isEntangled);
-}
-
-/** Returns the number of keyed groups; 0 if the cluster has none. */
-async function countKeyedGroups(quorate: Quorate, timeoutMs: number): Promise<number> {
+async function readCatalog(quorate: Quorate, timeoutMs: number): Promise<CatalogState | null> {
   try {
-    return (await quorate.machine(catalogMachine).read(null, { timeoutMs })).groups.length;
+    return await quorate.machine(catalogMachine).read(null, { timeoutMs });
   } catch (error) {
     // An older release has no catalog, and no such groups.
-    if (error instanceof QuorateError && error.code === "UNKNOWN_MACHINE") return 0;
+    if (error instanceof QuorateError && error.code === "UNKNOWN_MACHINE") return null;
     throw error;
   }
 }
@@ -155,6 +214,9 @@ const PASSING_ERRORS: ReadonlySet<Code> = new Set([
   "OVERLOADED",
 ]);
 
+/** The errors with which a request ends if no node has served it in time. */
+const SILENCES: ReadonlySet<Code> = new Set(["DEADLINE", "NO_LEADER", "NO_REPLICA", "NOT_FORMED"]);
+
 /** Pause before all nodes are asked again. */
 const RETRY_MS = 100;
 
@@ -174,7 +236,6 @@ function createDownload(
   const { client } = quorate;
   return async (group, minRevision, writer) => {
     let endMs: number | null = null;
-    let lostBefore = "";
     for (; ; await pause(clock, RETRY_MS)) {
       const refusals: QuorateError[] = [];
       // The nodes in `endpoints` may have no replica of the group. So ask all other nodes, too.
@@ -191,14 +252,12 @@ function createDownload(
         }
       }
       endMs ??= clock.nowMs() + (timeoutMs || Infinity);
-      const lost = group === MAIN_GROUP ? "" : await explainLostMajorities(quorate, timeoutMs);
-      // Nodes report at different moments, so a moving group may once seem to lack its majority.
-      const isLost = lost !== "" && lost === lostBefore;
-      lostBefore = lost;
-      if (!isLost && clock.nowMs() < endMs && refusals.some(({ code }) => PASSING_ERRORS.has(code))) continue;
+      const mayPass =
+        refusals.some(({ code }) => PASSING_ERRORS.has(code)) || refusals.every(({ code }) => SILENCES.has(code));
+      if (mayPass && clock.nowMs() < endMs) continue;
       const what = group === MAIN_GROUP ? "a snapshot" : `a snapshot of group ${group}`;
       const reasons = refusals.map(({ message }) => message).join("; ");
-      throw new QuorateError("NO_REPLICA", "not-applied", lost || `no node sent ${what}. ${reasons}`);
+      throw new QuorateError("NO_REPLICA", "not-applied", `no node sent ${what}. ${reasons}`, { group });
     }
   };
 }
@@ -221,32 +280,6 @@ function isFinal({ code, detail }: QuorateError, file: string): boolean {
   return FINAL_ERRORS.has(code);
 }
 
-/**
- * Names all keyed groups of which no majority runs, and says what to do; empty if there are none.
- */
-async function explainLostMajorities(quorate: Quorate, timeoutMs: number): Promise<string> {
-  const { catalog, view, groups } = await readClusterView(quorate, { timeoutMs });
-  const runningGroups = new Set(groups.filter(hasMajority).map(({ group }) => group));
-  const lostGroups = catalog.groups
-    .map((_, index) => FIRST_KEYED_GROUP + index)
-    .filter((group) => !runningGroups.has(group));
-  if (lostGroups.length === 0) return "";
-  const silentNodes = view.nodes
-    .filter(({ state, report }) => state !== "removed" && report === null)
-    .map(({ node }) => node)
-    .sort((one, other) => one - other);
-  const note = showNote({ groups: lostGroups, text: "most replicas do not run, so nothing was saved" });
-  if (silentNodes.length === 0) return `${note}. To see why, run: quorate status`;
-  return (
-    `${note}. Start the nodes that do not answer (${nameNodes(silentNodes)}), and try again. ` +
-    `If their disks are lost, stop all nodes, and save the data folders that are left: quorate snapshot save --data FOLDER --data FOLDER …`
-  );
-}
-
-function hasMajority({ voters }: GroupState): boolean {
-  return voters.filter(({ health }) => health === "running").length * 2 > voters.length;
-}
-
 /** After a lost connection, continues at the same byte, unless the node stays away for `timeoutMs`. */
 async function downloadFrom(
   { client }: Quorate,
@@ -258,7 +291,7 @@ async function downloadFrom(
   let slot = firstSlot;
   let position = 0;
   const readPart = async (): ReturnType<typeof client.snapshotPart> => {
-    const limit = { timeoutMs: position === 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
+    const limit = { timeoutMs: position === 0 && timeoutMs > 0 ? Math.max(timeoutMs, FIRST_PART_MS_MAX) : timeoutMs };
     for (let endMs: number | null = null; ; await pause(clock, RETRY_MS)) {
       try {
         return await client.snapshotPart(endpoint, { group, slot, position, minRevision }, limit);

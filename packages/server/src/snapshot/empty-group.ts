@@ -1,4 +1,4 @@
-import type { Salvaged } from "@quorate/log";
+import type { Salvaged, SnapshotHead } from "@quorate/log";
 import { type Composite, encodeBatch } from "@quorate/machine";
 import { FIRST_ORDER_STATE, type MembershipEpoch } from "@quorate/paxos";
 
@@ -20,18 +20,15 @@ export function createEmptyGroup(
     .filter(({ name }) => !composite.onlyIfPresent.includes(name))
     .map(({ name, versionMax }) => composite.activation(name, versionMax));
   composite.step(encodeBatch(0, [], activations), () => undefined);
-  const { revision, digest } = composite;
-  const { members, floor } = membership;
-  return {
-    composite,
-    chosenTo: FIRST_SLOT,
-    head: {
-      group,
-      slot: FIRST_SLOT,
-      membership: { members, floor, slot: 0 },
-      orderState: FIRST_ORDER_STATE,
-      revision,
-      digest,
-    },
-  };
+  return { composite, chosenTo: FIRST_SLOT, head: emptyHead(group, membership, composite) };
+}
+
+/** Returns the head of a snapshot that replaces a group whose data is lost. */
+export function emptyHead(
+  group: number,
+  { members, floor }: MembershipEpoch,
+  { revision, digest }: Pick<SnapshotHead, "revision" | "digest">,
+): SnapshotHead {
+  const membership = { members, floor, slot: 0 };
+  return { group, slot: FIRST_SLOT, membership, orderState: FIRST_ORDER_STATE, revision, digest };
 }

@@ -1,4 +1,4 @@
-import { chooseFirstMembers } from "@quorate/catalog";
+import { catalogMachine, type CatalogState, chooseFirstMembers, restoredCatalog } from "@quorate/catalog";
 import {
   beginRestore,
   type Disk,
@@ -9,24 +9,26 @@ import {
   SNAPSHOT_DEFAULTS,
   type SnapshotHead,
 } from "@quorate/log";
-import { type Image, raiseRevision } from "@quorate/machine";
+import { changeReducerState, type Image, lostImage, machinesInImage, raiseRevision } from "@quorate/machine";
 import { MAJORITY } from "@quorate/paxos";
 import { FIRST_KEYED_GROUP, MAIN_GROUP } from "@quorate/ranges";
+import { emptyHead } from "./empty-group.ts";
 import { restoredRevision } from "./restored-revision.ts";
-import { type OnSnapshot, promiseOf } from "./saved-snapshots.ts";
+import { toSavedCluster } from "./saved-cluster.ts";
+import { type OnSnapshot, promiseOf, type SavedGroup } from "./saved-snapshots.ts";
 
 /** Options of {@link restoreFolders}. */
 export interface RestoreFoldersOptions {
   readonly cluster: string;
   /** The nodes of the new cluster with their new incarnations, ascending by node. */
   readonly members: readonly FormedMember[];
-  /** The number of keyed groups in the saved file. */
+  /** The number of keyed groups in the saved file, with the missing ones. */
   readonly groupCount: number;
   /** The present time in milliseconds since 1970. */
   readonly nowMs: number;
   readonly diskOf: (node: number) => Disk;
   /** Reads the saved file. */
-  readonly read: (onSnapshot: OnSnapshot) => Promise<unknown>;
+  readonly read: (onSnapshot: OnSnapshot) => Promise<readonly SavedGroup[]>;
 }
 
 /** Writes the data folders of a new cluster from a saved file (see `restoreSnapshot`). */
@@ -52,11 +54,22 @@ export async function restoreFolders({
       );
       folders.set(node, restoredFolder);
     }
-    // Only one group is in memory at a time.
-    await read(({ head }, chunks) => {
+    const write = (head: SnapshotHead, chunks: readonly Uint8Array[]): Promise<void> => {
       const voters = head.group === MAIN_GROUP ? members : keyedGroups[head.group - FIRST_KEYED_GROUP]!.firstMembers;
       return writeSnapshot(folders, voters, head, chunks, restoredRevision(head.revision, nowMs));
+    };
+    let writeMissing: (group: number) => Promise<void>;
+    // Only one group is in memory at a time.
+    const groups = await read(({ head }, chunks) => {
+      if (head.group !== MAIN_GROUP) return write(head, chunks);
+      // Before version 2 of the catalog, there are neither moves nor transactions, nor anybody to repair them.
+      const needsRepair = (new Map(machinesInImage(chunks)).get(catalogMachine.name) ?? 0) >= 2;
+      const lost = [lostImage(chunks, needsRepair)];
+      writeMissing = (group) => write(emptyHead(group, head.membership, { revision: head.revision, digest: 0 }), lost);
+      const forget = (catalog: CatalogState): CatalogState => restoredCatalog(catalog, members);
+      return write(head, changeReducerState(chunks, catalogMachine.name, forget));
     });
+    for (const { group } of toSavedCluster(groups).missing) await writeMissing!(group);
     for (const [node, folder] of folders) {
       folders.delete(node);
       await promiseOf((done) => folder.finish(done));

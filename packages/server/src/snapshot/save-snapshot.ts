@@ -18,7 +18,7 @@ import type { SaveSnapshotOptions } from "./snapshot-options.ts";
  * later one may have writes that are newer than an earlier one. A transaction is saved fully or not at all.
  *
  * @throws QuorateError `NO_REPLICA` if no endpoint sent a snapshot. The message has the reason for
- * each endpoint, or names the groups of which no majority runs. `BAD_OPTION` if an option is invalid
+ * each endpoint, or names the keyed groups that `allowPartial` would leave out. `BAD_OPTION` if an option is invalid
  * or the file already exists; `NOT_WRITABLE` if the file cannot be created; `DISK_FULL` if there is no
  * space for it; `TOO_STALE` if the keyed groups were created during the call, which must then be
  * repeated. After an error, no unfinished file is left.

@@ -1,4 +1,5 @@
-import type { SavedSnapshot } from "@quorate/log";
+import type { MissingGroup, SavedSnapshot } from "@quorate/log";
+import type { SavedGroup } from "./saved-snapshots.ts";
 
 /**
  * The content of a saved file: the snapshot of the main group, which has the key-value store, the
@@ -7,9 +8,12 @@ import type { SavedSnapshot } from "@quorate/log";
 export interface SavedCluster extends SavedSnapshot {
   /** The snapshots of the keyed groups, which have the keys of machines made by `keyed`. */
   readonly keyedGroups: readonly SavedSnapshot[];
+  /** The keyed groups that a save with `allowPartial` has left out. They are not in `keyedGroups`. */
+  readonly missing: readonly MissingGroup[];
 }
 
-/** @param snapshots - the snapshots of a saved file, in their order. */
-export function toSavedCluster([first, ...keyedGroups]: readonly SavedSnapshot[]): SavedCluster {
-  return { ...first!, keyedGroups };
+/** @param groups - those of a saved file, in their order. */
+export function toSavedCluster(groups: readonly SavedGroup[]): SavedCluster {
+  const [first, ...keyedGroups] = groups.filter((group) => "head" in group);
+  return { ...first!, keyedGroups, missing: groups.filter((group) => "reason" in group) };
 }

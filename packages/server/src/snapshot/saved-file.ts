@@ -3,9 +3,16 @@ import { basename, dirname, resolve } from "node:path";
 
 import { QuorateError } from "@quorate/base";
 import { replaceFile } from "@quorate/io";
-import type { DiskFile, SavedSnapshot } from "@quorate/log";
+import type { DiskFile } from "@quorate/log";
 import { createReadOnlyNodeDisk } from "@quorate/log/node";
-import { type OnSnapshot, promiseOf, readSnapshots, type WriteSnapshot, writeSnapshots } from "./saved-snapshots.ts";
+import {
+  type OnSnapshot,
+  promiseOf,
+  readSnapshots,
+  type SavedGroup,
+  type WriteSnapshot,
+  writeSnapshots,
+} from "./saved-snapshots.ts";
 
 /**
  * Writes saved snapshots to a new file, one for each group. The file is first written under a
@@ -18,8 +25,8 @@ import { type OnSnapshot, promiseOf, readSnapshots, type WriteSnapshot, writeSna
 export async function writeSavedFile(
   file: string,
   snapshots: readonly WriteSnapshot[],
-): Promise<readonly SavedSnapshot[]> {
-  let saved: readonly SavedSnapshot[] = [];
+): Promise<readonly SavedGroup[]> {
+  let saved: readonly SavedGroup[] = [];
   const writeAndCheck = async (handle: FileHandle, unfinishedFile: string): Promise<void> => {
     await writeSnapshots(handle, snapshots);
     await handle.sync();
@@ -37,7 +44,7 @@ export async function writeSavedFile(
  * @throws QuorateError `LOG_CORRUPT` with file and offset; `LOG_NEWER`; `BAD_OPTION` if the file
  * cannot be read.
  */
-export async function readSavedFile(file: string, onSnapshot?: OnSnapshot): Promise<readonly SavedSnapshot[]> {
+export async function readSavedFile(file: string, onSnapshot?: OnSnapshot): Promise<readonly SavedGroup[]> {
   const openedFile = await promiseOf<DiskFile>((done) =>
     createReadOnlyNodeDisk(dirname(resolve(file))).open(basename(file), done),
   ).catch((error: unknown) => {

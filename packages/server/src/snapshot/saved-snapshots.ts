@@ -2,6 +2,7 @@ import {
   type DiskFile,
   type Done,
   encodeSavedNote,
+  type MissingGroup,
   readSavedNotes,
   readSavedSnapshot,
   type SavedNote,
@@ -19,6 +20,9 @@ export interface SnapshotWriter {
 
 /** Writes one snapshot, and returns a note about its origin, which is stored with it. */
 export type WriteSnapshot = (writer: SnapshotWriter) => Promise<Omit<SavedNote, "bytes" | "part" | "parts">>;
+
+/** What a saved file has of one group. */
+export type SavedGroup = SavedSnapshot | MissingGroup;
 
 /** Gets one snapshot of a saved file, with its state in chunks. */
 export type OnSnapshot = (snapshot: SavedSnapshot, chunks: readonly Uint8Array[]) => Promise<void>;
@@ -49,17 +53,21 @@ export async function writeSnapshots(handle: WritableFile, snapshots: readonly W
 }
 
 /** Reads and checks the content of a saved file, and closes it (see `readSavedFile`). */
-export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapshot): Promise<readonly SavedSnapshot[]> {
+export async function readSnapshots(openedFile: DiskFile, onSnapshot?: OnSnapshot): Promise<readonly SavedGroup[]> {
   try {
-    const snapshots: SavedSnapshot[] = [];
+    const groups: SavedGroup[] = [];
     for (const part of await promiseOf<readonly SavedPart[]>((done) => readSavedNotes(openedFile, done))) {
+      if (part.note.missing !== undefined) {
+        groups.push(part.note.missing);
+        continue;
+      }
       const chunks: Uint8Array[] = [];
       const keep = onSnapshot === undefined ? null : (chunk: Uint8Array) => void chunks.push(chunk);
       const snapshot = await promiseOf<SavedSnapshot>((done) => readSavedSnapshot(openedFile, part, keep, done));
-      snapshots.push(snapshot);
+      groups.push(snapshot);
       await onSnapshot?.(snapshot, chunks);
     }
-    return snapshots;
+    return groups;
   } finally {
     await promiseOf((done) => openedFile.close(done));
   }

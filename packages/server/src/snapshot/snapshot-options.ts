@@ -12,9 +12,15 @@ export interface SaveSnapshotOptions {
   /**
    * Time limit in milliseconds for each request: the read of the cluster's present revision, and
    * each part of the snapshot. The default is 10,000. Only for the first part of each group, the
-   * limit is at least ten minutes, because a node first writes the whole state to its disk.
+   * limit is at least ten minutes, because a node first writes the whole state to its disk. A step
+   * that the nodes refuse for a reason that may pass is repeated for this long.
    */
   readonly timeoutMs?: number;
+  /**
+   * Leaves out the keyed groups that do not answer within `timeoutMs`, or cannot send their state, and saves all
+   * others. The result lists them in `missing`. The default is false.
+   */
+  readonly allowPartial?: boolean;
 }
 
 /** Options of `saveFolders`. */
@@ -54,4 +60,6 @@ export interface RestoreSnapshotOptions {
    * The default is false.
    */
   readonly replace?: boolean;
+  /** Accepts a file that lacks groups (`SavedCluster.missing`). These begin without data. The default is false. */
+  readonly allowPartial?: boolean;
 }
