@@ -27,8 +27,16 @@ export interface Disks {
   readonly isFor?: (group: number) => boolean;
 }
 
-/** Saves a backup, unless faults prevent it. The request to freeze `slowGroup` is held back for `SLOW_FREEZE_MS`. */
-export async function tryBackup(cluster: VirtualCluster, slowGroup: number | null): Promise<Saved[]> {
+/**
+ * Saves a backup, unless faults prevent it. The request to freeze `slowGroup` is held back for `SLOW_FREEZE_MS`.
+ *
+ * @param silentGroup - makes the backup partial. This group keeps working, but gets no request of the backup.
+ */
+export async function tryBackup(
+  cluster: VirtualCluster,
+  slowGroup: number | null,
+  silentGroup: number | null = null,
+): Promise<Saved[]> {
   const { world, endpoints } = cluster;
   const client = cluster.connect();
   const wholeAtMs = world.nowMs;
@@ -40,17 +48,47 @@ export async function tryBackup(cluster: VirtualCluster, slowGroup: number | nul
     return isSlow;
   });
   if (slowGroup === null) held.end();
+  const isWhole = silentGroup === null;
+  const dropped = world.drop(
+    (packet) =>
+      packet.from === client &&
+      packet.kind === "request" &&
+      "group" in packet.frame &&
+      packet.frame.group === silentGroup,
+  );
   try {
-    const bytes = await saveBackup(client, client.process.clock, endpoints, 3_000);
+    const bytes = await saveBackup(client, client.process.clock, endpoints, isWhole ? 3_000 : 1_000, !isWhole);
     await refuseDamaged(bytes, client.process.clock, cluster.nodes);
-    return [{ bytes, isBackup: true, wholeAtMs, survivors: [] }];
+    return [{ bytes, isBackup: isWhole, wholeAtMs: isWhole ? wholeAtMs : null, survivors: [] }];
   } catch (error) {
     if (!(error instanceof QuorateError)) throw error;
     return [];
   } finally {
     held.end();
+    dropped.end();
     await client.close();
   }
+}
+
+/** Adds the states of the keyed groups in a partial backup, all of which its restore must keep. */
+export async function withSurvivors(
+  cluster: VirtualCluster,
+  saved: Saved,
+  machines: readonly MachineDefinition<Shape>[],
+): Promise<Saved> {
+  const known = cluster.node(1).assembled.keyedGroups.known!;
+  const groupMachines = new GroupMachines({ machines, skippedRequests: [], onFault: () => undefined });
+  const { process } = cluster.connect();
+  const read = await openBackup(saved.bytes, process.clock);
+  const survivors: Composite[] = [];
+  await read(async ({ head: { group } }, chunks) => {
+    if (group < FIRST_KEYED_GROUP) return;
+    const restore = groupMachines.composeKeyedGroup(group, known).restore();
+    for (const chunk of chunks) restore.push(chunk);
+    survivors.push(restore.end());
+  });
+  process.end();
+  return { ...saved, survivors };
 }
 
 /** Returns the disks as they would be if all nodes were killed now. */

@@ -1,3 +1,4 @@
+import { FIRST_KEYED_GROUP } from "@quorate/ranges";
 import { STEPS_BY_PROTOCOL } from "../../facts/steps.ts";
 import type { VirtualCluster } from "../../world/virtual-cluster.ts";
 import { COLD_EVENTS } from "../mix/cold-groups.ts";
@@ -6,7 +7,7 @@ import { Mix, MIX_STEPS } from "../mix/mix.ts";
 import type { Scenario, ScenarioRun } from "../scenario.ts";
 import { Lists } from "../workloads/lists.ts";
 import { contend, outlastCalls } from "./contention.ts";
-import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup } from "./copies.ts";
+import { copyDisks, type Disks, type Saved, saveDisks, startCopy, tryBackup, withSurvivors } from "./copies.ts";
 import {
   arriveTooLate,
   cutDuringMove,
@@ -18,7 +19,7 @@ import {
 } from "./rare-orders.ts";
 
 /** What a run restores. The first ones are made under load, and the others need the workload `lists`. */
-const LOAD_COPIES = ["backup", "backup", "disks", "cut logs", "none"] as const;
+const LOAD_COPIES = ["backup", "backup", "disks", "cut logs", "partial backup", "none"] as const;
 const STAGED_COPIES = [
   "slow backups",
   "slow backups",
@@ -39,6 +40,7 @@ export const oneSite: Scenario = {
     "repair interrupted",
     "copy verified",
     "logs cut at known states",
+    "partial backup saved",
     ...COLD_EVENTS,
   ],
   run: (run) => new OneSiteRun(run).complete(),
@@ -50,6 +52,7 @@ class OneSiteRun {
   readonly #cluster: VirtualCluster;
   readonly #copies: (typeof LOAD_COPIES | typeof STAGED_COPIES)[number];
   readonly #saved: Saved[] = [];
+  readonly #partial: Saved[] = [];
   readonly #moments: Disks[] = [];
 
   constructor(run: ScenarioRun) {
@@ -82,6 +85,10 @@ class OneSiteRun {
     if (!run.hasLow("transactions.")) await this.#contend();
     if (this.#moments.length > 0)
       this.#saved.push(await saveDisks(run, cluster, mix.ghost, this.#moments, mix.machines));
+    for (const each of this.#partial) {
+      this.#saved.push(await withSurvivors(cluster, each, mix.machines));
+      run.hit("partial backup saved");
+    }
     for (const node of cluster.nodes) node.kill();
     for (const [index, each] of this.#saved.entries()) await this.#verifyCopy(`copy${index}`, each);
   }
@@ -97,10 +104,18 @@ class OneSiteRun {
       await run.world.sleep(random.below(mix.loadMs));
       this.#saved.push(...(await tryBackup(cluster, random.pick([null, 1 + random.below(cluster.groups.length)]))));
     };
+    const backUpPartly = async (): Promise<void> => {
+      const draw = run.random("partial backup");
+      await run.world.sleep(draw.below(mix.loadMs));
+      this.#partial.push(
+        ...(await tryBackup(cluster, null, FIRST_KEYED_GROUP + draw.below(cluster.groups.length - 1))),
+      );
+    };
     await Promise.all([
       mix.load(),
       run.disturb({ ms: mix.loadMs, clusters: [cluster], workload: mix.strikes }),
       this.#copies === "backup" && backUp(),
+      this.#copies === "partial backup" && backUpPartly(),
     ]);
   }
 

@@ -32,7 +32,7 @@ export interface Target {
 
 /** What a restored cluster must have. */
 export interface Copy {
-  /** Whether it was saved from a running cluster, and not from disks. */
+  /** Whether all groups were saved from a running cluster, and not from disks. */
   readonly isBackup: boolean;
   /** If no group has lost entries: all that was acknowledged before this time, and no half transaction. */
   readonly wholeAtMs: number | null;
