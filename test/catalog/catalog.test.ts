@@ -231,3 +231,20 @@ for (const [what, value] of Object.entries(invalid)) {
     assert.throws(() => catalogMachine.codecs.command.decode(encodeCbor(value)), TypeError);
   });
 }
+
+test("the reason of an order is stored only from version 3 on, because older nodes drop it", () => {
+  const catalog = new Catalog();
+  catalog.register(1);
+  catalog.createGroups(2, [1]);
+  const order = { from: 2, to: 3, spans: [], bytes: 0, why: "" };
+  for (const { version, reason, stored } of [
+    { version: 2, reason: "tail", stored: {} },
+    { version: 3, reason: "tail", stored: { reason: "tail" } },
+    { version: 3, reason: "of a later release", stored: {} },
+  ]) {
+    const { checkCommand, apply } = catalogMachine.reducer;
+    const command = checkCommand!({ kind: "order-move", order: { ...order, reason }, cut: null, plannedAt: null });
+    const [state] = apply(catalog.state, command, { revision: 7, logTimeMs: 0, session: 1, version });
+    assert.deepEqual(state.ranges!.moves, [{ ...order, ...stored, id: 7 }]);
+  }
+});

@@ -75,6 +75,7 @@ export {
   type Reason,
   REASONS,
   SPLIT_WORDS,
+  type SplitReason,
 } from "./reasons.ts";
 export { RELEASE } from "./release.ts";
 export { isResourceFailure, outOfResources, resourceFailure } from "./resource-failure.ts";

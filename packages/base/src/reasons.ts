@@ -4,7 +4,6 @@
  * Logs store and checksum refusals as words, and frames have no room for a further field: an older peer would close
  * the connection. So the words are how a reason is encoded, and every release looks for them. Never change them.
  */
-import type { Code } from "./errors.ts";
 
 /** Tells apart errors with the same code. It is stable between releases, and the list grows. */
 export type Reason =
@@ -20,7 +19,7 @@ export type Reason =
   | "not-understood";
 
 interface ReasonEntry {
-  readonly code: Code;
+  readonly code: string;
   /** A message with this reason contains them. */
   readonly words: string;
   readonly otherWords?: readonly string[];
@@ -94,9 +93,9 @@ export function readReason(code: string, message: string): Reason | null {
 /** How the text of an order to split a group ends, for each reason. */
 export const SPLIT_WORDS = { size: "too large", load: "too busy", tail: "filling up at its end" } as const;
 
-type SplitReason = keyof typeof SPLIT_WORDS;
+export type SplitReason = keyof typeof SPLIT_WORDS;
 
-/** Returns null for the order of a merge, or of an operator. */
+/** For orders that were stored before version 3 of the catalog. Null for those of merges and of operators. */
 export function readSplitReason(order: { readonly why: string }): SplitReason | null {
   return (Object.keys(SPLIT_WORDS) as SplitReason[]).find((reason) => order.why.endsWith(SPLIT_WORDS[reason])) ?? null;
 }

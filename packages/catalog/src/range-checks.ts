@@ -1,4 +1,4 @@
-import { type Check, checkBoolean, checkInt, checkList, checkNullable, checkText } from "@quorate/base";
+import { type Check, checkBoolean, checkInt, checkList, checkNullable, checkText, SPLIT_WORDS } from "@quorate/base";
 import { MACHINE_NAME_LENGTH_MAX } from "@quorate/machine";
 import { FIRST_KEYED_GROUP, GROUPS_MAX, RANGES_MAX, type Span } from "@quorate/ranges";
 
@@ -42,6 +42,21 @@ const groupRepair = checkObject({
   assignments: checkList(checkSpanWith({ machine, group }), Infinity),
 });
 
+const checkPlainOrder = checkObject({
+  from: group,
+  to: group,
+  spans: checkList(range, RANGES_MAX),
+  bytes: natural,
+  why: text,
+});
+
+/** Drops an unknown reason, as version 2 drops any: a refusal would differ between replicas. */
+function checkOrder(value: unknown): object {
+  const order = checkPlainOrder(value);
+  const reason = Object.keys(SPLIT_WORDS).find((known) => known === (value as { reason?: unknown }).reason);
+  return reason === undefined ? order : { ...order, reason };
+}
+
 /** The checks of the properties of each command, except `kind`. */
 export const RANGE_COMMAND_CHECKS: Readonly<Record<string, Check<object>>> = {
   "allow-moves": checkObject({ machine }),
@@ -53,7 +68,7 @@ export const RANGE_COMMAND_CHECKS: Readonly<Record<string, Check<object>>> = {
   }),
   "recreate-groups": checkObject({ groups: checkList(checkObject({ group, nodes }), GROUPS_MAX), plannedAt: natural }),
   "order-move": checkObject({
-    order: checkObject({ from: group, to: group, spans: checkList(range, RANGES_MAX), bytes: natural, why: text }),
+    order: checkOrder,
     cut: checkNullable(checkObject({ machine, key: bound })),
     plannedAt: checkNullable(natural),
   }),

@@ -104,7 +104,7 @@ export function countRootRanges(state: CatalogState): number {
   return root.reduce((sum, { ranges }) => sum + ranges.length, initialCount + state.inMainGroup.length);
 }
 
-function findChange(state: CatalogState, command: RangeCommand, { revision }: At): Change {
+function findChange(state: CatalogState, command: RangeCommand, { revision, version }: At): Change {
   if (state.groups.length === 0) return "the cluster has no keyed groups yet";
   const ranges = rangesOf(state);
   if ("plannedAt" in command && (command.plannedAt ?? ranges.changedAt) !== ranges.changedAt) return OUTDATED;
@@ -116,8 +116,10 @@ function findChange(state: CatalogState, command: RangeCommand, { revision }: At
       return addGroups(state, command);
     case "recreate-groups":
       return findRecreationObstacle(state, command) ?? { changedAt: revision };
-    case "order-move":
-      return orderMove(state, command, revision);
+    case "order-move": {
+      const { reason: _, ...older } = command.order;
+      return orderMove(state, version < 3 ? { ...command, order: older } : command, revision);
+    }
     case "end-move": {
       const move = ranges.moves.find(({ id }) => id === command.id);
       if (move === undefined) return {};

@@ -1,3 +1,4 @@
+import type { SplitReason } from "@quorate/base";
 import type { RangeHint, Span } from "@quorate/ranges";
 
 /** Routing keys of one machine. */
@@ -20,6 +21,8 @@ export interface MoveOrder {
   readonly bytes: number;
   /** The reason, for people. */
   readonly why: string;
+  /** The reason of a split, for the mover. It is stored from version 3 on. */
+  readonly reason?: SplitReason;
 }
 
 export interface RangeMove extends MoveOrder {

@@ -149,7 +149,8 @@ export class Mover {
     if (place.state === "leaving")
       throw new QuorateError("OVERLOADED", "not-applied", "an earlier slice is not resolved");
     const span = intersect(place.span, rest);
-    const findPart = readSplitReason(move) === "tail" ? () => this.#findLastKeys(move.from, span) : undefined;
+    const isTail = (move.reason ?? readSplitReason(move)) === "tail";
+    const findPart = isTail ? () => this.#findLastKeys(move.from, span) : undefined;
     const bytes = sizes.reduce((sum, size) => sum + size.bytes, movedBytes);
     const onNode = replicas().reduce((sum, replica) => sum + replica.state().commandsApplied, 0);
     // The source may have no replica on this node.

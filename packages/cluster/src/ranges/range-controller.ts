@@ -135,7 +135,7 @@ export class RangeController {
       this.#awaitsGroupUntilMs = clock.nowMs() + limits.rangeRoundMs;
       return addEmptyGroups(quorate, ask, view, { count: 1, isKept: false }, LIMIT);
     }
-    const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}` };
+    const order = { from, to, ...part, why: `group ${from} is ${SPLIT_WORDS[by]}`, reason: by };
     await changeRanges(quorate, { kind: "order-move", order, cut: null, plannedAt }, LIMIT);
     if (by === "load") history.forgetNodes();
     if (by === "tail") history.noteTailSplit(from, clock.nowMs());
