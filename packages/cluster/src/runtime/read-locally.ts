@@ -17,7 +17,8 @@ export function readLocally(replica: Replica, machine: string, query: Uint8Array
     const attempt = (count: number): void =>
       replica.read("stale", 0, machine, query, (error, reply) => {
         if (error === null) resolve(reply);
-        else if (error.detail["what"] === "readsMax" && count < ATTEMPTS_MAX) attempt(count + 1);
+        else if (error.code === "OVERLOADED" && error.detail["what"] === "readsMax" && count < ATTEMPTS_MAX)
+          attempt(count + 1);
         else reject(error);
       });
     attempt(1);
