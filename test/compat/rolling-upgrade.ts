@@ -7,15 +7,7 @@ import { freePorts } from "quorate";
 import { LIMITS } from "./fixtures/facts.ts";
 import { Load, Shared } from "./load.ts";
 import { Processes, until } from "./processes.ts";
-import {
-  FOURTH_RELEASE,
-  isSince,
-  PRESENT,
-  type Release,
-  THIRD_RELEASE,
-  useRelease,
-  withoutHistory,
-} from "./releases.ts";
+import { isSince, PRESENT, type Release, THIRD_RELEASE, useRelease, withoutHistory } from "./releases.ts";
 
 /** A node that has missed a few dozen entries needs a snapshot, so the releases exchange snapshots. */
 const FLAGS = [
@@ -126,8 +118,6 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
         await Promise.race([Promise.all(loads.map((load) => load.checkState())), nodes.crashed]);
       });
 
-      // Whether it can read the upgraded data depends on the versions that have been raised since.
-      if (commit === FOURTH_RELEASE) return;
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
         const listFiles = () => ["snapshot", "wal"].flatMap((name) => readdirSync(join(folder, "1", name)));

@@ -230,18 +230,13 @@ async function serve(options: ServeOptions): Promise<void> {
   process.on("SIGHUP", () => {});
   if (options.machine.length > 0) surviveRejections(logEvent);
 
-  let isBlocked = false;
   try {
     node = await createNode({
       ...nodeOptions(options),
       machines: await loadMachines(options.machine),
-      onWaiting: (what) => notifyParent({ kind: "waiting", what, isBlocked }),
       onFailed: fail,
       onError: () => undefined, // `onEvent` also gets these errors, and logs them.
-      onEvent: (event) => {
-        if (event.kind === "waiting") isBlocked = event.isBlocked === true;
-        logEvent(event);
-      },
+      ...reportingWaits(logEvent),
     });
   } catch (error) {
     if (error instanceof QuorateError) logEvent({ kind: "failed", error });
@@ -319,4 +314,16 @@ function nodeOptions(options: ServeOptions): NodeOptions {
 function notifyParent(notice: ServeNotice): void {
   // The message fails if the parent has just ended. The event `disconnect` follows then.
   if (process.connected) process.send?.(notice, () => undefined);
+}
+
+/** Logs all events, and tells the parent each second why the node does not serve yet. */
+function reportingWaits(logEvent: (event: NodeEvent) => void): Pick<NodeOptions, "onEvent" | "onWaiting"> {
+  let isBlocked = false;
+  return {
+    onEvent(event) {
+      if (event.kind === "waiting") isBlocked = event.isBlocked === true;
+      logEvent(event);
+    },
+    onWaiting: (what) => notifyParent({ kind: "waiting", what, isBlocked }),
+  };
 }
