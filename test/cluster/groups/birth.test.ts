@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
 import type { VirtualCluster, VirtualNode } from "../virtual-cluster.ts";
 import { ORDERS, startRanges } from "../ranges/range-cluster.ts";
@@ -17,17 +17,38 @@ async function replace(cluster: VirtualCluster, node: VirtualNode): Promise<void
   await cluster.join(node);
 }
 
-test("nodes that have lost a block of their log give later groups their quorum", async (t) => {
-  const { cluster, quorate } = await startRanges(t, NO_MACHINES);
+/** The nodes 1 and 2 have each lost a block in the middle of their log, and vote in the main group. */
+async function startDamaged(t: TestContext, { hasRoster }: { readonly hasRoster: boolean }) {
+  const started = await startRanges(t, NO_MACHINES);
+  const { cluster, quorate } = started;
   for (let key = 0; key < 40; key++) await quorate.kv.put(`key/${key}`, "v".repeat(200));
   for (const damaged of [cluster.node(1), cluster.node(2)]) {
     await damaged.stop();
     for (let at = 8_192; at < 12_288; at += 8) damaged.disk.memory.flipBit("wal/0000000000000001.seg", at, 0);
+    if (!hasRoster) damaged.disk.memory.deleteDurably("wal/roster.new");
     await damaged.start();
     await quorate.kv.put("repaired", "", LIMIT);
     await cluster.world.until(() => damaged.replica()!.state().damage.faulty === 0);
     assert.notDeepEqual(damaged.assembled.host!.status().faults, []);
   }
+  return started;
+}
+
+test("first groups that an older release has given to two disks without a roster can be created anew", async (t) => {
+  const { cluster, world, quorate, operator } = await startDamaged(t, { hasRoster: false });
+  const candidates = cluster.nodes.map(({ id, incarnation }) => ({ node: id, incarnation }));
+  await quorate.machine(catalogMachine).call({ kind: "create-groups", count: 2, candidates, inMainGroup: [] }, LIMIT);
+  await world.until(() => cluster.nodes.every(({ replicas }) => replicas.length === 3));
+  await assert.rejects(operator.recreateGroups(true), /would have no quorum, because nodes 1, 2 cannot vote/);
+  await replace(cluster, cluster.node(2));
+  await world.sleep(2_000);
+  assert.deepEqual(await operator.recreateGroups(true), [2, 3]);
+  await quorate.keyspace("orders").put("first", "order", LIMIT);
+  await world.until(() => cluster.node(1).replicas.every((replica) => !replica.state().damage.abstains));
+});
+
+test("nodes that have lost a block of their log give later groups their quorum", async (t) => {
+  const { cluster, quorate } = await startDamaged(t, { hasRoster: true });
   cluster.node(3).kill();
   await quorate.keyspace("orders").put("first", "order", LIMIT);
 });
