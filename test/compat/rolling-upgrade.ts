@@ -120,7 +120,11 @@ export function testRollingUpgrade(commit: Parameters<typeof useRelease>[0]): vo
 
       await t.test("the old release refuses the upgraded data, and removes none of it", async () => {
         await nodes.stop(1, "SIGTERM");
-        const listFiles = () => ["snapshot", "wal"].flatMap((name) => readdirSync(join(folder, "1", name)));
+        // Earlier releases would not keep the roster up to date, so its name makes them delete it.
+        const listFiles = () =>
+          ["snapshot", "wal"]
+            .flatMap((name) => readdirSync(join(folder, "1", name)))
+            .filter((name) => name !== "roster.new");
         const before = listFiles();
         assert.ok(before.includes("shared.space"), "no snapshot has format 2");
         await assert.rejects(nodes.start(1, old), /LOG_NEWER/u);
