@@ -148,7 +148,7 @@ test("a failover asks the nodes of the site in order, and again if it may have b
   const { world, operator } = start();
   await assert.rejects(operator.failOver("north"), /no node is in site north/);
   world.down = [4, 5];
-  await assert.rejects(operator.failOver("west"), /no node of site west answers/);
+  await assert.rejects(operator.failOver("west"), { message: /no node of site west answers/, detail: { mayPass: 1 } });
 });
 
 test("an open failover is reported only when the catalog has recorded it", async () => {

@@ -161,7 +161,8 @@ export class StandbyOperator {
     let doubt: QuorateError | undefined;
     for (; ; await pause(this.#clock, POLL_MS)) {
       const refusals: QuorateError[] = [];
-      for (const node of (await readStandbyReports(inSite, createAskNode(this.#quorate.client))).keys()) {
+      const reports = await readStandbyReports(inSite, createAskNode(this.#quorate.client));
+      for (const node of reports.keys()) {
         const answer = await this.#askForFailover(node, { ...first, after: doubt && (timeline?.number ?? 0) });
         if (!(answer instanceof QuorateError)) return answer;
         // Another node may be in better shape, or replace the failover of one that has died.
@@ -169,8 +170,10 @@ export class StandbyOperator {
         else doubt = answer;
         if (answer.code === "CLOSED" || (doubt !== undefined && this.#clock.nowMs() >= endMs)) throw doubt ?? answer;
       }
-      if (doubt === undefined)
-        throw refusals[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
+      if (doubt === undefined) {
+        const error = refusals[0] ?? new QuorateError("NO_REPLICA", "not-applied", `no node of site ${site} answers`);
+        throw 2 * reports.size <= inSite.length ? passingRefusal(error) : error;
+      }
       if (this.#clock.nowMs() >= endMs) throw doubt;
     }
   }
