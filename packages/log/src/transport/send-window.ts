@@ -23,7 +23,7 @@ export class SendWindow {
   position = -1;
   readonly #sizeMax: number;
   #size = 1;
-  #inFlight: { readonly end: number; readonly sentMs: number }[] = [];
+  #inFlight: { readonly end: number; readonly sentMs: number; readonly isAlone: boolean }[] = [];
   #requested = -1;
   #progressMs = 0;
   /** When a piece that is sent again was first sent. Its acknowledgement may be that of any copy. */
@@ -42,7 +42,7 @@ export class SendWindow {
 
   /** Notes a piece that began at `position`. */
   onSent(end: number, nowMs: number): void {
-    this.#inFlight.push({ end, sentMs: this.#firstSentMs ?? nowMs });
+    this.#inFlight.push({ end, sentMs: this.#firstSentMs ?? nowMs, isAlone: this.#size === 1 });
     this.#firstSentMs = undefined;
     this.position = end;
   }
@@ -71,9 +71,10 @@ export class SendWindow {
     this.#progressMs = nowMs;
     this.#firstSentMs = undefined;
     this.position = Math.max(this.position, position);
-    for (const { sentMs } of arrived) {
+    for (const { sentMs, isAlone } of arrived) {
       this.#roundMs = nowMs - sentMs;
-      this.#fastestMs = Math.min(this.#fastestMs, this.#roundMs);
+      // A single piece waits behind no other, so it corrects a round trip that was too short to be true.
+      this.#fastestMs = isAlone ? this.#roundMs : Math.min(this.#fastestMs, this.#roundMs);
       if (this.#roundMs - this.#fastestMs > EXTRA_MS_MAX) this.#size = Math.max(1, this.#size - 0.5);
       else if (this.#cautiousPieces > 0) this.#cautiousPieces--;
       else if (mayGrow(this.#roundMs, this.#fastestMs)) this.#size = Math.min(this.#sizeMax, this.#size + 1);
