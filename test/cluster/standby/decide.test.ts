@@ -174,19 +174,20 @@ test("with a node of an earlier release, replacing a failover counts as a loss (
   }
 });
 
-test("a failover is replaced without a loss only by its own site, and needs no arbiter for that", async () => {
+test("a failover is replaced without a loss only if the arbiter shows none of the other site, and is not stored there", async () => {
   const surveys = { 4: { ...PAUSED, opened: null }, 6: { opened: null } };
   const recordOf = (decision) => ({ timeline: timelineOf(decision), decision, marks: [] });
   const ofEast = { ...DECISION, number: 2, site: "east", participants: [1, 2].map(diskOf) };
-  const accepting = { ...DECISION, acceptsLoss: true };
-  for (const { what, setup, outcome, recorded } of [
-    { what: "its own", setup: { record: recordOf(DECISION) }, outcome: "open", recorded: 2 },
-    { what: "a silent arbiter", setup: { answer: failure("DEADLINE") }, outcome: "open", recorded: 0 },
-    { what: "one that stops the primary", setup: { record: recordOf(accepting) }, outcome: "open", recorded: 1 },
-    { what: "one of the other site", setup: { record: recordOf(ofEast) }, outcome: "not open", recorded: 2 },
+  const answer = failure("DEADLINE");
+  for (const { what, setup, outcome } of [
+    { what: "its own", setup: { record: recordOf(DECISION) }, outcome: /^open$/ },
+    { what: "one of the other site", setup: { record: recordOf(ofEast) }, outcome: /^not open$/ },
+    { what: "a silent arbiter", setup: { answer }, outcome: /other site may have taken over/ },
+    { what: "the same, forced", setup: { answer, request: { isForced: true } }, outcome: /^open$/ },
   ]) {
     const run = await decide({ surveys, ...setup });
-    assert.deepEqual([run.outcome, run.arbiter.record.timeline.number], [outcome, recorded], what);
+    assert.match(run.outcome, outcome, what);
+    assert.deepEqual(run.arbiter.record, fakeArbiter(setup.record).record, what);
   }
 });
 

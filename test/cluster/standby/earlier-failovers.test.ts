@@ -28,9 +28,10 @@ const CASES = [
   { what: "the marks of the abandoned one vouch", earlier: abandoned(), why: /^$/ },
   { what: "it had no marks", earlier: abandoned({ marks: [] }), why: /out of sync/, end: 22, needsConsent: true },
   {
-    what: "its loss stays accepted",
+    what: "its loss was accepted with a node that may have had more",
     earlier: abandoned({ marks: [], acceptsLoss: true }),
     why: /out of sync/,
+    needsConsent: true,
     end: 22,
   },
   {

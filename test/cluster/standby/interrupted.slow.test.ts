@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { arbiterRecordCodec } from "@quorate/cluster";
+import { decisionCodec, STANDBY_TOPICS } from "../../../packages/cluster/src/standby/messages.ts";
+import type { VirtualNode } from "../../../sim/src/world/virtual-node.ts";
+import { diskOf } from "../fakes.ts";
+import { DECISION } from "./fake-sites.ts";
+import { readRecord } from "../../../sim/src/scenarios/standby/ghost.ts";
 import type { TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
 import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
 
@@ -89,7 +94,7 @@ for (const hasArbiter of [true, false]) {
     assert.equal(results.filter((result) => result.status === "fulfilled" && result.value.isOpen).length, 1);
     mend();
     await world.until(() => sites.superseded.size === 1);
-    assert.equal(sites.timelineOf(middle), 1);
+    assert.equal(sites.timelineOf(middle), results.find((result) => result.status === "fulfilled")!.value.timeline);
     await assertNothingLost(sites, ledger);
   });
 }
@@ -114,4 +119,44 @@ test("if the only node with the last writes dies during a failover with a loss, 
   assert.equal((await failOver(sites, { acceptsLoss: true })).timeline, 2);
   const { kv } = sites.connect(behind);
   assert.deepEqual([(await kv.get("shared")) !== null, await kv.get("last")], [true, null]);
+});
+
+test("a failover is not replaced by itself after the other site has taken over", async (t) => {
+  const { sites, world, west } = await startUntil(t, "all open", { mode: "protection" });
+  for (const node of west) node.losePower();
+  world.cut(sites.east, west);
+  await sites.east[0]!.start();
+  const request = { acceptsLoss: true, isForced: true, lockPauseMs: 0 };
+  assert.equal((await sites.operate((operator) => operator.failOver("east", request), sites.east)).timeline, 2);
+  const two = west.slice(0, 2);
+  for (const node of two) void node.start().catch(assert.ifError);
+  await world.sleep(30_000);
+  assert.deepEqual(
+    two.map((node) => sites.timelineOf(node)),
+    [1, 1],
+  );
+  await assert.rejects(sites.connect(two).kv.put("second primary", ""));
+});
+
+test("the arbiter learns of a replacement once it is open, in a form that every release reads", async (t) => {
+  const { sites, world, west, command } = await startUntil(t, "detached");
+  west[2]!.losePower();
+  assert.equal((await command).timeline, 2);
+  await world.sleep(2_000);
+  const { timeline, decision } = (await readRecord(sites.arbiterCluster!.connect()))!;
+  assert.deepEqual([timeline.number, decision], [2, null]);
+});
+
+test("a node stops if the failover that it wanted to replace has opened without it", async (t) => {
+  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, sizes: [1, 3], groups: 1 });
+  const { world, west } = sites;
+  const [one, middle, late] = west as [never, never, VirtualNode];
+  losePrimary(sites);
+  const mend = world.cut(late, [one, middle]);
+  assert.equal((await failOver(sites, { isForced: true }, [one])).timeline, 1);
+  const { node, incarnation } = late.assembled.host!.status();
+  const second = { ...DECISION, number: 2, participants: [{ node, incarnation }, diskOf(1)], earlier: [] };
+  await late.assembled.standby.topics[STANDBY_TOPICS.detach]!(decisionCodec.encode(second));
+  mend();
+  await world.until(() => sites.superseded.has(late), 20_000);
 });

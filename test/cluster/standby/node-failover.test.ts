@@ -75,6 +75,7 @@ test("a decision that cannot be stored is refused, and can be stored later", asy
   const { four } = start();
   four.host.writeError = failure("DISK_FULL");
   await assert.rejects(four.detach(DECISION), { code: "DISK_FULL" });
+  await assert.rejects(four.survey(), /node 4 cannot take part/, "the others may go on without it");
   four.host.writeError = null;
   assert.deepEqual((await four.detach(DECISION)).decision, DECISION);
 });

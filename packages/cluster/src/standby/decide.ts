@@ -97,6 +97,15 @@ export async function replaceFailover(
   lockPauseMs: number | null,
 ): Promise<void> {
   const site = await surveySite(context, failover);
+  const { base } = failover.detached!.decision;
+  // The fence does not stop a node that pauses in a timeline with a higher number.
+  const winner = site.surveys.find(
+    ({ timeline, opened }) =>
+      timeline.number > base.number &&
+      opened?.decision.participants.every(({ node }) => node !== context.node) === true,
+  );
+  if (winner !== undefined && !failover.timeline.isOpen)
+    return context.host.timelines!.yieldTo(winner.timeline.number, winner.holdings.node);
   if (findUnfinished(site, null) === undefined) return;
   const request = { acceptsLoss: false, isForced: false, isDryRun: false, lockPauseMs };
   const { decision, verdicts, isNew } = await decide(context, site, request);
@@ -114,34 +123,46 @@ function mayBegin(verdicts: readonly GroupVerdict[], { isDryRun, acceptsLoss }: 
   return !isDryRun && mayOpen(verdicts, acceptsLoss);
 }
 
-/** Stores a new decision at the arbiter, if it may begin. */
+/** Stores a new decision at the arbiter, if it may begin and has no `earlier` ones. */
 async function decide(context: StandbyContext, site: SiteSurvey, request: FailoverRequest): Promise<Proposal> {
-  const arbiter = addressesOfArbiter(context.main.state().membership.members.standby?.arbiter ?? "");
+  const unfinished = findUnfinished(site, null);
+  // The members of a new timeline have no standby yet.
+  const { standby = unfinished && site.catalog.standby } = context.main.state().membership.members;
+  const arbiter = addressesOfArbiter(standby?.arbiter ?? "");
   let proposal: Proposal | undefined;
   // The dry run comes first, because the change at the arbiter keeps the primary from falling back.
   const change = (record: ArbiterRecord | null): ArbiterRecord | null => {
     proposal = propose(context, site, request, record === null ? "" : context.arbiter(arbiter).nameOf(record), record);
     const { decision, verdicts, isNew } = proposal;
-    if (record === null || !isNew || !mayBegin(verdicts, request)) return null;
+    if (record === null || !isNew || decision.earlier !== undefined || !mayBegin(verdicts, request)) return null;
     must(decision.number > record.timeline.number, "a failover raises the timeline at the arbiter");
-    // The old primary stops only for a decision that accepts a loss.
-    const isCovered = decision.earlier?.some((each) => each.acceptsLoss && isSameTimeline(each, record.timeline));
-    if (isCovered === true && !decision.acceptsLoss) return null;
     return { ...record, timeline: timelineOf(decision), decision, marks: [] };
   };
-  const isNeeded = !request.isForced && findUnfinished(site, null) === undefined;
-  if (arbiter === "" || !(await isAnswering(context, arbiter, isNeeded))) change(null);
+  const wasForced = unfinished && [unfinished, ...(unfinished.earlier ?? [])].every((each) => each.arbiter === "");
+  const replaces = unfinished !== undefined;
+  if (arbiter === "" || !(await isAnswering(context, arbiter, request.isForced || wasForced === true, replaces)))
+    change(null);
   else await context.arbiter(arbiter).update(change);
   return proposal!;
 }
 
-async function isAnswering(context: StandbyContext, arbiter: string, isNeeded: boolean): Promise<boolean> {
+async function isAnswering(
+  context: StandbyContext,
+  arbiter: string,
+  isForced: boolean,
+  replaces: boolean,
+): Promise<boolean> {
   try {
     await context.arbiter(arbiter).read();
     return true;
   } catch (error) {
     const { message } = context.bugs.triage("failover", error);
-    if (!isNeeded) return false;
+    if (isForced) return false;
+    if (replaces)
+      throw refusal(
+        `the arbiter ${arbiter} does not answer, so the other site may have taken over meanwhile: ${message}. ` +
+          `Bring the arbiter back. Only if that is impossible and the other site is certainly down, run site failover with --force`,
+      );
     throw refusal(
       `the arbiter ${arbiter} does not answer, so nothing keeps the primary from continuing alone: ${message}. ` +
         `Bring the arbiter back, and run the command again. Only if that is impossible and the primary is certainly down, use --force --accept-loss`,
@@ -218,7 +239,8 @@ function propose(
     lockPauseMs: request.lockPauseMs,
     acceptsLoss: request.acceptsLoss,
     revision: wallMs > 0 && wallMs < WALL_MS_MAX ? Math.floor(wallMs) * 1_000 : 0,
-    ...(earlier === undefined ? {} : { earlier }),
+    // It is not stored at the arbiter, so only the earlier decisions can rely on that.
+    ...(earlier === undefined ? {} : { earlier, arbiter: "", marks: [] }),
   };
   const able = surveys.filter((each) => canContinue(each, draft, each.holdings.node)).map(({ holdings }) => holdings);
   const nodes = limitParticipants(draft, able, context.node);

@@ -55,7 +55,8 @@ export function listEarlier(
   const list = (decision: Decision | null, outcome: Outcome | null = null): readonly EarlierFailover[] => {
     if (decision === null) return [];
     const { earlier = [], ...rest } = decision;
-    return [...earlier, { ...rest, ...timelineOf(decision), outcome }];
+    // Equal decisions may differ in these two fields, which must not give the next one another id.
+    return [...earlier, { ...rest, ...timelineOf(decision), outcome, acceptsLoss: false, revision: 0 }];
   };
   const all = surveys.flatMap(({ pausedFor, opened }) => list(opened?.decision ?? pausedFor, opened?.outcome));
   const oldest = findOldestTimeline(surveys);
@@ -63,8 +64,7 @@ export function listEarlier(
   for (const each of [...all, ...list(recorded)]) {
     if (each.number <= oldest && each.number < base.number) continue;
     const key = `${each.number} ${each.id}`;
-    const { outcome, acceptsLoss } = merged.get(key) ?? each;
-    merged.set(key, { ...each, outcome: outcome ?? each.outcome, acceptsLoss: acceptsLoss || each.acceptsLoss });
+    merged.set(key, { ...each, outcome: each.outcome ?? merged.get(key)?.outcome ?? null });
   }
   return [...merged.values()].sort((one, other) => one.number - other.number || one.id - other.id);
 }
@@ -80,10 +80,10 @@ export function decisionsOver(decision: Decision, { timeline = 0 }: Members): re
 export function weighEarlier(decision: Decision, remains: Remains): Loss {
   const { newest, voters, tails, gaps } = remains;
   const { base, earlier } = decision;
-  const lose = (why: string, end: LogEnd, lacksStandby: boolean, needsConsent = true): Loss => ({
+  const lose = (why: string, end: LogEnd, lacksStandby: boolean): Loss => ({
     why,
     end,
-    needsConsent,
+    needsConsent: true,
     lacksStandby,
   });
   const since = newest.chosen.members.timeline ?? 0;
@@ -99,17 +99,18 @@ export function weighEarlier(decision: Decision, remains: Remains): Loss {
   const abandoned = (earlier ?? []).filter(({ number }) => number > base.number);
   const { end: lastEnd = null, lacksStandby = false } = plans[0] ?? {};
   const end = findLogEnd(tails, lastEnd);
-  if (abandoned.some(({ participants }) => countVoters(participants) === 0)) return lose(UNFINISHED, end, true);
-  const needsConsent = !abandoned.some(({ acceptsLoss }) => acceptsLoss);
-  const isUnexplained = [decision, ...abandoned].some(({ isRetry }) => isRetry);
-  if (isUnexplained || plans.some((plan) => 2 * countVoters(plan.voters) < plan.voters.length))
-    return lose(UNFINISHED, end, true, needsConsent);
+  if (
+    [decision, ...abandoned].some(({ isRetry }) => isRetry) ||
+    abandoned.some(({ participants }) => countVoters(participants) === 0) ||
+    plans.some((plan) => 2 * countVoters(plan.voters) < plan.voters.length)
+  )
+    return lose(UNFINISHED, end, true);
 
   // If the base has cut the log, it has dealt with the gaps of the old members.
   const gap = gaps.find(({ members }) => lastEnd === null || (members.timeline ?? 0) > since);
-  if (gap !== undefined) return lose(gap.why, end, lacksStandby, needsConsent);
+  if (gap !== undefined) return lose(gap.why, end, lacksStandby);
   const keptEnd = lastEnd === null ? null : keepLogEnd(tails, lastEnd);
-  if (lastEnd !== null && keptEnd === null) return lose(LOST_AGAIN, end, lacksStandby, needsConsent);
+  if (lastEnd !== null && keptEnd === null) return lose(LOST_AGAIN, end, lacksStandby);
   const why = outcomes.some(({ isLossy }) => isLossy) ? LOST_BEFORE : "";
   return { why, end: keptEnd, needsConsent: false, lacksStandby };
 }

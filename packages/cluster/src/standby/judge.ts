@@ -11,7 +11,7 @@ export interface GroupVerdict extends GroupLoss {
   readonly members: Members | null;
   /** Null if the voters have every chosen entry. */
   readonly end: LogEnd | null;
-  /** Whether it may lose more than an operator has accepted for an earlier failover. */
+  /** Whether it may lose more than an earlier failover has lost already. */
   readonly needsConsent: boolean;
   /** Whether the participants may even lack entries that a majority of the standby replicas had. */
   readonly lacksStandby: boolean;

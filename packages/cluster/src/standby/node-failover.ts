@@ -19,6 +19,8 @@ import {
 
 const DUTY = "failover";
 const BACKOFF = { firstMs: 20, mostMs: 500 };
+/** For this long after it could not store a step, a node counts as missing, so that the others go on without it. */
+const UNFIT_MS = 2_000;
 
 /** This node's part in a failover: it detaches, reports what it has, and opens (standby rules 7 to 9). */
 export class NodeFailover {
@@ -28,6 +30,7 @@ export class NodeFailover {
   /** Changes of the timeline run one after the other. */
   #lastChange: Promise<unknown> = Promise.resolve();
   #decoded: { readonly notes: string; readonly detached: Detached | null } = { notes: "", detached: null };
+  #failure: { readonly error: QuorateError; readonly atMs: number } | null = null;
   /** Those by which this process has opened a timeline. A participant may have died since. */
   #verdicts: { readonly timeline: TimelineId; readonly verdicts: readonly GroupVerdict[] } | null = null;
 
@@ -54,6 +57,13 @@ export class NodeFailover {
   }
 
   async survey(): Promise<Survey> {
+    const { node, clock } = this.#context;
+    if (this.#failure !== null && clock.nowMs() - this.#failure.atMs < UNFIT_MS)
+      throw new QuorateError(
+        "NO_REPLICA",
+        "not-applied",
+        `node ${node} cannot take part: ${this.#failure.error.message}`,
+      );
     const { holdings } = await this.#readHoldings();
     const { timeline, detached } = this;
     const { number, id, isOpen, takeover } = timeline;
@@ -196,7 +206,10 @@ export class NodeFailover {
       must(isUnfinished || next.number > this.timeline.number, "a node neither changes an open timeline nor goes back");
       must(isUnfinished || !next.isOpen, "a node detaches before it opens a timeline");
       return new Promise<void>((resolve, reject) =>
-        this.#context.host.timelines!.enter(next, (error) => (error === null ? resolve() : reject(error))),
+        this.#context.host.timelines!.enter(next, (error) => {
+          this.#failure = error === null ? null : { error, atMs: this.#context.clock.nowMs() };
+          return error === null ? resolve() : reject(error);
+        }),
       );
     });
     // The caller gets the error.

@@ -122,9 +122,9 @@ export class TimelineFence implements Timelines {
     });
   }
 
-  yieldTo(number: number): void {
+  yieldTo(number: number, peer?: number): void {
     const { options, stopError, retire } = this.#context;
-    if (stopError() === null) retire(superseded(options.id, "arbiter", number));
+    if (stopError() === null) retire(superseded(options.id, peer ?? "arbiter", number));
   }
 
   describeReplicas(): readonly ReplicaHoldings[] | string {

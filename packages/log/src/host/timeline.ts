@@ -51,8 +51,8 @@ export interface Timelines {
    * replicas pause until the timeline is open, and then elect leaders. Only one call may run at a time.
    */
   enter(timeline: Timeline, done: Done): void;
-  /** Stops the node for good, because the arbiter has recorded the timeline `number` without it. */
-  yieldTo(number: number): void;
+  /** Stops the node for good, because `peer` has opened the timeline `number` without it, or else the arbiter has recorded that. */
+  yieldTo(number: number, peer?: number): void;
   /** Returns what each replica has; or why this node cannot take part in a failover now, for people. */
   describeReplicas(): readonly ReplicaHoldings[] | string;
   /** Returns the groups that this node has left, each with the last slot that it knew to be chosen. */
