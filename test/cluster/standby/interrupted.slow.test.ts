@@ -7,13 +7,13 @@ import { diskOf } from "../fakes.ts";
 import { DECISION } from "./fake-sites.ts";
 import { readRecord } from "../../../sim/src/scenarios/standby/ghost.ts";
 import type { TwoSitesOptions } from "../../../sim/src/scenarios/standby/two-sites.ts";
-import { assertNothingLost, failOver, losePrimary, startLoad, startTwoSites, statusOf } from "./start.ts";
+import { assertNothingLost, failOver, losePrimary, startLoad, startCheckedSites, statusOf } from "./start.ts";
 
 const STEPS = ["decided", "detached", "reported", "open", "all open", "elected", "first batch"] as const;
 
 /** Loses the primary under load, begins a failover, and resolves once that has reached `step`. */
 async function startUntil(t, step: (typeof STEPS)[number], options: Partial<TwoSitesOptions> = {}, request = {}) {
-  const sites = await startTwoSites(t, {
+  const sites = await startCheckedSites(t, {
     mode: "availability",
     hasArbiter: true,
     sizes: [1, 3],
@@ -84,7 +84,7 @@ for (const step of ["detached", "all open"] as const) {
 
 for (const hasArbiter of [true, false]) {
   test(`competing failovers open one timeline, ${hasArbiter ? "with" : "without"} an arbiter`, async (t) => {
-    const sites = await startTwoSites(t, { mode: "protection", hasArbiter, sizes: [1, 3] });
+    const sites = await startCheckedSites(t, { mode: "protection", hasArbiter, sizes: [1, 3] });
     const { world } = sites;
     const [one, middle, other] = sites.west as [never, never, never];
     const ledger = await startLoad(sites);
@@ -100,7 +100,7 @@ for (const hasArbiter of [true, false]) {
 }
 
 test("if the only node with the last writes dies during a failover with a loss, the others wait for consent", async (t) => {
-  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 3], groups: 1 });
+  const sites = await startCheckedSites(t, { mode: "performance", hasArbiter: false, sizes: [1, 3], groups: 1 });
   const { world, east, west } = sites;
   const [ahead, ...behind] = west.toReversed();
   await sites.connect().kv.put("shared", "");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readLossReport } from "@quorate/cluster";
 import { counter } from "../../../sim/src/scenarios/standby/ledger.ts";
-import { failOver, losePrimary, startTwoSites, type TwoSites } from "./start.ts";
+import { failOver, losePrimary, startCheckedSites, type TwoSites } from "./start.ts";
 
 const GROUP = 2;
 const LIMIT = { timeoutMs: 8_000 };
@@ -10,8 +10,13 @@ const increment = (sites: TwoSites, nodes: TwoSites["east"]) =>
   sites.connect(nodes).keyed(counter).at("room").call(null, LIMIT);
 
 /** Starts two sites whose only keyed group has counted to 1. */
-async function start(t: Parameters<typeof startTwoSites>[0], westCount: number) {
-  const sites = await startTwoSites(t, { mode: "performance", hasArbiter: false, sizes: [1, westCount], groups: 1 });
+async function start(t: Parameters<typeof startCheckedSites>[0], westCount: number) {
+  const sites = await startCheckedSites(t, {
+    mode: "performance",
+    hasArbiter: false,
+    sizes: [1, westCount],
+    groups: 1,
+  });
   await increment(sites, sites.east);
   await sites.world.sleep(300);
   return sites;

@@ -12,6 +12,13 @@ export function startTwoSites(t: { after(cleanUp: () => void): void }, options: 
   return new TwoSites(world, { machines: [counter], ...options }).start();
 }
 
+/** Like `startTwoSites`, but the test also fails if a log breaks an invariant of the simulator. */
+export async function startCheckedSites(...[t, options]: Parameters<typeof startTwoSites>): Promise<TwoSites> {
+  const sites = await startTwoSites(t, { ...options, setup: { isChecked: true } });
+  t.after(() => assert.equal(sites.world.violation, null));
+  return sites;
+}
+
 /** Starts a client that writes, and resolves once some writes are acknowledged. */
 export async function startLoad(sites: TwoSites, nodes = sites.cluster.nodes as TwoSites["east"]): Promise<Ledger> {
   const ledger = new Ledger(sites.world).run(sites.connect(nodes));
