@@ -8,7 +8,7 @@ import { QuorateError, reasonOf } from "@quorate/base";
 import { readTextFile, shellWord } from "@quorate/io";
 import { packageFile } from "@quorate/server/package-file";
 import { parsePath } from "./options.ts";
-import { print } from "./output.ts";
+import { print, printMessage } from "./output.ts";
 
 type Names = Readonly<Record<string, string>>;
 
@@ -49,15 +49,18 @@ function init(folder: string): void {
     print(line);
 }
 
-/** Returns the name of the tarball. Unlike a link to this installation, it works on other machines, too. */
-function packQuorate(folder: string): string {
+/** Returns the name of the tarball, which works on other machines, too; null if npm cannot make one. */
+function packQuorate(folder: string): string | null {
   try {
     // On Windows, only a shell finds npm. The environment saves quoting the path for it.
     const env = { ...process.env, npm_config_pack_destination: resolve(folder) };
     const options = { cwd: packageFile("."), env, encoding: "utf8", stdio: "pipe" } as const;
     return execSync("npm pack --ignore-scripts --loglevel error", options).trim().split("\n").at(-1)!;
   } catch (error) {
-    throw refusal(`${reasonOf(error).trim()}. Install Quorate in ${resolve(folder)}, and run quorate init there`);
+    printMessage(
+      `the project links to this installation of Quorate, because npm made no tarball: ${reasonOf(error).trim()}`,
+    );
+    return null;
   }
 }
 
@@ -76,7 +79,10 @@ function completeManifest(given: PackageJson, tarball: string | null): object {
     ...(isNew ? { private: true, type: "module" } : {}),
     ...given,
     scripts: { ...SCRIPTS, ...Object.fromEntries(ownScripts) },
-    dependencies: { ...given.dependencies, ...(tarball === null ? {} : { quorate: `file:${tarball}` }) },
+    dependencies: {
+      ...given.dependencies,
+      ...(has(given, "quorate") ? {} : { quorate: `file:${tarball ?? packageFile(".")}` }),
+    },
     devDependencies: {
       ...Object.fromEntries(TOOLS.filter((name) => !has(given, name)).map((name) => [name, tools[name]])),
       ...given.devDependencies,
