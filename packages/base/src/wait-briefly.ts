@@ -19,7 +19,13 @@ export function waitBriefly<T>(
   return new Promise((resolve, reject) => {
     let cancelTimer = (): void => undefined;
     const stopListening = onAbort(stop, () => {
-      cancelTimer = clock.after(STOP_MS, () => resolve((async () => giveUp())()));
+      cancelTimer = clock.after(STOP_MS, () => {
+        try {
+          resolve(giveUp());
+        } catch (error) {
+          reject(error as Error);
+        }
+      });
     });
     const end = (): void => {
       stopListening();
