@@ -177,3 +177,13 @@ test("the longest lease includes those of the memberships from the recorded slot
   const leaseMsFrom = (slot) => durableOf(factsOf(members(2, 0, 900), lease(100, slot))).leaseMsMax;
   assert.deepEqual([2, 3].map(leaseMsFrom), [900, 100]);
 });
+
+test("a copy of a lost promise that lands after the regained vote is dropped, also at the next start", () => {
+  const [lost, regained] = [{ kind: "promised-lost" } as const, { kind: "faulty", slots: [], regainedAt: 1 }];
+  const running = factsOf(lost, regained);
+  running.recordMovedFact(lost, 1, 3);
+  assert.deepEqual(running.factsIn(3), []);
+  const restarted = factsOf(regained);
+  restarted.applyRecord(lost, true, 3);
+  assert.equal(restarted.promisedLost, false);
+});

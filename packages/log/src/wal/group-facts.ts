@@ -124,6 +124,8 @@ export class GroupFacts {
    * durable in segment `to`.
    */
   recordMovedFact(record: StoredRecord, from: number, to: number): void {
+    // The node may have regained its vote while the copy was written.
+    if (record.kind === "promised-lost" && !this.#isPromiseCertainlyLost) return;
     if (record.kind === "promised") this.#lastPromisedRecord = Math.max(this.#lastPromisedRecord, record.ballot);
     const facts = record.kind === "members" ? this.#membershipFacts : this.#facts;
     const name = record.kind === "members" ? record.membership.slot : record.kind;
@@ -253,6 +255,7 @@ export class GroupFacts {
   #regainVote(chosenTo: number): void {
     this.#isPromiseCertainlyLost = false;
     this.#facts.delete("promised-lost");
+    this.#kindsSeen.add("promised-lost");
     for (const slot of this.#faulty) if (slot > chosenTo) this.#faulty.delete(slot);
     this.#slotLast = chosenTo;
   }
