@@ -63,3 +63,14 @@ test("after recovery, the log is readable from the last hole below its base on, 
   index.finishRecovery(4);
   assert.deepEqual([index.slotFirst, liveIn(index, 1)], [3, [5]]);
 });
+
+test("the slots that a group has skipped cost no time", () => {
+  const [index, far] = [new SlotIndex(), 2 ** 50];
+  for (const slot of [far + 1, 1]) index.markDurable(index.add(entry(slot, 1, ""))!, 1, 0);
+  const listLive = () => index.listLiveVotes(1).map(({ slot }) => slot);
+  assert.deepEqual(listLive(), [1, far + 1]);
+  index.markCheckpointed(far);
+  assert.deepEqual(listLive(), [far + 1]);
+  index.forgetSegment(1);
+  assert.equal(index.size, 0);
+});

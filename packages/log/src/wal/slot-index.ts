@@ -90,13 +90,23 @@ export class SlotIndex {
   /** Returns the votes that {@link countLiveVotes} counts, in ascending order of slots. */
   listLiveVotes(segment: number): readonly IndexedEntry[] {
     const stats = this.#votesBySegment.get(segment);
-    const votes: IndexedEntry[] = [];
-    if (stats === undefined || stats.liveVoteCount === 0) return votes;
-    for (let slot = Math.max(stats.slotFirst, this.#base + 1); slot <= stats.slotLast; slot++) {
+    if (stats === undefined || stats.liveVoteCount === 0) return [];
+    const votes = this.#listBetween(Math.max(stats.slotFirst, this.#base + 1), stats.slotLast);
+    return votes.filter((indexed) => segmentToKeep(indexed) === segment);
+  }
+
+  /** Returns entries in slot order. The range may include the slots that a group has skipped (rule 61). */
+  #listBetween(from: number, to: number): IndexedEntry[] {
+    if (to - from > this.#bySlot.size)
+      return [...this.values()]
+        .filter(({ slot }) => slot >= from && slot <= to)
+        .sort((one, other) => one.slot - other.slot);
+    const found: IndexedEntry[] = [];
+    for (let slot = from; slot <= to; slot++) {
       const indexed = this.#bySlot.get(slot);
-      if (indexed !== undefined && segmentToKeep(indexed) === segment) votes.push(indexed);
+      if (indexed !== undefined) found.push(indexed);
     }
-    return votes;
+    return found;
   }
 
   /** Returns all entries, in no particular order. */
@@ -150,10 +160,8 @@ export class SlotIndex {
    * votes in these slots.
    */
   markCheckpointed(base: number): void {
-    for (let slot = this.#base + 1; slot <= Math.min(base, this.#slotLast); slot++) {
-      const indexed = this.#bySlot.get(slot);
-      if (indexed !== undefined) this.#updateVoteCount(indexed, -1);
-    }
+    for (const indexed of this.#listBetween(this.#base + 1, Math.min(base, this.#slotLast)))
+      this.#updateVoteCount(indexed, -1);
     this.#base = Math.max(this.#base, base);
   }
 
@@ -175,8 +183,8 @@ export class SlotIndex {
   forgetSegment(segment: number): void {
     const stats = this.#votesBySegment.get(segment);
     this.#votesBySegment.delete(segment);
-    for (let slot = stats?.slotFirst ?? 1; slot <= (stats?.slotLast ?? 0); slot++) {
-      if (this.#bySlot.get(slot)?.segment !== segment) continue;
+    for (const { slot, segment: holder } of this.#listBetween(stats?.slotFirst ?? 1, stats?.slotLast ?? 0)) {
+      if (holder !== segment) continue;
       this.#bySlot.delete(slot);
       this.#slotFirst = Math.max(this.#slotFirst, slot + 1);
     }
