@@ -77,3 +77,23 @@ test("a candidate gives up its ballot if a snapshot hides that it was removed an
   assert.ok(candidate.events.some((event) => event.kind === "resigned" && event.ballot === promised));
   lab.elect();
 });
+
+test("a node does not depose the leader while another voter's faulty slot would block the election", () => {
+  const lab = labOf(majorityOf(1, 2, 3));
+  const faulty = lab.node(3);
+  elect(lab, faulty);
+  lab.isolate(faulty.id);
+  for (const text of "abcdef") lab.proposeOne(faulty, text);
+  lab.damage(faulty, faulty.durable.accepted.at(-1)!.slot, false, false);
+  const leader = lab.elect();
+  const damaged = lab.node(3 - leader.id);
+  lab.cuts.clear();
+  lab.restart(faulty);
+  lab.run(300);
+  losePromise(lab, damaged);
+  lab.run(3_000);
+  assert.deepEqual([lab.leader?.id, damaged.durable.promisedLost], [leader.id, true]);
+  for (const text of "ghijkl") lab.proposeOne(leader, text);
+  lab.run(3_000);
+  assert.equal(damaged.durable.promisedLost, false);
+});

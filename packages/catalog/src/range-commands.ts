@@ -75,7 +75,7 @@ type Of<K> = Extract<RangeCommand, { kind: K }>;
 const ENDED_MAX = new Knob("moves.endedMax", 256);
 const MOVES_MAX = 2 * GROUPS_MAX;
 /** A group that is created anew skips this many slots, so that no replica takes the old log for the new one. */
-const SKIPPED_SLOTS = 1_000_000;
+const SKIPPED_SLOTS = 1_000_000_000;
 const NO_CANDIDATES = "a node that should get the groups is leaving, or has not registered. Try again";
 const OUTDATED = "the ranges have changed meanwhile. Try again";
 const TABLE_FULL = `the root table would have more than ${RANGES_MAX} ranges. Merge some first`;

@@ -76,7 +76,9 @@ export function addGroup(program: Command, withCommon: (command: Command) => Com
 
 function addRecreate(command: Command): void {
   command
-    .description("give new members to the groups that can never elect their first leader")
+    .description(
+      "give new members to the groups that can never elect their first leader; their replaced disks must never run again",
+    )
     .option("--accept-loss", "also if they own keys, and disks that are gone may have had data of them")
     .action(async (options: CommonOptions & { readonly acceptLoss?: boolean }) => {
       const groups = await withOperator(options, (operator) => operator.recreateGroups(options.acceptLoss === true));

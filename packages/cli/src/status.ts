@@ -182,7 +182,7 @@ function lostVotesIn(answers: readonly NodeAnswer[]): readonly string[] {
     .map(
       ({ node }) =>
         `node ${node} has lost its vote in the main group, so one more failure may stop all writes. ` +
-        `It regains the vote once all other voters run. If it does not, stop it, delete its data folder, start it with --join, and run: quorate member replace ${node}`,
+        `It regains the vote once all other voters run and any upgrade is complete. If it does not, stop it, delete its data folder, start it with --join, and run: quorate member replace ${node}`,
     );
 }
 

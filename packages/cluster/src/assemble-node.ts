@@ -1,4 +1,5 @@
 import type { QuorateError } from "@quorate/base";
+import { catalogMachine } from "@quorate/catalog";
 import type { ReplicaReport } from "@quorate/client";
 import { createHost, type Host, initialMembers, random48Bits, type Replica, type ReplicaOptions } from "@quorate/log";
 import { type ClientPort, createClientPort, dialInProcess, type ServedReplica } from "@quorate/net";
@@ -395,6 +396,8 @@ export class AssembledNode {
       ...hostLimits,
       ...(nodeJs === undefined ? {} : { nodeJs }),
       isStopping: () => this.#isStopping,
+      // Version 3 came with 0.4.0, and takes effect once all voters of the main group have been upgraded.
+      mayRegainVotes: () => (this.#replica?.state().versions.get(catalogMachine.name) ?? 0) >= 3,
       onReplayUnchecked: (what) => hooks.onWarning?.("replay-unchecked", what),
       onRelay: (from, message) => this.clients.receiveRelay(from.node, message),
       onUnknownGroup: (group) => this.keyedGroups.openUnknown(group),

@@ -239,6 +239,10 @@ class PaxosEngine implements Engine, EngineActions {
     this.core.avoidsLeading = avoids;
   }
 
+  allowVoteRecovery(): void {
+    if (this.voteRecovery !== null) this.voteRecovery.isAllowed = true;
+  }
+
   stepDown(): void {
     this.resign("asked to step down", 0);
     this.deliverLoopback();
@@ -352,6 +356,12 @@ class PaxosEngine implements Engine, EngineActions {
   get durableTo(): number {
     const { durability, learner } = this.core;
     return durability.isAllDurable ? learner.chosenTo : durability.durable.chosenTo;
+  }
+
+  get undecidedBatchSlot(): number {
+    const { votes, learner } = this.core;
+    for (let slot = votes.lastSlot; slot > learner.chosenTo; slot--) if (votes.get(slot)?.kind === "batch") return slot;
+    return 0;
   }
 
   copy(): Engine {

@@ -154,6 +154,11 @@ export interface Engine {
    * full.
    */
   avoidLeading(avoids: boolean): void;
+  /**
+   * Lets this node regain its vote if it abstains (rule 5). Call it only once no process of a release before 0.4.0 can
+   * take part in the group any more, not even a removed one: it could use the lost promise to overwrite a chosen entry.
+   */
+  allowVoteRecovery?(): void;
   /** How far the standby replicas have come; `null` if this node does not lead, or the group has none. */
   readonly standby: StandbyProgress | null;
   /**
@@ -191,6 +196,8 @@ export interface Engine {
   readonly voterLag: number;
   /** This node's disk has the entries of all chosen slots up to this one, for status output. */
   readonly durableTo: number;
+  /** The highest slot above chosenTo in which this node has a readable batch; 0 if there is none. */
+  readonly undecidedBatchSlot?: number;
   /** Returns an independent engine with the same state. For tests. */
   copy(): Engine;
   /**

@@ -81,6 +81,19 @@ function exchange(time: TestTime, one: Watcher, other: Watcher): void {
 }
 
 describe("heartbeats between nodes", () => {
+  it("The leader of an old log is ignored once its group was created anew, whenever its claim arrives.", () => {
+    const time = new TestTime();
+    const [leader, other] = [new Watcher(time, 1, 101), new Watcher(time, 2, 102)];
+    leader.lead(2, 9);
+    heardAfter(time, leader, other);
+    other.watch.supersede(2, 1_000);
+    other.watch.supersede(3, 1_000);
+    other.watch.supersede(4, 5);
+    for (const group of [3, 4]) leader.lead(group, 9);
+    heardAfter(time, leader, other);
+    assert.deepEqual([other.watch.leaders(), other.watch.leaderOf(2)], [new Map([[4, 1]]), undefined]);
+  });
+
   it("Claims arrive completely if half of the heartbeats are lost, repeated or reordered.", () => {
     const random = seededRandom(7);
     const time = new TestTime();

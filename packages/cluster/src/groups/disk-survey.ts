@@ -65,7 +65,8 @@ export function reportDisk(
   const stored = new Set(host.storedGroups().map(({ group }) => group));
   const hasBegun = ({ group, emptyAt }: GroupStart): boolean => {
     const state = replicas.find((replica) => replica.group === group)?.state();
-    if (state?.error === null) return state.chosenTo > emptyAt;
+    // chosenTo ends before the first faulty slot. Only a leader that has chosen an entry proposes a batch.
+    if (state?.error === null) return Math.max(state.chosenTo, state.undecidedBatchSlot ?? 0) > emptyAt;
     // What a disk has of a group that does not run is unknown.
     return stored.has(group) && !hasLeftBefore(host, { group, emptyAt });
   };

@@ -59,6 +59,7 @@ export function createReplicaContext(
     send: (from, to, message) => transport.send(group, from, to, message),
     sender,
     isStopping: () => options.isStopping?.() === true,
+    mayRegainVotes: options.mayRegainVotes,
     queuedBytes: (node) => transport.queuedBytes(node),
     isDiskFull: () => wal.isDiskFull,
     isLogNearlyFull: () => wal.isNearlyFull,

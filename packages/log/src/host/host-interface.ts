@@ -117,8 +117,8 @@ export interface Host {
    */
   open(options: ReplicaOptions, done: Done<Replica>): void;
   /**
-   * Tells the running replica of a group that the group was created anew (`ReplicaOptions.emptyAt`). Returns true if
-   * it is a replica of the old log. It then leaves, and can be opened again after `onLeft`.
+   * Reports that a group was created anew (`ReplicaOptions.emptyAt`), so leaders of its old log are ignored.
+   * Returns true if a replica of the old log runs here. It then leaves, and can be opened again after `onLeft`.
    */
   supersede(group: number, emptyAt: number): boolean;
   /**

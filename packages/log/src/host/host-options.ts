@@ -57,6 +57,11 @@ export interface HostOptions {
    * commands that need memory. Called once per tick. By default, the memory is never full.
    */
   readonly isMemoryFull?: () => boolean;
+  /**
+   * Returns whether replicas that have lost their promise may regain their vote (rule 5). Return true only once no
+   * process of a release before 0.4.0 is left, not even a removed or frozen one. By default, they abstain for good.
+   */
+  readonly mayRegainVotes?: () => boolean;
   /** Returns whether this node is about to close. It then tries to lead no further group. */
   readonly isStopping?: () => boolean;
   /**

@@ -154,6 +154,7 @@ class RunningHost implements Host {
   }
 
   supersede(group: number, emptyAt: number): boolean {
+    this.#parts?.nodeWatch.supersede(group, emptyAt);
     const isOld = this.#parts?.groups.supersede(group, emptyAt) ?? false;
     if (isOld) this.#schedule.wake();
     return isOld;

@@ -51,6 +51,8 @@ export class NodeWatch implements HeardNodes {
   readonly #heard = new Map<number, HeardProcess>();
   /** The processes that were not distant at the last heartbeat; null if all are close. */
   #close: readonly HeardProcess[] | null = null;
+  /** By group that was created anew: the slot after which its new log begins. */
+  readonly #emptyAt = new Map<number, number>();
   #sentMs = -Infinity;
   /** When the last turn began; -Infinity before the first one. */
   #turnMs = -Infinity;
@@ -122,6 +124,21 @@ export class NodeWatch implements HeardNodes {
    */
   setOwnClaim(claim: LeaderClaim): void {
     this.#ownClaims.set(claim);
+  }
+
+  /** Ignores the leaders of the old log of a group that was created anew (rule 61). */
+  supersede(group: number, emptyAt: number): void {
+    this.#emptyAt.set(group, emptyAt);
+    for (const { claims } of this.#heard.values()) {
+      const claim = claims.get(group);
+      if (claim === undefined || !this.#isOfOldLog(claim)) continue;
+      claims.delete(group);
+      this.version += 1;
+    }
+  }
+
+  #isOfOldLog({ group, openedTo }: LeaderClaim): boolean {
+    return openedTo < (this.#emptyAt.get(group) ?? 0);
   }
 
   /** Passes the newest log time of each claim to its replica. Idle replicas do not read it themselves. */
@@ -200,7 +217,7 @@ export class NodeWatch implements HeardNodes {
   #changeClaim(heardProcess: HeardProcess, claim: LeaderClaim): void {
     const { group, ballot } = claim;
     this.#reportClaim(heardProcess, group);
-    if (ballot === 0) heardProcess.claims.delete(group);
+    if (ballot === 0 || this.#isOfOldLog(claim)) heardProcess.claims.delete(group);
     else heardProcess.claims.set(group, claim);
     this.#context.wakeGroup(group);
   }

@@ -384,6 +384,8 @@ export class GroupReplica implements Replica {
     }
     const persisted = dispatcher.takePersisted();
     if (persisted !== null) this.#engine.persisted(persisted.seq, persisted.unit);
+    if (!isShort && view.damage.abstains && this.#context.mayRegainVotes?.() === true)
+      this.#engine.allowVoteRecovery?.();
     inbox.deliver(this.#engine);
     if (!isShort) fullDisk.turn(nowMs, batcher.openBallot !== 0, view.membership.members);
     if (!isShort) this.#parts.admission.followSpace(this.#parts.requests);

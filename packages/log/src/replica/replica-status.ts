@@ -23,6 +23,7 @@ export function replicaState(
     opening: batcher.openBallot,
     chosenTo: view.chosenTo,
     durableTo: engine.durableTo,
+    undecidedBatchSlot: engine.undecidedBatchSlot ?? 0,
     appliedTo,
     revision: composite.revision,
     logTimeMs: composite.logTimeMs,

@@ -31,6 +31,8 @@ export interface ReplicaState {
    * this is far below `chosenTo`.
    */
   readonly durableTo: number;
+  /** The highest slot above `chosenTo` in which this node has a readable batch; 0 if there is none. */
+  readonly undecidedBatchSlot?: number;
   readonly appliedTo: number;
   readonly revision: number;
   readonly logTimeMs: number;

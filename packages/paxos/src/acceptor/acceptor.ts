@@ -224,6 +224,10 @@ export class Acceptor {
     );
   }
 
+  get hasUndecidedFaults(): boolean {
+    return [...this.faulty].some((slot) => slot > this.learner.chosenTo);
+  }
+
   isFaulty(slot: number): boolean {
     return this.faulty.has(slot);
   }

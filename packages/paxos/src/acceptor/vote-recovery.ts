@@ -1,4 +1,4 @@
-import { type Ballot, ballotOf, NO_BALLOT } from "../ballot.ts";
+import { type Ballot, ballotOf, NO_BALLOT, roundOf } from "../ballot.ts";
 import type { Core } from "../core.ts";
 import type { MembershipEpoch } from "../membership/members.ts";
 import type { PreVoteAnswer, ReadBound } from "../message.ts";
@@ -7,6 +7,11 @@ import { EAGER_TOKEN } from "../reads/read-index.ts";
 
 /** A poll is a pre-vote in a round above this one. No campaign gets that far. */
 const POLL_ROUND_MIN = 2 ** 40;
+
+/** Whether a pre-vote in `ballot` is a poll. */
+export function isPoll(ballot: Ballot): boolean {
+  return roundOf(ballot) >= POLL_ROUND_MIN;
+}
 
 /** A read, and then a poll of all other voters. */
 interface Survey {
@@ -32,6 +37,8 @@ interface Survey {
  * Source: B. Liskov, J. Cowling, *Viewstamped Replication Revisited*, section 4.3.
  */
 export class VoteRecovery {
+  /** See `Engine.allowVoteRecovery`. */
+  isAllowed: boolean = false;
   /** The highest ballot that any voter has reported as promised. */
   private highestPromised: Ballot = NO_BALLOT;
   /** `highestPromised` at the end of the first survey; null before. */
@@ -71,7 +78,7 @@ export class VoteRecovery {
   takePossibleSteps(): void {
     const { learner, acceptor, config } = this.core;
     const { survey } = this;
-    if (this.leader === 0 || learner.pendingTakeover !== null) return;
+    if (!this.isAllowed || this.leader === 0 || learner.pendingTakeover !== null) return;
     if (survey.polled === null && survey.bound >= 0 && learner.chosenTo >= survey.bound) {
       survey.polled = learner.membership;
       survey.askedMs = -Infinity;

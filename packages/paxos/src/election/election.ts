@@ -2,6 +2,7 @@ import { type Ballot, isOwner, nextBallot } from "../ballot.ts";
 import type { CatchUp } from "../learner/catch-up.ts";
 import type { Core } from "../core.ts";
 import { FollowedClaim } from "../acceptor/followed-claim.ts";
+import { isPoll } from "../acceptor/vote-recovery.ts";
 import type { RemovalNotifier } from "../membership/leaving.ts";
 import type { PreVote, PreVoteAnswer, Resign } from "../message.ts";
 import type { NodeReport } from "../node-report.ts";
@@ -267,6 +268,8 @@ export class Election {
     if (message.ballot !== 0 && !isOwner(peer.node, message.ballot))
       return core.ignore(peer.node, message.kind, "malformed");
     if (this.removalNotifier.informPeer(peer, message.chosenTo)) return;
+    // The sender of a poll will depose the leader, and the next election may need this node's promise for all slots (rule 5).
+    if (isPoll(message.ballot) && !core.acceptor.abstains && core.acceptor.hasUndecidedFaults) return;
     const granted = message.ballot !== 0 && this.wouldPromise(message.ballot);
     const { promised } = core.acceptor;
     const chosenTo = core.durability.durable.chosenTo;
