@@ -291,17 +291,19 @@ test("transfers that have stalled do not hold up another one", () => {
   assert.deepEqual(pair.installed, [head(9, 5)]);
 });
 
-test("chunks grow on a long link, but not on a short or a slow one", () => {
-  const meanChunkOf = (link: Partial<TransferPair>): number => {
+test("several chunks are in flight on a long link, but hardly on a short or a slow one", () => {
+  const chunksInFlightOn = (link: Partial<TransferPair>): number => {
     const pair = Object.assign(new TransferPair(), link);
+    let most = 0;
+    pair.lose = () => ((most = Math.max(most, pair.queuedBytes / LIMITS.chunkBytes + 1)), false);
     pair.write(9, 200_000);
     pair.sender.offer(1, 2);
     pair.turns.advance(60_000);
     assert.ok(Buffer.from(imageBytes(9, 200_000)).equals(pair.installedBytes()));
-    return pair.bytes / pair.chunks / LIMITS.chunkBytes;
+    assert.equal(pair.bytes, pair.from.fileBytes(1), "none is sent twice");
+    return most;
   };
-  const onLongLink = meanChunkOf({ delayMs: 40 });
-  assert.ok(onLongLink > 6, `${onLongLink} times the size`);
-  assert.ok(meanChunkOf({ delayMs: 1 }) <= 1);
-  assert.ok(meanChunkOf({ delayMs: 1, bytesPerMs: LIMITS.chunkBytes / 80 }) < 1.05);
+  assert.ok(chunksInFlightOn({ delayMs: 40 }) >= LIMITS.sendQueuedBytesMax / LIMITS.chunkBytes);
+  assert.equal(chunksInFlightOn({ delayMs: 1 }), 1);
+  assert.ok(chunksInFlightOn({ delayMs: 1, bytesPerMs: LIMITS.chunkBytes / 80 }) <= 3);
 });

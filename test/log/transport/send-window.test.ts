@@ -4,7 +4,7 @@ import { SendWindow } from "../../../packages/log/src/transport/send-window.ts";
 
 /** A sender of pieces of 1 MiB, each of which advances the position by 1. */
 function start() {
-  const window = new SendWindow(1 << 20);
+  const window = new SendWindow(1 << 20, 1_000);
   let nowMs = 0;
   window.onRequest(0, nowMs);
   const fill = () => {

@@ -32,6 +32,9 @@ export interface EntrySupplierContext {
   wake(): void;
 }
 
+/** A peer repeats its request with each heartbeat, also while the entries are on their way. */
+const PATIENCE_MS_MAX = 1_000;
+
 /** The entries that one peer gets. */
 interface Stream {
   readonly window: SendWindow;
@@ -64,7 +67,7 @@ export class EntrySupplier {
   /** Handles a peer's request for entries. The peer repeats it until it has them. */
   supply({ to, slotFrom, slotTo }: Supply): void {
     const stream = this.#streams.get(to) ?? {
-      window: new SendWindow(this.#context.limits.supplyBytesPerTurn),
+      window: new SendWindow(this.#context.limits.supplyBytesPerTurn, PATIENCE_MS_MAX),
       slotTo,
       isReading: false,
     };

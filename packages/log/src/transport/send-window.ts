@@ -7,7 +7,6 @@ export const EXTRA_MS_MAX = 50;
 export const CAUTIOUS_PIECES = 32;
 export const PIECES_MAX = 64;
 const BYTES_MAX = 8 * 1024 * 1024;
-const PATIENCE_MS_MAX = 1_000;
 
 /** Whether a link is long, and has bandwidth to spare. */
 export function mayGrow(roundMs: number, fastestMs: number): boolean {
@@ -22,6 +21,7 @@ export class SendWindow {
   /** Where the next piece begins. */
   position = -1;
   readonly #sizeMax: number;
+  readonly #patienceMsMax: number;
   #size = 1;
   #inFlight: { readonly end: number; readonly sentMs: number; readonly isAlone: boolean }[] = [];
   #requested = -1;
@@ -32,7 +32,9 @@ export class SendWindow {
   #fastestMs = Infinity;
   #cautiousPieces = 0;
 
-  constructor(pieceBytes: number) {
+  /** @param patienceMsMax - for a peer that may repeat its request within a round trip: how long that is ignored at most. */
+  constructor(pieceBytes: number, patienceMsMax: number = 0) {
+    this.#patienceMsMax = patienceMsMax;
     this.#sizeMax = Math.max(2, Math.min(PIECES_MAX, Math.floor(BYTES_MAX / pieceBytes)));
   }
 
@@ -53,8 +55,7 @@ export class SendWindow {
     this.#requested = position;
     if (position > before) return this.#acknowledge(position, nowMs);
     const isRepeated = position === before && first !== undefined;
-    // A peer may repeat its request several times within a round trip.
-    const patienceMs = Math.min(PATIENCE_MS_MAX, 2 * this.#roundMs);
+    const patienceMs = Math.min(this.#patienceMsMax, 2 * this.#roundMs);
     if (isRepeated && nowMs - Math.max(this.#progressMs, first.sentMs) < patienceMs) return;
     // A receiver of a release before 0.4.0 drops the chunks that arrive while it writes one.
     if (this.#inFlight.length > 1) this.#cautiousPieces = CAUTIOUS_PIECES;
