@@ -45,7 +45,8 @@ function createWorld(
   const nodes = zones.map((_zone, index) => {
     const id = index + 1;
     const replicaOf = (group: number) => (group === 1 || id <= 3 || strays.includes(id) ? replica : null);
-    return { id, incarnation: id, startCount: 1, process: {}, running: null, release: 2, replicaOf };
+    const assembled = { host: { status: () => ({ votesInNewGroups: true }) } };
+    return { id, incarnation: id, startCount: 1, process: {}, running: null, release: 2, replicaOf, assembled };
   });
   const members = { currentMembers: membersOf(1, 2, 3), all: () => [membersOf(1, 2, 3)] };
   const world: Record<string, unknown> = {
