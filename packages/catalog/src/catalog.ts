@@ -84,7 +84,7 @@ function createGroups(
     (node) => (node.state === "up" || node.state === "drained") && candidates.some((each) => isSameDisk(each, node)),
   );
   if (nodes.length < candidates.length) return [state, { kind: "groups", groups: [] }];
-  const groups = createGroupRecords(state, nodes, count);
+  const groups = createGroupRecords(state, nodes, count, at.version);
   const created = { ...state, groups, inMainGroup };
   return [
     at.version < 2 ? created : { ...created, ranges: { ...rangesOf(created), mayMoveAll: true } },

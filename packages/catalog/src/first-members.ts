@@ -40,11 +40,16 @@ export function chooseFirstMembers(
   });
 }
 
-/** Returns `count` new groups on `nodes`. With a standby, their voters are in the primary site. */
+/**
+ * Returns `count` new groups on `nodes`. With a standby, their voters are in the primary site.
+ *
+ * @param version - that of the catalog. From 3 on, the standby replicas are among `nodes`, if any is in their site.
+ */
 export function createGroupRecords(
   state: CatalogState,
   nodes: readonly CatalogNode[],
   count: number,
+  version: number,
 ): readonly CatalogGroup[] {
   const { standby: settings, timeline } = state;
   const inPrimary = nodes.filter(({ site }) => settings !== undefined && site === settings.primary);
@@ -55,7 +60,9 @@ export function createGroupRecords(
   const inStandby = state.nodes.filter(
     (node) => node.site === settings.standby && (node.state === "up" || node.state === "drained"),
   );
-  const candidates = inStandby.length < FIRST_MEMBER_COUNT ? inStandby.slice(0, 1) : inStandby;
+  const named = version < 3 ? [] : nodes.filter(({ site }) => site === settings.standby);
+  const pool = named.length > 0 ? named : inStandby;
+  const candidates = inStandby.length < FIRST_MEMBER_COUNT ? pool.slice(0, 1) : pool;
   const standbys = chooseFirstMembers(candidates, count);
   return groups.map((group, index) => ({
     ...group,

@@ -91,9 +91,9 @@ export const rangeCommands: CatalogExtension<RangeCommand, RangeResult> = {
     const change = findChange(state, command, at);
     if (typeof change === "string") return [state, { ...result, refusal: change }];
     const changed = { ...state, ranges: { ...rangesOf(state), ...change } };
-    if (command.kind === "recreate-groups") return [{ ...changed, groups: recreateGroups(state, command) }, result];
+    if (command.kind === "recreate-groups") return [{ ...changed, groups: recreateGroups(state, command, at) }, result];
     if (command.kind !== "add-groups") return [changed, result];
-    const added = createGroupRecords(state, findCandidates(state, command), command.count);
+    const added = createGroupRecords(state, findCandidates(state, command), command.count, at.version);
     return [{ ...changed, groups: [...state.groups, ...added] }, result];
   },
 };
@@ -169,11 +169,11 @@ function findRecreationObstacle(state: CatalogState, { groups }: Of<"recreate-gr
   return groups.every((each) => hasCandidates(state, each)) ? null : NO_CANDIDATES;
 }
 
-function recreateGroups(state: CatalogState, command: Of<"recreate-groups">): CatalogState["groups"] {
+function recreateGroups(state: CatalogState, command: Of<"recreate-groups">, at: At): CatalogState["groups"] {
   const groups = [...state.groups];
   for (const each of command.groups) {
     const index = each.group - FIRST_KEYED_GROUP;
-    const [record] = createGroupRecords({ ...state, groups }, findCandidates(state, each), 1);
+    const [record] = createGroupRecords({ ...state, groups }, findCandidates(state, each), 1, at.version);
     groups[index] = { ...record!, emptyAt: (groups[index]!.emptyAt ?? 0) + SKIPPED_SLOTS };
   }
   return groups;

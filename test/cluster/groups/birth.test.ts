@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { catalogMachine } from "@quorate/catalog";
+import { RangeOperator } from "@quorate/cluster";
 import type { VirtualCluster, VirtualNode } from "../virtual-cluster.ts";
 import { ORDERS, startRanges } from "../ranges/range-cluster.ts";
+import { startTwoSites } from "../standby/start.ts";
 
 const LIMIT = { timeoutMs: 20_000 };
 const NO_MACHINES = { machines: [], limitMs: 600_000 };
@@ -104,4 +106,27 @@ test("a first group whose members are replaced before it elects a leader is crea
     "the survivor is a member again",
   );
   await world.until(() => cluster.node(1).replicas.every((replica) => replica.state().leader !== 0));
+});
+
+test("first and added groups get standby replicas on the nodes that run", async (t) => {
+  const options = { mode: "protection", hasArbiter: false, sizes: [1, 5], machines: [], groups: 1 } as const;
+  const { cluster, world, east, west } = await startTwoSites(t, { ...options, repairAfterMs: 3_000 });
+  const isReplica = ({ id }: VirtualNode) =>
+    east[0]!
+      .replica()!
+      .state()
+      .membership.members.nonVoters.some(({ node, isStandby }) => node === id && isStandby);
+  for (const node of west.slice(0, 2)) {
+    node.kill();
+    await world.until(() => !isReplica(node));
+    await world.sleep(3_000);
+  }
+  const quorate = cluster.connect();
+  await quorate.keyspace("orders").put("first", "order", LIMIT);
+  await new RangeOperator(quorate, { clock: quorate.process.clock, ...LIMIT }).addGroups(1);
+  const { groups } = await quorate.machine(catalogMachine).read(null);
+  assert.deepEqual(
+    groups.map(({ standby }) => standby!.replicas.map(({ node }) => node).join()),
+    ["4,5,6", "4,5,6"],
+  );
 });

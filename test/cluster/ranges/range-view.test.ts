@@ -169,7 +169,7 @@ test("new groups begin on staying nodes of the primary site, of which a majority
     { answering: [1, 2, 3, 4], unfit: [2], older: [3], expected: [1, 3, 4] },
     { answering: [3, 4, 5], expected: [3, 4, 1] },
     { answering: [3, 4, 5], unfit: [4], expected: null },
-    { answering: [1, 2, 3, 4], standby: { primary: "east" }, expected: [1, 2] },
+    { answering: [1, 2, 3, 4], standby: { primary: "east", standby: "west" }, expected: [1, 2] },
     { answering: [1, 2, 3, 4], standby: { primary: "north" }, expected: [1, 2, 3, 4] },
   ]) {
     const cluster = fakeCluster();

@@ -143,9 +143,18 @@ export class DiskSurvey {
     };
     const [fit, unfit] = [possible.filter(canVote), possible.filter((node) => !canVote(node))];
     const count = Math.min(FIRST_MEMBER_COUNT, possible.length);
-    if (2 * fit.length > count) return [...fit, ...unfit].slice(0, Math.max(count, fit.length));
+    const inStandby = inPrimary.length > 0 ? staying.filter(({ site }) => site === standby!.standby) : [];
+    // A synchronous group chooses nothing without a majority of its standby replicas.
+    const replicas = preferFit(inStandby, canVote, inStandby.length < FIRST_MEMBER_COUNT ? 1 : FIRST_MEMBER_COUNT);
+    if (2 * fit.length > count) return [...preferFit(possible, canVote, count), ...replicas];
     const who = unfit.length === 0 ? "no node can vote" : `${nameNodes(unfit.map(({ node }) => node))} cannot vote`;
     const message = `a new group would have no quorum, because ${who}. Start nodes that are down, and replace full or damaged disks`;
     throw new QuorateError("NO_REPLICA", "not-applied", message);
   }
+}
+
+/** Returns all fit nodes, and others up to `count`. */
+function preferFit(nodes: readonly CatalogNode[], isFit: (disk: NodeDisk) => boolean, count: number): CatalogNode[] {
+  const fit = nodes.filter(isFit);
+  return [...fit, ...nodes.filter((node) => !isFit(node))].slice(0, Math.max(count, fit.length));
 }

@@ -295,9 +295,13 @@ export class KeyedGroups {
   async #chooseCandidates(voters: readonly NodeDisk[]): Promise<readonly NodeDisk[]> {
     const catalog = this.#catalog!.state;
     const silent = this.#host!.status().silences.filter(({ silentMs }) => silentMs >= SILENT_MS);
-    const asked = voters.map(({ node }) => node).filter((node) => silent.every((each) => each.node !== node));
+    const among = catalog.nodes.filter(
+      (disk) =>
+        voters.some((voter) => isSameDisk(voter, disk)) ||
+        (disk.site !== undefined && disk.site === catalog.standby?.standby && disk.state !== "removed"),
+    );
+    const asked = among.map(({ node }) => node).filter((node) => silent.every((each) => each.node !== node));
     const survey = await DiskSurvey.take(this.#context.ask, asked);
-    const among = catalog.nodes.filter((disk) => voters.some((voter) => isSameDisk(voter, disk)));
     return survey.chooseNodes(catalog, among).map(({ node, incarnation }) => ({ node, incarnation }));
   }
 
