@@ -148,7 +148,7 @@ test("the arbiter learns of a replacement once it is open, in a form that every 
 });
 
 test("a node stops if the failover that it wanted to replace has opened without it", async (t) => {
-  const sites = await startTwoSites(t, { mode: "protection", hasArbiter: true, sizes: [1, 3], groups: 1 });
+  const sites = await startCheckedSites(t, { mode: "protection", hasArbiter: true, sizes: [1, 3], groups: 1 });
   const { world, west } = sites;
   const [one, middle, late] = west as [never, never, VirtualNode];
   losePrimary(sites);
