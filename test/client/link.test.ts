@@ -401,3 +401,14 @@ test("a connection is closed unusedMs after it was opened or last found busy", (
     assert.equal(stateAfter(1), "dialling");
   }
 });
+
+test("an idle link gets a ping before it counts as dead, even if a check comes just before the ping is due", () => {
+  const { link, open, check } = setUp();
+  open();
+  check();
+  check(silenceMs - 1);
+  check(silenceMs);
+  assert.equal(link.isOpen, true);
+  check(silenceMs);
+  assert.equal(link.isOpen, false);
+});

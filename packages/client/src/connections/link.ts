@@ -143,6 +143,8 @@ export class Link {
   #firstSuspectedAtMs = 0;
   #lastReceivedAtMs = 0;
   #lastCheckedAtMs = 0;
+  /** Whether the last check has sent a ping. */
+  #wasPinged = false;
   /** The bytes that waited to be sent at the last check. */
   #lastQueuedBytes = 0;
   /** Whether the platform has reported that a part of a message was sent. */
@@ -469,8 +471,11 @@ export class Link {
     const silentMs = nowMs - this.#lastReceivedAtMs;
     const mayBeSending = queuedBytes > 0 && !this.#reportsProgress;
     const silentMsMax = (mayBeSending ? SENDING_FACTOR : 1) * (pingAfterMs + silenceMs - pingMs);
-    if (silentMs >= silentMsMax) return this.fail(`silent for ${Math.round(silentMs)} ms`);
-    if (silentMs >= pingAfterMs) this.ping();
+    // The checks of an idle connection are so far apart that it may not have got its ping yet.
+    const isDue = silentMs >= silentMsMax && (this.isBusy || this.#wasPinged);
+    if (isDue) return this.fail(`silent for ${Math.round(silentMs)} ms`);
+    this.#wasPinged = silentMs >= pingAfterMs;
+    if (this.#wasPinged) this.ping();
   }
 
   /**
