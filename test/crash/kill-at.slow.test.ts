@@ -114,7 +114,7 @@ describe("a process that is killed at the worst moment, under load", () => {
     for (const file of [/\.snap\.part$/, /\.snap\.part$/, /\.snap$/]) {
       // Wait until the leader has deleted all its present segments, so that the killed node needs a
       // snapshot. On a busy machine, it may have been killed late, with a complete log.
-      const lacking = readdirSync(wal(leader));
+      const lacking = readdirSync(wal(leader)).filter((name) => name.endsWith(".seg"));
       while (readdirSync(wal(leader)).some((name) => lacking.includes(name))) await aMoment();
       const seen = appears(snapshots(away), file);
       await cluster.start(away);

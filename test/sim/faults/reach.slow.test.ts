@@ -78,9 +78,14 @@ test("an old copy of a disk is put back in a run with several groups", async () 
 
 test("a candidate that was cut off is removed, and returns to its group", async () => {
   const schedule = [{ ...faultOf("candidate-removed", 1 << 16, 500), gapMs: 1500 }];
-  const { violation, coverage } = await runOnce({ ...config, groups: 2, seconds: 4 }, 1, schedule);
-  assert.equal(violation, null, violation?.witness);
-  assert.equal(coverage["removed replica returned"], 1);
+  // In about half of the runs, the fault ends before the replica has deleted its data.
+  let returned = 0;
+  for (let seed = 1; seed <= 8 && returned === 0; seed++) {
+    const { violation, coverage } = await runOnce({ ...config, groups: 2, seconds: 4 }, seed, schedule);
+    assert.equal(violation, null, violation?.witness);
+    returned = coverage["removed replica returned"] ?? 0;
+  }
+  assert.equal(returned, 1);
 });
 
 test("members that could not write any more are refused, or do no lasting harm", async () => {
