@@ -32,6 +32,7 @@ export {
   type Detail,
   type Outcome,
   QuorateError,
+  type Reason,
   type RequestId,
 } from "@quorate/base";
 export {

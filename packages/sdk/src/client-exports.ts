@@ -53,6 +53,7 @@ export {
   type Outcome,
   QuorateError,
   type LeaseTime,
+  type Reason,
   type RequestId,
   type RequiresEncodable,
 } from "@quorate/base";
