@@ -1,64 +1,46 @@
 // npm run bench -- peers [--rounds N] [--only LOAD,...] [--against CHECKOUT] [--plot FILE.svg] [--keys N] [--value-bytes N] [--folder PATH] [--json]
-// npm run bench -- engine|apply [--seconds N] [--value-bytes N] [--json]
 // npm run bench -- window [--value-bytes N] [--json]
 // npm run bench -- put|get|lock [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--one-node] [--folder PATH] [--json]
 // npm run bench -- call [--groups N] [--keys N] [--kill] [--callers N] [--connections N] [--seconds N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- app [--rounds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- rooms|rooms-restart [--data PATH] [--checkout CHECKOUT] [--groups N] [--keys N] [--value-bytes N] [--rest N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- idle-groups [--groups N] [--rest N] [--seconds N] [--folder PATH] [--json]
-// npm run bench -- busy-groups [--groups N] [--value-bytes N] [--seconds N] [--folder PATH] [--json]
-// npm run bench -- timers [--seconds N] [--folder PATH] [--json]
-// npm run bench -- log-size [--groups N] [--keys N] [--writes N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- kills [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- repair|drain|join [--groups N] [--keys N] [--value-bytes N] [--load-percent N] [--repair-after N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- killed-leader [--rounds N] [--against CHECKOUT] [--folder PATH] [--json]
 // npm run bench -- ranges [--only PART,...] [--seconds N] [--mebibytes N] [--groups N] [--against CHECKOUT] [--folder PATH] [--json]
-// npm run bench -- spread [--mebibytes N] [--folder PATH] [--json]
 // npm run bench -- import [--keys N] [--value-bytes N] [--folder PATH] [--json]
 // npm run bench -- disk [--only keys-1024,keys-100,rooms] [--nodes N] [--mebibytes N] [--against CHECKOUT] [--seconds N] [--load-seconds N] [--folder PATH] [--json]
-// npm run bench -- silent-leader [--rounds N] [--folder PATH] [--json]
 // npm run bench -- sites [--only PART,...] [--rtt MS,...] [--groups N] [--calls N] [--load-seconds N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- nines [--only LAYOUT_OR_FAULT,...] [--rtt MS] [--groups N] [--rounds N] [--folder PATH] [--json]
 // npm run bench -- scale [--nodes N,...] [--cpu-percent N] [--groups PER_NODE] [--callers PER_NODE] [--warm-up N] [--seconds N] [--folder PATH] [--json]
 // npm run bench -- scale-work [--nodes N,...] [--groups PER_NODE] [--rate CALLS_PER_NODE] [--rest N] [--seconds N] [--json]
 // npm run bench -- scale-repair [--nodes N,...] [--groups PER_NODE] [--json]
-// npm run bench -- wal [--seconds N] [--folder PATH] [--json]
-// npm run bench -- start [--folder PATH] [--json]
 // npm run bench -- page [--seconds N] [--folder PATH] [--json]
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { measureApp } from "./app.ts";
-import { applyCost } from "./apply.ts";
 import { measureImport } from "./bulk-import.ts";
-import { measureBusyGroups } from "./busy-groups.ts";
 import { THIS_CHECKOUT } from "./checkout.ts";
 import { runLoad } from "./cluster-load.ts";
 import { measureDisk } from "./disk/acceptance.ts";
 import { measureDrains } from "./drain.ts";
-import { engineRates } from "./engine.ts";
 import { measureIdleGroups } from "./idle-groups.ts";
 import { measureJoins } from "./join.ts";
 import { runKeyedLoad } from "./keyed-load.ts";
 import { measureKilledLeader } from "./killed-leader.ts";
 import { measureKills } from "./kills.ts";
-import { measureLogSize } from "./log-size.ts";
 import { pageCost } from "./page-cost.ts";
 import { comparePeers } from "./peers/compare.ts";
 import { measureRanges } from "./ranges.ts";
 import { measureRepair } from "./repair.ts";
 import { measureRooms, measureRoomsRestart, type RoomsOptions } from "./rooms.ts";
-import { measureSilentLeader } from "./silent-leader.ts";
 import { measureNodeWork } from "./simulated/node-work.ts";
 import { measureRepairTime } from "./simulated/repair-time.ts";
 import { measureSites } from "./sites/acceptance.ts";
 import { measurePauses } from "./sites/nines.ts";
 import { measureScale } from "./sites/scale.ts";
-import { measureSpread } from "./spread.ts";
-import { startTimes } from "./start.ts";
-import { fileSystemOf } from "./sync-rate.ts";
-import { measureTimers } from "./timers.ts";
-import { walRates } from "./wal.ts";
 import { windowLines } from "./window.ts";
 
 const { values, positionals } = parseArgs({
@@ -69,7 +51,6 @@ const { values, positionals } = parseArgs({
     seconds: { type: "string" },
     "value-bytes": { type: "string" },
     nodes: { type: "string" },
-    writes: { type: "string" },
     keys: { type: "string" },
     groups: { type: "string" },
     rounds: { type: "string" },
@@ -124,8 +105,6 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       against: values.against,
       plot: values.plot,
     }),
-  engine: () => ({ valueBytes, rates: engineRates(seconds, valueBytes) }),
-  apply: () => applyCost(seconds, valueBytes),
   window: () => ({ valueBytes, lines: windowLines(valueBytes) }),
   put: () => runLoad({ name: "put", ...loadSizes(), oneNode }),
   get: () => runLoad({ name: "get", ...loadSizes(), oneNode }),
@@ -136,10 +115,6 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
   "rooms-restart": () => measureRoomsRestart(roomsOptions()),
   "idle-groups": () =>
     measureIdleGroups(folder, numberOr("groups", 1_000), numberOr("rest", 60), numberOr("seconds", 60)),
-  "busy-groups": () => measureBusyGroups(folder, groups, valueBytes, seconds),
-  timers: () => measureTimers(folder, numberOr("seconds", 60)),
-  "log-size": () =>
-    measureLogSize(folder, groups, numberOr("keys", MEBI), numberOr("writes", 4 * MEBI), largeValueBytes),
   kills: () => measureKills(folder, groups, numberOr("keys", 100_000), valueBytes, loadShare, numberOr("seconds", 60)),
   // The dead node has three fifths of the data: 512 MiB.
   repair: () =>
@@ -161,7 +136,6 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       only: values.only?.split(","),
       against: values.against,
     }),
-  spread: () => measureSpread(folder, numberOr("mebibytes", 1_024)),
   import: () => measureImport(folder, numberOr("keys", 1_000_000), valueBytes),
   disk: () =>
     measureDisk({
@@ -173,7 +147,6 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       loadSeconds: numberOr("load-seconds", 600),
       against: values.against === undefined ? undefined : resolve(values.against),
     }),
-  "silent-leader": async () => ({ calls: await measureSilentLeader(folder, numberOr("rounds", 5)) }),
   sites: () =>
     measureSites({
       folder,
@@ -211,9 +184,7 @@ const benches: Readonly<Record<string, () => Promise<object> | object>> = {
       loadSeconds: numberOr("seconds", 0.5),
     }),
   "scale-repair": () => measureRepairTime({ sizes: sizesOr("6,12,24"), groupsPerNode: numberOr("groups", 4) }),
-  wal: async () => ({ fileSystem: fileSystemOf(folder), rates: await walRates(folder, seconds) }),
   page: () => pageCost(folder, seconds),
-  start: async () => ({ milliseconds: await startTimes(folder) }),
 };
 
 function loadSizes(): Omit<Parameters<typeof runLoad>[0], "name" | "oneNode"> {
@@ -251,7 +222,7 @@ const [name = ""] = positionals;
 const bench = benches[name];
 if (bench === undefined) {
   process.stderr.write(
-    `usage: npm run bench -- ${Object.keys(benches).join("|")} [--seconds N] [--value-bytes N] [--keys N] [--writes N] [--folder PATH] [--json]\n`,
+    `usage: npm run bench -- ${Object.keys(benches).join("|")} [--seconds N] [--value-bytes N] [--keys N] [--folder PATH] [--json]\n`,
   );
   process.exit(2);
 }

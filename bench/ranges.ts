@@ -136,7 +136,7 @@ export async function fill(quorate: Quorate, name: string, count: number): Promi
 }
 
 /** Scans the keys that `fill` wrote, and returns the keys per second. Throws if one is missing or out of order. */
-export async function scanAll(quorate: Quorate, name: string, count: number): Promise<number> {
+async function scanAll(quorate: Quorate, name: string, count: number): Promise<number> {
   const startedMs = performance.now();
   let index = 0;
   for await (const { key } of quorate.keyspace(name).scan({ prefix: "" }))

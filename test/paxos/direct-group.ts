@@ -25,8 +25,6 @@ export interface DirectNode {
  */
 export class DirectGroup {
   readonly nodes: readonly DirectNode[];
-  /** Number of inputs so far: messages, syncs and applied entries. */
-  inputs = 0;
   nowMs = 0;
   /** Returns whether a message arrives. */
   arrives: (from: number, to: number) => boolean = () => true;
@@ -68,7 +66,6 @@ export class DirectGroup {
   deliver(sender: Output["sender"], to: number, message: Message): void {
     const node = this.node(to);
     node.engine.receive(sender, message);
-    this.inputs++;
     this.carryOut(node);
   }
 
@@ -82,14 +79,8 @@ export class DirectGroup {
       this.onOutput(node, out);
       for (const { to, message } of out.sends)
         for (const receiver of to) if (this.arrives(id, receiver)) this.deliver(out.sender, receiver, message);
-      if (out.records.length > 0) {
-        engine.persisted(out.seq, ++node.unit);
-        this.inputs++;
-      }
-      if (out.chosen.length > 0) {
-        engine.applied(out.chosenTo);
-        this.inputs++;
-      }
+      if (out.records.length > 0) engine.persisted(out.seq, ++node.unit);
+      if (out.chosen.length > 0) engine.applied(out.chosenTo);
       if (out.records.length === 0 && out.chosen.length === 0) return;
     }
   }
