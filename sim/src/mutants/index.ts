@@ -5,4 +5,4 @@ export { MUTANTS } from "./patches/index.ts";
 export { nextStep } from "./plan.ts";
 export { matchesOf, nodeArguments, type Patch, withPlanted } from "./plant.ts";
 export type { Results } from "./results.ts";
-export { pageOf, ROWS, summaryOf, tableOf } from "./table.ts";
+export { ROWS, summaryOf, tableOf } from "./table.ts";

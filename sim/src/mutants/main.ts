@@ -21,7 +21,7 @@ import { MUTANTS } from "./patches/index.ts";
 import { isAsExpected, nextStep, type Step, type PlanOptions } from "./plan.ts";
 import { readResults, type Results, withResult, writeResults } from "./results.ts";
 import { digestOfSources } from "./sources.ts";
-import { missingOf, pageOf, summaryOf, tableOf } from "./table.ts";
+import { missingOf, summaryOf, tableOf } from "./table.ts";
 import { Workers } from "./workers.ts";
 
 const USAGE = `npm run sim:mutants -- [options]
@@ -34,8 +34,7 @@ const USAGE = `npm run sim:mutants -- [options]
   --jobs N            number of mutants to work on at the same time (default 1)
   --resume FILE       saves each result to this file, and skips steps whose result it already has
   --anew              ignores earlier results of the selected mutants
-  --table FILE        writes the kill table of all results, with runs and CPU times
-  --page FILE         writes the kill table without figures, as docs/internals/kill-table.md has it
+  --table FILE        writes the kill table of all results, with runs and CPU times; "-" prints it
   --json              prints results as JSON lines`;
 
 /** The function that carries out each step of the work on a mutant. */
@@ -83,8 +82,6 @@ interface Settings {
   readonly ignoresEarlierResults: boolean;
   /** The file for the kill table; empty if it is not written. */
   readonly table: string;
-  /** The same for the table without figures. */
-  readonly page: string;
   readonly isJson: boolean;
 }
 
@@ -100,7 +97,6 @@ function parseSettings(): Settings | null {
       jobs: { type: "string", default: "1" },
       resume: { type: "string", default: "" },
       table: { type: "string", default: "" },
-      page: { type: "string", default: "" },
       anew: { type: "boolean", default: false },
       quick: { type: "boolean", default: false },
       json: { type: "boolean", default: false },
@@ -124,7 +120,6 @@ function parseSettings(): Settings | null {
     file: values.resume === "" ? "" : resolve(values.resume),
     ignoresEarlierResults: values.anew,
     table: values.table,
-    page: values.page,
     isJson: values.json,
   };
 }
@@ -216,7 +211,7 @@ async function main(): Promise<number> {
     console.log(USAGE);
     return 0;
   }
-  const { selected, only, table, page } = settings;
+  const { selected, only, table } = settings;
   const workers = new Workers(selected.map(({ patches }) => patches));
   process.on("exit", () => workers.close());
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
@@ -225,8 +220,8 @@ async function main(): Promise<number> {
   if (only.length === 0 || only.includes("clean")) await campaign.runUnmodified();
   workers.close();
   const { results, failed } = campaign;
-  if (table !== "") writeFileSync(table, tableOf(MUTANTS, results, digestOfSources()));
-  if (page !== "") writeFileSync(page, pageOf(MUTANTS, results));
+  if (table === "-") console.log(tableOf(MUTANTS, results, digestOfSources()));
+  else if (table !== "") writeFileSync(table, tableOf(MUTANTS, results, digestOfSources()));
   const summary =
     only.length > 0
       ? summaryOf(selected, results, [...new Set(selected.map(({ id }) => rowOf(id)))])

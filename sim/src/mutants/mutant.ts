@@ -6,7 +6,7 @@ import type { Patch } from "./plant.ts";
  */
 export interface Mutant {
   /**
-   * Row of the kill table (`docs/internals/kill-table.md`). If the row has several mutants, each of them has
+   * Row of the kill table. If the row has several mutants, each of them has
    * a letter: "4b".
    */
   readonly id: string;

@@ -114,7 +114,7 @@ function describeOutdatedResults(found: ReadonlyMap<string, HuntResult>, sources
 }
 
 /**
- * Creates the kill table as a Markdown page.
+ * Creates the kill table in Markdown.
  *
  * @param sources - digest of the current sources.
  */
@@ -134,12 +134,10 @@ export function tableOf(mutants: readonly Mutant[], results: Results, sources: s
     survived.length === 0 ? "" : `Each surviving bug was hunted for at most ${longestSurvivalSeconds} s.`;
   return `# The kill table
 
-This page shows which known bugs the simulator finds. Each row is a bug that similar systems have had. A patch
-([sim/src/mutants/patches](../sim/src/mutants/patches)) plants it into a copy of the production sources. Then the simulator runs its
+This table shows which known bugs the simulator finds. Each row is a bug that similar systems have had. A patch
+in \`sim/src/mutants/patches\` plants it into a copy of the production sources. Then the simulator runs its
 usual campaign, as \`npm run sim\` does, one seed after the other. It has no test that was written for the bug. If a run violates an invariant,
 the bug counts as killed.
-
-This page is generated: \`npm run sim:mutants -- --resume FILE --table FILE\`.
 
 **${killed} of ${ROWS} rows are killed**${survivors.length === 0 ? "" : `; not killed: ${survivors.join(", ")}`}. This took ${kills.length} of ${mutants.length} patches. The median kill
 takes ${medianKillSeconds.toFixed(1)} s of one core, the longest ${longestKill.toFixed(0)} s. ${[survivorNote, describeUnmodifiedRuns(results), describeOutdatedResults(currentResults, sources)].filter((each) => each !== "").join(" ")}
@@ -161,26 +159,5 @@ ${mutants.map((mutant) => lineOf(mutant, currentResults.get(mutant.id))).join("\
 ## Violated invariants
 
 ${[...new Set(violatedInvariants)].sort().join("\n")}
-`;
-}
-
-/** Creates the page `docs/internals/kill-table.md`. */
-export function pageOf(mutants: readonly Mutant[], results: Results): string {
-  const currentResults = resultsOf(mutants, results);
-  const rows = mutants.map(({ id, what, expects }) => {
-    const result = currentResults.get(id);
-    const verdict = result === undefined ? `${expects.join(", ")}?` : (result.kill?.invariant ?? "**survived**");
-    return `| ${id} | ${what} | ${verdict} |`;
-  });
-  return `# The kill table
-
-Each row is a bug that similar systems have had. A [patch](../../sim/src/mutants/patches) plants it into a copy of the
-sources, and the usual campaign runs on that copy until an [invariant](simulator.md) fails.
-\`npm run sim:kill-table\` generates this page. A question mark means that no hunt
-for this page ran long enough to find the bug, so these invariants are only expected to.
-
-| Row | What is wrong | Invariant |
-| --- | --- | --- |
-${rows.join("\n")}
 `;
 }

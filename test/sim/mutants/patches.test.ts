@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { matchesOf, MUTANTS } from "@quorate/sim/mutants";
 
@@ -18,13 +17,4 @@ test("every mutant has a name of its own and a patch that changes something", ()
     assert.ok(patches.length > 0, id);
     for (const { anchor, replacement } of patches) assert.notEqual(anchor, replacement, id);
   }
-});
-
-test("the kill table lists every planted bug and no other (npm run sim:kill-table writes it)", () => {
-  const page = readFileSync(new URL("../../../docs/internals/kill-table.md", import.meta.url), "utf8");
-  const listed = [...page.matchAll(/^\| (\d\w*) \| (.*) \| .* \|$/gmu)].map(([, id, what]) => ({ id, what }));
-  assert.deepEqual(
-    listed,
-    MUTANTS.map(({ id, what }) => ({ id, what })),
-  );
 });

@@ -7,7 +7,6 @@ import {
   type HuntResult,
   type Mutant,
   nextStep,
-  pageOf,
   type Results,
   summaryOf,
   tableOf,
@@ -117,12 +116,4 @@ test("what is known is not done again: a kill is made small, then controlled; ot
   assert.equal(nextStep(ONE, { ...known, control: null }, wishes), "control");
   assert.equal(nextStep({ ...ONE, revealedBy: "contention" }, known, wishes), "control");
   assert.equal(nextStep(ONE, resultOf(ONE, false), wishes), null);
-});
-
-test("the page for the docs has a row for every mutant, and shows which were not killed", () => {
-  const page = pageOf([ONE, OTHER, { ...ONE, id: "2" }], results(resultOf(ONE, true), resultOf(OTHER, false)));
-  assert.ok(
-    page.endsWith(`| 1a | One. | J2 |\n| 1b | Other. | **survived** |\n| 2 | One. | ${ONE.expects.join(", ")}? |\n`),
-    page,
-  );
 });
