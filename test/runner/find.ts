@@ -38,6 +38,7 @@ const UNIT_FOLDERS = [
   "lock",
   "log",
   "machine",
+  "model",
   "mutation",
   "net",
   "paxos",

@@ -1,0 +1,100 @@
+/** The random programs of a model test: its commands, faults between them, and the limits of the cluster. */
+import fc from "fast-check";
+import { DATA_LIMITS } from "../../../sim/src/facts/data-limits.ts";
+import { ALL_LOW_VALUES } from "../../../sim/src/facts/low-limits.ts";
+
+/** By name: how often it is drawn, and its arguments. */
+export type Commands = Readonly<Record<string, readonly [weight: number, ...parameters: fc.Arbitrary<unknown>[]]>>;
+
+export interface Step {
+  /** A command of the model, or a fault. */
+  readonly name: string;
+  readonly parameters: readonly unknown[];
+  /** The caller that runs the command, or that the fault hits. */
+  readonly lane: number;
+  /** The next step begins this much later. */
+  readonly pauseMs: number;
+}
+
+export interface Program {
+  /** Determines the delays of the network and the disks. */
+  readonly seed: number;
+  readonly nodes: number;
+  /** With one caller, the faults wait for its commands, so the answers do not depend on chance. */
+  readonly callers: number;
+  readonly limits: Readonly<Record<string, number>>;
+  readonly steps: readonly Step[];
+}
+
+export interface ProgramShape {
+  readonly commands: Commands;
+  /** The default is 160. */
+  readonly stepsMax?: number;
+  /** The sizes of the cluster. By default, one run of four has three nodes, and the others one. */
+  readonly nodes?: readonly number[];
+  /** Further low limits, or other values than the simulator's, by their full names. */
+  readonly limits?: Readonly<Record<string, readonly number[]>>;
+}
+
+const CALLERS_MAX = 4;
+/** Of 100 steps. */
+const FAULT_SHARE = 10;
+
+/** `Run` has a method for each. */
+export const FAULTS: Commands = {
+  restart: [2, fc.nat(2), fc.constantFrom("kill", "stop", "power"), fc.constantFrom(0, 50, 700)],
+  move: [4, fc.nat(), fc.nat(), fc.boolean()],
+  stall: [2, fc.constantFrom(20, 300, 1_500)],
+  disconnect: [1],
+  vanish: [1],
+};
+
+export function programsOf({ commands, stepsMax = 160, nodes = [1, 1, 1, 3], limits = {} }: ProgramShape) {
+  const step = fc.oneof(
+    { weight: 100 - FAULT_SHARE, arbitrary: stepsOf(commands) },
+    { weight: FAULT_SHARE, arbitrary: stepsOf(FAULTS) },
+  );
+  return fc.record<Program>({
+    steps: fc.array(step, { maxLength: stepsMax, size: "max" }),
+    limits: limitsOf({ ...Object.fromEntries(ALL_LOW_VALUES), ...limits }),
+    nodes: fc.constantFrom(...nodes),
+    callers: fc.integer({ min: 1, max: CALLERS_MAX }),
+    seed: fc.noShrink(fc.nat()),
+  });
+}
+
+function stepsOf(commands: Commands): fc.Arbitrary<Step> {
+  const stepOf = (name: string, parameters: fc.Arbitrary<unknown>[]) =>
+    fc.record({
+      name: fc.constant(name),
+      parameters: fc.tuple(...parameters),
+      lane: fc.nat(CALLERS_MAX - 1),
+      pauseMs: fc.constantFrom(0, 0, 0, 0, 0, 1, 3, 20),
+    });
+  return fc.oneof(
+    ...Object.entries(commands).map(([name, [weight, ...parameters]]) => ({
+      weight,
+      arbitrary: stepOf(name, parameters),
+    })),
+  );
+}
+
+/** Lowers any number of the limits. Two programs of three also have their rows on disk. */
+function limitsOf(low: Readonly<Record<string, readonly number[]>>) {
+  const pairs = Object.entries(low).flatMap(([name, values]) => values.map((value) => [name, value] as const));
+  const lowered = fc.array(fc.constantFrom(...pairs), { maxLength: pairs.length, size: "max" });
+  const onDisk = fc.tuple(
+    ...Object.entries(DATA_LIMITS).map(([name, values]) => fc.tuple(fc.constant(name), fc.constantFrom(...values))),
+  );
+  return fc
+    .tuple(lowered, fc.option(onDisk, { freq: 3 }))
+    .map(([some, others]) => Object.fromEntries([...(others ?? []), ...some].filter(([, value]) => value !== null)));
+}
+
+export function showProgram({ seed, nodes, callers, limits, steps }: Program): string {
+  const lines = steps.map(({ name, parameters, lane, pauseMs }) => {
+    const call = `${name}(${parameters.map((each) => fc.stringify(each).replaceAll("__proto__:null,", "")).join(", ")})`;
+    return `  ${lane % callers}: ${call}${pauseMs === 0 ? "" : `, then ${pauseMs} ms`}`;
+  });
+  return [`${nodes} nodes, ${callers} callers, delays ${seed}, limits ${JSON.stringify(limits)}`, ...lines].join("\n");
+}

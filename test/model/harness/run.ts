@@ -1,0 +1,213 @@
+/** Runs one program on real nodes and clients in virtual time. */
+import assert from "node:assert/strict";
+import { ALL_KEYS, KEYSPACE_MACHINE, positionBound, spanOfPrefix } from "@quorate/ranges";
+import type { ConnectOptions } from "@quorate/sdk";
+import { setKnobs } from "../../../sim/src/facts/data-limits.ts";
+import type { Target } from "../../../sim/src/scenarios/workloads/workload.ts";
+import {
+  type ClusterOptions,
+  type VirtualClient,
+  VirtualCluster,
+  VirtualWorld,
+} from "../../cluster/virtual-cluster.ts";
+import type { Interfaces } from "./interfaces.ts";
+import { FAULTS, type Program, type Step } from "./program.ts";
+
+/** A process that runs commands, one after the other. If it vanishes, a new one takes its lane. */
+export class Caller {
+  readonly client: VirtualClient;
+  #shields = 0;
+
+  constructor(client: VirtualClient) {
+    this.client = client;
+  }
+
+  get isShielded(): boolean {
+    return this.#shields > 0;
+  }
+
+  /** Waits by the clock of the process: longer if that stalls, and for ever if it vanishes. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.client.process.clock.after(ms, resolve));
+  }
+
+  /** The process does not vanish during `work`. For a single request, which a cluster finishes without its caller. */
+  async shield<T>(work: () => Promise<T>): Promise<T> {
+    this.#shields += 1;
+    return work().finally(() => (this.#shields -= 1));
+  }
+}
+
+/** The model of one run. Each command is a method, which gets the caller and the arguments, and returns its answer. */
+export interface Model {
+  /** Called after a caller has vanished. Its command never ends. */
+  vanished?(caller: Caller): void;
+  /** Called after the last step, with all nodes up. */
+  end(): Promise<void> | void;
+}
+
+export interface Component {
+  start(run: Run): Model | Promise<Model>;
+  /** Such as `machines`. There are two keyed groups by default. */
+  readonly cluster?: ClusterOptions;
+  readonly client?: Partial<ConnectOptions>;
+  /** The keys that moves take to other groups. */
+  readonly targets?: readonly Target[];
+}
+
+/** A step waits this long for its lane. Then it is queued there, since a later step may be what the lane waits for. */
+const LANE_WAIT_MS = 100;
+/** All steps must have ended by then. */
+const LIMIT_MS = 600_000;
+
+export class Run {
+  readonly world: VirtualWorld;
+  readonly cluster: VirtualCluster;
+  /** Whether only one step runs at a time. The answers must then not depend on limits, faults or delays. */
+  readonly isSerial: boolean;
+  /** See {@link Interfaces.cover}. */
+  readonly cover: Interfaces["cover"];
+  /** Those that have not vanished, by lane. */
+  readonly callers: Caller[] = [];
+  /** The slices that have changed their group. */
+  moveCount = 0;
+  readonly #program: Program;
+  readonly #component: Component;
+  readonly #answers: unknown[] = [];
+  /** The last step of each lane of callers, and of the lanes `restart` and `move`. */
+  readonly #lanes = new Map<number | string, Promise<void>>();
+  #model!: Model;
+  #fail!: (error: unknown) => void;
+
+  constructor(program: Program, component: Component, interfaces: Interfaces) {
+    this.#program = program;
+    this.#component = component;
+    this.isSerial = program.callers === 1;
+    this.cover = interfaces.cover.bind(interfaces);
+    this.world = new VirtualWorld({ seed: program.seed, limitMs: LIMIT_MS });
+    this.world.lowLimits = program.limits;
+    this.cluster = new VirtualCluster(this.world, { nodes: program.nodes, ...component.cluster });
+  }
+
+  /** Returns the answers of the commands, in the order of the steps. */
+  async execute(): Promise<unknown[]> {
+    const failure = new Promise<never>((_, reject) => (this.#fail = reject));
+    this.world.time.onError = this.#fail;
+    this.world.onViolation = () => this.#fail(new Error(JSON.stringify(this.world.violation)));
+    const resetKnobs = setKnobs(this.#program.limits);
+    try {
+      await Promise.race([this.#runSteps(), failure]);
+      return this.#answers;
+    } finally {
+      resetKnobs();
+      this.world.close();
+    }
+  }
+
+  /** Starts a client that no fault hits. */
+  connect(options: Partial<ConnectOptions> = {}): VirtualClient {
+    return this.cluster.connect({ ...this.#component.client, ...options });
+  }
+
+  /** Fails the run if `work` fails. Nothing waits for it. */
+  spawn(work: Promise<unknown>): void {
+    work.catch(this.#fail);
+  }
+
+  async #runSteps(): Promise<void> {
+    const { callers, steps } = this.#program;
+    await this.cluster.start();
+    while (this.callers.length < callers) this.callers.push(new Caller(this.connect()));
+    this.#model = await this.#component.start(this);
+    for (const step of steps) {
+      const lane = step.lane % callers;
+      if (step.name in FAULTS) await this[step.name](lane, ...step.parameters);
+      else await this.#enqueue(lane, this.#commandOf(step, lane));
+      if (step.pauseMs > 0) await this.world.sleep(step.pauseMs);
+    }
+    await Promise.all(this.#lanes.values());
+    await this.#model.end();
+  }
+
+  #commandOf({ name, parameters }: Step, lane: number): () => Promise<void> {
+    const index = this.#answers.push(undefined) - 1;
+    return async () => {
+      const caller = this.callers[lane]!;
+      this.#answers[index] = await whileAlive(caller.client, this.#model[name](caller, ...parameters));
+    };
+  }
+
+  async #enqueue(lane: number | string, work: () => Promise<unknown>): Promise<void> {
+    const earlier = this.#lanes.get(lane) ?? Promise.resolve();
+    const ended = earlier.then(work).then(() => undefined, this.#fail);
+    this.#lanes.set(lane, ended);
+    await (this.isSerial ? ended : Promise.race([earlier, this.world.sleep(LANE_WAIT_MS)]));
+  }
+
+  // ── the faults ──
+
+  restart(_lane: number, index: number, how: "kill" | "stop" | "power", downMs: number): Promise<void> {
+    return this.#enqueue("restart", async () => {
+      const node = this.cluster.nodes[index % this.cluster.nodes.length]!;
+      if (how === "stop") await node.stop();
+      else if (how === "power") node.losePower(this.#program.seed + node.startCount);
+      else node.kill();
+      await this.world.sleep(downMs);
+      await node.start();
+    });
+  }
+
+  /** Moves a target to another group; if `isWide`, also what follows it there. */
+  async move(_lane: number, index: number, choice: number, isWide: boolean): Promise<void> {
+    const { targets = [] } = this.#component;
+    if (targets.length === 0) return;
+    const { machine, key } = targets[index % targets.length]!;
+    const position = Number.parseInt(key.slice(0, 4), 16);
+    const { from, end } =
+      machine === KEYSPACE_MACHINE
+        ? spanOfPrefix(key)
+        : { from: positionBound(position), end: positionBound(position + 1) };
+    const span = { from, end: isWide ? ALL_KEYS.end : end };
+    await this.#enqueue("move", async () => {
+      const node = this.cluster.nodes.find((each) => each.running?.hasStarted);
+      const groups = node?.assembled.keyedGroups.replicas.map(({ group }) => group) ?? [];
+      // A group that does not own the target refuses.
+      for (const source of groups.length < 2 ? [] : groups) {
+        const to = groups.filter((group) => group !== source)[choice % (groups.length - 1)]!;
+        const result = await whileAlive(node!, node!.moveSlice({ machine, span, from: source, to }));
+        if (result?.kind === "moved") this.moveCount += 1;
+        if (result?.kind !== "aborted") return;
+      }
+    });
+  }
+
+  stall(lane: number, ms: number): void {
+    if (this.isSerial) return;
+    const { process } = this.callers[lane]!.client;
+    process.stop();
+    this.world.time.after(ms, () => process.resume());
+  }
+
+  disconnect(lane: number): void {
+    this.world.resetConnections(this.callers[lane]!.client);
+  }
+
+  async vanish(lane: number): Promise<void> {
+    if (this.isSerial) return;
+    const caller = this.callers[lane]!;
+    // Its next command may begin at once, so the test must not yield between the check and the end.
+    while (caller.isShielded) await this.world.sleep(1);
+    this.callers[lane] = new Caller(this.connect());
+    caller.client.process.end();
+    this.#model.vanished?.(caller);
+  }
+}
+
+/** Resolves with undefined if the process ends first. */
+function whileAlive<T>({ process }: { process: VirtualClient["process"] | null }, work: Promise<T> | T) {
+  assert.ok(process?.isAlive);
+  return new Promise<T | undefined>((resolve, reject) => {
+    const forget = process.whenEnded(() => resolve(undefined));
+    Promise.resolve(work).then(resolve, reject).finally(forget);
+  });
+}
