@@ -1,0 +1,312 @@
+import assert from "node:assert/strict";
+import { compare, operation } from "@quorate/kv";
+import fc from "fast-check";
+import type { Caller, Run } from "./harness/run.ts";
+import { testModel } from "./harness/test-model.ts";
+import { COMMANDS } from "./kv/commands.ts";
+import { pageOf, PlainStep, Refusal, select } from "./kv/plain-store.ts";
+import { assertSame, type End, Timeline, type Write } from "./kv/timeline.ts";
+import { Watchers } from "./kv/watchers.ts";
+
+const SESSION_TTL_MS = 4_000;
+
+/** Makes the real calls, and judges them at the end, when the order of all revisions is known. */
+class KvModel {
+  readonly #run: Run;
+  readonly #watchers: Watchers;
+  readonly #writes: Write[] = [];
+  readonly #ends: End[] = [];
+  readonly #judges: ((timeline: Timeline) => void)[] = [];
+  /** The revisions that have changed keys, as far as the witness has seen them. */
+  readonly #changed: number[] = [];
+  /** The highest revision that any caller, or each one, has got from the leader. */
+  #acknowledged = 0;
+  readonly #seen = new Map<Caller, number>();
+  readonly #sessions = new Map<Caller, number>();
+  readonly #endedSessions = new Set<number>();
+  #compactedTo = 0;
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#watchers = new Watchers(run);
+    run.spawn(this.#witness());
+  }
+
+  /** Watches all keys, to learn when their lifetimes end. */
+  async #witness(): Promise<void> {
+    const { world } = this.#run;
+    const { events } = await this.#watchers.open(
+      this.#run.connect().kv,
+      { prefix: "" },
+      { previous: true, fromRevision: 1 },
+    );
+    for await (const event of events) {
+      fc.pre(event.kind === "changes");
+      const { revision } = event;
+      const seenMs = world.nowMs;
+      this.#changed.push(revision);
+      for (const { key, cause = "command" } of event.changes) {
+        const check = ({ expiresAfterMs, session }) =>
+          assert.ok(
+            cause === "expired" ? expiresAfterMs > 0 && expiresAfterMs <= seenMs : this.#endedSessions.has(session),
+            `${key} is deleted too early at ${revision}: ${cause}`,
+          );
+        if (cause !== "command") this.#ends.push({ revision, key, cause, check });
+      }
+    }
+  }
+
+  put = (caller, ...rest) => this.#write(caller, "put", rest, ({ previous }) => ({ kind: "put", previous }));
+  touch = (caller, ...rest) => this.#write(caller, "touch", rest, () => ({ kind: "put", previous: null }));
+  deleteRange = (caller, ...rest) => this.#write(caller, "deleteRange", rest, (real) => ({ kind: "delete", ...real }));
+  compareAndSet = (caller, ...rest) => this.#write(caller, "compareAndSet", rest);
+  increment = (caller, ...rest) => this.#write(caller, "increment", rest);
+  append = (caller, ...rest) => this.#write(caller, "append", rest);
+  transaction = (caller, ...rest) => this.#write(caller, "transaction", rest);
+  readTransaction = this.transaction;
+  delete = (caller, ...rest) =>
+    this.#write(caller, "delete", rest, ({ deleted, previous }) => ({
+      kind: "delete",
+      count: Number(deleted),
+      previous: previous === null ? [] : [previous],
+      more: false,
+    }));
+
+  /** @param asOperation - converts the result to that of the same operation in a transaction. */
+  async #write(caller: Caller, name: string, drawn, asOperation = (real) => ({ kind: name, ...real })) {
+    const parameters = await this.#withRevisions(caller, drawn);
+    const { id: session } = await caller.client.client.session();
+    this.#sessions.set(caller, session);
+    const [floor, writer] = [this.#acknowledged, { session, beganMs: this.#run.world.nowMs }];
+    const what = `${name} ${JSON.stringify(parameters)}`;
+    const answer = await caller.shield(async () => {
+      try {
+        const { revision, sessionEnded, ...real } = await this.#send(caller, name, parameters);
+        assert.equal(sessionEnded?.aborted, parameters.at(-1).ephemeral ? false : undefined);
+        const result = asOperation(real);
+        const judge = (step: PlainStep) => assertSame(result, step[name](...parameters, result), what);
+        const isQuery = name === "transaction" && parameters.slice(1).flat().every(isRead);
+        assert.ok(revision >= floor + (isQuery ? 0 : 1), `${what} has a revision from before its start`);
+        if (isQuery) this.#judges.push((timeline) => judge(new PlainStep(timeline.keysAt(revision), null!)));
+        else this.#writes.push({ ...writer, revision, judge });
+        this.#note(caller, revision);
+        return real.value ?? real.bytes ?? real.swapped ?? real.succeeded ?? real.count ?? real.previous?.text;
+      } catch (error) {
+        if (error.refusal === undefined) throw error;
+        this.#judgeRefusal(error.refusal, floor, (keys) =>
+          new PlainStep(keys, { ...writer, revision: Infinity })[name](...parameters),
+        );
+        return error.refusal;
+      }
+    });
+    if (this.#run.isSerial && what.includes("ttlMs")) await this.#awaitKeys(caller, (each) => each.expiresAtMs === 0);
+    return answer;
+  }
+
+  #send(caller: Caller, name: string, parameters) {
+    if (name !== "transaction") return this.#kvOf(caller)[name](...parameters);
+    const { cover } = this.#run;
+    // The model of locks has the conditions on locks and sessions.
+    const conditions = cover("compare", compare, ["lockHeld", "sessionLives"]);
+    const operations = cover("operation", operation);
+    const build = ([when, ...branches]) => [
+      when.map(([kind, ...rest]) => conditions[kind](...rest)),
+      ...branches.map((branch) =>
+        branch.map(([kind, ...rest]) => operations[kind](...(kind === "transaction" ? build(rest) : rest))),
+      ),
+    ];
+    const [when, then, otherwise] = build(parameters);
+    const builder = cover("TransactionBuilder", this.#kvOf(caller).transaction());
+    return builder
+      .when(...when)
+      .do(...then)
+      .otherwise(...otherwise)
+      .commit();
+  }
+
+  /** A refusal has no revision, so any state during the call may explain it. */
+  #judgeRefusal(refusal: string, floor: number, apply: (keys) => void): void {
+    const endedMs = this.#run.world.nowMs;
+    const isRefused = (keys): boolean => {
+      try {
+        apply(keys);
+        return false;
+      } catch (error) {
+        if (error instanceof Refusal) return error.message === refusal;
+        throw error;
+      }
+    };
+    this.#judges.push((timeline) => {
+      const later = this.#writes.filter(({ beganMs }) => beganMs > endedMs).map(({ revision }) => revision - 1);
+      assert.ok(timeline.keysBetween(floor, Math.min(...later)).some(isRefused), `no state explains ${refusal}`);
+    });
+  }
+
+  async get(caller: Caller, key: string) {
+    const floor = this.#acknowledged;
+    const entry = await this.#kvOf(caller).get(key);
+    this.#judges.push((timeline) => {
+      const states = timeline.keysBetween(floor, Infinity).map((keys) => keys.get(key) ?? null);
+      const index = states.findIndex((each) => each?.modRevision === entry?.modRevision);
+      assertSame(entry, states.at(index), `get ${key}`);
+    });
+    return entry?.text;
+  }
+
+  read(caller: Caller, key: string, options) {
+    return this.#read(caller, options, async (kv, real) => {
+      const { entry, revision } = await kv.read(key, real);
+      return { revision, found: entry, expect: (keys) => keys.get(key) ?? null };
+    });
+  }
+
+  range(caller: Caller, range, options) {
+    return this.#read(caller, options, async (kv, real) => {
+      const { revision, ...page } = await kv.range(range, real);
+      return { revision, found: page, expect: (keys) => pageOf(keys, range, options, page.entries.length) };
+    });
+  }
+
+  count(caller: Caller, range, options) {
+    return this.#read(caller, options, async (kv, real) => {
+      const { revision, count } = await kv.count(range, real);
+      return { revision, found: count, expect: (keys) => select(keys, range).length };
+    });
+  }
+
+  /** A scan does not tell its revision. Without `back`, any since its start may explain it. */
+  async scan(caller: Caller, range, options, readerMs: number) {
+    const floor = this.#floorOf(caller, options);
+    const expect = (keys) => select(keys, range, options).slice(0, options.limit || Infinity);
+    const summary = (entries) => entries.map(({ key, modRevision }) => `${key} ${modRevision}`).join();
+    await this.#unlessCompacted(options, async (real) => {
+      const found = [];
+      for await (const entry of this.#kvOf(caller).scan(range, real))
+        if (found.push(entry) === 1) await caller.sleep(readerMs);
+      this.#judges.push((timeline) => {
+        const states = timeline.keysBetween(real.atRevision ?? floor, real.atRevision ?? Infinity).map(expect);
+        assertSame(found, states.find((each) => summary(each) === summary(found)) ?? states[0], "scan");
+      });
+    });
+  }
+
+  async #read(caller: Caller, options, read): Promise<void> {
+    const floor = this.#floorOf(caller, options);
+    await this.#unlessCompacted(options, async (real) => {
+      const { revision, found, expect } = await read(this.#kvOf(caller), real);
+      if (real.atRevision !== undefined) assert.equal(revision, real.atRevision);
+      else assert.ok(revision >= floor, `a read with ${JSON.stringify(options)} sees ${revision}, before ${floor}`);
+      if (real.atRevision === undefined && !["stale", "session"].includes(options.level)) this.#note(caller, revision);
+      this.#judges.push((timeline) => assertSame(found, expect(timeline.keysAt(revision)), `read at ${revision}`));
+    });
+  }
+
+  /** The history may end at any time under low limits, and otherwise only by `compact`. */
+  async #unlessCompacted({ back, ...options }, read: (options) => Promise<void>): Promise<void> {
+    const atRevision = back === undefined ? undefined : this.#changed.at(-1 - back);
+    try {
+      await read({ ...options, ...(atRevision && { atRevision }) });
+    } catch (error) {
+      if (error.code === "TOO_STALE" && ["stale", "session"].includes(options.level)) return;
+      if (error.code !== "COMPACTED") throw error;
+      this.#assertDropped(error.detail.size + 1);
+    }
+  }
+
+  #assertDropped(revision: number): void {
+    const isShort = Object.keys(this.#run.world.lowLimits).some((name) => name.startsWith("kv.history"));
+    assert.ok(isShort || revision <= this.#compactedTo, `the history has lost ${revision} without a reason`);
+  }
+
+  async status(caller: Caller) {
+    const { revision, keys, lastRevision } = await this.#kvOf(caller).status();
+    this.#judges.push((timeline) => {
+      const last = timeline.eventsOf({ prefix: "" }, {}, 0, revision).at(-1)?.revision ?? 0;
+      assert.deepEqual({ keys, lastRevision }, { keys: timeline.keysAt(revision).size, lastRevision: last });
+    });
+    return keys;
+  }
+
+  async compact(caller: Caller, back: number): Promise<void> {
+    const revision = this.#changed.at(-1 - back) ?? 0;
+    this.#compactedTo = Math.max(this.#compactedTo, revision);
+    const { compactedTo } = await this.#kvOf(caller).compact(revision);
+    assert.ok(compactedTo >= revision);
+    this.#assertDropped(compactedTo);
+  }
+
+  async watch(caller: Caller, range, drawn, back: number | null, readerMs: number): Promise<void> {
+    const [floor, fromRevision] = [this.#acknowledged, back === null ? undefined : this.#changed.at(-1 - back)];
+    const options = { ...drawn, ...(fromRevision && { fromRevision }) };
+    const onDropped = (revision) => this.#assertDropped(revision);
+    const from = await this.#watchers.watch(caller, this.#kvOf(caller), range, options, readerMs, onDropped);
+    assert.ok(fromRevision ? from === fromRevision - 1 : from >= floor, `a watch starts after ${from}`);
+  }
+
+  follow(caller: Caller, range): Promise<void> {
+    return this.#watchers.follow(caller, this.#kvOf(caller), range);
+  }
+
+  stopWatching(caller: Caller, isGentle: boolean): Promise<void> {
+    return this.#watchers.stop(caller, isGentle);
+  }
+
+  vanished(caller: Caller): void {
+    this.#endedSessions.add(this.#sessions.get(caller) ?? -1);
+  }
+
+  async end(): Promise<void> {
+    const caller = this.#run.callers[0]!;
+    await this.#awaitKeys(caller, ({ expiresAtMs, session }) => expiresAtMs === 0 && !this.#endedSessions.has(session));
+    await this.scan(caller, { prefix: "" }, {}, 0);
+    const { lastRevision } = await caller.client.kv.status();
+    await this.#run.world.until(() => (this.#changed.at(-1) ?? 0) === lastRevision);
+    const timeline = new Timeline(this.#writes, this.#ends);
+    for (const judge of this.#judges) judge(timeline);
+    await this.#watchers.end(timeline);
+  }
+
+  /** Waits until the keys have gone that must not stay. */
+  async #awaitKeys({ client }: Caller, mayStay): Promise<void> {
+    for (let waitedMs = 0, pauseMs = 20; ; waitedMs += pauseMs, pauseMs *= 2) {
+      const entries = [];
+      for await (const entry of client.kv.scan({ prefix: "" })) entries.push(entry);
+      if (entries.every(mayStay)) return;
+      assert.ok(waitedMs < 2 * SESSION_TTL_MS, "a key outlives its TTL or its session");
+      await this.#run.world.sleep(pauseMs);
+    }
+  }
+
+  async #withRevisions(caller: Caller, drawn) {
+    const revisions = new Map<string, number>();
+    const text = JSON.stringify(drawn);
+    for (const [, key] of text.matchAll(/"revisionOf":"(.*?)"/gu))
+      revisions.set(key!, (await caller.client.kv.get(key!))?.modRevision ?? 0);
+    return JSON.parse(text, (_, value) => revisions.get(value?.revisionOf) ?? value);
+  }
+
+  #floorOf(caller: Caller, { level }): number {
+    if (level === "stale") return 0;
+    return level === "session" ? (this.#seen.get(caller) ?? 0) : this.#acknowledged;
+  }
+
+  #note(caller: Caller, revision: number): void {
+    this.#acknowledged = Math.max(this.#acknowledged, revision);
+    this.#seen.set(caller, Math.max(this.#seen.get(caller) ?? 0, revision));
+  }
+
+  #kvOf({ client }: Caller) {
+    return this.#run.cover("Kv", client.kv);
+  }
+}
+
+const isRead = ([name]): boolean => name === "get" || name === "range";
+
+testModel("the key-value store and its watches agree with a map", {
+  runs: 25,
+  commands: COMMANDS,
+  start: (run) => new KvModel(run),
+  client: { sessionTtlMs: SESSION_TTL_MS },
+  // The witness must keep up with the history.
+  limits: { "kv.historyRevisionsMax": [6, 16], "kv.historyBytesMax": [8_192] },
+});
