@@ -1,3 +1,4 @@
+import { must } from "@quorate/paxos";
 import { follows } from "./rows/part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { FileRead } from "./file-reads.ts";
@@ -14,6 +15,7 @@ export class Snapshot {
   readers = 0;
 
   constructor(file: SnapshotFile, previous: Snapshot | null) {
+    must(previousSlotOf(file) === (previous?.head.slot ?? 0), "the chain of a snapshot has no gap");
     this.head = file.head;
     this.previous = previous;
     this.files = [file, ...(previous?.files ?? [])];

@@ -1,4 +1,5 @@
 import { QuorateError } from "@quorate/base";
+import { must } from "@quorate/paxos";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";
@@ -460,6 +461,7 @@ class FolderSnapshots implements Snapshots {
   #dispose(snapshot: Snapshot, done: () => void): void {
     const { group, slot } = snapshot.head;
     const path = snapshotPath(group, slot);
+    must(snapshot.readers === 0, "a file that is removed has no reader");
     const end: Done = (error) => {
       // If the group has left meanwhile, its files are gone.
       if (error !== null && (this.latest(group)?.slot ?? 0) > slot) {

@@ -1,4 +1,5 @@
 /** A sorted list of rows. `FORMAT.md` has the bytes. */
+import { must } from "@quorate/paxos";
 
 const OFFSET_BYTES = 4;
 
@@ -111,6 +112,9 @@ export class BlockWriter {
 
   /** @param value - null records a deletion. */
   add(key: Uint8Array, value: Uint8Array | null): void {
+    // `take` leaves the last key in place, so this holds across blocks too.
+    const order = compareAt(this.#bytes, this.#lastKeyFrom, this.#lastKeyEnd - this.#lastKeyFrom, key);
+    must(order < 0 || this.#lastKeyEnd === 0, "rows are written in ascending order of their keys");
     const needed = this.#length + 5 + key.length + (value?.length ?? 0);
     if (needed > this.#bytes.length) {
       const grown = new Uint8Array(Math.max(needed, 2 * this.#bytes.length));
