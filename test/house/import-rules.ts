@@ -250,9 +250,14 @@ function layers(...folders: readonly string[]): Record<string, readonly string[]
   return Object.fromEntries(folders.map((folder, index) => [folder, folders.slice(0, index)]));
 }
 
+/** Lets each folder of `arrows` import those of `base` too. */
+function above(base: readonly string[], arrows: Record<string, readonly string[]>): Record<string, readonly string[]> {
+  return Object.fromEntries(Object.entries(arrows).map(([folder, lower]) => [folder, [...base, ...lower]]));
+}
+
 /**
  * The folders of the same package that each folder may import. Files at the top of `src` belong to
- * the folder `""`.
+ * the folder `""`. A subfolder that is not listed belongs to its parent.
  */
 const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   machine: layers("contract", "session", "system", "rooms", "compose", "suite"),
@@ -262,12 +267,14 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
     disk: [""],
     transport: [""],
     wal: ["", "disk", "transport"],
-    // These two are one layer: a snapshot has blocks of rows, and rows are read from snapshots.
-    snapshot: ["", "disk", "transport", "wal", "rows"],
-    rows: ["", "disk", "wal", "snapshot"],
-    replica: ["", "disk", "transport", "wal", "snapshot", "rows"],
-    host: ["", "disk", "transport", "wal", "snapshot", "rows", "replica"],
-    inspect: ["", "disk", "transport", "wal", "snapshot", "replica", "host"],
+    ...above(
+      ["", "disk", "transport", "wal"],
+      layers(
+        ...["format", "store", "transfer"],
+        ...["replica/context", "replica/engine", "replica/apply", "replica/requests", "replica/checkpoints"],
+        ...["replica/audit", "replica/repair", "replica", "host", "inspect"],
+      ),
+    ),
     node: ["", "disk", "transport"],
     suite: ["", "disk", "transport"],
   },
@@ -300,6 +307,11 @@ function isWithin(file: string, place: string): boolean {
 function topFolder(file: string): string {
   const slash = file.indexOf("/");
   return slash < 0 ? "" : file.slice(0, slash);
+}
+
+function layerOf(roomName: string, file: string): string {
+  const subfolder = file.split("/").slice(0, 2).join("/");
+  return subfolder in (folderArrows[roomName] ?? {}) ? subfolder : topFolder(file);
 }
 
 /**
@@ -356,8 +368,8 @@ function refusalInside(roomName: string, file: string, specifier: string): strin
   if (!specifier.endsWith(".ts")) return `${specifier} is written without .ts`;
   const target = posix.normalize(posix.join(posix.dirname(file), specifier));
   if (target.startsWith("..")) return `${specifier} leaves the package`;
-  const from = topFolder(file);
-  const to = topFolder(target);
+  const from = layerOf(roomName, file);
+  const to = layerOf(roomName, target);
   const isEntry = file === "index.ts" || file === "internal.ts";
   if (from === to || isEntry) {
     return isEntry && roomName === "log" && to === "node" ? "only its own entry leads to node/" : null;

@@ -25,7 +25,10 @@ test("comparisons, increments, conditions, updates and checks are changed, but n
 const numbered = (source) => new Map(changesOf("a.ts", source).map((change, index) => [index + 1, change]));
 
 test("a real file parses with all of its changes", () => {
-  const source = readFileSync(new URL("../../packages/log/src/replica/log-retention.ts", import.meta.url), "utf8");
+  const source = readFileSync(
+    new URL("../../packages/log/src/replica/context/log-retention.ts", import.meta.url),
+    "utf8",
+  );
   assert.ok(numbered(source).size > 20);
   assert.deepEqual(parseSync("a.ts", withChanges(source, numbered(source))).errors, []);
 });

@@ -1,6 +1,6 @@
 import type { Removal } from "./removal.ts";
 
-const FAULTS = "packages/log/src/replica/faults";
+const REPLICA = "packages/log/src/replica";
 const FAILED_STEPS = "test/log/replica/failed-steps.test.ts";
 const DIVERGENCE = "test/log/replica/divergence.test.ts";
 
@@ -8,7 +8,7 @@ function removal(rule: number, without: string, file: string, anchor: string, re
   return {
     rule,
     without,
-    patches: [{ file: `${FAULTS}/${file}`, anchor, replacement }],
+    patches: [{ file: `${REPLICA}/${file}`, anchor, replacement }],
     test: rule === 28 ? FAILED_STEPS : DIVERGENCE,
   };
 }
@@ -18,35 +18,35 @@ export const FAULTY_MACHINES: readonly Removal[] = [
   removal(
     28,
     "a step is skipped although one member has not renounced it",
-    "skip-agreement.ts",
+    "apply/skip-agreement.ts",
     "missing.length === 0 ||",
     "missing.length <= 1 ||",
   ),
   removal(
     28,
     "a replica renounces steps that its disk had at its start",
-    "skip-agreement.ts",
+    "apply/skip-agreement.ts",
     "slot <= this.startSlot ||",
     "slot < 0 ||",
   ),
   removal(
     28,
     "a replica renounces steps that it proposed before its start",
-    "skip-agreement.ts",
+    "apply/skip-agreement.ts",
     "origin <= promised",
     "promised < 0",
   ),
   removal(
     28,
     "a follower runs entries that are not on its disk",
-    "apply-queue.ts",
+    "apply/apply-queue.ts",
     "slot <= dispatcher.durableSlot ||",
     "dispatcher.durableSlot >= 0 ||",
   ),
   removal(
     29,
     "a replay is not compared with the seals",
-    "audits.ts",
+    "audit/audits.ts",
     "sealed.seal = seal;",
     "sealed.seal = seal.slice(0, 0);",
   ),

@@ -19,17 +19,17 @@ export const ROWS: readonly Removal[] = [
     "!this.memory.evict(key)",
   ]),
   removal(54, "every checkpoint drops deletions", MODEL, [
-    "log/src/snapshot/rows/write-part.ts",
+    "log/src/format/write-part.ts",
     "value !== null || !isFull",
     "value !== null",
   ]),
   removal(54, "a file is removed while a newer one builds on it", MODEL, [
-    "log/src/snapshot/snapshots.ts",
+    "log/src/store/snapshots.ts",
     "one?.chain ?? []",
     "one ?? []",
   ]),
   removal(55, "a batch does not wait for its rows", COLD_GROUPS, [
-    "log/src/replica/faults/apply-queue.ts",
+    "log/src/replica/apply/apply-queue.ts",
     "(!storedRows.prefetch(entry) || this.isDiverged)",
     "this.isDiverged",
   ]),
@@ -44,12 +44,12 @@ export const ROWS: readonly Removal[] = [
     "void new UnreadableRows(this.rowFiles.failure, this.#count);",
   ]),
   removal(58, "a damaged replica never checks its files again", COLD_GROUPS, [
-    "log/src/replica/faults/repair.ts",
+    "log/src/replica/repair/repair.ts",
     "if (!hasSource && !mayFindSource) this.#rebuild(nowMs);",
     "",
   ]),
   removal(58, "no node reads the blocks that nobody needs", COLD_GROUPS, [
-    "log/src/host/scrubber.ts",
+    "log/src/host/upkeep/scrubber.ts",
     "snapshot?.hasRows !== true || !replica.isServing",
     "snapshot?.hasRows !== true || replica.isServing",
   ]),

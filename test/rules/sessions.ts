@@ -3,8 +3,8 @@ import type { Removal } from "./removal.ts";
 const COMPOSE = "test/machine/compose/compose.test.ts";
 const CLIENT = "test/client/client.test.ts";
 const HELD_LOCK = "test/lock/client/held-lock.test.ts";
-const LOG_CLOCK = "packages/log/src/replica/log-clock.ts";
-const LOG_CLOCK_TEST = "test/log/replica/log-clock.test.ts";
+const LOG_CLOCK = "packages/log/src/replica/context/log-clock.ts";
+const LOG_CLOCK_TEST = "test/log/replica/context/log-clock.test.ts";
 const LEASE_CLOCK = "test/base/lease-clock.test.ts";
 
 /** Removals of rules 8, 9 and 23 to 26, which state machines, clients, locks and replicas enforce. */
@@ -38,12 +38,12 @@ export const SESSIONS: readonly Removal[] = [
     without: "void batches are applied",
     patches: [
       {
-        file: "packages/log/src/replica/applier.ts",
+        file: "packages/log/src/replica/apply/applier.ts",
         anchor: "else if (tookEffect)\n",
         replacement: "else if (entry.slot > 0)\n",
       },
     ],
-    test: "test/log/replica/applier.test.ts",
+    test: "test/log/replica/apply/applier.test.ts",
   },
   {
     rule: 23,
@@ -104,7 +104,7 @@ export const SESSIONS: readonly Removal[] = [
         replacement: `    case "SESSION_ENDED":\n    case "RELEASED":\n      return "not-applied";`,
       },
     ],
-    test: "test/log/replica/pending-requests.test.ts",
+    test: "test/log/replica/requests/pending-requests.test.ts",
   },
   {
     rule: 24,

@@ -20,11 +20,11 @@ export type {
 } from "./inspect/report.ts";
 export { LOG_LIMITS, type LogLimits } from "./limits.ts";
 export type { Replica, ReplicaState, ReplicaStatus } from "./replica/replica.ts";
-export type { PendingUpgrade } from "./replica/upgrades.ts";
-export type { ReplicaObserver } from "./replica/replica-observer.ts";
-export type { SnapshotProgress } from "./snapshot/receive.ts";
-export { SNAPSHOT_DEFAULTS, type SnapshotLimits } from "./snapshot/limits.ts";
-export { type MissingGroup, type SavedNote, type SavedSnapshot } from "./snapshot/saved-snapshot.ts";
+export type { PendingUpgrade } from "./replica/apply/upgrades.ts";
+export type { ReplicaObserver } from "./replica/context/replica-observer.ts";
+export type { SnapshotProgress } from "./transfer/receive.ts";
+export { SNAPSHOT_DEFAULTS, type SnapshotLimits } from "./store/limits.ts";
+export { type MissingGroup, type SavedNote, type SavedSnapshot } from "./store/saved-snapshot.ts";
 export { memoryNetwork } from "./transport/memory-transport.ts";
 export type { FramePart, FrameSchedule, MemoryNetwork } from "./transport/memory-transport.ts";
 export type {
@@ -121,15 +121,15 @@ export {
   readSavedSnapshot,
   /** @deprecated Internal. */
   type SavedPart,
-} from "./snapshot/saved-snapshot.ts";
+} from "./store/saved-snapshot.ts";
 export {
   /** @deprecated Internal. */
   snapshotParts,
-} from "./snapshot/snapshot-file.ts";
+} from "./store/snapshot-file.ts";
 export {
   /** @deprecated Internal. */
   checkWholeSnapshot,
-} from "./snapshot/whole-snapshot.ts";
+} from "./format/whole-snapshot.ts";
 export {
   /** @deprecated Internal. */
   ballotOfRecord,
@@ -155,7 +155,7 @@ export {
 export {
   /** @deprecated Internal. */
   checkWholeSnapshot as wholeSnapshot,
-} from "./snapshot/whole-snapshot.ts";
+} from "./format/whole-snapshot.ts";
 export {
   /** @deprecated Internal. */
   readWrittenRecords as writtenRecords,

@@ -7,9 +7,9 @@ export { type LoadedIdentity, loadIdentity, incarnationOf } from "./host/identit
 export { beginRestore, restoredHead, type RestoredFolder, type RestoreOptions } from "./host/restore-folder.ts";
 export { type GroupCopy } from "./inspect/merge-copies.ts";
 export { openSalvage, salvageGroup, type Salvaged, type SalvagedFolder } from "./inspect/salvage.ts";
-export { encodeSavedNote, readSavedNotes, readSavedSnapshot, type SavedPart } from "./snapshot/saved-snapshot.ts";
-export { snapshotParts } from "./snapshot/snapshot-file.ts";
-export { checkWholeSnapshot } from "./snapshot/whole-snapshot.ts";
+export { encodeSavedNote, readSavedNotes, readSavedSnapshot, type SavedPart } from "./store/saved-snapshot.ts";
+export { snapshotParts } from "./store/snapshot-file.ts";
+export { checkWholeSnapshot } from "./format/whole-snapshot.ts";
 export { ballotOfRecord } from "./wal/record-codec.ts";
 export { segmentKeyOf, readWrittenRecords } from "./wal/written-records.ts";
 export { type SegmentKey } from "./wal/format.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Forming, type Identity, LOG_LIMITS } from "@quorate/log";
 import { ClusterFormation } from "../../../packages/log/src/host/cluster-formation.ts";
-import { Counters } from "../../../packages/log/src/replica/counters.ts";
+import { Counters } from "../../../packages/log/src/replica/context/counters.ts";
 import { Turns } from "../turns.ts";
 import { breakDisk, Calls, diskOf, mendDisk, senderOf } from "./fakes.ts";
 

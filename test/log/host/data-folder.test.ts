@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DataFolder, type OpenedFolder } from "../../../packages/log/src/host/data-folder.ts";
 import { writeIdentity } from "../../../packages/log/src/host/identity.ts";
-import { head, TextImage } from "../snapshot/images.ts";
+import { head, TextImage } from "../store/images.ts";
 import { Turns } from "../turns.ts";
 import { breakDisk, Calls, diskOf, errorOf } from "./fakes.ts";
 import { optionsOf } from "./lone-host.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type HostOptions, initialMembers } from "@quorate/log";
 import { checkOptions } from "../../../packages/log/src/host/host-options.ts";
-import { batchBytesAtMost } from "../../../packages/log/src/replica/batcher.ts";
+import { batchBytesAtMost } from "../../../packages/log/src/replica/requests/batcher.ts";
 import { entryBytesMax } from "../../../packages/log/src/wal/limits.ts";
 import { optionsOf } from "./lone-host.ts";
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { IdleTime, IdleTimesReport } from "@quorate/log";
 import { IdleTimes } from "../../../packages/log/src/host/idle-times.ts";
 import { decodeIdleTimes } from "../../../packages/log/src/host/idle-times-file.ts";
-import { Counters } from "../../../packages/log/src/replica/counters.ts";
+import { Counters } from "../../../packages/log/src/replica/context/counters.ts";
 import { Turns } from "../turns.ts";
 import { breakDisk, Calls, diskOf, mendDisk, senderOf } from "./fakes.ts";
 

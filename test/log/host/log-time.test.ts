@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
 import { decodeIdleTimes, encodeIdleTimes } from "../../../packages/log/src/host/idle-times-file.ts";
-import type { IdleTime } from "../../../packages/log/src/replica/log-clock.ts";
+import type { IdleTime } from "../../../packages/log/src/replica/context/log-clock.ts";
 import { MemoryCluster } from "../memory-cluster.ts";
 
 /** Kills the leader, waits for the next one, and starts the killed node again. */

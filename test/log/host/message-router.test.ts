@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MessageRouter } from "../../../packages/log/src/host/message-router.ts";
-import { Counters } from "../../../packages/log/src/replica/counters.ts";
+import { Counters } from "../../../packages/log/src/replica/context/counters.ts";
 import { Turns } from "../turns.ts";
 import { Calls, senderOf } from "./fakes.ts";
 

@@ -12,7 +12,7 @@ import { compose } from "@quorate/machine";
 import { ballotOf } from "@quorate/paxos";
 import { replaceFile } from "../../../packages/log/src/disk/whole-file.ts";
 import { words } from "../memory-cluster.ts";
-import { head } from "../snapshot/images.ts";
+import { head } from "../store/images.ts";
 import { Turns } from "../turns.ts";
 import { breakDisk, diskOf, mendDisk } from "./fakes.ts";
 

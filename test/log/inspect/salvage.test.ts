@@ -13,11 +13,11 @@ import {
 } from "@quorate/log";
 import { emptyDurableState } from "@quorate/paxos";
 import { writeIdentity } from "../../../packages/log/src/host/identity.ts";
-import { RulingFile } from "../../../packages/log/src/replica/faults/ruling-file.ts";
+import { RulingFile } from "../../../packages/log/src/replica/context/ruling-file.ts";
 import { seededRandom } from "../../seeded-random.ts";
 import { MemoryCluster, type Word } from "../memory-cluster.ts";
 import { Turns } from "../turns.ts";
-import { head } from "../snapshot/images.ts";
+import { head } from "../store/images.ts";
 import { accepted, CLUSTER, entry, FORMED } from "../wal/logs.ts";
 import { diskWith, segmentFile } from "../wal/segments.ts";
 

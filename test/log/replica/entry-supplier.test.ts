@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { type Done, initialMembers, LOG_LIMITS } from "@quorate/log";
 import type { Entry, Learn } from "@quorate/paxos";
-import { MembershipHistory } from "../../../packages/log/src/replica/membership-history.ts";
+import { MembershipHistory } from "../../../packages/log/src/replica/engine/membership-history.ts";
 import { EntrySupplier } from "../../../packages/log/src/replica/entry-supplier.ts";
 import type { GroupLog } from "../../../packages/log/src/wal/group-log.ts";
 

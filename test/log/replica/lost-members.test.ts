@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SESSION_MACHINE } from "@quorate/machine";
-import { ApplyQueue } from "../../../packages/log/src/replica/faults/apply-queue.ts";
-import { Repair } from "../../../packages/log/src/replica/faults/repair.ts";
+import { ApplyQueue } from "../../../packages/log/src/replica/apply/apply-queue.ts";
+import { Repair } from "../../../packages/log/src/replica/repair/repair.ts";
 
 const nothing = (): void => undefined;
 const membersOf = (...nodes: number[]) => ({

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeTuple } from "@quorate/base";
 import { encodeBatch, findNote, noteActivation } from "@quorate/machine";
-import { Scope } from "../../../packages/log/src/replica/faults/audit-plan.ts";
+import { Scope } from "../../../packages/log/src/replica/audit/audit-plan.ts";
 import { entryOf, errorOf, membersOf, PEER_BALLOT, senderOf } from "./fakes.ts";
 import { batchAt, OPEN_BALLOT, startReplica } from "./scripted-replica.ts";
 

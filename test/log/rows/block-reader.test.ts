@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { lowerKnobs } from "@quorate/base";
-import { BlockReader } from "../../../packages/log/src/snapshot/rows/block-reader.ts";
-import { pointerAt } from "../../../packages/log/src/snapshot/rows/part.ts";
+import { BlockReader } from "../../../packages/log/src/store/block-reader.ts";
+import { pointerAt } from "../../../packages/log/src/format/part.ts";
 import { Tables, TINY_KNOBS } from "./tables.ts";
 
 function setUp(t: TestContext) {

@@ -5,16 +5,16 @@ import { keyspaceMachine } from "@quorate/kv";
 import { type Composite, fromReducer, keyed, UnreadableRows } from "@quorate/machine";
 import { KEYSPACE_MACHINE, POSITIONS, spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import fc from "fast-check";
-import { Audit } from "../../../packages/log/src/replica/faults/audit.ts";
-import { readState } from "../../../packages/log/src/replica/image-reader.ts";
-import { StoredRows } from "../../../packages/log/src/replica/stored-rows.ts";
-import { RowStore } from "../../../packages/log/src/snapshot/rows/row-store.ts";
+import { Audit } from "../../../packages/log/src/replica/audit/audit.ts";
+import { readState } from "../../../packages/log/src/replica/apply/image-reader.ts";
+import { StoredRows } from "../../../packages/log/src/replica/apply/stored-rows.ts";
+import { RowStore } from "../../../packages/log/src/store/row-store.ts";
 import { put, remove } from "../../kv/keyspace/group.ts";
 import { decide, reserve, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
 import { imageBytes, repliesOf, restored } from "../../machine/log-of-machines.ts";
 import { mailer, MailGroup } from "../../machine/system/effects/mail.ts";
-import { Folder } from "../snapshot/folder.ts";
-import { head } from "../snapshot/images.ts";
+import { Folder } from "../store/folder.ts";
+import { head } from "../store/images.ts";
 
 let restoreKnobs: () => void;
 beforeEach(() => {

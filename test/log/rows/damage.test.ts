@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, test } from "node:test";
 import { lowerKnobs, type QuorateError } from "@quorate/base";
 import { ROWS_MISSING } from "@quorate/machine";
-import { SNAPSHOT_DEFAULTS } from "../../../packages/log/src/snapshot/limits.ts";
-import { createSnapshotSender } from "../../../packages/log/src/snapshot/send.ts";
-import { snapshotPath } from "../../../packages/log/src/snapshot/snapshot-format.ts";
-import { Folder } from "../snapshot/folder.ts";
+import { SNAPSHOT_DEFAULTS } from "../../../packages/log/src/store/limits.ts";
+import { createSnapshotSender } from "../../../packages/log/src/transfer/send.ts";
+import { snapshotPath } from "../../../packages/log/src/format/snapshot-format.ts";
+import { Folder } from "../store/folder.ts";
 import { ALL_ROWS, Tables, TINY_KNOBS } from "./tables.ts";
 
 let restoreKnobs: () => void;

@@ -2,11 +2,11 @@
 import { compareKeys, createSortedMap, type QuorateError } from "@quorate/base";
 import { DueTable, type Row, ROWS_MISSING, RowTable } from "@quorate/machine";
 import type { Span } from "@quorate/ranges";
-import { BlockReader } from "../../../packages/log/src/snapshot/rows/block-reader.ts";
-import { Reading } from "../../../packages/log/src/snapshot/rows/reading.ts";
-import { SnapshotRows } from "../../../packages/log/src/snapshot/rows/snapshot-rows.ts";
-import { Folder } from "../snapshot/folder.ts";
-import { head, TextImage } from "../snapshot/images.ts";
+import { BlockReader } from "../../../packages/log/src/store/block-reader.ts";
+import { Reading } from "../../../packages/log/src/store/reading.ts";
+import { SnapshotRows } from "../../../packages/log/src/store/snapshot-rows.ts";
+import { Folder } from "../store/folder.ts";
+import { head, TextImage } from "../store/images.ts";
 
 /** With these, a few dozen rows need several blocks on each level. */
 export const TINY_KNOBS = {

@@ -16,7 +16,7 @@ const SLOT_SKIPPED: Mutant = {
         "    queue.add(chosen.filter(({ slot }) => this.#parts.view.leader === context.node || slot % 20 !== 0));\n",
     },
     {
-      file: "packages/log/src/replica/applier.ts",
+      file: "packages/log/src/replica/apply/applier.ts",
       anchor: "if (entry.slot !== this.#appliedTo + 1) {",
       replacement: "if (entry.slot < this.#appliedTo) {",
     },

@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
-import type { Counters } from "../replica/counters.ts";
+import type { Counters } from "../replica/context/counters.ts";
 import type { Forming } from "../transport/transport.ts";
 import { FormingState } from "./forming.ts";
 import type { HostOptions } from "./host-options.ts";

@@ -1,6 +1,6 @@
-import { LogRetention } from "../replica/log-retention.ts";
-import type { ReplicaContext, ReplicaSnapshots } from "../replica/replica-context.ts";
-import { takeCheckpoint } from "../snapshot/checkpoint.ts";
+import { LogRetention } from "../replica/context/log-retention.ts";
+import type { ReplicaContext, ReplicaSnapshots } from "../replica/context/replica-context.ts";
+import { takeCheckpoint } from "../store/checkpoint.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { Identity } from "./identity.ts";

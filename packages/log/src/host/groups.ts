@@ -12,12 +12,12 @@ import {
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { assertionFailed, leftGroup, limitsTooLow, logCorrupt, unreadableImage } from "../errors.ts";
-import { CheckpointQueue } from "../replica/checkpoint-queue.ts";
-import { AuditBudget } from "../replica/faults/audit-budget.ts";
-import { type ImageReader, readState } from "../replica/image-reader.ts";
+import { CheckpointQueue } from "../replica/context/checkpoint-queue.ts";
+import { AuditBudget } from "../replica/context/audit-budget.ts";
+import { type ImageReader, readState } from "../replica/apply/image-reader.ts";
 import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { ReplicaStart } from "../replica/replica-context.ts";
+import type { ReplicaStart } from "../replica/context/replica-context.ts";
 import { findStartingPoint } from "../replica/starting-point.ts";
 import { withSharedShape } from "../shared-shape.ts";
 import type { LeaderClaim } from "../transport/transport.ts";

@@ -1,5 +1,5 @@
 import { type Ballot, ElectionTimeout, type Sender } from "@quorate/paxos";
-import type { HeardNode } from "../replica/heard-nodes.ts";
+import type { HeardNode } from "../replica/context/heard-nodes.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { HostOptions } from "./host-options.ts";
 import type { OwnClaims } from "./own-claims.ts";

@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import type { Replica } from "../replica/replica.ts";
-import type { SnapshotProgress } from "../snapshot/receive.ts";
+import type { SnapshotProgress } from "../transfer/receive.ts";
 import type { Relay } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { ReplicaOptions } from "./host-options.ts";

@@ -3,9 +3,9 @@ import type { Composite, MachineHistory } from "@quorate/machine";
 import { type EngineConfig, MAJORITY, type Members, NODE_MAX, type Sender } from "@quorate/paxos";
 import type { Disk } from "../disk/disk.ts";
 import type { LogLimits } from "../limits.ts";
-import { batchBytesAtMost } from "../replica/batcher.ts";
-import type { ReplicaObserver } from "../replica/replica-observer.ts";
-import type { SnapshotLimits } from "../snapshot/limits.ts";
+import { batchBytesAtMost } from "../replica/requests/batcher.ts";
+import type { ReplicaObserver } from "../replica/context/replica-observer.ts";
+import type { SnapshotLimits } from "../store/limits.ts";
 import type { Relay, Transport } from "../transport/transport.ts";
 import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
 

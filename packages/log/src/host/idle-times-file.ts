@@ -1,5 +1,5 @@
 import { crc32c } from "@quorate/base";
-import type { IdleTime } from "../replica/log-clock.ts";
+import type { IdleTime } from "../replica/context/log-clock.ts";
 
 export const IDLE_TIMES_FILE = "idle-times";
 const FORMAT_VERSION = 1;

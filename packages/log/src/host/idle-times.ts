@@ -1,7 +1,7 @@
 import type { Sender } from "@quorate/paxos";
 import { readWholeFile, replaceFile } from "../disk/whole-file.ts";
-import type { Counters } from "../replica/counters.ts";
-import type { IdleTime, KnownIdleTimes } from "../replica/log-clock.ts";
+import type { Counters } from "../replica/context/counters.ts";
+import type { IdleTime, KnownIdleTimes } from "../replica/context/log-clock.ts";
 import type { HostOptions } from "./host-options.ts";
 import { decodeIdleTimes, encodeIdleTimes, IDLE_TIMES_FILE } from "./idle-times-file.ts";
 

@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import type { DurableState } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
-import type { SnapshotReceiver } from "../snapshot/receive.ts";
+import type { SnapshotReceiver } from "../transfer/receive.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 
 /** What {@link LeavingGroups} needs from the host. */

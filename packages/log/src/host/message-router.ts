@@ -1,6 +1,6 @@
 import type { Sender } from "@quorate/paxos";
-import type { Counters } from "../replica/counters.ts";
-import type { PeerDirectory } from "../replica/peer-directory.ts";
+import type { Counters } from "../replica/context/counters.ts";
+import type { PeerDirectory } from "../replica/context/peer-directory.ts";
 import type { OldCopy, PeerMessage } from "../transport/transport.ts";
 import type { ClusterFormation } from "./cluster-formation.ts";
 import type { OpenedFolder } from "./data-folder.ts";

@@ -1,5 +1,5 @@
 import { PROBE_TIMEOUTS, type Sender } from "@quorate/paxos";
-import type { SnapshotReceiver } from "../snapshot/receive.ts";
+import type { SnapshotReceiver } from "../transfer/receive.ts";
 import type { SnapshotChunk, Transport } from "../transport/transport.ts";
 
 /** The longest delay between two requests for the same snapshot, in milliseconds. */

@@ -1,7 +1,7 @@
 import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
-import type { HeardNode, HeardNodes } from "../replica/heard-nodes.ts";
-import type { PeerDirectory } from "../replica/peer-directory.ts";
+import type { HeardNode, HeardNodes } from "../replica/context/heard-nodes.ts";
+import type { PeerDirectory } from "../replica/context/peer-directory.ts";
 import type { LeaderClaim, NodeHeartbeat } from "../transport/transport.ts";
 import { findCloseNodes, type GroupMembers } from "./close-nodes.ts";
 import { MAIN_GROUP } from "./failure-scope.ts";

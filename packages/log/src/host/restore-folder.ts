@@ -2,11 +2,11 @@ import { QuorateError } from "@quorate/base";
 import { type Image, splitImage } from "@quorate/machine";
 import { ballotOf, type MembershipEpoch, type Members, roundOf } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
-import { writePart } from "../snapshot/rows/write-part.ts";
-import { writeContent, writeSnapshotFile } from "../snapshot/snapshot-file.ts";
-import { snapshotPath } from "../snapshot/snapshot-format.ts";
-import { SnapshotReserve } from "../snapshot/snapshot-reserve.ts";
-import { WritePace } from "../snapshot/write-pace.ts";
+import { writePart } from "../format/write-part.ts";
+import { writeContent, writeSnapshotFile } from "../store/snapshot-file.ts";
+import { snapshotPath } from "../format/snapshot-format.ts";
+import { SnapshotReserve } from "../store/snapshot-reserve.ts";
+import { WritePace } from "../store/write-pace.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import { type Identity, writeIdentity } from "./identity.ts";
 

@@ -1,9 +1,9 @@
 import type { QuorateError } from "@quorate/base";
 import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
-import { createSnapshotReceiver, type SnapshotReceiver } from "../snapshot/receive.ts";
-import { createSnapshotSender, type SnapshotSender } from "../snapshot/send.ts";
-import type { Snapshots } from "../snapshot/snapshots.ts";
+import { createSnapshotReceiver, type SnapshotReceiver } from "../transfer/receive.ts";
+import { createSnapshotSender, type SnapshotSender } from "../transfer/send.ts";
+import type { Snapshots } from "../store/snapshots.ts";
 import type { PeerMessage } from "../transport/transport.ts";
 import type { HostOptions } from "./host-options.ts";
 import { MissingSnapshots } from "./missing-snapshots.ts";

@@ -1,20 +1,20 @@
 import { QuorateError } from "@quorate/base";
 import type { Engine, Output } from "@quorate/paxos";
 import { logCorrupt, noLeader } from "../errors.ts";
-import type { Applier } from "./applier.ts";
-import type { Batcher } from "./batcher.ts";
-import type { Counters } from "./counters.ts";
-import type { EngineView } from "./engine-view.ts";
-import type { ApplyQueue } from "./faults/apply-queue.ts";
-import type { Inbox } from "./inbox.ts";
-import type { LogClock } from "./log-clock.ts";
-import type { OutputDispatcher } from "./output-dispatcher.ts";
-import type { PendingRequests } from "./pending-requests.ts";
-import type { Reads } from "./reads.ts";
+import type { Applier } from "./apply/applier.ts";
+import type { Batcher } from "./requests/batcher.ts";
+import type { Counters } from "./context/counters.ts";
+import type { EngineView } from "./engine/engine-view.ts";
+import type { ApplyQueue } from "./apply/apply-queue.ts";
+import type { Inbox } from "./engine/inbox.ts";
+import type { LogClock } from "./context/log-clock.ts";
+import type { OutputDispatcher } from "./engine/output-dispatcher.ts";
+import type { PendingRequests } from "./requests/pending-requests.ts";
+import type { Reads } from "./requests/reads.ts";
 import type { EntrySupplier } from "./entry-supplier.ts";
-import type { ReplicaContext } from "./replica-context.ts";
-import type { StoredRows } from "./stored-rows.ts";
-import type { Upgrades } from "./upgrades.ts";
+import type { ReplicaContext } from "./context/replica-context.ts";
+import type { StoredRows } from "./apply/stored-rows.ts";
+import type { Upgrades } from "./apply/upgrades.ts";
 
 /** What `EngineRounds` needs from its replica. */
 export interface RoundParts {

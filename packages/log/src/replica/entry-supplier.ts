@@ -2,7 +2,7 @@ import type { Entry, Learn, Supply } from "@quorate/paxos";
 import type { LogLimits } from "../limits.ts";
 import { SendWindow } from "../transport/send-window.ts";
 import type { GroupLog } from "../wal/group-log.ts";
-import type { MembershipHistory } from "./membership-history.ts";
+import type { MembershipHistory } from "./engine/membership-history.ts";
 
 /** What `EntrySupplier` needs from its replica. */
 export interface EntrySupplierContext {

@@ -14,16 +14,16 @@ import type {
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, noLeader, requestRefused } from "../errors.ts";
-import type { Snapshot } from "../snapshot/snapshot-chain.ts";
+import type { Snapshot } from "../store/snapshot-chain.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
 import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { Replica, ReplicaState, ReplicaStatus } from "./replica.ts";
-import type { ReplicaContext, ReplicaStart } from "./replica-context.ts";
+import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts";
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
-import type { IdleTime } from "./log-clock.ts";
-import type { StoredRows } from "./stored-rows.ts";
+import type { IdleTime } from "./context/log-clock.ts";
+import type { StoredRows } from "./apply/stored-rows.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];

@@ -1,4 +1,4 @@
-import type { ReplicaContext } from "./replica-context.ts";
+import type { ReplicaContext } from "./context/replica-context.ts";
 import type { ReplicaParts } from "./replica-parts.ts";
 
 /**

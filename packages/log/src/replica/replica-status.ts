@@ -1,7 +1,7 @@
 import type { QuorateError } from "@quorate/base";
 import type { Damage, Engine } from "@quorate/paxos";
 import type { ReplicaState, ReplicaStatus } from "./replica.ts";
-import type { ReplicaContext } from "./replica-context.ts";
+import type { ReplicaContext } from "./context/replica-context.ts";
 import type { ReplicaParts } from "./replica-parts.ts";
 
 /** Returns the state of a replica. `error`: why it stopped; null while it runs. */

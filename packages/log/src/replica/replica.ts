@@ -11,7 +11,7 @@ import type {
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import type { SnapshotChunk } from "../transport/transport.ts";
-import type { PendingUpgrade } from "./upgrades.ts";
+import type { PendingUpgrade } from "./apply/upgrades.ts";
 
 /** The state of a replica at one moment. */
 export interface ReplicaState {

@@ -30,7 +30,7 @@ export const renamedUnsynced: readonly Mutant[] = [
     what: "A snapshot gets its final name before it is synced.",
     patches: [
       {
-        file: "packages/log/src/snapshot/snapshot-file.ts",
+        file: "packages/log/src/store/snapshot-file.ts",
         anchor: "    file.sync((syncError) => {",
         replacement: "    ((next: (error: QuorateError | null) => void) => next(null))((syncError) => {",
       },

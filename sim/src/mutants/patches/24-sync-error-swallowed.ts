@@ -21,7 +21,7 @@ export const syncErrorSwallowed: readonly Mutant[] = [
     originalBug: "repeating a failed sync until it succeeds: the simulated disk refuses every later sync of that file",
     patches: [
       {
-        file: "packages/log/src/snapshot/snapshot-file.ts",
+        file: "packages/log/src/store/snapshot-file.ts",
         anchor: "const error = syncError ?? closeError;",
         replacement: "const error = syncError === null ? closeError : null;",
       },

@@ -3,7 +3,7 @@ import { bug } from "./220-deploys.ts";
 
 export const rowBugs: readonly Mutant[] = [
   bug("250", "workloads", ["E1"], "A checkpoint drops a deletion, although an older file still has the row.", [
-    "log/src/snapshot/rows/write-part.ts",
+    "log/src/format/write-part.ts",
     "if (value !== null || !isFull) writer.add(key, value);",
     "if (value !== null) writer.add(key, value);",
   ]),
@@ -18,7 +18,7 @@ export const rowBugs: readonly Mutant[] = [
     "void new UnreadableRows(this.rowFiles.failure, this.#count);",
   ]),
   bug("253", "workloads", ["E2"], "A file of a snapshot is removed while a newer one builds on it.", [
-    "log/src/snapshot/snapshots.ts",
+    "log/src/store/snapshots.ts",
     "one?.chain ?? []",
     "one ?? []",
   ]),

@@ -6,7 +6,7 @@ export const trimmedTooSoon: readonly Mutant[] = [
     what: "The log is trimmed when a snapshot begins, not when it is durable.",
     patches: [
       {
-        file: "packages/log/src/snapshot/checkpoint.ts",
+        file: "packages/log/src/store/checkpoint.ts",
         anchor: "  stores.snapshots.write(head, image, (error) => {\n    if (error === null) stores.log.trim(",
         replacement:
           "  stores.log.trim(head.slot, head.membership);\n  stores.snapshots.write(head, image, (error) => {\n    if (error === null) stores.log.trim(",
@@ -20,7 +20,7 @@ export const trimmedTooSoon: readonly Mutant[] = [
     what: "A snapshot is written under its final name, so after a power loss an incomplete one counts as the newest.",
     patches: [
       {
-        file: "packages/log/src/snapshot/snapshot-file.ts",
+        file: "packages/log/src/store/snapshot-file.ts",
         anchor: "const unfinishedPath = path + UNFINISHED_SNAPSHOT_SUFFIX;",
         replacement: "const unfinishedPath = path;",
       },

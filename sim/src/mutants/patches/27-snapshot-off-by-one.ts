@@ -1,6 +1,6 @@
 import type { Mutant } from "../mutant.ts";
 
-const file = "packages/log/src/replica/checkpoints.ts";
+const file = "packages/log/src/replica/checkpoints/checkpoints.ts";
 const anchor = "return { group: context.group, slot: appliedTo, membership,";
 
 export const snapshotOffByOne: readonly Mutant[] = [

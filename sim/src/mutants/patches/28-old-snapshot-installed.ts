@@ -6,22 +6,22 @@ export const oldSnapshotInstalled: readonly Mutant[] = [
     what: "A received snapshot replaces the state even if the state is newer.",
     patches: [
       {
-        file: "packages/log/src/snapshot/receive.ts",
+        file: "packages/log/src/transfer/receive.ts",
         anchor: "if (slot <= appliedTo || slot <= storedSlot) return;",
         replacement: "if (slot <= storedSlot) return;",
       },
       {
-        file: "packages/log/src/replica/checkpoints.ts",
+        file: "packages/log/src/replica/checkpoints/checkpoints.ts",
         anchor: "if (head.slot <= applier.appliedTo || inbox.isClosed",
         replacement: "if (inbox.isClosed",
       },
       {
-        file: "packages/log/src/replica/checkpoints.ts",
+        file: "packages/log/src/replica/checkpoints/checkpoints.ts",
         anchor: "else if (read.slot > applier.appliedTo) this.#replaceState(read, image);",
         replacement: "else this.#replaceState(read, image);",
       },
       {
-        file: "packages/log/src/replica/applier.ts",
+        file: "packages/log/src/replica/apply/applier.ts",
         anchor:
           "    if (slot <= this.#appliedTo) throw new Error(`a snapshot of slot ${slot} is older than slot ${this.#appliedTo}`);\n",
         replacement: "",

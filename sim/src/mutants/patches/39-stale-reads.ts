@@ -53,7 +53,7 @@ export const staleReads: readonly Mutant[] = [
     what: "A read is answered before the replica has applied the slot that it must reflect.",
     patches: [
       {
-        file: "packages/log/src/replica/reads.ts",
+        file: "packages/log/src/replica/requests/reads.ts",
         anchor: "if (round.bound > appliedTo) {",
         replacement: "if (round.bound > appliedTo + 1_000_000) {",
       },

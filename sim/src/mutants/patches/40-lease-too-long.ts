@@ -59,7 +59,7 @@ export const leaseTooLong: readonly Mutant[] = [
         replacement: "    this.#parts.reads.requestReadIndexes(this.#engine, nowMs);\n    this.#engine.tick(nowMs, ",
       },
       {
-        file: "packages/log/src/replica/reads.ts",
+        file: "packages/log/src/replica/requests/reads.ts",
         anchor: "} else if (round.validUntilMs === Infinity || this.#context.isLeaseValid(round.validUntilMs)) {",
         replacement: "} else if (round.validUntilMs > 0) {",
       },

@@ -19,7 +19,7 @@ export const versionsForgotten: readonly Mutant[] = [
     what: "A new version of a machine comes into force as soon as the leader supports it.",
     patches: [
       {
-        file: "packages/log/src/replica/upgrades.ts",
+        file: "packages/log/src/replica/apply/upgrades.ts",
         anchor:
           "    return findCommonVersions(composite(), [...voters.map((voter) => machinesOf(voter) ?? []), ...others]);\n",
         replacement: "    return findCommonVersions(composite(), [...voters, ...others].slice(0, 0).map(() => []));\n",

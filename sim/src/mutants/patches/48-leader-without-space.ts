@@ -6,7 +6,7 @@ export const leaderWithoutSpace: readonly Mutant[] = [
     what: "A leader with a full disk does not hand over its leadership.",
     patches: [
       {
-        file: "packages/log/src/replica/full-disk.ts",
+        file: "packages/log/src/replica/requests/full-disk.ts",
         anchor: "    if (!isFull || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;\n",
         replacement:
           "    if (nowMs >= 0 || !isFull || !isLeader || nowMs - this.#lastAttemptMs < HANDOVER_RETRY_MS) return;\n",

@@ -1,6 +1,6 @@
 import type { Mutant } from "../mutant.ts";
 
-const LOG_CLOCK = "packages/log/src/replica/log-clock.ts";
+const LOG_CLOCK = "packages/log/src/replica/context/log-clock.ts";
 
 export const logTimeLost: readonly Mutant[] = [
   {

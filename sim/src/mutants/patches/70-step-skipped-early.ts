@@ -6,7 +6,7 @@ export const stepSkippedEarly: readonly Mutant[] = [
     what: "Replicas skip a step once a majority has failed at it, although another one may have applied it.",
     patches: [
       {
-        file: "packages/log/src/replica/faults/skip-agreement.ts",
+        file: "packages/log/src/replica/apply/skip-agreement.ts",
         anchor: "missing.length === 0 ||",
         replacement: "2 * missing.length < members.voters.length ||",
       },

@@ -6,7 +6,7 @@ export const statesNotCompared: readonly Mutant[] = [
     what: "Replicas compare only their results, so one whose state differs is not repaired.",
     patches: [
       {
-        file: "packages/log/src/replica/faults/audit.ts",
+        file: "packages/log/src/replica/audit/audit.ts",
         anchor: "this.#checksum = crc32c(chunk, this.#checksum);",
         replacement: "this.#checksum = 0;",
       },

@@ -1,0 +1,20 @@
+import type { MachineHistory } from "@quorate/machine";
+import type { GroupReplica } from "../../replica/group-replica.ts";
+import type { HostOptions } from "../host-options.ts";
+
+/** If the histories exceed `bytesMax`, has them all shortened by the same factor, to half of it. */
+export function limitHistories(
+  replicas: Iterable<GroupReplica>,
+  bytesMax: number,
+  shorten: HostOptions["onHistoryTooLong"],
+): void {
+  const histories: (readonly [group: number, history: MachineHistory])[] = [];
+  for (const replica of replicas) for (const history of replica.histories) histories.push([replica.group, history]);
+  const bytes = histories.reduce((sum, [, history]) => sum + history.bytes, 0);
+  if (bytes <= bytesMax) return;
+  for (const [group, history] of histories) {
+    // The short histories stay. Together they have at most a quarter of the limit.
+    if (4 * history.bytes * histories.length > bytesMax)
+      shorten?.(group, history, (history.bytes * bytesMax) / (2 * bytes));
+  }
+}

@@ -1,0 +1,48 @@
+import { type Clock, Knob, type QuorateError } from "@quorate/base";
+import type { GroupReplica } from "../../replica/group-replica.ts";
+import type { Snapshots } from "../../store/snapshots.ts";
+
+/** Each snapshot is read once in this time: a week. */
+const PERIOD_MS = new Knob("rows.scrubMs", 7 * 24 * 3_600_000);
+/** A node that is restarted every day checks a snapshot all the same, and rounds of many groups do not drift. */
+const PAUSE_MS_MAX = 6 * 3_600_000;
+
+/** Finds damage in blocks that nobody reads, while the peers still have intact copies (rule 58). */
+export class Scrubber {
+  readonly #clock: Clock;
+  readonly #snapshots: Snapshots;
+  readonly #replicas: ReadonlyMap<number, GroupReplica>;
+  #turn: number;
+  #lastMs: number;
+  #isReading = false;
+
+  /** @param seed - decides which group is first. */
+  constructor(clock: Clock, snapshots: Snapshots, replicas: ReadonlyMap<number, GroupReplica>, seed: number) {
+    this.#clock = clock;
+    this.#snapshots = snapshots;
+    this.#replicas = replicas;
+    this.#turn = seed;
+    this.#lastMs = clock.nowMs();
+  }
+
+  /** Call at each tick. */
+  tick(): void {
+    const replica = this.#isReading ? undefined : this.#takeNext();
+    if (replica === undefined) return;
+    const snapshot = this.#snapshots.newest(replica.group);
+    if (snapshot?.hasRows !== true || !replica.isServing) return;
+    this.#isReading = true;
+    this.#snapshots.check(replica.group, (error: QuorateError | null) => {
+      this.#isReading = false;
+      if (error !== null && error.code !== "OVERLOADED") replica.snapshotDamaged(snapshot, error);
+    });
+  }
+
+  #takeNext(): GroupReplica | undefined {
+    const { size } = this.#replicas;
+    const nowMs = this.#clock.nowMs();
+    if (size === 0 || nowMs - this.#lastMs < Math.min(PAUSE_MS_MAX, PERIOD_MS.value / size)) return undefined;
+    this.#lastMs = nowMs;
+    return [...this.#replicas.values()][this.#turn++ % size];
+  }
+}

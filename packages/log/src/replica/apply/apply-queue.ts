@@ -1,0 +1,249 @@
+import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
+import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
+import type { SnapshotRows } from "../../store/snapshot-rows.ts";
+import type { Applier } from "./applier.ts";
+import type { MembershipHistory } from "../engine/membership-history.ts";
+import type { OutputDispatcher } from "../engine/output-dispatcher.ts";
+import type { ReplicaContext } from "../context/replica-context.ts";
+import type { StoredRows } from "./stored-rows.ts";
+import type { SkipAgreement } from "./skip-agreement.ts";
+
+/** From this version of "session" on, all members follow rule 28. */
+const TRACKED_SINCE = 3;
+/** A call that this replica may not renounce is retried with exponential backoff. */
+const RETRY_MS_MIN = 1_000;
+const RETRY_MS_MAX = 60_000;
+
+/**
+ * Why the next entry cannot be applied:
+ *
+ * - `unconfirmed`: this replica may not be the first to run it (rule 28).
+ * - `undecided`: this replica has renounced one of its calls.
+ * - `torn`: one of its calls has failed, and the state must be rebuilt.
+ * - `failed`: one of its calls has failed, and is retried later.
+ * - `diverged`: the state differs from that of the peers (rule 29), or its rows are damaged (rule 58).
+ * - `reading`: rows that it needs are being read from disk (rule 55).
+ */
+export type Obstacle = "unconfirmed" | "undecided" | "torn" | "failed" | "diverged" | "reading";
+
+/** What `ApplyQueue` needs from its replica. */
+export interface ApplyQueueParts {
+  readonly context: ReplicaContext;
+  readonly applier: Applier;
+  readonly agreement: SkipAgreement;
+  readonly storedRows: StoredRows;
+  readonly dispatcher: OutputDispatcher;
+  readonly membershipHistory: MembershipHistory;
+  onFailure(failure: CallFailure): void;
+  /** Called after an entry was applied with skipped calls. */
+  onSkipped(slot: number): void;
+  /** Called after this replica has applied the entry that makes it a member. */
+  onJoined(slot: number): void;
+}
+
+/** Keeps the chosen entries until they may be applied, and applies them. */
+export class ApplyQueue {
+  readonly #parts: ApplyQueueParts;
+  #entries: Entry[] = [];
+  #firstIndex = 0;
+  /** Size of the waiting entries, in bytes. */
+  bytes = 0;
+  /** The last failure in the next entry; null if there was none. */
+  failure: CallFailure | null = null;
+  /** Whether the state contains a part of the next entry. */
+  isTorn = false;
+  isDiverged = false;
+  /** Whether all members apply the next entry, and all later ones, as rule 28 demands. */
+  isTracked: boolean;
+  retryAtMs = 0;
+  #retryMs = RETRY_MS_MIN;
+  /** A peer has run every call of the slots above `from`, up to `to`. */
+  #confirmed = { from: 0, to: 0 };
+  #membership: MembershipEpoch | null = null;
+  #isMember = false;
+  /** The timeline in which `replacesLostMembers` was set; null if it is not set. */
+  #replacingTimeline: number | null = null;
+
+  constructor(parts: ApplyQueueParts) {
+    this.#parts = parts;
+    this.isTracked = isTracked(parts.applier.composite);
+  }
+
+  get next(): Entry | undefined {
+    return this.#entries[this.#firstIndex];
+  }
+
+  /**
+   * Whether this replica runs entries in place of the members that a failover has lost (standby rule 9). It ends
+   * with the timeline, because the next failover has other voters, which may have run other entries.
+   */
+  get replacesLostMembers(): boolean {
+    return this.#replacingTimeline !== null && this.#replacingTimeline === this.#parts.context.timelineNumber();
+  }
+
+  set replacesLostMembers(replaces: boolean) {
+    this.#replacingTimeline = replaces ? this.#parts.context.timelineNumber() : null;
+  }
+
+  /** Whether this replica must take no more commands for now, because its rows cannot follow them. */
+  get mustPause(): boolean {
+    const { applier, context } = this.#parts;
+    return Boolean(applier.composite.rows) && context.rowStore.isSavingBehind;
+  }
+
+  /** Whether it must take no more entries from its peers either. A group that does not wait for rows always may. */
+  get isBehind(): boolean {
+    return this.mustPause || (this.#isReading && this.#parts.context.rowStore.isApplyingBehind);
+  }
+
+  get #isReading(): boolean {
+    return Boolean(this.#parts.applier.composite.rows) && this.#parts.storedRows.isWaiting;
+  }
+
+  add(chosen: readonly Entry[]): void {
+    for (const entry of chosen) {
+      if (entry.slot <= this.#parts.applier.appliedTo) continue;
+      this.#entries.push(entry);
+      this.bytes += entry.bytes.length;
+    }
+  }
+
+  /** Notes that a peer has run every call of the slots above `from`, up to `to`. */
+  confirm(from: number, to: number): void {
+    const slot = this.#parts.applier.appliedTo + 1;
+    if (from < slot && slot <= to && to > this.#confirmed.to) this.#confirmed = { from, to };
+  }
+
+  /** Returns why the next entry must wait; null if it need not, or if there is none. */
+  findObstacle(nowMs: number): Obstacle | null {
+    if (this.isDiverged) return "diverged";
+    const entry = this.next;
+    if (entry?.kind !== "batch") return null;
+    if (this.#parts.agreement.findUndecided(entry) !== undefined) return "undecided";
+    if (this.#isReading) return "reading";
+    if (this.failure === null) return this.#mayRun(entry) ? null : "unconfirmed";
+    const skipped = this.#parts.agreement.skippedIn(entry.slot);
+    if (!skipped.includes(this.failure.call.index) && nowMs < this.retryAtMs) return "failed";
+    return !this.isTorn || this.failure.mayResume(skipped) ? null : "torn";
+  }
+
+  canApply(nowMs: number): boolean {
+    return this.next !== undefined && this.findObstacle(nowMs) === null;
+  }
+
+  /**
+   * Applies entries up to the first obstacle. Returns whether it has applied any.
+   *
+   * @throws what `Composite.step` throws, except for a `CallFailure`.
+   */
+  run(nowMs: number): boolean {
+    const { applier, agreement, storedRows, onSkipped } = this.#parts;
+    const appliedBefore = applier.appliedTo;
+    while (this.canApply(nowMs)) {
+      const entry = this.next!;
+      const skipped = agreement.skippedIn(entry.slot);
+      const needsRows = applier.composite.rows?.isWhole === false && entry.kind === "batch" && !this.isTorn;
+      if (needsRows && (!storedRows.prefetch(entry) || this.isDiverged)) break;
+      try {
+        if (needsRows) storedRows.runStep(() => applier.apply(entry, skipped));
+        else applier.apply(entry, skipped, this.isTorn ? this.failure!.resume : null);
+      } catch (thrown) {
+        if (thrown instanceof UnreadableRows) {
+          this.isTorn = true;
+          agreement.noteInterruption(entry.slot, thrown.callIndex);
+          break;
+        }
+        if (!(thrown instanceof CallFailure)) throw thrown;
+        this.#noteFailure(entry, thrown, nowMs);
+        break;
+      }
+      this.#dropApplied();
+      if (skipped.length > 0) onSkipped(entry.slot);
+      if (entry.kind === "members") this.#noteMembership(entry);
+    }
+    if (this.#isReading) storedRows.prefetchAhead(this.#entries, this.#firstIndex + 1);
+    return applier.appliedTo > appliedBefore;
+  }
+
+  /** Replaces a torn state by one that was rebuilt up to the entry before the next. */
+  replaceTorn(composite: Composite, files: SnapshotRows | null = null): void {
+    this.#parts.applier.rewind(composite);
+    if (composite.rows) this.#parts.storedRows.stateReplaced(files);
+    this.isTorn = false;
+  }
+
+  /** Must be called after a snapshot has replaced the state. */
+  snapshotInstalled(): void {
+    this.isDiverged = false;
+    this.#dropApplied();
+  }
+
+  /** Whether this replica is a member of the group at the slot of `entry`. */
+  isMemberAt(entry: Entry): boolean {
+    return this.#isMemberAfter(entry.slot - 1);
+  }
+
+  /** Whether a failover with a loss has replaced the members at the slot of `entry`. */
+  areMembersLostAt({ slot }: Entry): boolean {
+    const { context, membershipHistory } = this.#parts;
+    return context.areMembersLost(membershipHistory.membershipAt(slot - 1).members);
+  }
+
+  #isMemberAfter(slot: number): boolean {
+    const membership = this.#parts.membershipHistory.membershipAt(slot);
+    if (membership !== this.#membership) {
+      const { node, incarnation } = this.#parts.context;
+      const { voters, nonVoters } = membership.members;
+      this.#membership = membership;
+      this.#isMember = [...voters, ...nonVoters].some((each) => each.node === node && each.incarnation === incarnation);
+    }
+    return this.#isMember;
+  }
+
+  /**
+   * Only a member may be the first to run an entry, and only if its disk will show after a crash
+   * that it may have done so. A leader's ballot is durable, so its own entries need not be.
+   */
+  #mayRun(entry: Entry): boolean {
+    const { context, agreement, dispatcher } = this.#parts;
+    const { slot, origin } = entry;
+    const leavesTrace =
+      slot <= dispatcher.durableSlot || nodeOf(origin) === context.node || slot <= agreement.startSlot;
+    if (leavesTrace && this.isMemberAt(entry)) return true;
+    if (leavesTrace && this.replacesLostMembers && this.areMembersLostAt(entry)) return true;
+    return (this.#confirmed.from < slot && slot <= this.#confirmed.to) || !this.isTracked || context.isTrusted;
+  }
+
+  /** After a restart, the peers that confirmed the entries before its membership may be gone. */
+  #noteMembership(entry: Entry): void {
+    if (this.isTracked && !this.isMemberAt(entry) && this.#isMemberAfter(entry.slot)) this.#parts.onJoined(entry.slot);
+  }
+
+  #noteFailure(entry: Entry, failure: CallFailure, nowMs: number): void {
+    const isRepeated = this.failure?.call.index === failure.call.index;
+    this.#retryMs = isRepeated ? Math.min(2 * this.#retryMs, RETRY_MS_MAX) : RETRY_MS_MIN;
+    this.retryAtMs = nowMs + this.#retryMs;
+    this.failure = failure;
+    this.isTorn = true;
+    this.#parts.agreement.noteFailure(entry, failure, this.isTracked);
+    if (!isRepeated) this.#parts.onFailure(failure);
+  }
+
+  #dropApplied(): void {
+    this.failure = null;
+    this.isTorn = false;
+    const { appliedTo, composite } = this.#parts.applier;
+    this.isTracked ||= isTracked(composite);
+    for (let entry = this.next; entry !== undefined && entry.slot <= appliedTo; entry = this.next) {
+      this.bytes -= entry.bytes.length;
+      this.#firstIndex++;
+    }
+    if (2 * this.#firstIndex < this.#entries.length) return;
+    this.#entries = this.#entries.slice(this.#firstIndex);
+    this.#firstIndex = 0;
+  }
+}
+
+function isTracked({ versions }: Composite): boolean {
+  return (versions.get(SESSION_MACHINE) ?? 0) >= TRACKED_SINCE;
+}

@@ -1,0 +1,122 @@
+import { type Code, nameNodes, QuorateError } from "@quorate/base";
+import { type CallFailure, nameStep } from "@quorate/machine";
+import type { Step } from "../../transport/fault-messages.ts";
+import type { ReplicaContext } from "../context/replica-context.ts";
+
+type Where = Pick<ReplicaContext, "group" | "node">;
+
+/** Creates the report of a call that has just failed on this replica. */
+export function callFailed({ group }: Where, failure: CallFailure): QuorateError {
+  const step = nameStep({ ...failure.call, group });
+  const words = `group ${group}, step ${step}: ${failure.message}. If all replicas fail at it, they skip it. Otherwise this one takes a snapshot from another`;
+  return new QuorateError(
+    failure.code,
+    "unknown",
+    words,
+    { ...failure.detail, group, step },
+    failure.request,
+    failure.cause,
+  );
+}
+
+/** Creates the error for the callers of a replica whose peers have got past the call at which it failed. */
+export function takesSnapshot({ group, node }: Where): QuorateError {
+  const words = `node ${node} could not apply an entry of group ${group}, and takes a snapshot from a peer: ask another node`;
+  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+}
+
+/** Creates the error for the operator of a replica that cannot read rows, and for its callers while no peer has them. */
+export function rowsLost({ group, node }: Where, damage: QuorateError): QuorateError {
+  const { file = "a file", offset = 0 } = damage.detail;
+  const words =
+    `group ${group} is halted on node ${node}: ${String(file)} cannot be read at offset ${String(offset)}, and its data is not in memory. ` +
+    `The replica serves again once a peer has sent a snapshot, or the file is readable. If no replica of the group is intact, restore a backup. Check the disk of this node`;
+  return new QuorateError("LOG_CORRUPT", "not-applied", words, { group, node, file, offset }, null, damage);
+}
+
+/** Creates the error for the callers of a replica that cannot read rows, while a peer may have them. */
+export function replacesRows({ group, node }: Where): QuorateError {
+  const words = `node ${node} cannot read data of group ${group} from its disk, and asks its peers for a snapshot: ask another node`;
+  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+}
+
+/** Creates the error for the callers of a replica whose peers have got ahead while it waits for its disk. */
+export function readsStalled({ group, node }: Where): QuorateError {
+  const words = `node ${node} has been waiting for data of group ${group} from its disk for seconds: ask another node`;
+  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+}
+
+/** A call at which a replica has waited for too long. */
+export interface StuckCall extends Step {
+  readonly code: Code;
+  readonly what: string;
+  /** The nodes that have not renounced the call. */
+  readonly missing: readonly number[];
+  /** Why this replica cannot store its ruling or rebuild its state; null if it can. */
+  readonly problem: QuorateError | null;
+}
+
+/** Creates the error for the callers and the operator of a replica that is stuck at a call. */
+export function stuckAtCall({ group, node }: Where, call: StuckCall): QuorateError {
+  const { code, what, missing, problem } = call;
+  const step = nameStep({ ...call, group });
+  const why =
+    problem !== null
+      ? `Node ${node} cannot go on: ${problem.message}`
+      : `It is not skipped, because ${nameNodes(missing)} may have applied it`;
+  const words =
+    `group ${group} is halted on node ${node} at step ${step}: ${what}. ${why}. Start the nodes that are down, or restart ` +
+    `with a corrected machine or a larger stack. To give up the step, even if a caller has its result, restart the nodes with --skip-step ${step}`;
+  return new QuorateError(code, "not-applied", words, { group, node, step });
+}
+
+/** How a replica differs from its peers. */
+export interface Difference {
+  /**
+   * - `minority`: a majority of the voters has another state.
+   * - `no-majority`: a voter has another state, and no majority has the same.
+   * - `results`: half of the voters or more have other results.
+   * - `sealed`: the log says that the majority had another state.
+   * - `replayed`: an earlier process of this node had other results.
+   */
+  readonly kind: "minority" | "no-majority" | "results" | "sealed" | "replayed";
+  /** The difference arose in these slots. */
+  readonly slotFrom: number;
+  readonly slotTo: number;
+  /** The machine whose state differs; empty if only results are known to differ. */
+  readonly machine: string;
+  /** A key whose state differs; empty if none is known. */
+  readonly key: string;
+  /** Commands in these slots, one of which has probably caused the difference. */
+  readonly suspects: readonly { readonly machine: string; readonly key: string }[];
+}
+
+const OTHERS: Readonly<Record<Difference["kind"], string>> = {
+  minority: "from the majority",
+  "no-majority": "from another voter, and no majority agrees",
+  results: "from half of the voters or more",
+  sealed: "from what the majority had when these entries were acknowledged",
+  replayed: "from those that this node had before its restart",
+};
+
+/**
+ * Creates the error for a replica whose state or results differ from those of its peers.
+ *
+ * @param otherNodeJs - see `ReplayCheck.describeOtherNodeJs`.
+ */
+export function diverged({ group, node }: Where, difference: Difference, otherNodeJs: string = ""): QuorateError {
+  const { kind, slotFrom, slotTo, suspects } = difference;
+  const nameTarget = ({ machine, key }: Difference["suspects"][number]): string =>
+    `machine "${machine}"${key === "" ? "" : `, key ${JSON.stringify(key)}`}`;
+  const what = difference.machine === "" ? "its results differ" : `the state of ${nameTarget(difference)} differs`;
+  const commands = suspects.length === 0 ? "" : `, with commands for ${suspects.map(nameTarget).join("; ")}`;
+  const likelyCause = otherNodeJs === "" ? "" : `${otherNodeJs}. `;
+  const words =
+    `group ${group} is halted on node ${node}: ${what} ${OTHERS[kind]} (slots ${slotFrom} to ${slotTo}${commands}). ${likelyCause}` +
+    `It takes a snapshot from a replica that agrees with a majority, if there is one. Either a machine was changed without a new "version": ` +
+    `start the old release, and raise the version. Or it is not deterministic: correct it. ` +
+    `If the group stays halted, restart the node whose state shall count with --trust-state ${group}`;
+  const { machine, key } = difference.key === "" ? (suspects[0] ?? difference) : difference;
+  const target = { ...(machine === "" ? {} : { machine }), ...(key === "" ? {} : { key }) };
+  return new QuorateError("DIVERGED", "not-applied", words, { group, node, slotFrom, slotTo, ...target });
+}

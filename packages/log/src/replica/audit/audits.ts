@@ -1,0 +1,241 @@
+import { findNote } from "@quorate/machine";
+import type { Entry, Member, Sender } from "@quorate/paxos";
+import type { AuditReport, StateDigest } from "../../transport/fault-messages.ts";
+import type { Applier } from "../apply/applier.ts";
+import type { EngineView } from "../engine/engine-view.ts";
+import type { ReplicaContext } from "../context/replica-context.ts";
+import { Audit, findDiffering } from "./audit.ts";
+import { AuditPlan, decodeNote, Scope } from "./audit-plan.ts";
+import type { Difference } from "../apply/halt-errors.ts";
+
+const BYTES_PER_TURN = 256 << 10;
+/** Each audit counts as this many bytes more, so that a replay of many small ones does not stall. */
+const AUDIT_BYTES = 2 << 10;
+const AUDITS_KEPT = 8;
+/** If more audits than this are unfinished, the second oldest is dropped. */
+const UNFINISHED_MAX = 3;
+/** A frozen state is kept for this long, so that peers can ask which of its keys differ. */
+const FROZEN_MS = 5_000;
+const REPEAT_MS = 500;
+const REPEATS_MAX = 4;
+/** A replica that differs from a voter waits this long for a majority, and longer if its state is large. */
+const DOUBT_MS = 3_000;
+
+/** An audit that has shown a difference. `peer` has the other state; 0 if none is known. */
+export interface Finding {
+  readonly kind: Difference["kind"];
+  readonly audit: Audit;
+  readonly machine: string;
+  readonly peer: number;
+}
+
+/** What `Audits` needs from its replica. */
+export interface AuditParts {
+  readonly context: ReplicaContext;
+  readonly view: EngineView;
+  readonly applier: Applier;
+  onDiverged(finding: Finding): void;
+}
+
+/** Compares the state of this replica with those of its peers, and with the seals in the log (rule 29). */
+export class Audits {
+  readonly plan: AuditPlan;
+  /** The last slot at which the state is known to be that of the majority. */
+  agreedTo: number;
+  readonly #parts: AuditParts;
+  /** In ascending order of slots. */
+  #audits: Audit[] = [];
+  #unfinished: Audit[] = [];
+  #unsent: Audit[] = [];
+  #doubt: (Finding & { readonly untilMs: number }) | null = null;
+  /** The audit by which this replica has diverged; null if it has not. */
+  #wrong: Audit | null = null;
+  #bytesLeft = BYTES_PER_TURN;
+  #nowMs = 0;
+  #repeatMs = Infinity;
+  #repeats = 0;
+  #releaseMs = Infinity;
+
+  constructor(parts: AuditParts) {
+    const { context, applier } = parts;
+    this.#parts = parts;
+    this.agreedTo = applier.appliedTo;
+    this.plan = new AuditPlan(context, applier, () => this.#unfinished.length > 0);
+    context.auditBudget.set(context.group, 0);
+  }
+
+  /** Whether the state may be wrong, so that it must not replace the last checkpoint. */
+  get isSuspect(): boolean {
+    return this.#doubt !== null || this.#unfinished.some(({ seal }) => seal !== null);
+  }
+
+  get dueMs(): number {
+    if (this.#unfinished.length > 0) return this.#nowMs;
+    return Math.min(this.#repeatMs, this.#releaseMs, this.#doubt?.untilMs ?? Infinity);
+  }
+
+  find(slot: number): Audit | undefined {
+    return [this.#wrong, this.#doubt?.audit, ...this.#audits].find((audit) => audit?.slot === slot) ?? undefined;
+  }
+
+  beginTurn(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#bytesLeft = BYTES_PER_TURN;
+  }
+
+  /** Must be called after each batch that took effect. */
+  batchApplied(entry: Entry): void {
+    const bytes = findNote(entry.bytes);
+    const note = bytes === null ? null : decodeNote(bytes);
+    this.plan.batchApplied(note, this.#nowMs);
+    if (note === null) return;
+    const [scope, sealSlot, seal] = note;
+    const sealed = this.find(sealSlot);
+    if (sealed !== undefined) {
+      sealed.seal = seal;
+      this.#judge(sealed);
+    }
+    if (scope !== Scope.none && this.#wrong === null) this.#begin(entry.slot, scope === Scope.all);
+  }
+
+  receive(from: Sender, report: AuditReport): void {
+    const { context, view } = this.#parts;
+    if (report.isInDoubt && view.leader === context.node) this.plan.auditNow(this.#nowMs);
+    const audit = this.find(report.slot);
+    if (audit === undefined) return;
+    if (this.#voters.some(({ node, incarnation }) => node === from.node && incarnation === from.incarnation))
+      audit.reports.set(from.node, report.digests);
+    if (report.wantsAnswer && audit.isComplete) this.#send(audit, [from.node], false);
+    this.#judge(audit);
+  }
+
+  endTurn(): void {
+    if (this.#unfinished.length > 0) this.#read();
+    if (this.#unsent.length > 0) {
+      for (const audit of this.#unsent) if (audit.seal === null) this.#send(audit, this.#peers, true);
+      this.#unsent = [];
+      this.#repeats = 0;
+      this.#repeatMs = this.#nowMs + REPEAT_MS;
+    }
+    if (this.#nowMs >= this.#repeatMs) this.#repeat();
+    if (this.#doubt !== null && this.#nowMs >= this.#doubt.untilMs) this.#diverge(this.#doubt);
+    if (this.#nowMs >= this.#releaseMs) this.#releaseOld();
+  }
+
+  /** Forgets all audits, because a snapshot has replaced the state. */
+  reset(): void {
+    for (const audit of this.#audits) audit.release();
+    this.#audits = [];
+    this.#unfinished = [];
+    this.#unsent = [];
+    this.#doubt = null;
+    this.#wrong = null;
+    this.plan.stateReplaced();
+  }
+
+  get #voters(): readonly Member[] {
+    return this.#parts.view.membership.members.voters;
+  }
+
+  get #peers(): readonly number[] {
+    return this.#parts.view.otherMembers;
+  }
+
+  #begin(slot: number, isFull: boolean): void {
+    const audit = new Audit(slot, this.#parts.applier.composite, isFull, this.#nowMs);
+    this.#audits.push(audit);
+    this.#unfinished.push(audit);
+    if (this.#unfinished.length > UNFINISHED_MAX) this.#drop(this.#unfinished[1]!);
+    if (this.#audits.length > AUDITS_KEPT) this.#drop(this.#audits[0]!);
+    this.#releaseMs = Math.min(this.#releaseMs, this.#nowMs + FROZEN_MS);
+    // Read at once: a replay must find a wrong state before it answers from it.
+    this.#read();
+  }
+
+  #drop(audit: Audit): void {
+    if (audit !== this.#wrong && audit !== this.#doubt?.audit) audit.release();
+    this.#audits = this.#audits.filter((each) => each !== audit);
+    this.#unfinished = this.#unfinished.filter((each) => each !== audit);
+    this.#unsent = this.#unsent.filter((each) => each !== audit);
+  }
+
+  #read(): void {
+    const { auditBudget, group } = this.#parts.context;
+    while (this.#unfinished.length > 0 && this.#bytesLeft > 0) {
+      const audit = this.#unfinished[0]!;
+      this.#bytesLeft -= audit.read(this.#bytesLeft) + AUDIT_BYTES;
+      if (!audit.isComplete) return;
+      this.#unfinished.shift();
+      this.#unsent.push(audit);
+      if (!audit.isFull) auditBudget.set(group, audit.bytes);
+      this.#judge(audit);
+    }
+  }
+
+  #judge(audit: Audit): void {
+    if (!audit.isComplete || this.#wrong !== null || audit.slot <= this.agreedTo) return;
+    const { node, isTrusted } = this.#parts.context;
+    const reports = [...audit.reports];
+    const dissent = reports.filter(([, digests]) => audit.findDifference(digests) !== null);
+    const find = (kind: Finding["kind"], peer: number, digests: readonly StateDigest[]): Finding => ({
+      kind,
+      audit,
+      peer,
+      machine: audit.findDifference(digests)!,
+    });
+    const isMajority = (count: number): boolean => 2 * count > this.#voters.length;
+    for (const [peer, digests] of dissent) {
+      const alike = dissent.filter(([, other]) => findDiffering(digests, other).length === 0);
+      if (isMajority(alike.length)) return this.#diverge(find("minority", peer, digests));
+    }
+    if (audit.seal !== null) {
+      if (audit.findDifference(audit.seal) === null) this.#agree(audit);
+      else if (!isTrusted) this.#diverge(find("sealed", dissent[0]?.[0] ?? this.#parts.view.otherLeader, audit.seal));
+    } else if (isMajority(reports.length - dissent.length + this.#voters.filter((each) => each.node === node).length)) {
+      this.#agree(audit);
+      this.plan.seal(audit.slot, audit.digests, audit.isFull, this.#nowMs);
+    } else if (dissent.length > 0 && !isTrusted) {
+      const untilMs = this.#nowMs + DOUBT_MS + (20 * audit.bytes) / BYTES_PER_TURN;
+      this.#doubt ??= { ...find("no-majority", ...dissent[0]!), untilMs };
+      this.#repeatMs = Math.min(this.#repeatMs, this.#nowMs + REPEAT_MS);
+    }
+  }
+
+  #agree({ slot }: Audit): void {
+    this.agreedTo = slot;
+    if (this.#doubt !== null && this.#doubt.audit.slot <= slot) this.#doubt = null;
+  }
+
+  #diverge(finding: Finding): void {
+    this.#wrong = finding.audit;
+    this.#doubt = null;
+    this.#repeatMs = this.#nowMs;
+    this.#parts.onDiverged(finding);
+  }
+
+  /** Sends an audit again on which no majority has agreed. Peers of an older release never answer. */
+  #repeat(): void {
+    const suspect = this.#wrong ?? this.#doubt?.audit;
+    const latest = this.#audits.findLast(({ isComplete }) => isComplete);
+    const audits = new Set([suspect, latest].filter((audit) => audit !== undefined && audit.slot > this.agreedTo));
+    for (const audit of audits) this.#send(audit!, this.#peers, true);
+    const goesOn = suspect !== undefined || (audits.size > 0 && ++this.#repeats < REPEATS_MAX);
+    this.#repeatMs = goesOn ? this.#nowMs + REPEAT_MS : Infinity;
+  }
+
+  #releaseOld(): void {
+    this.#releaseMs = Infinity;
+    for (const audit of this.#audits) {
+      if (audit === this.#wrong) continue;
+      const isNeeded = !audit.isComplete || audit === this.#doubt?.audit;
+      if (isNeeded || this.#nowMs < audit.startedMs + FROZEN_MS) this.#releaseMs = this.#nowMs + FROZEN_MS;
+      else audit.release();
+    }
+  }
+
+  #send({ slot, digests }: Audit, to: readonly number[], wantsAnswer: boolean): void {
+    const { send, sender } = this.#parts.context;
+    if (to.length > 0)
+      send(sender(), to, { kind: "audit", slot, digests, wantsAnswer, isInDoubt: this.#doubt !== null });
+  }
+}

@@ -1,0 +1,67 @@
+import type { Entry, Message } from "@quorate/paxos";
+import type { ReplicaContext } from "../context/replica-context.ts";
+
+/** Delay between two requests for missing entries while the log is nearly full. */
+const FETCH_INTERVAL_MS = 1_000;
+
+/**
+ * Decides whether this node can store more entries from its peers. If it cannot, it drops them, and
+ * requests them again later. Messages without commands, such as heartbeats and promises, always
+ * pass.
+ */
+export class EntryIntake {
+  readonly #log: Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog">;
+  #lastFetchMs = -Infinity;
+  /** Sends the request that waits for the disk; null if there is none. */
+  #heldFetch: (() => void) | null = null;
+
+  constructor(log: Pick<ReplicaContext, "isLogNearlyFull" | "hasWriteBacklog">) {
+    this.#log = log;
+  }
+
+  /**
+   * Returns the counter of the reason why this node must drop `message`; `null` if it can store the
+   * entries.
+   *
+   * - If the disk is slower than the group, the waiting entries would otherwise need more and more
+   *   memory.
+   * - If the log is nearly full, the remaining space is kept for elections, in which nodes must write
+   *   their promises to disk. Without this space, no node could be elected after the death of the
+   *   leader.
+   */
+  findDropReason(message: Message): "entries-above-backlog" | "entries-without-space" | null {
+    if (message.kind !== "accept" && message.kind !== "learn") return null;
+    const isBatch = ({ kind }: Entry): boolean => kind === "batch";
+    if (this.#log.hasWriteBacklog() && message.entries.some(isBatch)) return "entries-above-backlog";
+    if (!this.#log.isLogNearlyFull()) return null;
+    // Entries that a new leader proposes again must be stored, because the leader accepts no
+    // commands until they are chosen.
+    const isNew = message.kind === "learn" ? () => true : ({ origin }: Entry) => origin === message.ballot;
+    return message.entries.some((entry) => isBatch(entry) && isNew(entry)) ? "entries-without-space" : null;
+  }
+
+  /**
+   * Calls `send`, which asks a peer for missing entries, unless this node would drop them. The peer
+   * would send up to 1 MiB each time. If the log is nearly full, this node can still store some
+   * entries, so it asks once per second. The engine repeats its requests.
+   */
+  sendFetch(nowMs: number, send: () => void): void {
+    if (this.#log.isLogNearlyFull() && nowMs - this.#lastFetchMs < FETCH_INTERVAL_MS) return;
+    this.#heldFetch = () => {
+      this.#lastFetchMs = nowMs;
+      send();
+    };
+    this.resumeFetch();
+  }
+
+  /**
+   * Sends the last request for entries once the disk has caught up. The engine repeats it only after
+   * a heartbeat interval, and at that pace a node may never reach the others.
+   */
+  resumeFetch(): void {
+    const send = this.#heldFetch;
+    if (send === null || this.#log.hasWriteBacklog()) return;
+    this.#heldFetch = null;
+    send();
+  }
+}

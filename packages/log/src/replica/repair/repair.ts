@@ -1,0 +1,453 @@
+import type { QuorateError } from "@quorate/base";
+import { type CallFailure, type Composite, readWholeImage } from "@quorate/machine";
+import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
+import type { SnapshotRows } from "../../store/snapshot-rows.ts";
+import type { FaultMessage, Progress } from "../../transport/fault-messages.ts";
+import type { Checkpoints } from "../checkpoints/checkpoints.ts";
+import type { Counters } from "../context/counters.ts";
+import type { DigestExchange } from "../audit/digest-exchange.ts";
+import type { EngineView } from "../engine/engine-view.ts";
+import type { Inbox } from "../engine/inbox.ts";
+import type { MembershipHistory } from "../engine/membership-history.ts";
+import type { Watches } from "../requests/watches.ts";
+import type { ApplyQueue, Obstacle } from "../apply/apply-queue.ts";
+import { DifferenceSearch, readDetails, type SearchParts } from "../audit/difference-search.ts";
+import {
+  callFailed,
+  type Difference,
+  diverged,
+  readsStalled,
+  replacesRows,
+  rowsLost,
+  stuckAtCall,
+  takesSnapshot,
+} from "../apply/halt-errors.ts";
+import { rebuildState } from "./rebuild-state.ts";
+import type { ReplayCheck } from "../audit/replay-check.ts";
+import type { SkipAgreement } from "../apply/skip-agreement.ts";
+
+/** A member whose disk is slow asks its peers after this time. The pause then doubles. */
+const ASK_MS_MIN = 100;
+const ASK_MS_MAX = 1_000;
+/** Requests wait this long for the replicas to agree on a skip. Then they are refused. */
+const PATIENCE_MS = 1_000;
+/** A replica that has waited this long for the rows of one entry leaves the requests to its peers. */
+const READ_PATIENCE_MS = 2_000;
+/** A peer that has not answered for this long is not asked for a snapshot. */
+const HEARD_MS_MAX = 3_000;
+const REBUILD_RETRY_MS_MAX = 60_000;
+/** A removed replica stays for this long if it has not applied its last entries: its peers may need its ruling. */
+const LEAVE_WAIT_MS = 10_000;
+
+/** What `Repair` needs from its replica. */
+export interface RepairParts extends SearchParts {
+  readonly engine: Engine;
+  readonly view: EngineView;
+  readonly inbox: Inbox;
+  readonly queue: ApplyQueue;
+  readonly agreement: SkipAgreement;
+  readonly checkpoints: Checkpoints;
+  readonly replayCheck: ReplayCheck | undefined;
+  readonly membershipHistory: MembershipHistory;
+  readonly digestExchange: DigestExchange;
+  readonly watches: Watches;
+  readonly counters: Counters;
+}
+
+/** The time during which a replica cannot apply one entry. */
+class Wait {
+  readonly appliedTo: number;
+  readonly sinceMs: number;
+  readonly peers = new Map<number, { readonly from: Sender; readonly progress: Progress; readonly heardMs: number }>();
+  askAtMs: number;
+  askMs = ASK_MS_MIN;
+  wantAtMs = 0;
+  wantCount = 0;
+  /** The rulings that the peers were told last. */
+  toldRulings: unknown = null;
+  isReported = false;
+  /** Until then, the wait needs no turn. */
+  quietToMs = 0;
+
+  constructor(appliedTo: number, nowMs: number, askAtMs: number) {
+    this.appliedTo = appliedTo;
+    this.sinceMs = nowMs;
+    this.askAtMs = askAtMs;
+  }
+
+  readonly progressOf = ({ node, incarnation }: Member): Progress | undefined => {
+    const peer = this.peers.get(node);
+    return peer?.from.incarnation === incarnation ? peer.progress : undefined;
+  };
+}
+
+/**
+ * Gets a replica going again that cannot apply its next entry (rules 28 and 29): by a skip on which
+ * all members agree, by a snapshot from a peer, or by another attempt. Meanwhile the replica still
+ * votes, so that its peers keep their quorum.
+ */
+export class Repair {
+  readonly #parts: RepairParts;
+  readonly #firstImage: Uint8Array | null;
+  #wait: Wait | null = null;
+  #search: DifferenceSearch | null = null;
+  /** Why rows of the state cannot be read; null if they can. */
+  #damage: QuorateError | null = null;
+  /** The last report of a peer at which a step has failed. */
+  #stuckPeer: { readonly appliedTo: number; readonly heardMs: number } | null = null;
+  #lastSkipSlot = 0;
+  #isRebuilding = false;
+  #rebuildAtMs = 0;
+  #rebuildRetryMs = ASK_MS_MIN;
+  #rebuildError: QuorateError | null = null;
+  #hadDifferingPeers = false;
+  /** Why this replica serves no requests; null while it does, or while they may still wait. */
+  halt: QuorateError | null = null;
+  /** The machines whose upgrade was skipped. This process does not propose it again. */
+  readonly failedUpgrades: Set<string> = new Set();
+
+  constructor(parts: RepairParts) {
+    const { appliedTo, composite } = parts.applier;
+    this.#parts = parts;
+    this.#firstImage = appliedTo === 0 ? readWholeImage(composite.image()) : null;
+  }
+
+  get dueMs(): number {
+    const wait = this.#wait;
+    if (wait === null) return Infinity;
+    return this.halt === null
+      ? Math.max(wait.sinceMs, wait.quietToMs)
+      : Math.min(wait.askAtMs, this.#search?.dueMs ?? Infinity);
+  }
+
+  /** A halted replica leaves the leadership to a peer that can serve. */
+  mayCampaign(nowMs: number): boolean {
+    return this.halt === null || this.#wait === null || !this.#canPeerLead(this.#wait, nowMs);
+  }
+
+  /** Whether a replica that was removed from its group may delete its data. */
+  mayLeave(nowMs: number): boolean {
+    const stuck = this.#stuckPeer;
+    // It may be the only replica that has completed the step.
+    if (stuck !== null && stuck.appliedTo < this.#parts.applier.appliedTo && nowMs - stuck.heardMs < HEARD_MS_MAX)
+      return false;
+    const isMember = this.#parts.queue.next !== undefined && this.#parts.queue.isMemberAt(this.#parts.queue.next);
+    return this.#wait === null || !isMember || nowMs - this.#wait.sinceMs >= LEAVE_WAIT_MS;
+  }
+
+  /** Must be called after each entry. */
+  entryApplied(slot: number): void {
+    const { replayCheck, audits, queue } = this.#parts;
+    if (queue.isDiverged || replayCheck?.entryApplied() !== false) return;
+    this.diverge({ kind: "replayed", machine: "", slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot }, 0);
+  }
+
+  /** Must be called when the replica is closed. */
+  close(): void {
+    if (!this.#parts.queue.isDiverged) this.#parts.replayCheck?.record();
+  }
+
+  callFailed(failure: CallFailure): void {
+    const { context, watches, counters } = this.#parts;
+    if (failure.resume === null || failure.ranTo > failure.call.index) watches.closeAll();
+    if (failure.call.during === "upgrade") this.failedUpgrades.add(failure.call.machine);
+    counters.add("steps-failed");
+    context.report(callFailed(context, failure));
+  }
+
+  skipped(slot: number): void {
+    const { checkpoints, counters } = this.#parts;
+    this.#lastSkipSlot = slot;
+    // Peers that wait for the same agreement need not ask again.
+    this.#sendProgress(this.#parts.view.otherMembers, false);
+    counters.add("steps-skipped");
+    checkpoints.request(slot);
+  }
+
+  /** Halts this replica because its state is wrong. `peer` has the other state; 0 if none is known. */
+  diverge(difference: Omit<Difference, "key" | "suspects">, peer: number): void {
+    const { context, queue, counters } = this.#parts;
+    if (queue.isDiverged) return;
+    queue.isDiverged = true;
+    counters.add("diverged");
+    this.#parts.replayCheck?.diverged();
+    this.#wait = null;
+    this.#search = new DifferenceSearch(
+      this.#parts,
+      { ...difference, key: "", suspects: [] },
+      peer,
+      context.clock.nowMs(),
+    );
+    context.wake();
+  }
+
+  /** Halts this replica because it cannot read rows (rule 58). May be called within a step. */
+  rowsLost(error: QuorateError): void {
+    const { context, queue, watches, counters } = this.#parts;
+    if (queue.isDiverged) return;
+    queue.isDiverged = true;
+    this.#damage = rowsLost(context, error);
+    this.#wait = null;
+    watches.closeAll();
+    counters.add("rows-lost");
+    context.report(this.#damage);
+    context.wake();
+  }
+
+  snapshotInstalled(): void {
+    const { queue, audits, digests, applier, counters } = this.#parts;
+    if (queue.isDiverged || queue.failure !== null) counters.add("repairs");
+    queue.snapshotInstalled();
+    audits.reset();
+    digests.reset(applier.appliedTo, applier.composite.digest);
+    this.#search = null;
+    this.#damage = null;
+  }
+
+  receive(from: Sender, message: FaultMessage): void {
+    const { context, audits } = this.#parts;
+    switch (message.kind) {
+      case "progress":
+        return this.#receiveProgress(from, message);
+      case "audit":
+        return audits.receive(from, message);
+      case "details":
+        return this.#search?.receive(message, context.clock.nowMs());
+      case "details-wanted": {
+        const digests = readDetails(this.#parts, message);
+        if (digests !== null) context.send(context.sender(), [from.node], { ...message, kind: "details", digests });
+      }
+    }
+  }
+
+  /** Call after the turn has applied its entries. */
+  turn(nowMs: number): void {
+    const { queue, applier } = this.#parts;
+    this.#compareResults(nowMs);
+    const obstacle = queue.findObstacle(nowMs);
+    if (obstacle === null || this.#wait?.appliedTo !== applier.appliedTo) {
+      this.#wait = null;
+      this.halt = null;
+      this.#rebuildError = null;
+      if (obstacle === null) return;
+    }
+    const waitsForDisk = obstacle === "unconfirmed" && queue.isMemberAt(queue.next!);
+    const wait = (this.#wait ??= new Wait(applier.appliedTo, nowMs, waitsForDisk ? nowMs + ASK_MS_MIN : nowMs));
+    if (waitsForDisk && nowMs < wait.askAtMs) return;
+    wait.quietToMs = obstacle === "reading" ? wait.sinceMs + READ_PATIENCE_MS : 0;
+    if (nowMs < wait.quietToMs) return;
+    this.#ask(wait, nowMs);
+    if (waitsForDisk) return;
+    if (this.#damage !== null) this.#handleDamage(wait, this.#damage, nowMs);
+    else if (obstacle === "diverged") this.#handleDivergence(wait, nowMs);
+    else if (obstacle === "reading")
+      this.halt = this.#canPeerLead(wait, nowMs) ? readsStalled(this.#parts.context) : null;
+    else if (obstacle !== "unconfirmed" || nowMs - wait.sinceMs >= PATIENCE_MS)
+      this.#handleStuckEntry(wait, obstacle, nowMs);
+    const { view, context, engine } = this.#parts;
+    if (this.halt !== null && view.leader === context.node && this.#canPeerLead(wait, nowMs)) {
+      engine.stepDown();
+      context.wake();
+    }
+  }
+
+  /** If no voter can serve, a halted leader stays, so that the requests of all nodes reach it and get the reason. */
+  #canPeerLead(wait: Wait, nowMs: number): boolean {
+    const { voters } = this.#parts.view.membership.members;
+    // Peers of an older release do not say whether they can serve.
+    if (!this.#parts.queue.isTracked) return voters.length > 1;
+    const divergedAt = this.#search?.difference.slotTo ?? 0;
+    return voters.some(({ node }) => {
+      const peer = wait.peers.get(node);
+      if (peer === undefined || peer.progress.divergedAt > 0 || nowMs - peer.heardMs >= HEARD_MS_MAX) return false;
+      if (this.#damage !== null) return peer.progress.appliedTo >= wait.appliedTo;
+      if (divergedAt === 0) return peer.progress.appliedTo > wait.appliedTo;
+      // A peer without a majority may be about to halt, too.
+      return peer.progress.agreedTo >= divergedAt || peer.heardMs - wait.sinceMs >= 2 * PATIENCE_MS;
+    });
+  }
+
+  #compareResults(nowMs: number): void {
+    const { context, view, digests, audits } = this.#parts;
+    const hasDifferingPeers = digests.differingPeerCount > 0;
+    // Only an audit shows whether the peers that differ from this replica agree with each other.
+    if (hasDifferingPeers && !this.#hadDifferingPeers && view.leader === context.node) audits.plan.auditNow(nowMs);
+    this.#hadDifferingPeers = hasDifferingPeers;
+    if (!hasDifferingPeers || context.isTrusted) return;
+    const slots = digests.findDivergence(view.membership.members.voters.map(({ node }) => node));
+    if (slots !== null) this.diverge({ kind: "results", machine: "", ...slots }, digests.differingPeer);
+  }
+
+  #receiveProgress(from: Sender, progress: Progress): void {
+    const { context, view, applier, queue, audits } = this.#parts;
+    const nowMs = context.clock.nowMs();
+    if (progress.wantsAnswer) this.#sendProgress([from.node], false);
+    queue.confirm(progress.ranFrom, progress.appliedTo);
+    if (progress.failedIndex > 0 || progress.rulings.some(({ slot }) => slot === progress.appliedTo + 1))
+      this.#stuckPeer = { appliedTo: progress.appliedTo, heardMs: nowMs };
+    this.#wait?.peers.set(from.node, { from, progress, heardMs: nowMs });
+    // The peer needs a snapshot of a later slot than its own, and of a state that a majority has.
+    const lacksSnapshot = progress.appliedTo >= applier.appliedTo || progress.divergedAt > audits.agreedTo;
+    if (progress.divergedAt > 0 && lacksSnapshot && view.leader === context.node) audits.plan.auditNow(nowMs);
+  }
+
+  #ask(wait: Wait, nowMs: number): void {
+    const { context, view, queue, agreement, digestExchange } = this.#parts;
+    if (nowMs < wait.askAtMs && wait.toldRulings === agreement.durableRulings) return;
+    wait.toldRulings = agreement.durableRulings;
+    wait.askAtMs = nowMs + wait.askMs;
+    wait.askMs = Math.min(2 * wait.askMs, ASK_MS_MAX);
+    const { voters, nonVoters } = this.#membersAtNext;
+    const witnesses = [...voters, ...nonVoters].map(({ node }) => node).filter((node) => node !== context.node);
+    // A replica that joins may know only members that have left since.
+    const leaders = view.otherLeader === 0 ? [] : [view.otherLeader];
+    this.#sendProgress([...new Set([...view.otherMembers, ...witnesses, ...leaders])], true);
+    if (queue.isDiverged) digestExchange.repeat();
+  }
+
+  get #membersAtNext(): Members {
+    return this.#parts.membershipHistory.membershipAt(this.#parts.applier.appliedTo).members;
+  }
+
+  #sendProgress(to: readonly number[], wantsAnswer: boolean): void {
+    if (to.length === 0) return;
+    const { context, applier, agreement, checkpoints, audits } = this.#parts;
+    const { appliedTo } = applier;
+    context.send(context.sender(), to, {
+      kind: "progress",
+      wantsAnswer,
+      appliedTo,
+      ranFrom: Math.max(checkpoints.restoredTo, this.#lastSkipSlot),
+      failedIndex: agreement.failedIndexIn(appliedTo + 1),
+      // Any later state repairs damage, so it claims the earliest slot.
+      divergedAt: this.#search?.difference.slotTo ?? (this.#damage === null ? 0 : 1),
+      agreedTo: context.isTrusted ? appliedTo : audits.agreedTo,
+      rulings: agreement.durableRulings,
+    });
+  }
+
+  #handleDivergence(wait: Wait, nowMs: number): void {
+    const { context, agreement, applier, queue, replayCheck } = this.#parts;
+    const search = this.#search!;
+    // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    search.turn(nowMs);
+    if (!wait.isReported)
+      this.halt = diverged(context, search.difference, replayCheck?.describeOtherNodeJs(search.difference.slotFrom));
+    if (!search.isComplete) return;
+    this.#report(wait);
+    this.#wantSnapshot(wait, nowMs, ({ agreedTo }) => agreedTo >= search.difference.slotTo);
+  }
+
+  /** Unlike a divergence, damage needs no majority to say which state is right. */
+  #handleDamage(wait: Wait, damage: QuorateError, nowMs: number): void {
+    const { context, view, agreement, applier, queue } = this.#parts;
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    const hasSource = this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo > wait.appliedTo);
+    const mayFindSource = view.otherMembers.length > 0 && nowMs - wait.sinceMs < PATIENCE_MS;
+    this.halt = hasSource || mayFindSource ? replacesRows(context) : damage;
+    // The error may have passed.
+    if (!hasSource && !mayFindSource) this.#rebuild(nowMs);
+  }
+
+  #handleStuckEntry(wait: Wait, obstacle: Obstacle, nowMs: number): void {
+    const { queue, agreement, applier, checkpoints } = this.#parts;
+    const entry = queue.next!;
+    const waitedMs = nowMs - wait.sinceMs;
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    agreement.decide(entry.slot, this.#membersAtNext, wait.progressOf, waitedMs);
+    // A peer that has skipped a call of this slot only confirms the ruling that is being written here.
+    const isSkipping = obstacle !== "unconfirmed" && agreement.isSkipping(entry.slot) && waitedMs < PATIENCE_MS;
+    const hasSource = !isSkipping && this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo >= entry.slot);
+    // A peer may need a snapshot of the state before the entry, to join the agreement.
+    if (!hasSource && queue.isTorn && (obstacle === "torn" || checkpoints.isRequested)) this.#rebuild(nowMs);
+    if (obstacle === "unconfirmed" && !hasSource) this.#replaceLostMembers(wait, entry);
+    if (obstacle === "unconfirmed" || (!hasSource && waitedMs < PATIENCE_MS)) return;
+    this.halt = hasSource ? takesSnapshot(this.#parts.context) : this.#describeStuckCall(wait, entry);
+    if (!hasSource && (this.#rebuildError !== null || !agreement.isSkipping(entry.slot))) this.#report(wait);
+  }
+
+  /** No peer will ever confirm `entry`, if its members are lost and all voters have said that they have not run it. */
+  #replaceLostMembers(wait: Wait, entry: Entry): void {
+    const { context, view, queue } = this.#parts;
+    if (queue.replacesLostMembers || !queue.areMembersLostAt(entry)) return;
+    queue.replacesLostMembers = view.membership.members.voters.every(
+      (voter) => voter.node === context.node || (wait.progressOf(voter)?.appliedTo ?? Infinity) < entry.slot,
+    );
+    if (queue.replacesLostMembers) context.wake();
+  }
+
+  #describeStuckCall(wait: Wait, entry: Entry): QuorateError {
+    const { context, queue, agreement } = this.#parts;
+    const { failure } = queue;
+    const ruling = agreement.findUndecided(entry);
+    const step = { slot: entry.slot, index: ruling?.index ?? failure!.call.index };
+    return stuckAtCall(context, {
+      ...step,
+      code: failure?.code ?? "OUT_OF_RESOURCES",
+      what: failure?.call.index === step.index ? failure.message : ruling!.what,
+      missing: agreement.findMissing(step, this.#membersAtNext, wait.progressOf).map(({ node }) => node),
+      problem: context.rulings.error ?? this.#rebuildError,
+    });
+  }
+
+  #report(wait: Wait): void {
+    if (!wait.isReported) this.#parts.context.report(this.halt!);
+    wait.isReported = true;
+  }
+
+  /** Asks the peers that `isSource` accepts for a snapshot, one after the other. Returns whether there are any. */
+  #wantSnapshot(wait: Wait, nowMs: number, isSource: (progress: Progress) => boolean): boolean {
+    const { context, checkpoints } = this.#parts;
+    const sources = [...wait.peers.values()].filter(
+      ({ progress, heardMs }) => nowMs - heardMs < HEARD_MS_MAX && progress.divergedAt === 0 && isSource(progress),
+    );
+    if (sources.length === 0) return false;
+    if (nowMs < wait.wantAtMs || checkpoints.isInstalling || context.snapshots.isReceiving(context.group)) return true;
+    const stored = context.snapshots.latest(context.group);
+    wait.wantAtMs = nowMs + ASK_MS_MIN * Math.min(10, ++wait.wantCount);
+    wait.askAtMs = Math.min(wait.askAtMs, wait.wantAtMs);
+    if (stored !== null && stored.slot > wait.appliedTo) checkpoints.install(stored);
+    else {
+      // The first request makes the peer take a checkpoint, and a later one gets it.
+      const { from } = sources[Math.floor((wait.wantCount - 1) / 8) % sources.length]!;
+      context.send(context.sender(), [from.node], { kind: "snapshot-wanted", slot: wait.appliedTo + 1, position: 0 });
+    }
+    return true;
+  }
+
+  #rebuild(nowMs: number): void {
+    if (this.#isRebuilding || nowMs < this.#rebuildAtMs) return;
+    const { context, inbox, applier, queue, agreement } = this.#parts;
+    const { composite, appliedTo: slotTo } = applier;
+    const isWanted = (): boolean =>
+      !inbox.isClosed && (queue.isTorn || this.#damage !== null) && applier.appliedTo === slotTo;
+    const skippedIn = (slot: number): readonly number[] => agreement.skippedIn(slot);
+    this.#isRebuilding = true;
+    const finish = (error: QuorateError | null, rebuilt: Composite, files: SnapshotRows | null): void =>
+      inbox.add(() => {
+        this.#isRebuilding = false;
+        if (isWanted()) this.#finishRebuild(error, rebuilt, files);
+      });
+    const begin = (error: QuorateError | null): void => {
+      if (error !== null || !isWanted()) finish(error, composite, null);
+      else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
+    };
+    if (this.#damage === null) begin(null);
+    else context.snapshots.check(context.group, begin);
+  }
+
+  #finishRebuild(error: QuorateError | null, rebuilt: Composite, files: SnapshotRows | null): void {
+    const { context, queue, audits, watches, counters } = this.#parts;
+    this.#rebuildError = error;
+    this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
+    this.#rebuildAtMs = error === null ? 0 : context.clock.nowMs() + this.#rebuildRetryMs;
+    if (error !== null) return;
+    watches.closeAll();
+    queue.replaceTorn(rebuilt, files);
+    if (this.#damage !== null) queue.isDiverged = false;
+    this.#damage = null;
+    audits.plan.stateReplaced();
+    counters.add("states-rebuilt");
+  }
+}

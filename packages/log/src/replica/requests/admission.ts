@@ -1,0 +1,126 @@
+import type { QuorateError, RequestId } from "@quorate/base";
+import { DATE_MACHINE, MACHINE_ADDRESS_LENGTH_MAX } from "@quorate/machine";
+import { malformed, noLeader, overloaded, tooLarge } from "../../errors.ts";
+import type { Applier } from "../apply/applier.ts";
+import type { Batcher } from "./batcher.ts";
+import type { EngineView } from "../engine/engine-view.ts";
+import type { FullDiskPolicy } from "./full-disk.ts";
+import { findMemoryRefusal, findReadRefusal } from "./full-memory.ts";
+import type { PendingRequests } from "./pending-requests.ts";
+import type { ReplicaContext } from "../context/replica-context.ts";
+
+/** A new leader must set the date before a room with dates can be deleted. Each query would set it too. */
+const FULL_DISK_DATE_MS = 60_000;
+
+/** Decides whether this replica can accept a command now. */
+export class Admission {
+  readonly #context: ReplicaContext;
+  readonly #view: EngineView;
+  readonly #batcher: Batcher;
+  readonly #fullDisk: FullDiskPolicy;
+  readonly #applier: Applier;
+  #lackedSpace = false;
+  #dateAdmittedMs = -Infinity;
+
+  constructor(context: ReplicaContext, view: EngineView, batcher: Batcher, fullDisk: FullDiskPolicy, applier: Applier) {
+    this.#context = context;
+    this.#view = view;
+    this.#batcher = batcher;
+    this.#fullDisk = fullDisk;
+    this.#applier = applier;
+  }
+
+  /**
+   * Whether this node leads. Also true if it was just elected and must not propose commands yet. It
+   * then queues them for its first batch.
+   */
+  get leadsOrWasElected(): boolean {
+    return this.#batcher.openBallot !== 0 || this.#view.leader === this.#context.node;
+  }
+
+  /** Why a command cannot be submitted here now; `null` if it can. */
+  findRefusal(request: RequestId, releasedTo: number, machine: string, command: Uint8Array): QuorateError | null {
+    const { group, limits, clock } = this.#context;
+    const { waitingCommandsMax, waitingBytesMax } = limits;
+    if (!this.leadsOrWasElected)
+      return noLeader(group, this.#view.findLeaderHint(clock.nowMs()), "not-applied", request);
+    const invalidRequestError =
+      this.#findSizeRefusal(request, command) ?? findMalformedError(group, request, releasedTo, machine);
+    if (invalidRequestError !== null) return invalidRequestError;
+    const fullDiskRefusal = this.#findSpaceRefusal(request, machine, command);
+    if (fullDiskRefusal !== null) return fullDiskRefusal;
+    if (this.#batcher.waitingCount >= waitingCommandsMax)
+      return overloaded(group, "waitingCommandsMax", waitingCommandsMax, request);
+    if (this.#batcher.waitingBytes >= waitingBytesMax)
+      return overloaded(group, "waitingBytesMax", waitingBytesMax, request);
+    const { rows } = this.#applier.composite;
+    const readRefusal =
+      rows?.isWhole === false ? findReadRefusal(this.#context, rows.weigh(machine, command), request) : null;
+    if (readRefusal !== null || !this.#context.directory.hasFullMemory) return readRefusal;
+    const { members } = this.#view.membership;
+    return findMemoryRefusal(this.#context, members, this.#applier.composite, {
+      request,
+      releasedTo,
+      machine,
+      command,
+    });
+  }
+
+  /**
+   * Slows the batches while space is low. When the disks become full, checks the waiting commands again,
+   * because they could fill the rest of the log. Call in each turn.
+   */
+  followSpace(requests: PendingRequests): void {
+    const { members } = this.#view.membership;
+    this.#batcher.mustSaveSpace = this.#fullDisk.isSpaceLow(members);
+    const lackedSpace = this.#lackedSpace;
+    this.#lackedSpace = this.#fullDisk.lacksQuorum(members);
+    if (lackedSpace || !this.#lackedSpace) return;
+    for (const pending of this.#batcher.removeWaiting()) {
+      const { request, machine, command, isProposed, isSettled } = pending;
+      const refusal = isProposed || isSettled ? null : this.#findSpaceRefusal(request, machine, command);
+      if (refusal === null) this.#batcher.add(pending);
+      else requests.refuse(pending, refusal);
+    }
+  }
+
+  /** A full log still has up to half a segment for commands that free space. */
+  #findSpaceRefusal(request: RequestId, machine: string, command: Uint8Array): QuorateError | null {
+    const refusal = this.#fullDisk.findRefusal(this.#view.membership.members, request);
+    if (refusal?.code !== "DISK_FULL" || !this.#fullDisk.hasReserve(this.#view.membership.members)) return refusal;
+    if (machine !== DATE_MACHINE)
+      return this.#applier.composite.freesSpace?.(request, machine, command) === true ? null : refusal;
+    const nowMs = this.#context.clock.nowMs();
+    if (nowMs - this.#dateAdmittedMs < FULL_DISK_DATE_MS) return refusal;
+    this.#dateAdmittedMs = nowMs;
+    return null;
+  }
+
+  /** Refuses a command that exceeds the `commandBytesMax` of any member. */
+  #findSizeRefusal(request: RequestId, command: Uint8Array): QuorateError | null {
+    const { group, directory } = this.#context;
+    if (command.length <= directory.commandBytesLowest) return null;
+    const { voters, nonVoters } = this.#view.membership.members;
+    const { node, value } = directory.findLowestLimit("commandBytesMax", [...voters, ...nonVoters]);
+    return command.length > value ? tooLarge(group, command.length, value, node, request) : null;
+  }
+}
+
+function findMalformedError(
+  group: number,
+  request: RequestId,
+  releasedTo: number,
+  machine: string,
+): QuorateError | null {
+  const numbers = [request.session, request.number, releasedTo];
+  if (!numbers.every((number) => Number.isSafeInteger(number) && number >= 0) || request.number === 0) {
+    const words = "session and releasedTo must be integers of at least 0, and number an integer of at least 1";
+    return malformed(group, words, request);
+  }
+  // `machine` may also contain the version that the command needs, as in `jobs@2`.
+  if (machine.length > MACHINE_ADDRESS_LENGTH_MAX) {
+    const words = `the name and version of the state machine have more than ${MACHINE_ADDRESS_LENGTH_MAX} characters`;
+    return malformed(group, words, request);
+  }
+  return null;
+}

@@ -1,0 +1,332 @@
+import { type Activation, encodeBatch, LogTimeStamper, noteActivation } from "@quorate/machine";
+import type { Ballot, ProposeResult } from "@quorate/paxos";
+import type { LogLimits } from "../../limits.ts";
+import type { PendingRequest } from "./pending-requests.ts";
+
+/**
+ * Returns an upper bound for the size of an encoded batch, in bytes. It allows 48 bytes for the
+ * other fields of each command, and 1,024 bytes for the rest of the batch.
+ *
+ * @param commandBytes - the total size of the commands in the batch, in bytes.
+ * @param commands - the number of these commands.
+ */
+export function batchBytesAtMost(commandBytes: number, commands: number): number {
+  return commandBytes + commands * 48 + 1024;
+}
+
+/** Supplies the notes that batches carry to all replicas (see `noteActivation`). */
+export interface BatchNotes {
+  /** When a note needs an empty batch, if no other batch has taken it; Infinity if none does. */
+  readonly dueMs: number;
+  /** Returns the note for the next batch; usually null. */
+  peek(nowMs: number): Uint8Array | null;
+  /** Called if the engine has accepted a batch with that note. */
+  proposed(nowMs: number): void;
+}
+
+const NO_NOTES: BatchNotes = { dueMs: Infinity, peek: () => null, proposed: () => undefined };
+
+/** A batch that this node has proposed since it became leader, and has not applied yet. */
+interface UndecidedBatch {
+  readonly stampMs: number;
+  readonly requests: readonly PendingRequest[];
+}
+
+/**
+ * A clock step is an empty batch that only advances log time, for example to end expired sessions.
+ * If work is still due after a clock step, the next clock step follows only after this pause, in
+ * milliseconds of log time.
+ */
+const CLOCK_STEP_PAUSE_MS = 10;
+
+/**
+ * Collects waiting commands into batches and proposes them.
+ *
+ * Each batch is stamped with log time: the log time at which this node began to accept commands as
+ * leader, plus the time since then. So each leadership needs a new `LogTimeStamper` (rule 8).
+ *
+ * A batch never waits for a timer: it contains the commands that arrived while the disk was busy
+ * with the previous batch. If no commands wait, the batcher may propose a clock step: an empty
+ * batch that only advances log time.
+ */
+export class Batcher {
+  readonly #limits: LogLimits;
+  readonly #notes: BatchNotes;
+  #waiting: PendingRequest[] = [];
+  /** Index in `#waiting` of the first command that is not in a batch yet. */
+  #firstWaitingIndex = 0;
+  #waitingBytes = 0;
+  #undecided: UndecidedBatch[] = [];
+  #openBallot: Ballot = 0;
+  #stamper = new LogTimeStamper(0, 0);
+  /** Versions of state machines to activate with the next batch; usually none. */
+  #activations: readonly Activation[] = [];
+  /**
+   * Whether a version of any state machine is in force. Until then commands wait, since all of them
+   * would be refused.
+   */
+  #hasActiveMachines = false;
+  /** Log time of the last clock step in this ballot; -Infinity if there was none. */
+  #clockStepMs = -Infinity;
+  /** The number of batches with commands that were proposed so far. */
+  commandBatchCount = 0;
+  clockSteps = 0;
+  /**
+   * The size of the largest entry that all nodes can store, in bytes. A batch with more than one
+   * command must not exceed it.
+   */
+  entryBytesMax: number = Infinity;
+  /**
+   * Whether too many records wait for the disk of this node. Then only one batch of this group may
+   * wait for the disk, even if the other voters are fast enough to choose entries without this node.
+   * If the disk is stalled, this batch shows it, so that this node stops leading.
+   */
+  mustWaitForDisk = false;
+  /**
+   * Whether the disks of a quorum will soon be full. Then only one small batch is undecided at a time.
+   * More would use up the space that a full log keeps for commands that free some.
+   */
+  mustSaveSpace = false;
+
+  constructor(limits: LogLimits, notes: BatchNotes = NO_NOTES) {
+    this.#notes = notes;
+    this.#limits = limits;
+  }
+
+  get openBallot(): Ballot {
+    return this.#openBallot;
+  }
+
+  /** The number of commands that wait for a batch. */
+  get waitingCount(): number {
+    return this.#waiting.length - this.#firstWaitingIndex;
+  }
+
+  get waitingBytes(): number {
+    return this.#waitingBytes;
+  }
+
+  /** The number of batches that were proposed and are not applied yet. */
+  get undecidedCount(): number {
+    return this.#undecided.length;
+  }
+
+  add(pending: PendingRequest): void {
+    this.#waiting.push(pending);
+    this.#waitingBytes += pending.command.length;
+  }
+
+  /**
+   * Starts proposing in `openBallot`, in which this node now leads. Log time continues from
+   * `logTimeMs` (see `LogClock`), and advances with this node's monotonic clock.
+   */
+  startLeading(openBallot: Ballot, logTimeMs: number, nowMs: number, hasActiveMachines: boolean): void {
+    this.#openBallot = openBallot;
+    this.#activations = [];
+    this.#hasActiveMachines = hasActiveMachines;
+    this.#undecided = [];
+    this.#clockStepMs = -Infinity;
+    this.#stamper = new LogTimeStamper(logTimeMs, nowMs);
+  }
+
+  /**
+   * Stops proposing, because this node no longer leads. Forgets the undecided batches: later
+   * leaders decide whether they are chosen.
+   */
+  stopLeading(): void {
+    this.#openBallot = 0;
+    this.#undecided = [];
+    this.#activations = [];
+  }
+
+  /**
+   * Activates these versions of state machines with the next batch, before any waiting command. Does
+   * nothing if the engine refuses this batch.
+   */
+  activate(activations: readonly Activation[]): void {
+    this.#activations = activations;
+  }
+
+  /** Removes all waiting commands and returns them, so that the caller can refuse them. */
+  removeWaiting(): readonly PendingRequest[] {
+    const dropped = this.#waiting.slice(this.#firstWaitingIndex);
+    this.#waiting = [];
+    this.#firstWaitingIndex = 0;
+    this.#waitingBytes = 0;
+    return dropped;
+  }
+
+  /**
+   * Whether there is something to propose.
+   *
+   * @param dueMs - the log time at which a clock step would change the state, for example because a
+   * session expires; Infinity if this node must not propose one.
+   */
+  isDue(nowMs: number, dueMs: number): boolean {
+    if (this.#activations.length > 0) return true;
+    return (
+      this.#hasActiveMachines && (this.waitingCount > 0 || this.#isClockStepDue(nowMs, dueMs) || this.#isNoteDue(nowMs))
+    );
+  }
+
+  /**
+   * When there is something to propose if nothing else happens before, on the clock of `nowMs`;
+   * Infinity if there is not. `dueMs` as for `isDue`.
+   */
+  nextDueMs(nowMs: number, dueMs: number): number {
+    if (this.#activations.length > 0 || this.waitingCount > 0) return nowMs;
+    if (this.#openBallot === 0 || !this.#hasActiveMachines) return Infinity;
+    const clockStepMs = nowMs + Math.max(0, this.#earliestClockStepMs(dueMs) - this.#stamper.stampMs(nowMs));
+    return Math.min(clockStepMs, this.#notes.dueMs);
+  }
+
+  /**
+   * Proposes the first of these that there is:
+   * - the activation of new versions of state machines
+   * - the waiting commands
+   * - a clock step (an empty batch that only advances log time), if log time has reached `dueMs`
+   *
+   * @param isWriting - whether the disk is busy with a record of this replica. If so, commands are
+   * proposed only in full batches.
+   * @returns whether the engine accepted something.
+   */
+  propose(
+    propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
+    nowMs: number,
+    dueMs: number,
+    isWriting: boolean,
+  ): boolean {
+    if (this.#openBallot === 0) return false;
+    if (this.#activations.length > 0) {
+      const activations = this.#activations;
+      // If the engine refuses them, the members may change before the next attempt. So `Upgrades`
+      // must check first whether the new members support these versions.
+      this.#activations = [];
+      return this.#proposeEmpty(propose, nowMs, activations);
+    }
+    if (!this.#hasActiveMachines) return false;
+    let hasProposed = false;
+    while (
+      !(this.mustWaitForDisk && (isWriting || hasProposed)) &&
+      this.waitingCount > 0 &&
+      this.#undecided.length < (this.mustSaveSpace ? 1 : this.#limits.batchesUndecidedMax)
+    ) {
+      if ((isWriting || hasProposed) && !this.isBatchFull) break;
+      if (!this.#proposeOne(propose, nowMs)) return hasProposed;
+      hasProposed = true;
+    }
+    if (this.waitingCount === 0 && this.#isNoteDue(nowMs)) return this.#proposeBatch(propose, nowMs, []) || hasProposed;
+    if (hasProposed || !this.#isClockStepDue(nowMs, dueMs) || !this.#proposeEmpty(propose, nowMs, []))
+      return hasProposed;
+    this.#clockStepMs = this.#stamper.stampMs(nowMs);
+    this.clockSteps += 1;
+    return true;
+  }
+
+  /**
+   * Removes the oldest undecided batch, because this replica has applied it. Batches are applied in
+   * the order in which they were proposed.
+   *
+   * A void batch (`tookEffect` is false, rule 9) changed nothing on any replica. Its commands
+   * return to the front of the queue, to be proposed again in a new batch.
+   */
+  batchApplied(tookEffect: boolean): void {
+    const batch = this.#undecided.shift();
+    if (batch === undefined)
+      throw new Error(`a batch of ballot ${this.#openBallot} was applied that this node did not propose in it`);
+    if (tookEffect) {
+      // If no version was in force before, this batch has activated the first ones.
+      this.#hasActiveMachines = true;
+      return;
+    }
+    const requestsToRepeat = batch.requests.filter((pending) => !pending.isSettled);
+    this.#waiting = [...requestsToRepeat, ...this.#waiting.slice(this.#firstWaitingIndex)];
+    this.#firstWaitingIndex = 0;
+    for (const pending of requestsToRepeat) this.#waitingBytes += pending.command.length;
+  }
+
+  get isBatchFull(): boolean {
+    return this.waitingCount >= this.#limits.batchCommandsMax || this.#waitingBytes >= this.#limits.batchBytesMax;
+  }
+
+  /**
+   * Whether to propose a clock step now: log time has reached `dueMs`, no command waits, and no
+   * undecided batch will advance log time to `dueMs` anyway.
+   *
+   * If work is still due after a clock step, the next one follows only after `CLOCK_STEP_PAUSE_MS`.
+   * Without this pause, a state machine that throws in `advance` would fill the log with clock
+   * steps.
+   */
+  #isClockStepDue(nowMs: number, dueMs: number): boolean {
+    if (this.waitingCount > 0 || this.#stamper.stampMs(nowMs) < this.#earliestClockStepMs(dueMs)) return false;
+    const last = this.#undecided.at(-1);
+    return last === undefined || last.stampMs < dueMs;
+  }
+
+  /** Returns the log time of the next clock step. */
+  #earliestClockStepMs(dueMs: number): number {
+    return dueMs > this.#clockStepMs ? dueMs : this.#clockStepMs + CLOCK_STEP_PAUSE_MS;
+  }
+
+  /** Proposes a batch without commands. Returns whether the engine accepted it. */
+  #proposeEmpty(
+    propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
+    nowMs: number,
+    activations: readonly Activation[],
+  ): boolean {
+    const stampMs = this.#stamper.stampMs(nowMs);
+    if (propose(this.#openBallot, encodeBatch(stampMs, [], activations)) !== "taken") return false;
+    this.#undecided.push({ stampMs, requests: [] });
+    return true;
+  }
+
+  #isNoteDue(nowMs: number): boolean {
+    return this.#openBallot !== 0 && nowMs >= this.#notes.dueMs;
+  }
+
+  /** Proposes `requests`, with a note if one is due. Returns whether the engine accepted them. */
+  #proposeBatch(
+    propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult,
+    nowMs: number,
+    requests: readonly PendingRequest[],
+  ): boolean {
+    const stampMs = this.#stamper.stampMs(nowMs);
+    const note = this.#notes.peek(nowMs);
+    const batch = encodeBatch(stampMs, requests, note === null ? undefined : [noteActivation(note)]);
+    if (propose(this.#openBallot, batch) !== "taken") return false;
+    if (note !== null) this.#notes.proposed(nowMs);
+    this.#undecided.push({ stampMs, requests });
+    return true;
+  }
+
+  #proposeOne(propose: (openBallot: Ballot, batch: Uint8Array) => ProposeResult, nowMs: number): boolean {
+    const requests: PendingRequest[] = [];
+    let bytes = 0;
+    let index = this.#firstWaitingIndex;
+    for (; index < this.#waiting.length; index++) {
+      const pending = this.#waiting[index]!;
+      if (requests.length >= this.#limits.batchCommandsMax) break;
+      if (requests.length > 0 && bytes + pending.command.length > this.#limits.batchBytesMax) break;
+      const batchBytes = batchBytesAtMost(bytes + pending.command.length, requests.length + 1);
+      if (requests.length > 0 && batchBytes > this.entryBytesMax / (this.mustSaveSpace ? 16 : 1)) break;
+      bytes += pending.command.length;
+      // Skip commands that were settled while they waited: the log already contained another copy.
+      if (!pending.isSettled) requests.push(pending);
+    }
+    if (requests.length > 0) {
+      if (!this.#proposeBatch(propose, nowMs, requests)) return false;
+      for (const pending of requests) pending.isProposed = true;
+      this.commandBatchCount += 1;
+    }
+    this.#waitingBytes -= bytes;
+    this.#firstWaitingIndex = index;
+    if (this.#firstWaitingIndex === this.#waiting.length) {
+      this.#waiting = [];
+      this.#firstWaitingIndex = 0;
+    } else if (this.#firstWaitingIndex > 4_096 && this.#firstWaitingIndex * 2 > this.#waiting.length) {
+      this.#waiting = this.#waiting.slice(this.#firstWaitingIndex);
+      this.#firstWaitingIndex = 0;
+    }
+    return true;
+  }
+}

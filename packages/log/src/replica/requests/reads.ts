@@ -1,0 +1,340 @@
+import { IdMap, QuorateError, reasonOf } from "@quorate/base";
+import { type Composite, KEY_RESERVED, type ReadLevel, type Reply, ROWS_MISSING } from "@quorate/machine";
+import type { Engine, ReadAnswer } from "@quorate/paxos";
+import type { Done } from "../../disk/disk.ts";
+import { noLeader, overloaded, tooStale } from "../../errors.ts";
+import type { LogLimits } from "../../limits.ts";
+import type { Reading } from "../../store/reading.ts";
+import type { CallbackQueue } from "../context/callback-queue.ts";
+import type { ReplicaObserver } from "../context/replica-observer.ts";
+import type { StoredRows } from "../apply/stored-rows.ts";
+
+interface PendingRead {
+  readonly minRevision: number;
+  readonly machine: string;
+  readonly query: Uint8Array;
+  readonly done: Done<Reply>;
+  readonly arrivedMs: number;
+  /** See `Composite.query`. */
+  waitsUpTo: number;
+  /** Holds the blocks that the read has got, if the replica is cold. */
+  reading: Reading | null;
+}
+
+/**
+ * Reads that arrived in one turn. They share one read index, which is the slot that this replica
+ * must apply before it answers them.
+ */
+interface ReadRound {
+  readonly isLeaseRead: boolean;
+  readonly reads: readonly PendingRead[];
+  readonly arrivedMs: number;
+}
+
+/** A round whose read index (`bound`) is known. The replica may not have applied that slot yet. */
+interface ConfirmedRound extends ReadRound {
+  readonly bound: number;
+  readonly validUntilMs: number;
+}
+
+/** What `Reads` needs from its replica. */
+export interface ReadContext {
+  readonly group: number;
+  readonly limits: LogLimits;
+  readonly callbacks: CallbackQueue;
+  readonly storedRows: StoredRows;
+  /** Makes sure that the replica soon has a turn. */
+  readonly wake: () => void;
+  composite(): Composite;
+  appliedTo(): number;
+  leader(): number;
+  /**
+   * Whether a lease that ends at `validUntilMs` is still valid. Reads the clocks again, to notice
+   * whether the machine slept (rules 19 and 26).
+   */
+  isLeaseValid(validUntilMs: number): boolean;
+  /** Returns the token of the next read (see `Engine.read`). */
+  nextToken(): number;
+  /** Observes the replica, for simulators and tests; `null` if there is no observer. */
+  readonly observer: ReplicaObserver | null;
+}
+
+/**
+ * Answers reads of all levels (linearizable, lease, session, stale).
+ *
+ * Linearizable and lease reads need a read index (`bound`): the slot that must be applied before
+ * the read may be answered. The engine returns one read index for all reads of the same turn and
+ * level.
+ *
+ * Reads are answered at the end of a turn. If their read index relies on a lease, the lease is
+ * checked again at that time. If the lease has expired, the reads need another read index.
+ */
+export class Reads {
+  readonly #context: ReadContext;
+  #newLinearizableReads: PendingRead[] = [];
+  #newLeaseReads: PendingRead[] = [];
+  #staleReads: PendingRead[] = [];
+  #sessionReads: PendingRead[] = [];
+  /** Reads of reserved keys, and the revision at which they were last tried. */
+  #blockedReads: PendingRead[] = [];
+  #blockedRevision = 0;
+  /** Reads that wait for blocks. */
+  #coldReads: PendingRead[] = [];
+  readonly #requestedRounds = new IdMap<ReadRound>();
+  #confirmedRounds: ConfirmedRound[] = [];
+  #count = 0;
+  /** Size of the replies in this turn so far, in bytes. */
+  #answeredBytes = 0;
+  /** How often a lease expired before the reads that relied on it were answered. */
+  leasesLost = 0;
+
+  constructor(context: ReadContext) {
+    this.#context = context;
+  }
+
+  /** The number of waiting reads. */
+  get count(): number {
+    return this.#count;
+  }
+
+  add(
+    level: ReadLevel,
+    minRevision: number,
+    machine: string,
+    query: Uint8Array,
+    nowMs: number,
+    done: Done<Reply>,
+  ): void {
+    const { group, limits, callbacks } = this.#context;
+    // Reads that wait for reserved keys count apart, or they could keep out the reads that free these keys.
+    if (this.#count - this.#blockedReads.length >= limits.readsMax)
+      return callbacks.refuse(done, overloaded(group, "readsMax", limits.readsMax, null));
+    this.#count += 1;
+    const read: PendingRead = {
+      minRevision,
+      machine,
+      query,
+      done,
+      arrivedMs: nowMs,
+      waitsUpTo: level === "stale" ? 0 : Infinity,
+      reading: null,
+    };
+    switch (level) {
+      case "linearizable":
+        this.#newLinearizableReads.push(read);
+        break;
+      case "lease":
+        this.#newLeaseReads.push(read);
+        break;
+      case "session":
+        this.#sessionReads.push(read);
+        break;
+      case "stale":
+        this.#staleReads.push(read);
+        break;
+    }
+  }
+
+  /** Requests one read index for all new reads of each level. */
+  requestReadIndexes(engine: Engine, nowMs: number): void {
+    if (this.#newLinearizableReads.length > 0) {
+      const reads = this.#newLinearizableReads;
+      this.#newLinearizableReads = [];
+      this.#requestReadIndex(engine, reads, false, nowMs);
+    }
+    if (this.#newLeaseReads.length > 0) {
+      const reads = this.#newLeaseReads;
+      this.#newLeaseReads = [];
+      this.#requestReadIndex(engine, reads, true, nowMs);
+    }
+  }
+
+  /** Handles the engine's answer for a round of reads: their read index, or a refusal. */
+  handleReadIndex(answer: ReadAnswer): void {
+    const round = this.#requestedRounds.delete(answer.token);
+    if (round === undefined) return;
+    if (answer.bound < 0) return this.#refuseRound(round);
+    this.#confirmedRounds.push({ ...round, bound: answer.bound, validUntilMs: answer.validUntilMs });
+  }
+
+  /** Answers all reads that can be answered now. Call after the turn has applied its entries. */
+  answerReady(nowMs: number): void {
+    if (this.#count === 0) return;
+    this.#answeredBytes = 0;
+    if (this.#blockedReads.length > 0) this.#retryBlockedReads(nowMs);
+    if (this.#coldReads.length > 0) this.#retryColdReads(nowMs);
+    const staleReads = this.#staleReads;
+    this.#staleReads = [];
+    for (const read of staleReads) this.#reply(read);
+    this.#answerConfirmedRounds(nowMs);
+    this.#answerSessionReads(nowMs);
+    for (const [token, round] of this.#requestedRounds.entries()) {
+      if (nowMs - round.arrivedMs < this.#context.limits.readWaitMs) continue;
+      this.#requestedRounds.delete(token);
+      this.#refuseRound(round);
+    }
+  }
+
+  /** Refuses all waiting reads. */
+  refuseAll(error: QuorateError): void {
+    const waitingReads = [
+      ...this.#newLinearizableReads,
+      ...this.#newLeaseReads,
+      ...this.#staleReads,
+      ...this.#sessionReads,
+      ...this.#blockedReads.splice(0),
+      ...this.#coldReads.splice(0),
+      ...this.#requestedRounds.values().flatMap((round) => round.reads),
+      ...this.#confirmedRounds.flatMap((round) => round.reads),
+    ];
+    this.#newLinearizableReads = [];
+    this.#newLeaseReads = [];
+    this.#staleReads = [];
+    this.#sessionReads = [];
+    this.#requestedRounds.clear();
+    this.#confirmedRounds = [];
+    for (const read of waitingReads) this.#refuse(read, error);
+  }
+
+  #requestReadIndex(engine: Engine, reads: readonly PendingRead[], isLeaseRead: boolean, nowMs: number): void {
+    const token = this.#context.nextToken();
+    this.#requestedRounds.set(token, { isLeaseRead, reads, arrivedMs: nowMs });
+    this.#context.observer?.readsAsked(token);
+    engine.read(token, isLeaseRead);
+  }
+
+  #refuseRound(round: ReadRound): void {
+    const error = noLeader(this.#context.group, this.#context.leader(), "not-applied", null);
+    for (const read of round.reads) this.#refuse(read, error);
+  }
+
+  /**
+   * Answers each read if this replica has applied the slot that the read waits for (its read
+   * index). Refuses a read that has waited too long for its slot. For example, a replica that was
+   * removed from the group may never get the entry of that slot.
+   */
+  #answerConfirmedRounds(nowMs: number): void {
+    if (this.#confirmedRounds.length === 0) return;
+    const appliedTo = this.#context.appliedTo();
+    const postponedRounds: ConfirmedRound[] = [];
+    for (const round of this.#confirmedRounds) {
+      if (round.bound > appliedTo) {
+        if (nowMs - round.arrivedMs < this.#context.limits.readWaitMs) postponedRounds.push(round);
+        else this.#refuseRound(round);
+      } else if (round.validUntilMs === Infinity || this.#context.isLeaseValid(round.validUntilMs)) {
+        this.#context.observer?.readsAnswered(round.bound, round.validUntilMs);
+        // If the replies of this turn are too large already, `#reply` postpones the read to the
+        // next turn. If the read relies on a lease, it then needs another read index, because the
+        // lease may have expired by then.
+        const postponed = round.validUntilMs === Infinity ? this.#staleReads : this.#newLinearizableReads;
+        for (const read of round.reads) this.#reply(read, postponed);
+      } else {
+        this.leasesLost += 1;
+        this.#newLinearizableReads.push(...round.reads);
+      }
+    }
+    this.#confirmedRounds = postponedRounds;
+  }
+
+  /** Whether a read waits for a revision that this replica has not applied, or for the end of an intent. */
+  get awaitsRevision(): boolean {
+    if (this.#blockedReads.length > 0) return true;
+    return (
+      this.#sessionReads.length > 0 &&
+      this.#sessionReads.some((read) => read.minRevision > this.#context.composite().revision)
+    );
+  }
+
+  /** Whether there are reads for which no read index was requested yet. */
+  get hasUnrequestedReads(): boolean {
+    return this.#newLinearizableReads.length > 0 || this.#newLeaseReads.length > 0;
+  }
+
+  /**
+   * Whether some reads could be answered now, but wait for the next turn. This happens if the
+   * replies of this turn have reached `answerBytesPerTurn`.
+   */
+  get hasPostponedReads(): boolean {
+    return this.#staleReads.length > 0;
+  }
+
+  #retryBlockedReads(nowMs: number): void {
+    const { revision } = this.#context.composite();
+    const hasChanged = revision !== this.#blockedRevision;
+    this.#blockedRevision = revision;
+    for (const read of this.#blockedReads.splice(0)) {
+      if (nowMs - read.arrivedMs >= this.#context.limits.readWaitMs) this.#refuse(read, KEY_RESERVED);
+      else if (hasChanged) this.#reply(read);
+      else this.#blockedReads.push(read);
+    }
+  }
+
+  #retryColdReads(nowMs: number): void {
+    for (const read of this.#coldReads.splice(0)) {
+      if (nowMs - read.arrivedMs >= this.#context.limits.readWaitMs) this.#refuse(read, ROWS_MISSING);
+      else if (read.reading?.isWaiting === true) this.#coldReads.push(read);
+      else this.#reply(read);
+    }
+  }
+
+  #queryCold(composite: Composite, read: PendingRead): Uint8Array {
+    const { storedRows, wake } = this.#context;
+    read.reading ??= storedRows.createReading(wake);
+    return storedRows.run(read.reading, () => composite.query(read.machine, read.query, read.waitsUpTo));
+  }
+
+  #answerSessionReads(nowMs: number): void {
+    if (this.#sessionReads.length === 0) return;
+    const { group, limits } = this.#context;
+    const { revision } = this.#context.composite();
+    const postponed: PendingRead[] = [];
+    for (const read of this.#sessionReads) {
+      if (read.minRevision <= revision) this.#reply(read);
+      else if (nowMs - read.arrivedMs >= limits.staleWaitMs)
+        this.#refuse(read, tooStale(group, revision, read.minRevision));
+      else postponed.push(read);
+    }
+    this.#sessionReads = postponed;
+  }
+
+  /**
+   * Answers a read. If the replies of this turn already have `answerBytesPerTurn` bytes, adds the
+   * read to `postponed` instead, since all replies of a turn are in memory at the same time.
+   */
+  #reply(read: PendingRead, postponed: PendingRead[] = this.#staleReads): void {
+    if (this.#answeredBytes >= this.#context.limits.answerBytesPerTurn) return void postponed.push(read);
+    const composite = this.#context.composite();
+    let bytes: Uint8Array;
+    try {
+      if (composite.rows?.isWhole === false) bytes = this.#queryCold(composite, read);
+      else bytes = composite.query(read.machine, read.query, read.waitsUpTo);
+    } catch (thrown) {
+      if (thrown === ROWS_MISSING) return void this.#coldReads.push(read);
+      if (thrown !== KEY_RESERVED) return this.#refuse(read, queryError(read.machine, thrown));
+      const { group, limits } = this.#context;
+      if (this.#blockedReads.length >= limits.readsMax)
+        return this.#refuse(read, overloaded(group, "readsMax", limits.readsMax, null));
+      read.waitsUpTo = Math.min(read.waitsUpTo, composite.revision);
+      return void this.#blockedReads.push(read);
+    }
+    this.#count -= 1;
+    this.#answeredBytes += bytes.length;
+    const { revision, logTimeMs } = composite;
+    this.#context.callbacks.add(read.done, null, { bytes, revision, logTimeMs });
+  }
+
+  #refuse(read: PendingRead, error: QuorateError): void {
+    this.#count -= 1;
+    this.#context.callbacks.refuse(read.done, error);
+  }
+}
+
+/**
+ * Returns the error for the caller of a failed query. The replica can continue, since a query
+ * changes no state.
+ */
+export function queryError(machine: string, thrown: unknown): QuorateError {
+  if (thrown instanceof QuorateError) return thrown;
+  const words = `state machine "${machine}" threw an error for this query: ${reasonOf(thrown)}`;
+  return new QuorateError("BAD_COMMAND", "not-applied", words, { machine }, null, thrown);
+}

@@ -1,0 +1,226 @@
+import type { QuorateError } from "@quorate/base";
+import { type Composite, ROWS_MISSING, type Watcher } from "@quorate/machine";
+import type { Done } from "../../disk/disk.ts";
+import { cannotCatchUp, closed, overloaded, tooStale } from "../../errors.ts";
+import type { LogLimits } from "../../limits.ts";
+import type { Reading } from "../../store/reading.ts";
+import type { CallbackQueue } from "../context/callback-queue.ts";
+import { queryError } from "./reads.ts";
+import type { StoredRows } from "../apply/stored-rows.ts";
+
+/**
+ * A replica serves no watches once it has requested the same chosen entry for this many
+ * milliseconds. Shorter delays are usual under load, and must not move all watches to the leader.
+ */
+const MISSING_ENTRY_MS_MAX = 2_000;
+
+/** Every node watches this machine all the time, and is in no hurry. */
+const BACKGROUND_MACHINE = "quorate.catalog";
+
+interface PendingWatch {
+  readonly minRevision: number;
+  readonly machine: string;
+  readonly request: Uint8Array;
+  readonly wake: () => void;
+  readonly done: Done<Watcher<Uint8Array>>;
+  readonly arrivedMs: number;
+}
+
+/**
+ * A watcher for a client. It is open until its owner closes it, a snapshot replaces the state, or
+ * the replica stops or cannot catch up.
+ */
+class LiveWatch implements Watcher<Uint8Array> {
+  readonly #watches: Watches;
+  readonly #machine: string;
+  readonly wake: () => void;
+  /** The watcher of the state machine; null once it is closed. */
+  machineWatcher: Watcher<Uint8Array> | null = null;
+  /** Whether the watcher's owner must be notified of new events at the end of the turn. */
+  hasNewEvents = false;
+  /** Holds the blocks that the next pull needs. */
+  reading: Reading | null = null;
+
+  constructor(watches: Watches, machine: string, wake: () => void) {
+    this.#watches = watches;
+    this.#machine = machine;
+    this.wake = wake;
+  }
+
+  /**
+   * Returns the next events.
+   *
+   * @throws QuorateError `CLOSED` once the replica has closed this watcher. Then open a new watcher
+   * that starts after the last revision seen.
+   */
+  pull(bytesMax: number): readonly Uint8Array[] {
+    if (this.machineWatcher === null) throw closed("the watcher", "not-applied", null);
+    try {
+      return this.#watches.pull(this, this.machineWatcher, bytesMax);
+    } catch (thrown) {
+      if (thrown === ROWS_MISSING) return [];
+      throw queryError(this.#machine, thrown);
+    }
+  }
+
+  close(): void {
+    this.#watches.removeWatch(this);
+    this.machineWatcher?.close();
+    this.machineWatcher = null;
+  }
+}
+
+/**
+ * The watchers of one replica.
+ *
+ * A state machine may signal new events in the middle of a step. The owner of the watcher is
+ * notified once, at the end of the turn. The owner then pulls events from the state machine
+ * whenever its socket can send more, so no events are queued here.
+ */
+export class Watches {
+  readonly #group: number;
+  readonly #limits: LogLimits;
+  readonly #callbacks: CallbackQueue;
+  readonly #storedRows: StoredRows | null;
+  readonly #liveWatches = new Set<LiveWatch>();
+  readonly #urgentWatches = new Set<LiveWatch>();
+  #pending: PendingWatch[] = [];
+  #watchesWithNewEvents: LiveWatch[] = [];
+  /** The chosen slot that this replica last requested from a peer, and when it first did so. */
+  #missingSlot = 0;
+  #missingSinceMs = 0;
+  /** Whether the requests for `#missingSlot` have lasted for `MISSING_ENTRY_MS_MAX`. */
+  #isOverdue = false;
+
+  constructor(group: number, limits: LogLimits, callbacks: CallbackQueue, storedRows: StoredRows | null = null) {
+    this.#storedRows = storedRows;
+    this.#group = group;
+    this.#limits = limits;
+    this.#callbacks = callbacks;
+  }
+
+  get count(): number {
+    return this.#liveWatches.size;
+  }
+
+  /** Whether somebody waits for this replica to apply entries. */
+  get isAwaited(): boolean {
+    return this.#urgentWatches.size > 0 || this.hasPending;
+  }
+
+  /** Whether a watcher waits for its revision. */
+  get hasPending(): boolean {
+    return this.#pending.length > 0;
+  }
+
+  add(
+    minRevision: number,
+    machine: string,
+    request: Uint8Array,
+    wake: () => void,
+    nowMs: number,
+    done: Done<Watcher<Uint8Array>>,
+  ): void {
+    const { watchersMax } = this.#limits;
+    if (this.#liveWatches.size + this.#pending.length >= watchersMax) {
+      return this.#callbacks.refuse(done, overloaded(this.#group, "watchersMax", watchersMax, null));
+    }
+    this.#pending.push({ minRevision, machine, request, wake, done, arrivedMs: nowMs });
+  }
+
+  /**
+   * Must be called each time that the engine requests the chosen entries from `slot` on. The engine
+   * repeats its request as long as it lacks them, so this class needs no timer.
+   */
+  noteMissingSlot(slot: number, nowMs: number): void {
+    if (slot !== this.#missingSlot) this.#missingSinceMs = nowMs;
+    this.#missingSlot = slot;
+    this.#isOverdue = nowMs - this.#missingSinceMs >= MISSING_ENTRY_MS_MAX;
+  }
+
+  /**
+   * Opens the pending watchers whose `minRevision` this replica has reached, and notifies the
+   * owners of watchers with new events. Call after the turn has applied its entries.
+   *
+   * If this replica cannot catch up, for example because its disk is full, its watchers get no more
+   * events. This method then closes and refuses all of them, so that another node serves them.
+   */
+  endTurn(composite: Composite, appliedTo: number, nowMs: number): void {
+    if (this.#isOverdue && appliedTo < this.#missingSlot) {
+      if (this.hasPending) this.refuseAll(cannotCatchUp(this.#group, this.#missingSlot));
+      return this.closeAll();
+    }
+    if (this.#pending.length > 0) this.#openReady(composite, nowMs);
+    if (this.#watchesWithNewEvents.length === 0) return;
+    const woken = this.#watchesWithNewEvents;
+    this.#watchesWithNewEvents = [];
+    for (const watch of woken) {
+      watch.hasNewEvents = false;
+      this.#callbacks.add(watch.wake, null, undefined);
+    }
+  }
+
+  /**
+   * Closes all watchers, since the state was replaced, or the replica stops or cannot catch up.
+   * Notifies their owners, whose next `pull` throws `CLOSED`.
+   */
+  closeAll(): void {
+    for (const watch of [...this.#liveWatches]) {
+      watch.close();
+      this.#callbacks.add(watch.wake, null, undefined);
+    }
+    this.#watchesWithNewEvents = [];
+  }
+
+  /** Refuses the watchers that are not open yet. */
+  refuseAll(error: QuorateError): void {
+    const pending = this.#pending;
+    this.#pending = [];
+    for (const each of pending) this.#callbacks.refuse(each.done, error);
+  }
+
+  /** If the pull misses a block, the owner of the watch is notified when it has arrived. */
+  pull(watch: LiveWatch, watcher: Watcher<Uint8Array>, bytesMax: number): readonly Uint8Array[] {
+    const storedRows = this.#storedRows;
+    if (storedRows?.isCold !== true) return watcher.pull(bytesMax);
+    const reading = (watch.reading ??= storedRows.createReading(() =>
+      this.#callbacks.add(watch.wake, null, undefined),
+    ));
+    try {
+      return reading.isWaiting ? [] : storedRows.run(reading, () => watcher.pull(bytesMax));
+    } finally {
+      if (!reading.isWaiting) watch.reading = null;
+    }
+  }
+
+  removeWatch(watch: LiveWatch): void {
+    this.#liveWatches.delete(watch);
+    this.#urgentWatches.delete(watch);
+  }
+
+  #openReady(composite: Composite, nowMs: number): void {
+    const stillPending: PendingWatch[] = [];
+    for (const pending of this.#pending) {
+      if (pending.minRevision <= composite.revision) this.#open(composite, pending);
+      else if (nowMs - pending.arrivedMs < this.#limits.staleWaitMs) stillPending.push(pending);
+      else this.#callbacks.refuse(pending.done, tooStale(this.#group, composite.revision, pending.minRevision));
+    }
+    this.#pending = stillPending;
+  }
+
+  #open(composite: Composite, pending: PendingWatch): void {
+    const watch = new LiveWatch(this, pending.machine, pending.wake);
+    try {
+      watch.machineWatcher = composite.watch(pending.machine, pending.request, () => {
+        if (watch.hasNewEvents || watch.machineWatcher === null) return;
+        watch.hasNewEvents = true;
+        this.#watchesWithNewEvents.push(watch);
+      });
+    } catch (thrown) {
+      return this.#callbacks.refuse(pending.done, queryError(pending.machine, thrown));
+    }
+    this.#liveWatches.add(watch);
+    if (pending.machine !== BACKGROUND_MACHINE) this.#urgentWatches.add(watch);
+    this.#callbacks.add(pending.done, null, watch);
+  }
+}

@@ -1,0 +1,49 @@
+import { must } from "@quorate/paxos";
+import { follows } from "../format/part.ts";
+import type { SnapshotHead } from "../wal/group-log.ts";
+import type { FileRead } from "../format/file-reads.ts";
+import { previousSlotOf, type SnapshotFile } from "../format/read-snapshot.ts";
+
+/** The state of a group at one slot: a file, and those on which it builds. A peer gets all their bytes in a row. */
+export class Snapshot {
+  readonly head: SnapshotHead;
+  readonly previous: Snapshot | null;
+  /** Newest first. */
+  readonly files: readonly SnapshotFile[];
+  readonly bytes: number;
+  /** While a snapshot has readers, its files stay. */
+  readers = 0;
+
+  constructor(file: SnapshotFile, previous: Snapshot | null) {
+    must(previousSlotOf(file) === (previous?.head.slot ?? 0), "the chain of a snapshot has no gap");
+    this.head = file.head;
+    this.previous = previous;
+    this.files = [file, ...(previous?.files ?? [])];
+    this.bytes = file.bytes + (previous?.bytes ?? 0);
+  }
+
+  /** Links `file` to the one of `older` on which it builds. Returns null if that is missing. */
+  static link(file: SnapshotFile, older: readonly Snapshot[]): Snapshot | null {
+    if (previousSlotOf(file) === 0) return new Snapshot(file, null);
+    const previous = older.find(({ head }) => head.slot === previousSlotOf(file));
+    const fits = previous?.hasRows === true && follows(file.parts.at(-1)!, previous.files[0]!.parts[0]!);
+    return fits ? new Snapshot(file, previous) : null;
+  }
+
+  /** Whether it has format 2. */
+  get hasRows(): boolean {
+    return this.files[0]!.parts.length > 0;
+  }
+
+  /** This snapshot, and the older ones that are part of it. */
+  get chain(): readonly Snapshot[] {
+    return [this, ...(this.previous?.chain ?? [])];
+  }
+
+  /** Returns the read of the bytes at `position`. It stops at the end of a file. */
+  locate(position: number, bytesMax: number): FileRead {
+    const { path, bytes } = this.files[0]!;
+    if (position >= bytes && this.previous !== null) return this.previous.locate(position - bytes, bytesMax);
+    return { path, position, bytes: bytesMax };
+  }
+}

@@ -1,0 +1,189 @@
+import type { QuorateError } from "@quorate/base";
+import type { Disk, DiskFile, Done } from "../disk/disk.ts";
+import { SNAPSHOT_FOLDER } from "../format/snapshot-format.ts";
+
+/** Ratio of a group's reserved space to the size of its newest snapshot. */
+const RESERVE_FACTOR = 1.125;
+
+const RESERVE_SUFFIX = ".space";
+
+/** The file that the groups with snapshots of format 2 share, and the group under which it is listed. */
+const SHARED_RESERVE_NAME = "shared.space";
+const ALL_GROUPS = -1;
+
+const NO_BYTES = new Uint8Array(0);
+
+/**
+ * Reserves disk space for the next snapshot of each group, in the form of an unused file. So a
+ * checkpoint usually succeeds even on a full disk. A snapshot from a peer uses this space too.
+ */
+export class SnapshotReserve {
+  readonly #disk: Disk;
+  readonly #chunkBytes: number;
+  readonly #isShared: boolean;
+  /**
+   * The path of the unused file of each group. If there was no space to rename the file, it still
+   * has the name that it had before.
+   */
+  readonly #paths = new Map<number, string>();
+
+  /**
+   * @param chunkBytes - the number of bytes to write at a time.
+   * @param isShared - whether one file serves all groups.
+   */
+  constructor(disk: Disk, chunkBytes: number, isShared: boolean = false) {
+    this.#isShared = isShared;
+    this.#disk = disk;
+    this.#chunkBytes = chunkBytes;
+  }
+
+  /** The groups for which space is reserved. */
+  get groups(): Iterable<number> {
+    return this.#paths.keys();
+  }
+
+  has(group: number): boolean {
+    return this.#paths.has(this.#ownerOf(group));
+  }
+
+  /** Notes the groups for which one of these files reserves space. */
+  noteFiles(names: readonly string[]): void {
+    for (const group of names.map(parseReserveName))
+      if (group !== 0 && group === this.#ownerOf(Math.abs(group))) this.#paths.set(group, reservePath(group));
+  }
+
+  /** Forgets the file of `group`, because the caller deletes all files of the group. */
+  forget(group: number): void {
+    this.#paths.delete(group);
+  }
+
+  /**
+   * Creates the file `path` for a snapshot of the group `user`. If space is reserved for it, the new
+   * file takes it. The file then has that size and old content, and needs new disk space only if it
+   * becomes longer. If there is no space to rename the reserved file, it stays reserved.
+   */
+  createFile(path: string, user: number, done: Done<DiskFile>): void {
+    const group = this.#ownerOf(user);
+    const reservedPath = this.#paths.get(group);
+    this.#paths.delete(group);
+    if (reservedPath === undefined) return this.#disk.create(path, 0, () => NO_BYTES, done);
+    this.#disk.rename(reservedPath, path, (renameError) => {
+      if (renameError !== null) {
+        if (hasChangedNothing(renameError)) this.#paths.set(group, reservedPath);
+        return done(renameError, undefined as never);
+      }
+      this.#disk.open(path, (openError, file) => {
+        if (openError === null) return done(null, file);
+        const end = (): void => done(openError, undefined as never);
+        if (hasChangedNothing(openError)) this.recycle(path, end);
+        else this.#disk.remove(path, end);
+      });
+    });
+  }
+
+  /**
+   * Closes a file that {@link createFile} has created, and removes it. Space that was reserved
+   * before is reserved again.
+   *
+   * @param reservedBytes - the size of the file when it was created.
+   */
+  discard(file: DiskFile, reservedBytes: number, done: () => void): void {
+    // If the file has filled the disk, the log needs the additional space.
+    file.truncate(reservedBytes, (error) => {
+      file.close(() => {
+        // After a failed write, the disk may not be able to store anything in this file.
+        if (reservedBytes === 0 || error !== null) this.#disk.remove(file.path, done);
+        else this.recycle(file.path, done);
+      });
+    });
+  }
+
+  /**
+   * Reserves the space of an unused file for the group's next snapshot. If the group already has
+   * such a reserve, removes the file.
+   */
+  recycle(path: string, done: Done): void {
+    const group = this.#ownerOf(groupOfFile(path.slice(SNAPSHOT_FOLDER.length + 1)));
+    if (group === 0 || this.#paths.has(group)) return this.#disk.remove(path, done);
+    this.#disk.rename(path, reservePath(group), (error) => {
+      if (error !== null && !hasChangedNothing(error)) return done(error, undefined);
+      this.#paths.set(group, error === null ? reservePath(group) : path);
+      done(null, undefined);
+    });
+  }
+
+  /**
+   * Reserves more space than the newest snapshot takes, because the next one may be larger. If there
+   * is not even space for another snapshot of the same size, changes nothing: the log needs the rest
+   * of the disk. Nobody can use the reserved space meanwhile.
+   */
+  extend(user: number, snapshotBytes: number, done: () => void): void {
+    const group = this.#ownerOf(user);
+    const path = reservePath(group);
+    const reservedPath = this.#paths.get(group);
+    // There was no space to rename the file, so there is none to extend it.
+    if (reservedPath !== undefined && reservedPath !== path) return done();
+    this.#paths.delete(group);
+    const onOpened: Done<DiskFile> = (error, file) => {
+      if (error === null) return this.#fill(group, file, snapshotBytes, done);
+      if (reservedPath !== undefined) this.#paths.set(group, path);
+      done();
+    };
+    if (reservedPath === undefined) this.#disk.create(path, 0, () => NO_BYTES, onOpened);
+    else this.#disk.open(path, onOpened);
+  }
+
+  #ownerOf(group: number): number {
+    return this.#isShared ? ALL_GROUPS : group;
+  }
+
+  #fill(group: number, file: DiskFile, snapshotBytes: number, done: () => void): void {
+    const bytesBefore = file.bytes;
+    const bytesWanted = Math.ceil(snapshotBytes * RESERVE_FACTOR);
+    const end = (): void => {
+      file.close(() => {
+        this.#paths.set(group, file.path);
+        done();
+      });
+    };
+    const next = (): void => {
+      const bytesMissing = Math.min(this.#chunkBytes, bytesWanted - file.bytes);
+      if (bytesMissing <= 0) return end();
+      file.write(file.bytes, [new Uint8Array(bytesMissing)], (error) => {
+        if (error === null) next();
+        else if (error.code === "DISK_FULL" && file.bytes >= snapshotBytes) end();
+        else this.discard(file, bytesBefore, done);
+      });
+    };
+    // After deletions, the previous snapshot has space that the log may need.
+    if (bytesBefore > bytesWanted)
+      file.truncate(bytesWanted, (error) => (error === null ? end() : this.discard(file, 0, done)));
+    else next();
+  }
+}
+
+/**
+ * Whether an operation that failed with this error has changed nothing, and may succeed later. After
+ * any other error, this process must not rely on the file.
+ */
+function hasChangedNothing({ code }: QuorateError): boolean {
+  return code === "DISK_FULL" || code === "OVERLOADED";
+}
+
+/** Returns the group that a file in the folder of the snapshots belongs to; 0 if it has none. */
+export function groupOfFile(name: string): number {
+  return Number(/^\d+/.exec(name)?.[0] ?? 0);
+}
+
+/**
+ * Returns the group that the file of this name reserves space for. 0 means that it is not such a
+ * file.
+ */
+export function parseReserveName(name: string): number {
+  if (name === SHARED_RESERVE_NAME) return ALL_GROUPS;
+  return /^[1-9]\d*\.space$/.test(name) ? Number(name.slice(0, -RESERVE_SUFFIX.length)) : 0;
+}
+
+function reservePath(group: number): string {
+  return `${SNAPSHOT_FOLDER}/${group === ALL_GROUPS ? SHARED_RESERVE_NAME : group + RESERVE_SUFFIX}`;
+}

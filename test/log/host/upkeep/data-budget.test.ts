@@ -1,0 +1,41 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DataBudget } from "../../../../packages/log/src/host/upkeep/data-budget.ts";
+
+/** A table whose unchanged rows take 100 bytes each. */
+function tableOf(rows: number, otherBytes = 0) {
+  const keys = { size: rows };
+  return {
+    memory: { keys: () => keys },
+    changedBytes: 0,
+    get memoryBytes() {
+      return otherBytes + 100 * keys.size;
+    },
+    markSaved: () => 0,
+    evict(visits: number): number {
+      const count = Math.min(visits, keys.size);
+      keys.size -= count;
+      return count;
+    },
+  };
+}
+
+/** Returns the rows that each table keeps after one round. */
+function evict(tables: readonly ReturnType<typeof tableOf>[], bytesMax: number): number[] {
+  const replica = { group: 2, isServing: true, histories: [], queuedBytes: 0, storedRows: { rows: { tables } } };
+  new DataBudget({
+    options: { clock: { nowMs: () => 0 }, limits: {}, dataBytesMax: () => bytesMax },
+    rowStore: { blocks: { bytes: 0, limitTo: () => undefined } },
+    snapshots: { fileBytes: () => 0 },
+    replicas: new Map([[2, replica]]),
+  } as never).tick();
+  return tables.map(({ memory }) => memory.keys().size);
+}
+
+test("rows leave the largest table first, so that small ones stay whole", () => {
+  assert.deepEqual(evict([tableOf(100), tableOf(1_000)], 100_000), [100, 872]);
+});
+
+test("a table that takes memory without having rows does not shield smaller ones", () => {
+  assert.deepEqual(evict([tableOf(0, 90_000), tableOf(128)], 100_000), [0, 64]);
+});

@@ -1,0 +1,265 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encodeTuple } from "@quorate/base";
+import { encodeBatch, noteActivation } from "@quorate/machine";
+import { Scope } from "../../../../packages/log/src/replica/audit/audit-plan.ts";
+import { Audits } from "../../../../packages/log/src/replica/audit/audits.ts";
+import { assertCases, Calls, membersOf, senderOf } from "../fakes.ts";
+
+const CHUNK = new Uint8Array(64 << 10);
+const ORDER = encodeBatch(0, [], [noteActivation(encodeTuple([Scope.all, 0, []]))]);
+const SLOTS = Array.from({ length: 20 }, (_, index) => index + 1);
+
+/** A replica whose state has this many chunks, and whose peers never answer. */
+function start(chunks: number) {
+  const frozen = new Set<object>();
+  const read = { chunks: 0 };
+  const freezeMachines = () => {
+    let left = chunks;
+    const image = {
+      next: () => (left-- > 0 && ++read.chunks > 0 ? CHUNK : null),
+      release: () => frozen.delete(image),
+    };
+    const keys = { next: () => ({ done: true }), return: () => frozen.delete(keys) };
+    frozen.add(image).add(keys);
+    return [{ name: "words", image, parts: { [Symbol.iterator]: () => keys } }];
+  };
+  const auditBudget = { set: () => undefined, periodMs: () => 1_000, burst: () => 1 };
+  const audits = new Audits({
+    context: { node: 1, group: 1, auditBudget, send: () => undefined, sender: () => null },
+    view: { otherMembers: [2, 3], membership: { members: { voters: [1, 2, 3].map((node) => ({ node })) } } },
+    applier: { appliedTo: 0, composite: { digest: 0, freezeMachines } },
+    onDiverged: () => assert.fail("nothing differs"),
+  } as never);
+  let nowMs = 0;
+  const turn = (...slots: number[]): void => {
+    audits.beginTurn((nowMs += 100));
+    for (const slot of slots) audits.batchApplied({ slot, bytes: ORDER } as never);
+    audits.endTurn();
+  };
+  const assertComesToRest = (): void => {
+    for (let turns = 0; turns < 200; turns++) turn();
+    assert.deepEqual([audits.dueMs, frozen.size], [Infinity, 0]);
+  };
+  const listKept = (): number[] => SLOTS.filter((slot) => audits.find(slot) !== undefined);
+  return { read, turn, listKept, assertComesToRest };
+}
+
+test("only the last eight audits are kept, and at rest none has a frozen state or a timer", () => {
+  const { turn, listKept, assertComesToRest } = start(1);
+  for (const slot of SLOTS) turn(slot);
+  assert.deepEqual(listKept(), SLOTS.slice(-8));
+  assertComesToRest();
+});
+
+test("a large state is read over many turns, and if audits pile up, the oldest and the two newest go on", () => {
+  const { read, turn, listKept, assertComesToRest } = start(10);
+  turn(...SLOTS);
+  assert.deepEqual([read.chunks, listKept()], [4, [1, 19, 20]]);
+  assertComesToRest();
+  assert.equal(read.chunks, 30);
+});
+
+/** Digests that tell states apart by one number. That of node 1 is 0. */
+const digestsOf = (state: number) => [[0, state]];
+
+/** Node 1 among peers whose reports the test supplies. */
+function startAmongPeers({ voters = [1, 2, 3], chunks = 0, isTrusted = false, leader = 2 } = {}) {
+  const calls = new Calls();
+  const composite = {
+    digest: 0,
+    auditedChanges: 0,
+    freezeMachines: () => {
+      let left = chunks;
+      const image = { next: () => (left-- > 0 ? CHUNK : null), release: () => undefined };
+      return [{ name: "words", image, parts: [] }];
+    },
+  };
+  const send = (_from, to, { slot, wantsAnswer, isInDoubt }) =>
+    calls.of(`${wantsAnswer ? "asks" : "answers"} ${to.join()}${isInDoubt ? " in doubt" : ""} about`)(slot);
+  const auditBudget = { set: () => undefined, periodMs: () => 1_000, burst: () => 1 };
+  const audits = new Audits({
+    context: { node: 1, group: 1, isTrusted, auditBudget, directory: {}, send, sender: () => null },
+    view: {
+      leader,
+      otherLeader: 2,
+      otherMembers: voters.filter((node) => node !== 1),
+      membership: { members: membersOf(voters) },
+    },
+    applier: { appliedTo: 0, composite },
+    onDiverged: ({ kind, peer }) => calls.of(`diverged ${kind}`)(peer),
+  } as never);
+  const apply = (slot: number, ...note: unknown[]): void =>
+    audits.batchApplied({ slot, bytes: encodeBatch(0, [], [noteActivation(encodeTuple(note))]) } as never);
+  const turn = (nowMs: number, ...slots: number[]): string[] => {
+    audits.beginTurn(nowMs);
+    for (const slot of slots) apply(slot, Scope.often, 0, []);
+    audits.endTurn();
+    return calls.take();
+  };
+  const report = (node: number, state: number, { incarnation = 7, ...fields } = {}): void =>
+    audits.receive(senderOf(node, incarnation), { slot: 1, digests: digestsOf(state), ...fields } as never);
+  const seal = (state: number): void => apply(50, Scope.none, 1, digestsOf(state));
+  const isFrozen = (slot: number): boolean => (audits.find(slot)?.readKeys("words", 0, 1) ?? null) !== null;
+  return { audits, calls, composite, apply, turn, report, seal, isFrozen };
+}
+
+test("rule 29: a replica agrees with a majority or a seal, and diverges if either has another state", () => {
+  const verdictOf = ({ reports = {}, sealed = null, incarnation = 7, ...setup }): string => {
+    const { audits, calls, turn, report, seal } = startAmongPeers(setup);
+    turn(0, 1);
+    for (const [node, state] of Object.entries(reports)) report(Number(node), state, { incarnation });
+    if (sealed !== null) seal(sealed);
+    return [
+      ...calls.take(),
+      ...(audits.agreedTo > 0 ? ["agrees"] : []),
+      ...(audits.isSuspect ? ["doubts"] : []),
+    ].join();
+  };
+  assertCases(verdictOf, [
+    [{}, ""],
+    [{ voters: [1] }, "agrees"],
+    [{ reports: { 2: 0 } }, "agrees"],
+    [{ reports: { 2: 0 }, incarnation: 8 }, ""],
+    [{ reports: { 4: 0 } }, ""],
+    [{ reports: { 2: 0 }, voters: [1, 2, 3, 4] }, ""],
+    [{ reports: { 2: 0 }, voters: [2, 3, 4] }, ""],
+    [{ reports: { 2: 1 } }, "doubts"],
+    [{ reports: { 2: 1 }, isTrusted: true }, ""],
+    [{ reports: { 2: 1, 3: 0 } }, "agrees"],
+    [{ reports: { 2: 1, 3: 2 } }, "doubts"],
+    [{ reports: { 2: 1, 3: 1 } }, "diverged minority 2"],
+    [{ reports: { 2: 1, 3: 1 }, sealed: 1 }, "diverged minority 2"],
+    [{ reports: { 2: 0 }, sealed: 1 }, "agrees"],
+    [{ sealed: 0 }, "agrees"],
+    [{ sealed: 1 }, "diverged sealed 2"],
+    [{ sealed: 1, reports: { 3: 1 } }, "diverged sealed 3"],
+    [{ sealed: 1, isTrusted: true }, ""],
+  ]);
+});
+
+test("a note says which machines are audited, if any", () => {
+  const { audits, apply } = startAmongPeers();
+  const scopes = [Scope.none, Scope.often, Scope.all];
+  for (const scope of scopes) apply(scope + 1, scope, 0, []);
+  assert.deepEqual(
+    scopes.map((scope) => audits.find(scope + 1)?.isFull),
+    [undefined, false, true],
+  );
+});
+
+test("an audit is judged and answered only once it is read; until then, a seal makes the state suspect", () => {
+  const { audits, calls, turn, report, seal } = startAmongPeers({ chunks: 5 });
+  turn(10, 1);
+  report(2, 0, { wantsAnswer: true });
+  assert.deepEqual([calls.take(), audits.agreedTo, audits.isSuspect, audits.dueMs], [[], 0, false, 10]);
+  seal(0);
+  assert.equal(audits.isSuspect, true);
+  assert.deepEqual([turn(20), audits.agreedTo, audits.isSuspect], [[], 1, false]);
+  report(2, 0, { wantsAnswer: true });
+  report(3, 0);
+  assert.deepEqual(calls.take(), ["answers 2 about 1"]);
+});
+
+test("an audit without a majority is sent again four times, each half second", () => {
+  const { audits, turn, report } = startAmongPeers();
+  const listSends = (fromMs: number): number[] =>
+    [499, 500, 1_000, 1_500, 2_000, 2_500].filter((ms) => turn(fromMs + ms).length > 0);
+  for (const slot of [1, 2]) {
+    assert.deepEqual(turn(slot * 10_000, slot), [`asks 2,3 about ${slot}`]);
+    assert.deepEqual(listSends(slot * 10_000), [500, 1_000, 1_500, 2_000]);
+  }
+  turn(30_000, 3);
+  report(2, 0, { slot: 3 });
+  assert.deepEqual([turn(30_500), audits.dueMs], [[], 35_000]);
+});
+
+test("a single voter sends nothing", () => {
+  assert.deepEqual(startAmongPeers({ voters: [1] }).turn(0, 1), []);
+});
+
+test("a replica in doubt asks again until it diverges after three seconds, and then audits nothing more", () => {
+  const { audits, turn, report } = startAmongPeers();
+  for (const nowMs of [0, 500, 1_000, 1_500, 2_000]) turn(nowMs, ...(nowMs === 0 ? [1] : []));
+  report(2, 1);
+  for (const nowMs of [2_500, 3_000, 4_999]) assert.deepEqual(turn(nowMs), ["asks 2,3 in doubt about 1"]);
+  assert.deepEqual([turn(5_000), audits.isSuspect, audits.dueMs], [["diverged no-majority 2"], false, 5_000]);
+  assert.deepEqual([turn(5_001, 2), audits.find(2)], [["asks 2,3 about 1"], undefined]);
+});
+
+test("a doubt ends by agreement at its slot or a later one, not at an earlier one", () => {
+  const staysInDoubt = (slot: number): boolean => {
+    const { audits, turn, report } = startAmongPeers();
+    turn(0, 1, 2, 3);
+    report(2, 1, { slot: 2 });
+    report(3, 0, { slot });
+    return audits.isSuspect;
+  };
+  assert.deepEqual([1, 2, 3].map(staysInDoubt), [true, false, false]);
+});
+
+test("the leader orders an audit at once for a peer in doubt", () => {
+  const dueMsOf = ({ leader, isInDoubt }): number => {
+    const { audits, report } = startAmongPeers({ leader });
+    report(2, 0, { isInDoubt });
+    return audits.plan.dueMs;
+  };
+  assertCases(dueMsOf, [
+    [{ leader: 1, isInDoubt: true }, 0],
+    [{ leader: 1, isInDoubt: false }, Infinity],
+    [{ leader: 2, isInDoubt: true }, Infinity],
+  ]);
+});
+
+test("the keys of an audit can be read for five seconds", () => {
+  const { turn, isFrozen } = startAmongPeers();
+  turn(0, 1);
+  turn(1, 2);
+  turn(5_000);
+  assert.deepEqual([1, 2].map(isFrozen), [false, true]);
+});
+
+test("the keys of an audit that is unfinished, in doubt or wrong can be read for longer", () => {
+  const unfinished = startAmongPeers({ chunks: 9 });
+  unfinished.turn(0, 1);
+  unfinished.turn(5_000);
+  assert.equal(unfinished.isFrozen(1), true);
+  for (const dissenters of [[2], [2, 3]]) {
+    const { audits, turn, report, isFrozen } = startAmongPeers();
+    turn(0, 1);
+    turn(4_000);
+    for (const node of dissenters) report(node, 1);
+    turn(5_000);
+    turn(5_001, ...SLOTS.slice(1));
+    assert.deepEqual([isFrozen(1), audits.find(2)], [true, undefined]);
+  }
+});
+
+test("audits that were dropped in their own turn are not sent", () => {
+  assert.deepEqual(
+    startAmongPeers().turn(0, ...SLOTS),
+    SLOTS.slice(-8).map((slot) => `asks 2,3 about ${slot}`),
+  );
+});
+
+test("a snapshot ends all audits, doubts and divergence", () => {
+  for (const dissenters of [[2], [2, 3]]) {
+    const { audits, calls, apply, turn, report } = startAmongPeers({ chunks: 3 });
+    for (const slot of [1, 2]) apply(slot, Scope.often, 0, []);
+    for (const node of dissenters) report(node, 1);
+    const first = audits.find(1)!;
+    audits.reset();
+    calls.take();
+    assert.deepEqual(
+      [turn(0), audits.isSuspect, audits.find(1), first.readKeys("words", 0, 1)],
+      [[], false, undefined, null],
+    );
+    assert.deepEqual(turn(1, 3), ["asks 2,3 about 3"]);
+  }
+});
+
+test("a replay of many small audits reads only some of them in one turn", () => {
+  const { audits, turn } = startAmongPeers();
+  turn(0, ...Array.from({ length: 129 }, (_, index) => index + 1));
+  assert.deepEqual([audits.find(128)?.digests.length, audits.find(129)?.isComplete], [2, false]);
+});

@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { rebuildState } from "../../../../packages/log/src/replica/repair/rebuild-state.ts";
+import { assertCases, entryOf, errorOf } from "../fakes.ts";
+
+/** Rebuilds slot 5 of a state that lists its history. The log gives one entry at a time. */
+function rebuild({
+  snapshot = 3 as number | null,
+  firstImage = "first" as string | null,
+  slotFirst = 1,
+  isWanted = true,
+  readError = null,
+  logError = null,
+  isLogEmpty = false,
+  thrown = null as Error | null,
+}): string {
+  const history: unknown[] = [];
+  const step = (_bytes, _reply, { slot, skipped }) => {
+    if (thrown !== null) throw thrown;
+    history.push(skipped.length > 0 ? `(${slot})` : slot);
+  };
+  const restore = () => ({
+    push: (chunk) => history.push(chunk.toString()),
+    end: () => (assert.ok(history.length > 0), { step }),
+  });
+  const read = (_group, push, done) => {
+    if (snapshot !== null) push("snapshot");
+    done(readError, snapshot === null ? null : { slot: snapshot, orderState: {} });
+  };
+  const entries = (slot, _to, _bytesMax, done) => done(logError, isLogEmpty ? [] : [entryOf(slot)]);
+  const outcomes: string[] = [];
+  rebuildState(
+    { group: 1, limits: {}, snapshots: { read }, log: { slotFirst, entries } } as never,
+    {
+      composite: { restore },
+      firstImage,
+      slotTo: 5,
+      skippedIn: (slot) => (slot === 4 ? [1] : []),
+      isWanted: () => isWanted,
+    } as never,
+    (error) => outcomes.push(error?.code ?? history.join(" ")),
+  );
+  return outcomes.join();
+}
+
+test("a state is rebuilt from the newest snapshot or the first image, and the log with its skips", () => {
+  assertCases(rebuild, [
+    [{ slotFirst: 4 }, "snapshot (4) 5"],
+    [{ snapshot: 5 }, "snapshot"],
+    [{ snapshot: null }, "first 1 2 3 (4) 5"],
+  ]);
+});
+
+test("a rebuild fails if a part is missing or unreadable, or if it is no longer wanted", () => {
+  assertCases(rebuild, [
+    [{ readError: errorOf("OVERLOADED") }, "OVERLOADED"],
+    [{ logError: errorOf("LOG_FAILED") }, "LOG_FAILED"],
+    [{ thrown: errorOf("OUT_OF_RESOURCES") }, "OUT_OF_RESOURCES"],
+    ...[
+      { snapshot: 6 },
+      { slotFirst: 5 },
+      { isLogEmpty: true },
+      { isWanted: false },
+      { snapshot: null, firstImage: null },
+    ].map((setup) => [setup, "LOG_CORRUPT"] as const),
+  ]);
+  assert.throws(() => rebuild({ thrown: new Error("a bug") }), /a bug/);
+});

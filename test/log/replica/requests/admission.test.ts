@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Admission } from "../../../../packages/log/src/replica/requests/admission.ts";
+import { PeerDirectory } from "../../../../packages/log/src/replica/context/peer-directory.ts";
+import { announcementOf, assertCases, membersOf, senderOf } from "../fakes.ts";
+
+/** Returns why node 1 refuses a command. Node 3 is a non-voter, and node 4 no member. */
+function refusalOf({
+  leader = 1,
+  batcher = {},
+  request = {},
+  releasedTo = 0,
+  bytes = 1,
+  announced = {},
+  alive = [2, 3, 4],
+  needsMemory = true,
+}): unknown {
+  const directory = new PeerDirectory(1);
+  directory.setOwnAnnouncement(announcementOf({ limits: { commandBytesMax: 100 }, ...announced[1] }));
+  for (const node of [2, 3, 4]) directory.receive(senderOf(node), announcementOf(announced[node]));
+  const heardNodes = { all: () => [2, 3, 4].map((node) => ({ from: senderOf(node), isAlive: alive.includes(node) })) };
+  const admission = new Admission(
+    {
+      group: 1,
+      node: 1,
+      directory,
+      heardNodes,
+      clock: { nowMs: () => 0 },
+      limits: { waitingCommandsMax: 5, waitingBytesMax: 50 },
+    } as never,
+    { leader, findLeaderHint: () => leader, membership: { members: membersOf([1, 2], [3]) } } as never,
+    { openBallot: 0, waitingCount: 0, waitingBytes: 0, ...batcher } as never,
+    { findRefusal: () => null } as never,
+    { composite: { needsMemory: () => needsMemory } } as never,
+  );
+  return (
+    admission.findRefusal({ session: 0, number: 1, ...request }, releasedTo, "words", new Uint8Array(bytes))?.code ??
+    null
+  );
+}
+
+test("a node takes commands if it leads or was just elected, until its queue is full", () => {
+  assertCases(refusalOf, [
+    [{ leader: 2 }, "NO_LEADER"],
+    [{ leader: 0, batcher: { openBallot: 9 } }, null],
+    [{ batcher: { waitingCount: 4, waitingBytes: 49 } }, null],
+    [{ batcher: { waitingCount: 5 } }, "OVERLOADED"],
+    [{ batcher: { waitingBytes: 50 } }, "OVERLOADED"],
+  ]);
+});
+
+test("the numbers of a request must be integers, and its own at least 1", () => {
+  for (const setup of [
+    { request: { number: 0 } },
+    { request: { number: 1.5 } },
+    { request: { session: 2 ** 53 } },
+    { releasedTo: -1 },
+  ])
+    assert.equal(refusalOf(setup), "BAD_COMMAND", JSON.stringify(setup));
+});
+
+test("a command must fit the limit of every member, but not that of other nodes", () => {
+  const announced = { 3: { limits: { commandBytesMax: 20 } }, 4: { limits: { commandBytesMax: 10 } } };
+  assert.deepEqual(
+    [20, 21].map((bytes) => refusalOf({ announced, bytes })),
+    [null, "TOO_LARGE"],
+  );
+});
+
+test("a command that needs memory is refused while that of a living member is full", () => {
+  const full = { memoryFull: true };
+  assertCases(
+    (setup: object) => refusalOf(setup) !== null,
+    [
+      [{ announced: { 1: full } }, true],
+      [{ announced: { 3: full } }, true],
+      [{ announced: { 3: full }, needsMemory: false }, false],
+      [{ announced: { 3: full }, alive: [2, 4] }, false],
+      [{ announced: { 4: full } }, false],
+    ],
+  );
+});
