@@ -21,13 +21,14 @@ function start() {
   return { clock, faults, readJson, writeText, file: new GroupsFile(disk, clock) };
 }
 
-test("the groups are read as they were written, in version 1 unless they need what version 2 adds", async () => {
+test("the groups are read as they were written, in the lowest version that has all that they need", async () => {
   for (const [change, version] of [
     [{}, 1],
     [{ groups: [GROUP, GROUP] }, 2],
     [{ meta: [{ from: "", end: "~", group: 2, revision: 1 }] }, 2],
     [{ groups: [{ ...GROUP, timeline: 1 }] }, 2],
     [{ groups: [{ ...GROUP, standby: { mode: "protection", arbiter: "", replicas: [diskOf(4)] } }] }, 2],
+    [{ groups: [{ ...GROUP, emptyAt: 1_000 }] }, 3],
   ] as const) {
     const [{ file, readJson }, groups] = [start(), { ...SAVED, ...change }];
     assert.equal(await file.write(groups as never), true);
@@ -41,7 +42,7 @@ test("a file that is missing, damaged, of another disk or of a later format coun
   await file.write(SAVED);
   assert.equal(await file.read(102), null);
   const { checksum, saved } = (await readJson()) as never;
-  const later = { ...(saved as object), version: 3 };
+  const later = { ...(saved as object), version: 4 };
   for (const text of [
     "{",
     JSON.stringify({ checksum, saved: { ...(saved as object), machines: [] } }),

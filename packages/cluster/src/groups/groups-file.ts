@@ -9,10 +9,10 @@ import { initialCountOf, type KnownGroups } from "./known-groups.ts";
 export const GROUPS_FILE = "groups.json";
 
 /**
- * Version 2 may have added groups, `meta` and `details`. A file without them is written as version 1, so that a node
- * can return to an older release.
+ * Version 2 may have added groups, `meta` and `details`, and version 3 a group that was created anew. A file has the
+ * lowest version that suffices, so that a node can return to an older release.
  */
-const FORMAT_VERSIONS = [1, 2];
+const FORMAT_VERSIONS = [1, 2, 3];
 
 /** A longer file is damaged. One with `GROUPS_MAX` groups has less than a megabyte. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
@@ -96,8 +96,9 @@ function encodeGroups({ incarnation, map, groups, meta, machines }: SavedGroups)
     ...(emptyAt === undefined ? {} : { emptyAt }),
   }));
   const hasDetails = details.some((each) => Object.keys(each).length > 0);
+  const isPlain = meta === undefined && !hasDetails && groups.length === initialCountOf(map);
   const saved = {
-    version: meta === undefined && !hasDetails && groups.length === initialCountOf(map) ? 1 : 2,
+    version: groups.some(({ emptyAt }) => emptyAt !== undefined) ? 3 : isPlain ? 1 : 2,
     incarnation,
     map: groupMapField.encode(map),
     groups: groups.map(({ firstMembers }) => firstMembers.map((member) => [member.node, member.incarnation])),
