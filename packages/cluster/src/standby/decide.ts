@@ -1,5 +1,5 @@
 import { nameNodes, QuorateError } from "@quorate/base";
-import { addressesOfArbiter, type CatalogState, PARTICIPANTS_MAX } from "@quorate/catalog";
+import { addressesOfArbiter, type CatalogState, isSameDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { pause } from "@quorate/client";
 import { isSameTimeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
@@ -12,7 +12,6 @@ import {
   type Decision,
   type FailoverRequest,
   type FailoverResult,
-  isSameDisk,
   STANDBY_TOPICS,
   type Survey,
   surveyCodec,

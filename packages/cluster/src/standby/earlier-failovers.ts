@@ -1,12 +1,11 @@
 /** What a failover must know of the unfinished ones that it replaces (standby rules 16 to 18). */
-import type { NodeDisk } from "@quorate/catalog";
+import { isSameDisk, type NodeDisk } from "@quorate/catalog";
 import { isSameTimeline } from "@quorate/log";
 import { findLogEnd, keepLogEnd, type LogEnd, type LogTail, type Members } from "@quorate/paxos";
 import {
   type Decision,
   type EarlierFailover,
   type GroupHoldings,
-  isSameDisk,
   type Outcome,
   type Survey,
   type TimelineId,

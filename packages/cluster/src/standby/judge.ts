@@ -1,8 +1,8 @@
-import { addressesOfArbiter, type NodeDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
+import { addressesOfArbiter, isSameDisk, type NodeDisk, PARTICIPANTS_MAX } from "@quorate/catalog";
 import { findLogEnd, isSynchronous, type LogEnd, type Members, quorumOf, standbyReplicasOf } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { decisionsOver, weighEarlier } from "./earlier-failovers.ts";
-import { type Decision, type GroupHoldings, type GroupLoss, isSameDisk, type NodeHoldings } from "./messages.ts";
+import { type Decision, type GroupHoldings, type GroupLoss, type NodeHoldings } from "./messages.ts";
 
 /** How one group continues after a failover. `why` is empty if it is complete. */
 export interface GroupVerdict extends GroupLoss {

@@ -321,7 +321,3 @@ export function timelineOf(decision: Decision): TimelineId {
     id: crc32c(decisionCodec.encode({ ...decision, acceptsLoss: false, revision: 0 })),
   };
 }
-
-export function isSameDisk(one: NodeDisk, other: NodeDisk): boolean {
-  return one.node === other.node && one.incarnation === other.incarnation;
-}

@@ -1,4 +1,5 @@
 import { nameNodes, QuorateError } from "@quorate/base";
+import { isSameDisk } from "@quorate/catalog";
 import { isSameTimeline, type Timeline } from "@quorate/log";
 import { must } from "@quorate/paxos";
 import { type Duty, IDLE } from "../runtime/duty.ts";
@@ -9,7 +10,6 @@ import {
   decisionCodec,
   type Detached,
   detachedCodec,
-  isSameDisk,
   type NodeHoldings,
   STANDBY_TOPICS,
   type Survey,
