@@ -108,7 +108,9 @@ spec:
             periodSeconds: 10
             failureThreshold: 6
           resources:
-            requests: { cpu: 500m, memory: 512Mi }
+            # A node fills half of the memory that it sees with data. Without a limit, that is the whole machine's.
+            requests: { cpu: 500m, memory: 2Gi }
+            limits: { memory: 2Gi }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tls, mountPath: /tls, readOnly: true }

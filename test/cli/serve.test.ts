@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -33,3 +33,31 @@ test("a node under a supervisor that keeps an IPC channel outlives SIGHUP, ends 
     rmSync(folder, { recursive: true });
   }
 });
+
+const hasLimits = spawnSync("prlimit", ["--version"]).status === 0;
+
+for (const { what, files, flags, warnings } of [
+  { what: "nothing if it has all that it needs", files: 8192, flags: [], warnings: [] },
+  { what: "a low limit on open files", files: 1024, flags: [], warnings: [/limit on open files is 1024/u] },
+  {
+    what: "a thread pool that a preloaded module has started",
+    files: 8192,
+    flags: ["--import", new URL("drill-machines.mjs", import.meta.url).href],
+    warnings: [/has 4 threads instead of 16/u],
+  },
+]) {
+  test(`at its start, a node warns of ${what}`, { skip: !hasLimits && "there is no program prlimit" }, async (t) => {
+    const folder = mkdtempSync(join(tmpdir(), "quorate-serve-"));
+    t.after(() => rmSync(folder, { recursive: true }));
+    const [port] = await freePorts(1);
+    const serve = ["serve", "--cluster", "c", "--id", "1", "--data", folder, "--peers", `1=127.0.0.1:${port}`];
+    const { UV_THREADPOOL_SIZE: _, ...env } = process.env;
+    const node = spawn("prlimit", [`--nofile=${files}`, process.execPath, ...flags, BIN, ...serve], { env });
+    const ended = finished(node);
+    await once(node.stdout, "data");
+    node.kill("SIGINT");
+    const lines = (await ended).stderr.split("\n").filter((line) => line.includes("few-resources"));
+    assert.equal(lines.length, warnings.length, lines.join("\n"));
+    for (const [index, warning] of warnings.entries()) assert.match(lines[index]!, warning);
+  });
+}

@@ -15,6 +15,14 @@ function computeClientsMax(): number {
   return Math.min(NET_LIMITS.connectionsMax, Math.max(limit - RESERVED_DESCRIPTORS, Math.floor(limit / 2)));
 }
 
+/** Returns a warning if the limit on open files lowers the number of clients; otherwise an empty text. */
+export function describeLowFileLimit(): string {
+  const clientsMax = computeClientsMax();
+  if (clientsMax === NET_LIMITS.connectionsMax) return "";
+  const enough = NET_LIMITS.connectionsMax + RESERVED_DESCRIPTORS;
+  return `the limit on open files is ${descriptorLimit()}, so this node accepts ${clientsMax} clients instead of ${NET_LIMITS.connectionsMax}. Raise it to at least ${enough}, by ulimit -n or LimitNOFILE`;
+}
+
 /** Returns the limits of this node for connections of clients. */
 export function connectionLimits(options: NodeOptions, { limits }: NodeSettings): Partial<NetLimits> {
   const connectionsMax = computeClientsMax();

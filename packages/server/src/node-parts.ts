@@ -14,7 +14,7 @@ import {
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { parseHostAndPort } from "@quorate/sdk";
-import { connectionLimits } from "./connection-limits.ts";
+import { connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
 import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
 import { createNodePages } from "./http/node-pages.ts";
@@ -35,10 +35,13 @@ import { accessOfPages } from "./security/deploy-rights.ts";
 import { NodeSecurity, type TokenSource } from "./security/node-security.ts";
 import { AddressesFile } from "./saved-addresses.ts";
 import { watchSteps } from "./step-watchdog.ts";
+import { measureThreadPool } from "./thread-pool.ts";
 import { connect } from "./connect.ts";
 
 /** Number of heartbeats that a leader sends within one election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 6;
+/** Reads of rows leave these threads of Node's pool alone. Otherwise, slow reads would delay the writes of all groups. */
+const THREADS_OF_LOG = 2;
 
 /**
  * Runs an assembled node in this process: gives it a real disk and real links to other nodes, and adds
@@ -50,6 +53,7 @@ export class NodeParts {
   readonly #startedMs = performance.now();
   readonly #clock = createNodeClock();
   readonly #seed = randomSeed();
+  readonly #pool = measureThreadPool();
   readonly #onError: (error: QuorateError) => void;
   readonly #security: NodeSecurity;
   readonly #descriptors: DescriptorReserve;
@@ -96,6 +100,7 @@ export class NodeParts {
     this.#etcd = await this.#listenForEtcd();
     this.#security.reloadOnChange(this.#etcd === null ? [listener] : [listener, this.#etcd.port]);
     this.#warnOfReplacedLimits();
+    this.#warnOfFewResources();
     this.#guardMemory();
     const started = this.#node.start();
     this.#pollNode();
@@ -139,6 +144,17 @@ export class NodeParts {
       const what = `limit ${name}: ${given} counts as ${used}. Set that, or remove the limit`;
       if (used !== given) this.#observation.emit({ kind: "option-ignored", what });
     }
+  }
+
+  #warnOfFewResources(): void {
+    const warn = (what: string): void => this.#observation.emit({ kind: "few-resources", what });
+    const { threads, wanted } = this.#pool;
+    if (threads < wanted)
+      warn(
+        `Node's thread pool has ${threads} threads instead of ${wanted}, because a module that was loaded earlier has started it. That slows reads from disk. Set UV_THREADPOOL_SIZE=${wanted} in the environment before the process starts`,
+      );
+    const lowFileLimit = describeLowFileLimit();
+    if (lowFileLimit !== "") warn(lowFileLimit);
   }
 
   #guardMemory(): void {
@@ -199,7 +215,7 @@ export class NodeParts {
     const { arbiterTls: tls, arbiterToken: token } = this.#options;
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
     const dataBytesMax = (usedBytes: number): number => this.#memory?.dataBytesMax(usedBytes) ?? Infinity;
-    const memory = { isMemoryFull, dataBytesMax, blockReadsMax: findBlockReadsMax() };
+    const memory = { isMemoryFull, dataBytesMax, blockReadsMax: Math.max(1, this.#pool.threads - THREADS_OF_LOG) };
     const hostLimits = { limits, walLimits: limits, snapshotLimits: limits, protocol, ...memory };
     return assembleNode({
       disk: this.#observation.disk,
@@ -377,9 +393,4 @@ export class NodeParts {
       keyedReplicas: this.#node.keyedGroups.replicas.map((replica) => replica.state()),
     };
   }
-}
-
-/** Reads leave two threads of Node's pool to the log. Otherwise, slow reads would delay the writes of all groups. */
-function findBlockReadsMax(): number {
-  return Math.max(1, (Number.parseInt(process.env["UV_THREADPOOL_SIZE"] ?? "") || 4) - 2);
 }

@@ -91,6 +91,7 @@ export const EVENT_LINES: { readonly [K in NodeEvent["kind"]]: EventLine<Extract
   },
   "nodes-differ": WARNING,
   "option-ignored": WARNING,
+  "few-resources": WARNING,
   "effect-failed": WARNING,
   "history-shortened": WARNING,
   "history-not-shortened": WARNING,
