@@ -65,6 +65,8 @@ export class Run {
   readonly cluster: VirtualCluster;
   /** Whether only one step runs at a time. The answers must then not depend on limits, faults or delays. */
   readonly isSerial: boolean;
+  /** Whether the program has any fault. Without one, a model can demand tight times. */
+  readonly hasFaults: boolean;
   /** See {@link Interfaces.cover}. */
   readonly cover: Interfaces["cover"];
   /** Those that have not vanished, by lane. */
@@ -83,6 +85,7 @@ export class Run {
     this.#program = program;
     this.#component = component;
     this.isSerial = program.callers === 1;
+    this.hasFaults = program.steps.some(({ name }) => name in FAULTS);
     this.cover = interfaces.cover.bind(interfaces);
     this.world = new VirtualWorld({ seed: program.seed, limitMs: LIMIT_MS });
     this.world.lowLimits = program.limits;
