@@ -53,5 +53,5 @@ test("a download ends with LOG_CORRUPT if an older file is damaged", () => {
   const folder = save([[20_000, 5], [7]]);
   folder.disk.flipBit(snapshotPath(1, 99), 10_000, 0);
   assert.throws(() => download(folder, 1_000), { code: "LOG_CORRUPT" });
-  assert.equal(folder.snapshots.newest(1)!.readers, 0);
+  assert.deepEqual(folder.snapshots.newest(1)!.pinnedFor, ["state"]);
 });

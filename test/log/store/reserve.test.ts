@@ -143,7 +143,7 @@ describe("the space for the next snapshot", () => {
     const node = new Node();
     node.write(1);
     node.write(2);
-    const release = node.snapshots.retain(1, 2);
+    const { release } = node.snapshots.pin(1, 2, "backup")!;
     node.write(3);
     release();
     node.disk.fault = ({ kind }) => (kind === "remove" ? { kind: "full", position: 0 } : null);

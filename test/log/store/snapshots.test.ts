@@ -257,12 +257,12 @@ test("an older snapshot stays until its last reader has ended, however that ends
     turns.finish(begin);
     assert.equal(operations.at(-1), "close");
   }
-  const [first, second] = [snapshots.retain(1, 5), snapshots.retain(1, 5)];
-  first();
-  first();
+  const [first, second] = [snapshots.pin(1, 5, "backup")!, snapshots.pin(1, 5, "backup")!];
+  first.release();
+  first.release();
   folder.write(6);
   assert.equal(folder.names, "1-5.snap 1-6.snap 1.space");
-  second();
+  second.release();
   folder.write(7);
   assert.equal(folder.names, "1-7.snap 1.space");
 });
@@ -290,7 +290,7 @@ test("an intact snapshot that replaces a damaged one of its slot is not removed 
   folder.write(5);
   folder.snapshots.reportDamaged(head(5), errorOf("LOG_CORRUPT"));
   folder.write(5);
-  folder.snapshots.retain(1, 5);
+  folder.snapshots.pin(1, 5, "backup")!;
   folder.write(6);
   assert.equal(folder.names, "1-5.snap 1-6.snap 1.space");
 });

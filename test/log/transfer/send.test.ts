@@ -66,7 +66,7 @@ test("a request for a snapshot that is gone, or beyond the end of an older one, 
   const { folder, pass, request, bytesTotal } = start();
   request(0, 4);
   assert.deepEqual(pass(), ["offer 5"]);
-  folder.snapshots.retain(1, 5);
+  folder.snapshots.pin(1, 5, "backup");
   folder.write(6);
   folder.disk.flipBit(snapshotPath(1, 6), 500, 0);
   request(bytesTotal, 5);

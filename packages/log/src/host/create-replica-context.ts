@@ -103,7 +103,7 @@ function createReplicaSnapshots(
     latest: (groupId) => snapshots.latest(groupId),
     bytes: (groupId) => snapshots.fileBytes(groupId),
     readPart: (groupId, slot, position, done) => snapshotSender.readPart(groupId, slot, position, done),
-    retain: (groupId, slot) => snapshots.retain(groupId, slot),
+    retain: (groupId, slot) => snapshots.pin(groupId, slot, "backup")?.release ?? (() => undefined),
     offer: (groupId, to) => snapshotSender.offer(groupId, to),
     isReceiving: (groupId) => snapshotReceiver.isReceiving(groupId),
   };

@@ -43,14 +43,14 @@ export class BackupReader {
   /** `done` may run at once. After an error, the reader is of no use. */
   read(position: number, bytesMax: number, done: Done<Uint8Array>): void {
     const end = Math.min(this.bytesTotal, position + bytesMax);
+    const pin = this.#snapshot.pin("backup");
     this.#onPause = (error) => {
       this.#dropBefore(position);
       if (error === null && this.#end < end) return this.#proceed();
-      this.#snapshot.readers--;
+      pin.release();
       this.#state = error === null ? "idle" : "failed";
       done(error, error === null ? this.#slice(position, end) : NO_BYTES);
     };
-    this.#snapshot.readers++;
     this.#state = "reading";
     this.#onPause(null);
   }

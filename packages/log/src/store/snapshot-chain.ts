@@ -4,6 +4,15 @@ import type { SnapshotHead } from "../wal/group-log.ts";
 import type { FileRead } from "../format/file-reads.ts";
 import { previousSlotOf, type SnapshotFile } from "../format/read-snapshot.ts";
 
+/** Why the files of a snapshot must stay. */
+export type PinPurpose = "state" | "restore" | "transfer" | "backup" | "merge" | "check";
+
+/** Keeps the files of a snapshot on disk, although newer ones replace it. */
+export interface Pin {
+  /** May be called again. The files go with the next checkpoint of any group. */
+  release(): void;
+}
+
 /** The state of a group at one slot: a file, and those on which it builds. A peer gets all their bytes in a row. */
 export class Snapshot {
   readonly head: SnapshotHead;
@@ -11,8 +20,7 @@ export class Snapshot {
   /** Newest first. */
   readonly files: readonly SnapshotFile[];
   readonly bytes: number;
-  /** While a snapshot has readers, its files stay. */
-  readers = 0;
+  readonly #pins = new Map<Pin, PinPurpose>();
 
   constructor(file: SnapshotFile, previous: Snapshot | null) {
     must(previousSlotOf(file) === (previous?.head.slot ?? 0), "the chain of a snapshot has no gap");
@@ -38,6 +46,17 @@ export class Snapshot {
   /** This snapshot, and the older ones that are part of it. */
   get chain(): readonly Snapshot[] {
     return [this, ...(this.previous?.chain ?? [])];
+  }
+
+  /** The purposes of its own pins. Those of a newer snapshot that builds on it keep its file too. */
+  get pinnedFor(): readonly PinPurpose[] {
+    return [...this.#pins.values()];
+  }
+
+  pin(purpose: PinPurpose): Pin {
+    const pin = { release: (): void => void this.#pins.delete(pin) };
+    this.#pins.set(pin, purpose);
+    return pin;
   }
 
   /** Returns the read of the bytes at `position`. It stops at the end of a file. */

@@ -10,7 +10,7 @@ import { BackupReader } from "./backup-reader.ts";
 import { OpenReads, readerOf, type Reads, runReads } from "../format/file-reads.ts";
 import type { SnapshotLimits } from "./limits.ts";
 import { readImage, readOutline, readWhole, type SnapshotFile } from "../format/read-snapshot.ts";
-import { Snapshot } from "./snapshot-chain.ts";
+import { type Pin, type PinPurpose, Snapshot } from "./snapshot-chain.ts";
 import { readCompleteFile, readOpenFile, writeSnapshotFile } from "./snapshot-file.ts";
 import { parseSnapshotName, SNAPSHOT_FOLDER, snapshotPath } from "../format/snapshot-format.ts";
 import { groupOfFile, parseReserveName, SnapshotReserve } from "./snapshot-reserve.ts";
@@ -90,13 +90,10 @@ export interface Snapshots {
   check(group: number, done: Done<SnapshotHead | null>): void;
   /** Reads a part of the snapshot file of `slot`; the result is `null` if the file is gone. */
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void;
-  /** Returns null unless the snapshot of `slot` has format 2. It must be retained between the reads. */
+  /** Returns null unless the snapshot of `slot` has format 2. It must be pinned between the reads. */
   openBackup(group: number, slot: number): BackupReader | null;
-  /**
-   * Keeps the snapshot file of `slot`, even when newer ones arrive, until the returned function is
-   * called.
-   */
-  retain(group: number, slot: number): () => void;
+  /** Returns undefined if the snapshot of `slot` is gone. */
+  pin(group: number, slot: number, purpose: PinPurpose): Pin | undefined;
   /**
    * Creates the file for a snapshot from a peer, in the space that the group has reserved.
    *
@@ -168,7 +165,7 @@ class FolderSnapshots implements Snapshots {
   /** Snapshots by group, in ascending order of slots. The last one is the newest. Each has a file of its own. */
   readonly #snapshots = new Map<number, Snapshot[]>();
   /** See `keep`. */
-  readonly #kept = { state: new Map<number, Snapshot>(), restore: new Map<number, Snapshot>() };
+  readonly #kept = { state: new Map<number, Pin>(), restore: new Map<number, Pin>() };
   readonly #groupsWriting = new Set<number>();
   /** The paths that a checkpoint or a received file is about to get. Two snapshots of a slot may have other bytes. */
   readonly #claimedPaths = new Set<string>();
@@ -213,15 +210,15 @@ class FolderSnapshots implements Snapshots {
   }
 
   keep(group: number, purpose: "state" | "restore", snapshot: Snapshot | null): void {
-    if (purpose === "state" && this.#kept.restore.get(group) === snapshot) this.#kept.restore.delete(group);
-    if (snapshot === null) this.#kept[purpose].delete(group);
-    else this.#kept[purpose].set(group, snapshot);
+    if (purpose === "state" && snapshot?.pinnedFor.includes("restore") === true) this.keep(group, "restore", null);
+    this.#kept[purpose].get(group)?.release();
+    if (snapshot !== null) this.#kept[purpose].set(group, snapshot.pin(purpose));
   }
 
   reportDamaged({ group, slot }: SnapshotHead, error: QuorateError): void {
-    const inUse = this.#kept.state.get(group)?.chain ?? [];
-    const dropped = this.#find(group, slot)?.chain.filter((one) => !inUse.includes(one)) ?? [];
     const snapshots = this.#snapshots.get(group) ?? [];
+    const inUse = snapshots.find(({ pinnedFor }) => pinnedFor.includes("state"))?.chain ?? [];
+    const dropped = this.#find(group, slot)?.chain.filter((one) => !inUse.includes(one)) ?? [];
     const unusable = snapshots.filter(({ chain }) => chain.some((one) => dropped.includes(one)));
     this.#snapshots.set(
       group,
@@ -282,7 +279,7 @@ class FolderSnapshots implements Snapshots {
       return this.#later(() => end(isSaved ? null : sameSlot(group, slot)));
     }
     this.#claimedPaths.add(path);
-    this.#kept.restore.delete(group);
+    this.keep(group, "restore", null);
     const pace = new WritePace(limits.chunkBytes, logBytes);
     if (image.rows !== undefined) return this.#writeRows(head, image, image.rows, pace, end);
     writeSnapshotFile(disk, cluster, path, head, image, pace, this.reserve, (error, bytes) => {
@@ -302,9 +299,9 @@ class FolderSnapshots implements Snapshots {
     done: (error: QuorateError | null) => void,
   ): void {
     const path = snapshotPath(head.group, head.slot);
-    const release = retain(rows.base);
+    const pin = rows.base?.pin("merge");
     this.#rowCheckpoints.write(head, image, rows, pace, (error, snapshot) => {
-      release();
+      pin?.release();
       this.#claimedPaths.delete(path);
       if (error !== null) return done(error);
       const { previous } = snapshot;
@@ -351,10 +348,10 @@ class FolderSnapshots implements Snapshots {
   ): void {
     const snapshot = this.newest(group);
     if (snapshot === null) return this.#later((error) => done(error, null));
-    const release = retain(snapshot);
+    const pin = snapshot.pin("check");
     const files = new OpenReads(this.#options.disk);
     runReads(read(snapshot.files), files.read, (error) => {
-      release();
+      pin.release();
       files.close(() => done(error, error === null ? snapshot.head : null));
     });
   }
@@ -362,9 +359,9 @@ class FolderSnapshots implements Snapshots {
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void {
     const snapshot = this.#find(group, slot);
     if (snapshot === undefined) return this.#later((error) => done(error, null));
-    const release = retain(snapshot);
+    const pin = snapshot.pin("transfer");
     readerOf(this.#options.disk)(snapshot.locate(position, bytesMax), (error, bytes) => {
-      release();
+      pin.release();
       done(error, error === null ? { bytesTotal: snapshot.bytes, bytes } : null);
     });
   }
@@ -375,8 +372,8 @@ class FolderSnapshots implements Snapshots {
     return snapshot?.hasRows === true ? new BackupReader(snapshot, cluster, readerOf(disk)) : null;
   }
 
-  retain(group: number, slot: number): () => void {
-    return retain(this.#find(group, slot) ?? null);
+  pin(group: number, slot: number, purpose: PinPurpose): Pin | undefined {
+    return this.#find(group, slot)?.pin(purpose);
   }
 
   createReceived(path: string, group: number, lacksSpace: boolean, done: Done<DiskFile>): void {
@@ -440,12 +437,7 @@ class FolderSnapshots implements Snapshots {
     for (const [group, snapshots] of this.#snapshots) {
       const newest = snapshots.at(-1);
       if (snapshots.length <= (newest?.files.length ?? 0)) continue;
-      const read = [
-        newest,
-        this.#kept.state.get(group),
-        this.#kept.restore.get(group),
-        ...snapshots.filter(({ readers }) => readers > 0),
-      ];
+      const read = [newest, ...snapshots.filter(({ pinnedFor }) => pinnedFor.length > 0)];
       const needed = new Set(read.flatMap((one) => one?.chain ?? []));
       older.push(...snapshots.filter((one) => !needed.has(one)).reverse());
       this.#snapshots.set(
@@ -461,7 +453,7 @@ class FolderSnapshots implements Snapshots {
   #dispose(snapshot: Snapshot, done: () => void): void {
     const { group, slot } = snapshot.head;
     const path = snapshotPath(group, slot);
-    must(snapshot.readers === 0, "a file that is removed has no reader");
+    must(snapshot.pinnedFor.length === 0, `${path} is not removed while pinned for ${snapshot.pinnedFor.join(", ")}`);
     const end: Done = (error) => {
       // If the group has left meanwhile, its files are gone.
       if (error !== null && (this.latest(group)?.slot ?? 0) > slot) {
@@ -519,14 +511,6 @@ class FolderSnapshots implements Snapshots {
   #later(done: (error: QuorateError | null) => void): void {
     this.#options.disk.list(SNAPSHOT_FOLDER, done);
   }
-}
-
-function retain(snapshot: Snapshot | null): () => void {
-  if (snapshot !== null) snapshot.readers += 1;
-  return () => {
-    if (snapshot !== null) snapshot.readers -= 1;
-    snapshot = null;
-  };
 }
 
 function sameSlot(group: number, slot: number): QuorateError {

@@ -6,6 +6,7 @@ import type { BackupReader } from "../store/backup-reader.ts";
 import { ChunkQueue } from "./chunk-queue.ts";
 import { ChunkSize } from "./chunk-size.ts";
 import type { SnapshotLimits } from "../store/limits.ts";
+import type { Pin } from "../store/snapshot-chain.ts";
 import type { SnapshotBytes, Snapshots } from "../store/snapshots.ts";
 
 /** Options of {@link createSnapshotSender}. */
@@ -47,7 +48,7 @@ export interface SnapshotSender {
 
 interface Transfer {
   readonly slot: number;
-  readonly release: () => void;
+  readonly pin: Pin | undefined;
   /** The first paces a peer, the second a client. */
   readonly window: SendWindow;
   readonly chunkSize: ChunkSize;
@@ -210,7 +211,7 @@ class ChunkSender implements SnapshotSender {
     this.#end(name);
     const transfer: Transfer = {
       slot,
-      release: this.#options.snapshots.retain(group, slot),
+      pin: this.#options.snapshots.pin(group, slot, "transfer"),
       window: new SendWindow(this.#options.limits.chunkBytes),
       chunkSize: new ChunkSize(this.#options.limits.chunkBytes),
       bytesTotal: null,
@@ -229,7 +230,7 @@ class ChunkSender implements SnapshotSender {
   }
 
   #end(name: string): void {
-    this.#transfers.get(name)?.release();
+    this.#transfers.get(name)?.pin?.release();
     this.#transfers.delete(name);
   }
 }
