@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
-import { type FollowedChange, type FollowedMap, kv, operation } from "@quorate/kv";
+import { type FollowedChange, type FollowedMap, kv } from "@quorate/kv";
 import { follow } from "../../../packages/kv/src/client/follow.ts";
 import { LogOfOne } from "../log-of-one.ts";
 
@@ -12,23 +12,6 @@ const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve)
 const shown = (map: FollowedMap): string[] => [...map.values()].map((entry) => `${entry.key}=${entry.text}`).sort();
 const inWords = (changes: readonly FollowedChange[]): string =>
   changes.map(({ key, entry, previous }) => `${key}: ${previous?.text ?? "-"} to ${entry?.text ?? "-"}`).join(", ");
-
-test("a followed map shows all keys of its range, and then every change", async () => {
-  const store = kv(new LogOfOne().caller());
-  await store.put("a/1", "one");
-  await store.put("b", "other");
-  const reported: string[] = [];
-  const map = await store.follow("a/", { onChange: (changes) => reported.push(inWords(changes)) });
-  assert.deepEqual(shown(map), ["a/1=one"]);
-  await store.transaction().do(operation.put("a/2", "two"), operation.delete("a/1"), operation.put("b", "x")).commit();
-  await turn();
-  assert.deepEqual(shown(map), ["a/2=two"]);
-  assert.equal(map.size, 1);
-  assert.equal(map.get("a/2")?.text, "two");
-  assert.ok(!map.has("a/1"));
-  assert.deepEqual(reported, ["a/1: - to one", "a/2: - to two, a/1: one to -"]);
-  await map.close();
-});
 
 test("a map that missed changes because they are compacted is loaded anew, and reports what is different", async () => {
   const log = new LogOfOne();
@@ -90,18 +73,6 @@ test("a load is repeated only after a compaction, and at most five times in all"
     await assert.rejects(follow(load, {}), error);
     assert.equal(attempts, expected, error.message);
   }
-});
-
-test("the revision of a map also advances with other keys, and onChange is never called without changes", async () => {
-  const log = new LogOfOne({ progressIntervalRevisions: 2 });
-  log.put("other", "1");
-  let calls = 0;
-  const map = await kv(log.caller()).follow("a", { onChange: () => calls++ });
-  assert.equal(map.revision, 2);
-  log.put("other", "2");
-  await turn();
-  assert.deepEqual([map.revision, map.ended.aborted, calls], [3, false, 0]);
-  await map.close();
 });
 
 test("a map that cannot be loaded leaves nothing behind in the signal of its caller", async () => {

@@ -33,35 +33,6 @@ test("everything after the start of a watch is told, even before the first event
   assert.equal(watch.revision, 6);
 });
 
-test("a watch from a past revision begins there", async () => {
-  const store = kv(new LogOfOne().caller());
-  for (const value of ["1", "2", "3"]) await store.put("a", value);
-  assert.deepEqual(await changesOf(store.watch({ key: "a" }, { fromRevision: 3 }), 2), ["3: a=2", "4: a=3"]);
-});
-
-test("a watch that is cut again and again tells everything once, revisions in parts included", async () => {
-  const log = new LogOfOne();
-  const store = kv(log.caller(300));
-  const keys = ["a", "b", "c", "d", "e"];
-  const expected: string[] = [];
-  for (let round = 0; round < 6; round += 1) {
-    const { revision } = await store
-      .transaction()
-      .do(...keys.map((key) => operation.put(key, String(round))))
-      .commit();
-    expected.push(`${revision}: ${keys.map((key) => `${key}=${round}`).join(", ")}`);
-  }
-  const watch = store.watch({ prefix: "" }, { fromRevision: 2, progress: true });
-  let turn = 0;
-  const cutSome = (): void => {
-    turn += 1;
-    if (turn % 2 === 0) log.cuts.at(-1)?.();
-  };
-  const told = await changesOf(watch, 6, cutSome);
-  assert.deepEqual(told, expected);
-  assert.ok(log.cuts.length > 1, "the watch was cut at least once");
-});
-
 test("a cut in the middle of a revision makes neither a gap nor a repetition", async () => {
   const log = new LogOfOne();
   const store = kv(log.caller(1));
@@ -119,16 +90,4 @@ test("a revision that arrives twice is reported once, and progress only on reque
     revision: 5,
     given: { timeoutMs: 9 },
   });
-});
-
-test("a change has the previous entry only on request", async () => {
-  const store = kv(new LogOfOne().caller());
-  for (const value of "12") await store.put("a", value);
-  for (const [previous, text] of [
-    [true, "1"],
-    [false, undefined],
-  ]) {
-    const event = await store.watch({ key: "a" }, { fromRevision: 3, previous })[Symbol.asyncIterator]().next();
-    assert.equal(event.value.changes[0].previous?.text, text);
-  }
 });

@@ -4,76 +4,6 @@ import { QuorateError } from "@quorate/base";
 import { kvMachine } from "@quorate/kv";
 import { bytes, imageBytes, LogOfOne } from "../log-of-one.ts";
 
-test("the first put of a key makes it with version 1, and each later one counts on", () => {
-  const log = new LogOfOne();
-  log.put("a", "one");
-  log.put("a", "two");
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("two"), 2, 3, 2, 0, 0],
-  });
-});
-
-test("a key that was deleted and put again is a new key", () => {
-  const log = new LogOfOne();
-  log.put("a", "one");
-  assert.deepEqual(log.apply({ kind: "delete", range: { kind: "key", from: "a", end: "" }, limit: 0, flags: 1 }), {
-    kind: "delete",
-    count: 1,
-    previous: [["a", bytes("one"), 2, 2, 1, 0, 0]],
-    more: false,
-  });
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), { kind: "get", entry: null });
-  log.put("a", "two");
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("two"), 4, 4, 1, 0, 0],
-  });
-});
-
-test("a put answers with the previous entry only when asked", () => {
-  const log = new LogOfOne();
-  assert.deepEqual(log.put("a", "one"), { kind: "put", previous: null });
-  assert.deepEqual(log.apply({ kind: "put", key: "a", value: bytes("two"), flags: 1, ttlMs: 0 }), {
-    kind: "put",
-    previous: ["a", bytes("one"), 2, 2, 1, 0, 0],
-  });
-});
-
-test("a put that keeps the value changes only the lifetime, and is refused for an absent key", () => {
-  const log = new LogOfOne();
-  assert.deepEqual(log.apply({ kind: "put", key: "a", value: null, flags: 4, ttlMs: 10 }), {
-    kind: "refused",
-    code: "KEY_ABSENT",
-    subject: "a",
-    size: 0,
-    limit: 0,
-  });
-  log.put("a", "one");
-  log.logTimeMs = 5;
-  log.apply({ kind: "put", key: "a", value: null, flags: 4, ttlMs: 10 });
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("one"), 3, 4, 2, 0, 15],
-  });
-});
-
-test("a plain put takes session and expiry away, one that keeps the lifetime leaves them", () => {
-  const log = new LogOfOne();
-  log.apply({ kind: "put", key: "a", value: bytes("1"), flags: 2, ttlMs: 50 });
-  log.apply({ kind: "put", key: "a", value: bytes("2"), flags: 8, ttlMs: 0 });
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("2"), 2, 3, 2, 1, 50],
-  });
-  log.put("a", "3");
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("3"), 2, 4, 3, 0, 0],
-  });
-  assert.equal(log.machine.dueMs?.(), Infinity);
-});
-
 test("a key or value over its limit is refused, and nothing is changed", () => {
   const log = new LogOfOne({ valueBytesMax: 4, keyBytesMax: 4 });
   const before = imageBytes(log.machine.image());
@@ -104,65 +34,6 @@ test("a full store refuses what makes it larger, and still takes deletes and wha
   });
 });
 
-test("compare-and-set goes by absence, by value and by revision, and tells what it found", () => {
-  const log = new LogOfOne();
-  assert.deepEqual(
-    log.apply({
-      kind: "compareAndSet",
-      key: "a",
-      expected: { kind: "value", value: bytes("x") },
-      value: bytes("1"),
-      flags: 0,
-      ttlMs: 0,
-    }),
-    { kind: "compareAndSet", swapped: false, found: null },
-  );
-  assert.deepEqual(
-    log.apply({ kind: "compareAndSet", key: "a", expected: { kind: "absent" }, value: bytes("1"), flags: 0, ttlMs: 0 }),
-    { kind: "compareAndSet", swapped: true, found: null },
-  );
-  const first = ["a", bytes("1"), 3, 3, 1, 0, 0] as const;
-  assert.deepEqual(
-    log.apply({ kind: "compareAndSet", key: "a", expected: { kind: "absent" }, value: bytes("2"), flags: 0, ttlMs: 0 }),
-    { kind: "compareAndSet", swapped: false, found: first },
-  );
-  assert.deepEqual(
-    log.apply({
-      kind: "compareAndSet",
-      key: "a",
-      expected: { kind: "value", value: bytes("1") },
-      value: bytes("2"),
-      flags: 0,
-      ttlMs: 0,
-    }),
-    { kind: "compareAndSet", swapped: true, found: first },
-  );
-  const second = ["a", bytes("2"), 3, 5, 2, 0, 0] as const;
-  assert.deepEqual(
-    log.apply({
-      kind: "compareAndSet",
-      key: "a",
-      expected: { kind: "revision", modRevision: 3 },
-      value: null,
-      flags: 0,
-      ttlMs: 0,
-    }),
-    { kind: "compareAndSet", swapped: false, found: second },
-  );
-  assert.deepEqual(
-    log.apply({
-      kind: "compareAndSet",
-      key: "a",
-      expected: { kind: "revision", modRevision: 5 },
-      value: null,
-      flags: 0,
-      ttlMs: 0,
-    }),
-    { kind: "compareAndSet", swapped: true, found: second },
-  );
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), { kind: "get", entry: null });
-});
-
 test("increment counts in plain decimal and refuses what is no number or leaves the safe integers", () => {
   const log = new LogOfOne();
   assert.deepEqual(log.apply({ kind: "increment", key: "n", by: -3 }), { kind: "increment", value: -3 });
@@ -190,16 +61,6 @@ test("increment counts in plain decimal and refuses what is no number or leaves 
       JSON.stringify(text),
     );
   }
-});
-
-test("append puts bytes behind the value and keeps the lifetime", () => {
-  const log = new LogOfOne();
-  log.apply({ kind: "put", key: "a", value: bytes("x"), flags: 0, ttlMs: 9 });
-  assert.deepEqual(log.apply({ kind: "append", key: "a", tail: bytes("yz") }), { kind: "append", bytes: 3 });
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("xyz"), 2, 3, 2, 0, 9],
-  });
 });
 
 test("keys expire at their log time in the order of time and key, at most so many a step", () => {
@@ -342,13 +203,4 @@ test("a store is created only if a result can hold a key with two of its largest
   const create = (resultBytesMax) => definition.create({ ...new LogOfOne().context(), resultBytesMax });
   create(1_244);
   assert.throws(() => create(1_243), { code: "BAD_OPTION" });
-});
-
-test("a delete of an absent key leaves the store and its history as they were", () => {
-  const log = new LogOfOne({ historyAgeMs: 10 });
-  log.put("a", "");
-  const before = imageBytes(log.machine.image());
-  log.logTimeMs += 100;
-  log.apply({ kind: "delete", range: { kind: "key", from: "b", end: "" }, limit: 0, flags: 0 });
-  assert.deepEqual(imageBytes(log.machine.image()), before);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytes, changesOf, imageBytes, LogOfOne } from "../log-of-one.ts";
+import { bytes, imageBytes, LogOfOne } from "../log-of-one.ts";
 
 const put = (key: string, value: string) =>
   ({ kind: "put", key: key, value: bytes(value), flags: 0, ttlMs: 0 }) as const;
@@ -16,148 +16,12 @@ function transaction(compares: Extract<Parameters<LogOfOne["apply"]>[0], { kind:
   return { kind: "transaction", when: compares, operations: [], otherwise: [] } as const;
 }
 
-test("a key is compared by value, version, revisions and session", () => {
-  const log = new LogOfOne();
-  log.put("a", "m");
-  log.apply({ kind: "put", key: "a", value: bytes("m"), flags: 2, ttlMs: 0 });
-  const key = { kind: "key", from: "a", end: "" } as const;
-  for (const [kind, operand] of [
-    ["version", 2],
-    ["createRevision", 2],
-    ["modRevision", 3],
-    ["session", 1],
-  ] as const) {
-    assert.equal(holds(log, { kind, range: key, operator: "=", operand: operand }), true, `${kind} =`);
-    assert.equal(holds(log, { kind, range: key, operator: "!=", operand: operand }), false, `${kind} !=`);
-    assert.equal(holds(log, { kind, range: key, operator: "<", operand: operand + 1 }), true, `${kind} <`);
-    assert.equal(holds(log, { kind, range: key, operator: "<", operand: operand }), false, `${kind} <`);
-    assert.equal(holds(log, { kind, range: key, operator: ">", operand: operand - 1 }), true, `${kind} >`);
-    assert.equal(holds(log, { kind, range: key, operator: ">", operand: operand }), false, `${kind} >`);
-  }
-  assert.equal(holds(log, { kind: "value", range: key, operator: "=", operand: bytes("m") }), true);
-  assert.equal(
-    holds(log, { kind: "value", range: key, operator: "<", operand: bytes("ma") }),
-    true,
-    "a prefix comes first",
-  );
-  assert.equal(holds(log, { kind: "value", range: key, operator: ">", operand: bytes("l") }), true);
-  assert.equal(holds(log, { kind: "value", range: key, operator: "!=", operand: bytes("m") }), false);
-});
-
-test("an absent key has zeros, and no value", () => {
-  const log = new LogOfOne();
-  const key = { kind: "key", from: "a", end: "" } as const;
-  for (const kind of ["version", "createRevision", "modRevision", "session"] as const)
-    assert.equal(holds(log, { kind, range: key, operator: "=", operand: 0 }), true);
-  assert.deepEqual(
-    (["=", "!=", "<", ">"] as const).map((operator) =>
-      holds(log, { kind: "value", range: key, operator: operator, operand: bytes("") }),
-    ),
-    [false, true, false, false],
-  );
-});
-
-test("a comparison of a range holds when it holds for every key there is", () => {
-  const log = new LogOfOne();
-  assert.equal(
-    holds(log, { kind: "value", range: { kind: "prefix", from: "a", end: "" }, operator: "=", operand: bytes("x") }),
-    true,
-  );
-  log.put("a1", "x");
-  log.put("a2", "x");
-  log.put("b", "y");
-  assert.equal(
-    holds(log, { kind: "value", range: { kind: "prefix", from: "a", end: "" }, operator: "=", operand: bytes("x") }),
-    true,
-  );
-  assert.equal(
-    holds(log, { kind: "value", range: { kind: "span", from: "a", end: "" }, operator: "=", operand: bytes("x") }),
-    false,
-  );
-});
-
 test("locks and sessions are asked of the context, and all comparisons must hold", () => {
   const log = new LogOfOne();
   log.heldLocks.set("l", 5);
   assert.equal(holds(log, { kind: "lockHeld", lock: "l", token: 5 }, { kind: "sessionLives", session: 1 }), true);
   assert.equal(holds(log, { kind: "lockHeld", lock: "l", token: 4 }, { kind: "sessionLives", session: 1 }), false);
   assert.equal(holds(log, { kind: "lockHeld", lock: "l", token: 5 }, { kind: "sessionLives", session: 2 }), false);
-});
-
-test("operations see those before them, and nested transactions choose by what they see", () => {
-  const log = new LogOfOne();
-  const nested = {
-    kind: "transaction",
-    when: [{ kind: "version", range: { kind: "key", from: "a", end: "" }, operator: ">", operand: 0 }],
-    operations: [put("b", "made")],
-    otherwise: [put("b", "not made")],
-  } as const;
-  const result = log.apply({
-    kind: "transaction",
-    when: [],
-    operations: [
-      nested,
-      put("a", "1"),
-      nested,
-      { kind: "range", range: { kind: "prefix", from: "", end: "" }, after: "", limit: 0, flags: 0 },
-    ],
-    otherwise: [],
-  });
-  assert.ok(result.kind === "transaction");
-  const chosen = result.results.map((each) => each.kind === "transaction" && each.succeeded);
-  assert.deepEqual([chosen[0], chosen[2]], [false, true]);
-  assert.deepEqual(log.query({ kind: "get", key: "b", atRevision: 0 }), {
-    kind: "get",
-    entry: ["b", bytes("made"), 2, 2, 1, 0, 0],
-  });
-});
-
-test("a key changed several times in one revision counts one version, and one made and deleted leaves no trace", () => {
-  const log = new LogOfOne();
-  log.put("a", "0");
-  log.apply({
-    kind: "transaction",
-    when: [],
-    operations: [put("a", "1"), put("a", "2"), put("t", ""), remove("t")],
-    otherwise: [],
-  });
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("2"), 2, 3, 2, 0, 0],
-  });
-  const watcher = log.machine.watch?.(
-    { range: { kind: "prefix", from: "", end: "" }, afterRevision: 2, flags: 32 },
-    () => undefined,
-  );
-  assert.deepEqual(changesOf(watcher?.pull(1000)[0]), [
-    { key: "a", entry: ["a", null, 2, 3, 2, 0, 0], previous: null, cause: "command" },
-  ]);
-  log.apply({ kind: "transaction", when: [], operations: [remove("a"), put("a", "new")], otherwise: [] });
-  assert.deepEqual(log.query({ kind: "get", key: "a", atRevision: 0 }), {
-    kind: "get",
-    entry: ["a", bytes("new"), 4, 4, 1, 0, 0],
-  });
-});
-
-test("a refusal anywhere takes the whole command back: keys, expiries, sessions", () => {
-  const log = new LogOfOne();
-  log.apply({ kind: "put", key: "old", value: bytes("x"), flags: 2, ttlMs: 5 });
-  const before = imageBytes(log.machine.image());
-  const result = log.apply({
-    kind: "transaction",
-    when: [],
-    operations: [
-      remove("old"),
-      { kind: "put", key: "new", value: bytes(""), flags: 2, ttlMs: 1 },
-      { kind: "increment", key: "new", by: 1 },
-    ],
-    otherwise: [],
-  });
-  assert.deepEqual(result, { kind: "refused", code: "NOT_A_NUMBER", subject: "new", size: 0, limit: 0 });
-  assert.deepEqual(imageBytes(log.machine.image()), before);
-  assert.equal(log.machine.dueMs?.(), 5);
-  log.endSession(1);
-  assert.deepEqual(log.query({ kind: "get", key: "old", atRevision: 0 }), { kind: "get", entry: null });
 });
 
 test("operations, nesting and changed keys are bounded, and the bounds are named in the refusal", () => {

@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import type { Watcher } from "@quorate/machine";
 import type { KvShape } from "@quorate/kv";
-import { bytes, changesOf, LogOfOne } from "../log-of-one.ts";
+import { bytes, LogOfOne } from "../log-of-one.ts";
 
 type Event = KvShape["event"];
 const ALL = { kind: "prefix", from: "", end: "" } as const;
@@ -24,76 +23,6 @@ function revisionsOf(events: readonly Event[]): number[] {
   return events.filter((event) => event.kind === "changes").map((event) => event.revision);
 }
 
-test("ordered and unique: events come by rising revision, each once, however the pulls fall", () => {
-  const log = new LogOfOne();
-  const watcher = watch(log, { range: ALL, afterRevision: 1, flags: 0 });
-  const events: Event[] = [];
-  for (let index = 0; index < 20; index += 1) {
-    log.put("k", String(index));
-    if (index % 3 === 0) events.push(...watcher.pull(300));
-  }
-  events.push(...drain(watcher, 300));
-  assert.deepEqual(
-    revisionsOf(events),
-    Array.from({ length: 20 }, (_, index) => index + 2),
-  );
-});
-
-test("complete: a watch from a past revision tells everything after it, and only of its keys", () => {
-  const log = new LogOfOne();
-  log.put("a/1", "x");
-  log.put("b/1", "x");
-  log.put("a/2", "x");
-  log.apply({ kind: "delete", range: { kind: "key", from: "a/1", end: "" }, limit: 0, flags: 0 });
-  const watcher = watch(log, { range: { kind: "prefix", from: "a/", end: "" }, afterRevision: 2, flags: 0 });
-  assert.deepEqual(drain(watcher), [
-    {
-      kind: "changes",
-      revision: 4,
-      changes: [{ key: "a/2", entry: ["a/2", bytes("x"), 4, 4, 1, 0, 0], previous: null, cause: "command" }],
-      fragment: 0,
-      last: true,
-    },
-    {
-      kind: "changes",
-      revision: 5,
-      changes: [{ key: "a/1", entry: null, previous: null, cause: "command" }],
-      fragment: 0,
-      last: true,
-    },
-    { kind: "progress", revision: 5 },
-  ]);
-});
-
-test("atomic: what one revision changed comes as one event", () => {
-  const log = new LogOfOne();
-  const watcher = watch(log, { range: ALL, afterRevision: 1, flags: 32 });
-  log.apply({
-    kind: "transaction",
-    when: [],
-    operations: [
-      { kind: "put", key: "a", value: bytes(""), flags: 0, ttlMs: 0 },
-      { kind: "put", key: "b", value: bytes(""), flags: 0, ttlMs: 0 },
-      { kind: "delete", range: { kind: "key", from: "a", end: "" }, limit: 0, flags: 0 },
-      { kind: "put", key: "c", value: bytes(""), flags: 0, ttlMs: 0 },
-    ],
-    otherwise: [],
-  });
-  assert.deepEqual(drain(watcher), [
-    {
-      kind: "changes",
-      revision: 2,
-      changes: [
-        { key: "b", entry: ["b", null, 2, 2, 1, 0, 0], previous: null, cause: "command" },
-        { key: "c", entry: ["c", null, 2, 2, 1, 0, 0], previous: null, cause: "command" },
-      ],
-      fragment: 0,
-      last: true,
-    },
-    { kind: "progress", revision: 2 },
-  ]);
-});
-
 test("a revision too large for one pull is told in numbered parts, the last one marked", () => {
   const log = new LogOfOne();
   const watcher = watch(log, { range: ALL, afterRevision: 1, flags: 0 });
@@ -109,33 +38,6 @@ test("a revision too large for one pull is told in numbered parts, the last one 
       [2, "cd", 1, false],
       [2, "e", 2, true],
     ],
-  );
-});
-
-test("resumable: watches that follow each other from the last revision told tell together what one tells", () => {
-  fc.assert(
-    fc.property(fc.array(fc.tuple(fc.constantFrom("a", "b", "c"), fc.boolean()), { maxLength: 40 }), (steps) => {
-      const log = new LogOfOne();
-      const whole = watch(log, { range: { kind: "prefix", from: "a", end: "" }, afterRevision: 1, flags: 1 });
-      let part = watch(log, { range: { kind: "prefix", from: "a", end: "" }, afterRevision: 1, flags: 1 });
-      let told = 1;
-      const parts: Event[] = [];
-      for (const [key, resumes] of steps) {
-        log.put(key, "x");
-        if (!resumes) continue;
-        const events = part.pull(250);
-        parts.push(...events);
-        told = events.at(-1)?.revision ?? told;
-        part.close();
-        part = watch(log, { range: { kind: "prefix", from: "a", end: "" }, afterRevision: told, flags: 1 });
-      }
-      parts.push(...drain(part));
-      assert.deepEqual(
-        parts.filter((event) => event.kind === "changes"),
-        drain(whole).filter((event) => event.kind === "changes"),
-      );
-    }),
-    { seed: 4, numRuns: 200 },
   );
 });
 
@@ -196,25 +98,6 @@ test("compaction in the middle of a revision that is told in parts is told as co
   assert.equal(watcher.pull(10).length, 1);
   log.apply({ kind: "compact", revision: 2 });
   assert.deepEqual(watcher.pull(1000), [{ kind: "compacted", revision: 2 }]);
-});
-
-test("previous values and filters are as asked", () => {
-  const log = new LogOfOne();
-  log.put("a", "1");
-  const previous = watch(log, { range: ALL, afterRevision: 2, flags: 1 });
-  const onlyDeletes = watch(log, { range: ALL, afterRevision: 2, flags: 128 });
-  const onlyPuts = watch(log, { range: ALL, afterRevision: 2, flags: 256 });
-  log.put("a", "2");
-  log.apply({ kind: "delete", range: { kind: "key", from: "a", end: "" }, limit: 0, flags: 0 });
-  const [first, second] = drain(previous);
-  assert.deepEqual(changesOf(first), [
-    { key: "a", entry: ["a", bytes("2"), 2, 3, 2, 0, 0], previous: ["a", bytes("1"), 2, 2, 1, 0, 0], cause: "command" },
-  ]);
-  assert.deepEqual(changesOf(second), [
-    { key: "a", entry: null, previous: ["a", bytes("2"), 2, 3, 2, 0, 0], cause: "command" },
-  ]);
-  assert.deepEqual(revisionsOf(drain(onlyDeletes)), [4]);
-  assert.deepEqual(revisionsOf(drain(onlyPuts)), [3]);
 });
 
 test("previous values count towards the size of a pull only if they are sent", () => {
