@@ -1,0 +1,174 @@
+import assert from "node:assert/strict";
+import { APP_MACHINE, appMachine, codeMachine } from "@quorate/app";
+import { applyDeploy, planDeploy } from "@quorate/cluster";
+import { kvMachine } from "@quorate/kv";
+import { lockMachine } from "@quorate/lock";
+import { routingKeyOfRoom } from "@quorate/ranges";
+import type { Caller, Run } from "./harness/run.ts";
+import { testModel } from "./harness/test-model.ts";
+import { definitionsOf, formatOf, loadRelease, MACHINES, RESULT_BYTES_MAX, splitAddress } from "./rooms/code.ts";
+import { DEPLOYED_COMMANDS, KEYED_COMMANDS } from "./rooms/commands.ts";
+import { type Kind, RoomsModel } from "./rooms/rooms-model.ts";
+
+/** With small results, a room of a few KiB is large. */
+const SMALL_RESULTS = {
+  sessionLimits: { resultBytesMax: RESULT_BYTES_MAX },
+  services: [kvMachine({ valueBytesMax: 2_048, pageBytesMax: 4_096 }), lockMachine],
+};
+
+/** A session must outlast the stalls of its caller. */
+const SESSION_LIMITS = { "sessions.callTtlMs": [4_000] };
+
+// ── keyed machines ──
+
+const KEYED_ROOMS = ["plain:a", "plain:a/1", "plain:b", "pinned:a", "movable:a", "movable:b"];
+
+function keyedKind({ cover }: Run): Kind {
+  const all = (client, name) => cover("KeyedClient", client.keyed(MACHINES[name]));
+  const at = (client, room) => all(client, splitAddress(room)[0]).at(splitAddress(room)[1]);
+  return {
+    rooms: KEYED_ROOMS,
+    hasLogTime: true,
+    all,
+    one(client, room, options = {}) {
+      const real = cover("KeyClient", at(client, room));
+      return {
+        act: (action) => real.call(action),
+        count: () => real.call(null),
+        read: () => real.read(null, options),
+        describe: (question) => real.read(question, options),
+        watch: () => real.watch(options),
+        location: () => real.location(),
+      };
+    },
+    inTransaction(client, tx, room) {
+      const real = cover("RoomInTransaction", tx.in(at(client, room)));
+      return { act: (action) => real.call(action), read: () => real.read() };
+    },
+  };
+}
+
+class KeyedModel extends RoomsModel {
+  /** A new client calls some rooms, and closes. */
+  async visit(_caller: Caller, calls) {
+    const client = this.run.connect();
+    const answers = [];
+    for (const [index, action] of calls) answers.push(await this.call({ client }, index, action));
+    this.gone.set(client, this.dateMs);
+    await client.close();
+    return answers;
+  }
+
+  queryAll(caller: Caller, index: number, options) {
+    const beganMs = this.dateMs;
+    const lookOf = (room, answer) => this.hasAnswer(room, answer, options.level, beganMs);
+    return this.list(caller, index, options, 0, (rooms, real) => rooms.entries({ ...real, query: "why" }), lookOf);
+  }
+
+  async locate({ client }: Caller, index: number): Promise<void> {
+    const { group, leader } = await keyedKind(this.run).one(client, this.roomAt(index)).location();
+    assert.ok([2, 3].includes(group) && leader >= 0 && leader <= this.run.cluster.nodes.length);
+  }
+}
+
+testModel("keyed machines do what their calls, timers, effects and sessions say, once and in order", {
+  runs: 5,
+  stepsMax: 110,
+  nodes: [1, 1, 1, 1, 1, 3],
+  commands: KEYED_COMMANDS,
+  limits: SESSION_LIMITS,
+  start: (run) => new KeyedModel(run, keyedKind(run)),
+  cluster: { ...SMALL_RESULTS, machines: Object.values(MACHINES) },
+  client: { sessionTtlMs: 4_000 },
+  targets: [...KEYED_ROOMS, "archive:plain:a"].map((room) => ({
+    machine: splitAddress(room)[0],
+    key: routingKeyOfRoom(room.slice(room.indexOf(":") + 1)),
+  })),
+});
+
+// ── deployed rooms ──
+
+const DEPLOYED_ROOMS = ["cart:a", "cart:a/1", "cart:b", "carts:a", "carts:b"];
+/** Clients keep the first release. */
+const DEFINITIONS = definitionsOf(1);
+
+function deployedKind({ cover }: Run): Kind {
+  const all = (client, name) => cover("Rooms", client.room(DEFINITIONS[name]));
+  return {
+    rooms: DEPLOYED_ROOMS,
+    hasLogTime: false,
+    all,
+    one(client, room, options) {
+      const [name, id] = splitAddress(room);
+      return cover("RoomHandle", all(client, name).at(id, options));
+    },
+    inTransaction(_client, tx, room) {
+      const [name, id] = splitAddress(room);
+      return tx.room(DEFINITIONS[name]).at(id);
+    },
+  };
+}
+
+class DeployedModel extends RoomsModel {
+  /** The last release whose deploy has begun, and ended. */
+  #begun = 0;
+  #inForce = 0;
+  #deploys = Promise.resolve();
+  #alarms = 0;
+
+  protected override expectFormat(level?: string) {
+    const oldest = level === "stale" || level === "session" ? 1 : this.#inForce;
+    return (state) => formatOf(state) >= oldest && formatOf(state) <= this.#begun;
+  }
+
+  /** The operator is no caller, and deploys one release at a time. */
+  deploy(): Promise<void> {
+    const { clock } = this.witness.process;
+    const options = { force: false, timeoutMs: 20_000 };
+    return (this.#deploys = this.#deploys.then(async () => {
+      const code = String(++this.#begun);
+      const bundle = { file: "app.ts", code, app: loadRelease(code) };
+      const plan = await planDeploy(this.witness, clock, bundle, options);
+      assert.deepEqual((await applyDeploy(this.witness, clock, bundle, plan, options)).behind, []);
+      this.#inForce = this.#begun;
+    }));
+  }
+
+  async callWrongly({ client }: Caller, index: number): Promise<void> {
+    const room = deployedKind(this.run).one(client, this.roomAt(index));
+    await assert.rejects(room.act({ tag: 5 }), { code: "REFUSED", message: /argument of "act"/u });
+    await assert.rejects(room.describe(5), { code: "REFUSED", message: /argument of "describe"/u });
+  }
+
+  /** Sets a timer in a new room, by a method that leaves the state as it is. */
+  async setAlarm({ client }: Caller, afterMs: number, replacesAnother: boolean): Promise<void> {
+    const alarm = client.room(DEFINITIONS.alarms).at(String(++this.#alarms), { timeoutMs: 20_000 });
+    if (replacesAnother) await alarm.set(3_600_000);
+    await alarm.set(afterMs);
+    for await (const rings of alarm.watch()) if (rings > 0) return assert.equal(rings, 1);
+  }
+
+  override async end(): Promise<void> {
+    await this.#deploys;
+    await super.end();
+  }
+}
+
+testModel("deployed rooms do what their calls, timers and effects say, once and in order, through deploys", {
+  runs: 5,
+  stepsMax: 110,
+  nodes: [1, 1, 1, 1, 1, 3],
+  commands: DEPLOYED_COMMANDS,
+  // In the last second before a failed timer runs again, its room refuses calls, as if the timer were postponed.
+  limits: { ...SESSION_LIMITS, "app.timerRetryMs": [60_000] },
+  async start(run) {
+    const model = new DeployedModel(run, deployedKind(run));
+    await model.deploy();
+    return model;
+  },
+  cluster: { ...SMALL_RESULTS, machines: [codeMachine(loadRelease), appMachine()] },
+  targets: [...DEPLOYED_ROOMS, "archive:cart:a"].map((room) => ({
+    machine: APP_MACHINE,
+    key: routingKeyOfRoom(room.replace(":", "/")),
+  })),
+});
