@@ -30,7 +30,7 @@ export const ROWS: readonly Removal[] = [
   ]),
   removal(55, "a batch does not wait for its rows", COLD_GROUPS, [
     "log/src/replica/apply/apply-queue.ts",
-    "(!storedRows.prefetch(entry) || this.isDiverged)",
+    "(!context.store.prefetcher.prefetch(entry, context.wakeForSlot) || this.isDiverged)",
     "this.isDiverged",
   ]),
   removal(56, "an audit leaves out the changed rows", COMPOSITE, [
@@ -50,7 +50,7 @@ export const ROWS: readonly Removal[] = [
   ]),
   removal(58, "no node reads the blocks that nobody needs", COLD_GROUPS, [
     "log/src/host/upkeep/scrubber.ts",
-    "snapshot?.hasRows !== true || !replica.isServing",
-    "snapshot?.hasRows !== true || replica.isServing",
+    "replica?.isServing !== true",
+    "replica?.isServing !== false",
   ]),
 ];

@@ -119,7 +119,7 @@ test("the leader alone asks the machines when a clock step is due, once per turn
 test("a leader that cannot apply its entries proposes no more", () => {
   for (const fault of ["failure", "divergence"]) {
     const composite = begun(compose([words]));
-    const { replica, world, calls, turn, lead, diverge } = startReplica({ composite });
+    const { replica, world, folder, calls, turn, lead, diverge } = startReplica({ composite });
     lead();
     if (fault === "divergence") diverge();
     else {
@@ -132,9 +132,10 @@ test("a leader that cannot apply its entries proposes no more", () => {
     turn({});
     calls.take();
     turn();
-    replica.requestCheckpoint(0);
+    replica.requestCheckpoint(replica.appliedTo);
     turn();
-    assert.deepEqual([world.proposed, calls.take("output"), world.writes], [[], [], []], fault);
+    folder.turns.run();
+    assert.deepEqual([world.proposed, calls.take("output"), folder.names], [[], [], ""], fault);
   }
 });
 

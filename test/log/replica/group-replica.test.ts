@@ -118,30 +118,6 @@ test("a replica that ends gives up its activations, its frozen state and its pla
   );
 });
 
-test("a frozen state is kept until its last byte was read", () => {
-  const { replica, world, calls, turn, done, takeAnswers } = startReplica();
-  turn({ chosen: [batchAt(1)] });
-  calls.take();
-  replica.freeze(done);
-  replica.freeze(done);
-  assert.deepEqual(
-    [takeAnswers(), calls.take()],
-    [
-      ["done", "TOO_STALE not-applied"],
-      ["wake", "wake"],
-    ],
-  );
-  turn();
-  world.writes.pop()();
-  const releases = (position: number, error: Error | null): boolean => {
-    world.part = [error, { bytes: new Uint8Array(4), bytesTotal: 10 }];
-    replica.snapshot(1, position, 0, done);
-    return calls.take("release").length > 0;
-  };
-  assert.deepEqual([releases(5, null), releases(6, errorOf("LOG_FAILED")), releases(6, null)], [false, false, true]);
-  assert.deepEqual(takeAnswers(), ["done", "LOG_FAILED not-applied", "done"]);
-});
-
 test("holdings are settled only if they are durable and nothing is about to change them", () => {
   const changes: ((scripted: Scripted) => unknown)[] = [
     ({ engine }) => (engine.knownMembers.isDurable = false),
@@ -160,12 +136,11 @@ test("holdings are settled only if they are durable and nothing is about to chan
 });
 
 test("the log is kept above a snapshot only if this node has had that snapshot, and has the next entry", () => {
-  const { replica, context, world, calls, turn } = startReplica();
+  const { replica, context, calls, turn, settle } = startReplica();
   turn({ chosen: [1, 2, 3].map((slot) => batchAt(slot)) });
   replica.requestCheckpoint(3);
   turn();
-  world.writes.pop()();
-  turn();
+  settle();
   context.log.slotFirst = 3;
   for (const slot of [1, 2, 3, 4]) replica.keepLogAbove(9, slot);
   assert.deepEqual(calls.take("keep"), ["keep 9 2", "keep 9 3"]);

@@ -72,12 +72,12 @@ test("a replica takes no more entries while its disk is behind, or too many byte
 test("no checkpoint is taken of a state that differs from a voter, or between a change of members and its record", () => {
   const bytes = encodeBatch(0, [], [noteActivation(encodeTuple([Scope.often, 0, []]))]);
   const writesOf = (entry: object, digests: unknown[]): number => {
-    const { replica, world, turn } = startReplica();
+    const { replica, turn } = startReplica();
     turn({ chosen: [entry] });
     replica.receiveFaultMessage(senderOf(2), { kind: "audit", slot: 1, digests } as never);
     replica.requestCheckpoint(1);
     turn();
-    return world.writes.length;
+    return replica.checkpointingTo;
   };
   assert.equal(writesOf(batchAt(1, { bytes }), []), 1);
   assert.equal(writesOf(batchAt(1, { bytes }), [[0, -1]]), 0);
@@ -88,12 +88,11 @@ test("no checkpoint is taken of a state that differs from a voter, or between a 
 
 test("a checkpoint of the leader, and only of the leader, is followed by an audit of all machines", () => {
   const hasNote = (leader: number): boolean => {
-    const { replica, world, turn, lead, submit } = startReplica();
+    const { replica, world, turn, settle, lead, submit } = startReplica();
     turn({ leader, chosen: [batchAt(1)] });
     replica.requestCheckpoint(1);
     turn();
-    world.writes.pop()();
-    turn();
+    settle();
     lead();
     submit(1);
     turn();
@@ -113,14 +112,14 @@ test("only a batch of the open ballot counts as one of its proposals", () => {
 });
 
 test("the log is kept from the first entry that a peer needs; if that is unreadable, a checkpoint must cover it", () => {
-  const { world, calls, turn } = startReplica();
+  const { replica, world, folder, calls, turn } = startReplica();
   const supply = [{ to: 2, slotFrom: 2, slotTo: 2 }];
   world.logError = errorOf("LOG_CORRUPT");
   turn({ chosen: [batchAt(1), batchAt(2)], supply });
-  assert.deepEqual([calls.take("keep"), world.writes.length], [["keep 2 1"], 1]);
-  world.writes.pop()();
+  assert.deepEqual([calls.take("keep"), replica.checkpointingTo], [["keep 2 1"], 2]);
+  folder.turns.run();
   turn({ supply });
-  assert.deepEqual(world.writes, []);
+  assert.equal(replica.checkpointingTo, 0);
 });
 
 test("a difference from the majority is reported from the first slot that was not agreed on", () => {

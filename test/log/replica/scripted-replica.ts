@@ -1,4 +1,4 @@
-/** A real replica on node 1, with an engine whose outputs the test dictates, and a host that records calls. */
+/** A real replica on node 1, with a real store, an engine whose outputs the test dictates, and a host that records calls. */
 import { encodeCbor } from "@quorate/base";
 import { LOG_LIMITS } from "@quorate/log";
 import { compose, encodeBatch } from "@quorate/machine";
@@ -10,6 +10,7 @@ import { GroupReplica } from "../../../packages/log/src/replica/group-replica.ts
 import { PeerDirectory } from "../../../packages/log/src/replica/context/peer-directory.ts";
 import { begun } from "../../machine/begun.ts";
 import { words } from "../memory-cluster.ts";
+import { Folder } from "../store/folder.ts";
 import { announcementOf, Calls, entryOf, membersOf, nothing, OWN_BALLOT, senderOf } from "./fakes.ts";
 
 /** The ballot in which node 1 leads. */
@@ -25,6 +26,7 @@ export function startReplica({
   members = membersOf([1, 2, 3]),
   limits = {},
   composite = begun(compose([words])),
+  folder = new Folder(),
 } = {}) {
   const calls = new Calls();
   const durable = emptyDurableState(members);
@@ -32,12 +34,10 @@ export function startReplica({
     nowMs: 0,
     hasWriteBacklog: false,
     isDiskFull: false,
-    latest: null,
     part: [null, null],
     proposed: [],
     proposeResult: "taken",
     sent: [],
-    writes: [],
     logError: null,
   };
   /** What every output repeats, until one changes it. */
@@ -50,7 +50,7 @@ export function startReplica({
     damage: { faulty: 0, repaired: 2, abstains: true },
   };
   const outputs: object[] = [];
-  const recorded = ["tick", "receive", "read", "applied", "stepDown", "avoidLeading", "checkpointed"];
+  const recorded = ["tick", "receive", "read", "applied", "stepDown", "avoidLeading", "checkpointed", "installed"];
   const engine = {
     ...Object.fromEntries(recorded.map((name) => [name, calls.of(name)])),
     dueMs: Infinity,
@@ -97,18 +97,18 @@ export function startReplica({
       append: nothing,
       entries: (slot, _to, _bytesMax, done) => done(world.logError, [batchAt(slot)]),
     },
-    retention: { dueMs: Infinity, turn: calls.of("upkeep"), keepAbove: calls.of("keep"), snapshotOffered: nothing },
-    snapshots: {
-      latest: () => world.latest,
-      bytes: () => 0,
-      checkpoint: (head, _image, done) => world.writes.push(() => ((world.latest = head), done(null))),
-      read: nothing,
-      readPart: (_group, _slot, _position, done) => done(...world.part),
-      retain: () => calls.of("release"),
-      offer: calls.of("offer"),
-      isReceiving: () => false,
+    retention: {
+      dueMs: Infinity,
+      turn: calls.of("upkeep"),
+      keepAbove: calls.of("keep"),
+      snapshotOffered: nothing,
+      trim: calls.of("trim"),
+      snapshotInstalled: calls.of("trim"),
     },
-    rowStore: { open: () => null },
+    store: folder.createStore(),
+    snapshotSender: { offer: calls.of("offer"), readPart: (_group, _slot, _position, done) => done(...world.part) },
+    snapshotReceiver: { isReceiving: () => false, abort: (_group, done) => done() },
+    pressure: () => ({}),
     checkpointQueue: new CheckpointQueue(nothing),
     auditBudget: new AuditBudget(),
     rulings: { latest: () => NO_RULINGS, durable: () => NO_RULINGS, set: nothing, error: null },
@@ -154,6 +154,9 @@ export function startReplica({
     outputs,
     turn,
     turnForSlot: (...next: object[]): void => run(true, next),
+    folder,
+    /** Lets the disk end all its work, and the replica learn of it. */
+    settle: (): void => (folder.turns.run(), turn()),
     lead: (): void => turn({ leader: 1, openBallot: OPEN_BALLOT }),
     submit: (number: number, bytes = 1): void =>
       replica.submit({ session: 1, number }, 0, "words", new Uint8Array(bytes), done),

@@ -6,9 +6,6 @@ import { type Composite, fromReducer, keyed, UnreadableRows } from "@quorate/mac
 import { KEYSPACE_MACHINE, POSITIONS, spanOfKey, spanOfPrefix, tenantPrefix } from "@quorate/ranges";
 import fc from "fast-check";
 import { Audit } from "../../../packages/log/src/replica/audit/audit.ts";
-import { readState } from "../../../packages/log/src/replica/apply/image-reader.ts";
-import { StoredRows } from "../../../packages/log/src/replica/apply/stored-rows.ts";
-import { RowStore } from "../../../packages/log/src/store/row-store.ts";
 import { put, remove } from "../../kv/keyspace/group.ts";
 import { decide, reserve, resolve, sliceOf, write } from "../../machine/keyed-group.ts";
 import { imageBytes, repliesOf, restored } from "../../machine/log-of-machines.ts";
@@ -38,27 +35,20 @@ const VERSIONS = {
 /** A replica that evicts rows and has no cache. It gets the batches and queries of a whole one, and must agree with it. */
 class ColdReplica {
   readonly folder = new Folder();
-  readonly #rowStore = new RowStore(this.folder.disk, this.folder.turns, this.folder.snapshots, 2);
-  readonly #applier: { composite: Composite };
-  readonly #stored: StoredRows;
+  readonly #store = this.folder.createStore();
+  composite: Composite;
   readonly #whole: Composite;
   #slot = 10;
 
   constructor(whole: Composite) {
-    const context = { group: 1, rowStore: this.#rowStore, snapshots: this.folder.snapshots, isDiskFull: () => false };
-    const wakes = { wake: () => undefined, wakeForSlot: () => undefined };
     this.#whole = whole;
-    this.#applier = { composite: restored(whole) };
-    this.#stored = new StoredRows({ context: { ...context, ...wakes }, applier: this.#applier, onLost() {} }, null);
-    this.#rowStore.blocks.limitTo(0);
-  }
-
-  get composite(): Composite {
-    return this.#applier.composite;
+    this.composite = restored(whole);
+    this.#store.open(this, { onLost() {}, onDetached() {} });
+    this.folder.blocks.limitTo(0);
   }
 
   get unforeseenReads(): number {
-    return this.#rowStore.blocks.counts.unforeseenReads;
+    return this.folder.blocks.counts.unforeseenReads;
   }
 
   /** From now on, each step and query of the whole replica is repeated here. */
@@ -79,10 +69,9 @@ class ColdReplica {
 
   /** @param meanwhile - runs between the capture and the write. */
   checkpoint(hasSpareMemory = false, meanwhile = (): unknown => undefined): void {
-    this.#rowStore.hasSpareMemory = hasSpareMemory;
-    const image = this.#stored.capture(true)!.imageFor(false, () => undefined);
+    const capture = this.#store.capture(head(++this.#slot), hasSpareMemory);
     meanwhile();
-    this.folder.turns.finish((done) => this.folder.snapshots.write(head(++this.#slot), image, done));
+    this.folder.turns.finish((done) => capture.save({ isStopping: false, isDiskFull: false, check() {} }, done));
   }
 
   detach(): void {
@@ -100,30 +89,28 @@ class ColdReplica {
 
   restart(): void {
     this.checkpoint();
-    const context = { group: 1, rowStore: this.#rowStore, snapshots: this.folder.snapshots };
-    const image = this.folder.turns.finish((done) =>
-      readState(context, this.composite, (error, _head, read) => done(error, read)),
-    );
-    this.#applier.composite = image.end();
-    this.#stored.stateReplaced(image.files);
+    const state = this.folder.turns.finish((done) => this.#store.restore(this.composite, (read) => done(null, read)));
+    this.composite = state.composite;
+    this.#store.use(state);
+    state.release();
   }
 
   /** Returns how many of the batches must still wait, after so many reads in a row for an earlier one. */
   prefetchAhead(batches: readonly Uint8Array[], rounds: number): number {
     const entries = batches.map((bytes, slot) => ({ kind: "batch", slot, bytes }));
     for (let round = 0; round < rounds; round++) {
-      this.#stored.prefetchAhead(entries, 0);
+      this.#store.prefetcher.prefetchAhead(entries, 0);
       this.folder.turns.run();
     }
     return entries.filter((entry) => {
-      const waits = !this.#stored.prefetch(entry);
-      this.#stored.runStep(() => undefined);
+      const waits = !this.#store.prefetcher.prefetch(entry, () => undefined);
+      this.#store.prefetcher.runStep(() => undefined);
       return waits;
     }).length;
   }
 
   load(): void {
-    this.#stored.load();
+    this.#store.load();
     this.folder.turns.run();
   }
 
@@ -141,9 +128,9 @@ class ColdReplica {
   #step(bytes: Uint8Array) {
     const { unforeseenReads } = this;
     let replies;
-    while (!this.#stored.prefetch({ bytes })) this.folder.turns.run();
-    this.#stored.runStep(() => (replies = repliesOf(this.composite, bytes)));
-    while (!this.#stored.prefetchDueTimes()) this.folder.turns.run();
+    while (!this.#store.prefetcher.prefetch({ bytes }, () => undefined)) this.folder.turns.run();
+    this.#store.prefetcher.runStep(() => (replies = repliesOf(this.composite, bytes)));
+    while (!this.#store.prefetcher.prefetchDueTimes(() => undefined)) this.folder.turns.run();
     assert.equal(this.composite.dueMs(), this.#whole.dueMs());
     assert.equal(this.unforeseenReads, unforeseenReads, "the prefetch has missed a row");
     return replies;

@@ -82,6 +82,7 @@ export class Tables {
   readonly folder: Folder;
   readonly #blocks: BlockReader;
   files: SnapshotRows | null = null;
+  #pin: { release(): void } | undefined;
 
   constructor(folder = new Folder()) {
     this.folder = folder;
@@ -104,7 +105,7 @@ export class Tables {
     };
     return (isStopping: boolean, done: (error: QuorateError | null) => void): void => {
       const base = this.files?.snapshot ?? null;
-      const rows = { tables, base, isStopping, isDiskFull: false, check: () => undefined, onSaved };
+      const rows = { tables, base, isStopping, isDiskFull: false, onSaved };
       this.folder.snapshots.write(head(slot), Object.assign(new TextImage(slot, 20), { rows }), done);
     };
   }
@@ -134,6 +135,7 @@ export class Tables {
   #use(files: SnapshotRows): void {
     this.files?.forgetBlocks(files);
     this.files = files;
-    this.folder.snapshots.keep(1, "state", files.snapshot);
+    this.#pin?.release();
+    this.#pin = files.snapshot.pin("state");
   }
 }

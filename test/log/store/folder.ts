@@ -1,6 +1,8 @@
 /** The snapshots of one node, on a disk in memory whose operations can fail. */
 import type { DiskFault, DiskOperation } from "../../../packages/log/src/disk/disk-fault.ts";
 import { MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
+import { BlockReader } from "../../../packages/log/src/store/block-reader.ts";
+import { GroupStore } from "../../../packages/log/src/store/group-store.ts";
 import { openSnapshots, type Snapshots } from "../../../packages/log/src/store/snapshots.ts";
 import { Turns } from "../turns.ts";
 import { CLUSTER } from "../wal/logs.ts";
@@ -9,6 +11,7 @@ import { head, LIMITS, TextImage } from "./images.ts";
 export class Folder {
   readonly turns = new Turns();
   readonly disk = new MemoryDisk({ runLater: this.turns.later });
+  readonly blocks = new BlockReader(this.disk, this.turns, 2);
   snapshots = this.open();
 
   open(): Snapshots {
@@ -16,6 +19,10 @@ export class Folder {
       openSnapshots({ disk: this.disk, cluster: CLUSTER, limits: LIMITS }, done),
     );
     return this.snapshots;
+  }
+
+  createStore(): GroupStore {
+    return new GroupStore(1, { snapshots: this.snapshots, blocks: this.blocks, clock: this.turns });
   }
 
   write(slot: number, group = 1, image = new TextImage(slot, 2_500)): void {

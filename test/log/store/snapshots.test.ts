@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type PowerLoss, LOSE_ALL, MemoryDisk } from "../../../packages/log/src/disk/memory-disk.ts";
-import { takeCheckpoint, isCheckpointDue } from "../../../packages/log/src/store/checkpoint.ts";
 import { openSnapshots, type Snapshots } from "../../../packages/log/src/store/snapshots.ts";
 import { snapshotPath } from "../../../packages/log/src/format/snapshot-format.ts";
 import type { SnapshotHead } from "../../../packages/log/src/wal/group-log.ts";
@@ -49,12 +48,10 @@ test("a snapshot comes back with its head and its image, after a power loss that
   assert.ok(Buffer.from(imageBytes(7, 3_500)).equals(bytes));
 });
 
-test("an empty image is a snapshot, and a group without one has none", () => {
+test("an empty image is no snapshot, and a group without one has none", () => {
   const one = open();
-  write(one, 1, 0);
-  assert.equal(read(open(one.disk)).bytes.length, 0);
-  assert.equal(one.snapshots.latest(2), null);
-  assert.equal(read(one, 2).found, null);
+  assert.throws(() => write(one, 1, 0), /an image is not empty/);
+  assert.deepEqual([one.snapshots.latest(1), read(one).found], [null, null]);
 });
 
 test("a newer snapshot replaces the older one of its group only", () => {
@@ -112,8 +109,9 @@ test("bug 26: at every moment of a checkpoint a power loss leaves a whole snapsh
   };
   for (const slot of [15, 30]) {
     let ended = false;
-    takeCheckpoint({ snapshots, log }, head(slot), new TextImage(slot, 5_000), (error) => {
+    snapshots.write(head(slot), new TextImage(slot, 5_000), (error) => {
       assert.equal(error, null);
+      log.trim(slot, head(slot).membership);
       ended = true;
     });
     do check();
@@ -206,16 +204,6 @@ test("a snapshot of another cluster is refused, one of a later format too", () =
   const one = open();
   write(one, 4, 100);
   assert.throws(() => open(one.disk, "other"), { code: "WRONG_CLUSTER" });
-});
-
-test("a checkpoint is due by entries or by bytes, never for nothing", () => {
-  const limits = { checkpointEntries: 10, checkpointBytes: 1_000 };
-  assert.equal(isCheckpointDue(0, 5_000, 0, limits), false);
-  assert.equal(isCheckpointDue(9, 999, 0, limits), false);
-  assert.equal(isCheckpointDue(10, 0, 0, limits), true);
-  assert.equal(isCheckpointDue(1, 1_000, 0, limits), true);
-  assert.equal(isCheckpointDue(1, 1_000, 1_001, limits), false);
-  assert.equal(isCheckpointDue(1, 1_001, 1_001, limits), true);
 });
 
 test("a folder or file that cannot be read now does not count as empty or damaged", () => {

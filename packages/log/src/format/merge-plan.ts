@@ -17,6 +17,17 @@ const DEAD_SHARE_MAX = new Knob("rows.deadShareMax", 1 / 3);
 export type Merging = "usual" | "all" | "least";
 
 /**
+ * Only a full checkpoint frees the space of deleted rows. If that does not fit, the changes alone may, and let the log
+ * shrink. So the attempts on a full disk alternate.
+ *
+ * @param shortages - how many attempts in a row have found the disk full.
+ */
+export function chooseMerging(isStopping: boolean, shortages: number): Merging {
+  if (isStopping) return "least";
+  return shortages === 0 ? "usual" : shortages % 2 === 1 ? "all" : "least";
+}
+
+/**
  * Returns how many files a checkpoint merges with the changed rows.
  *
  * @param files - the parts of each file, newest first.

@@ -1,7 +1,7 @@
 import { Knob, xxh32 } from "@quorate/base";
 import { countRow, encodeRowKey, type FrozenTable, type Image, noRows, type RowTotals } from "@quorate/machine";
 import { logCorrupt } from "../errors.ts";
-import type { FileRead } from "./file-reads.ts";
+import type { Writes } from "./file-reads.ts";
 import { encodeImage } from "./image-chunks.ts";
 import { ROWS_VERSION, snapshotPath } from "./snapshot-format.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
@@ -28,9 +28,6 @@ export interface PartContent {
   /** The part below these, which stays. Null makes the new part a full snapshot. */
   readonly previous: { readonly slot: number; readonly part: Part } | null;
 }
-
-/** Yields bytes to append to the file, and reads whose bytes it must get. */
-export type Writes<T> = Generator<readonly Uint8Array[] | FileRead, T, Uint8Array>;
 
 /** Generates one part (rule 54). It does not release the image. */
 export function* writePart(

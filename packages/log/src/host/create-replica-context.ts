@@ -1,6 +1,5 @@
 import { LogRetention } from "../replica/context/log-retention.ts";
-import type { ReplicaContext, ReplicaSnapshots } from "../replica/context/replica-context.ts";
-import { takeCheckpoint } from "../store/checkpoint.ts";
+import type { ReplicaContext } from "../replica/context/replica-context.ts";
 import type { GroupsContext } from "./groups-context.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { Identity } from "./identity.ts";
@@ -11,7 +10,10 @@ export function createReplicaContext(
   context: GroupsContext,
   replicaOptions: ReplicaOptions,
   { incarnation }: Identity,
-  groupFields: Pick<ReplicaContext, "onRemoved" | "nextReadToken" | "checkpointQueue" | "auditBudget" | "mainMembers">,
+  groupFields: Pick<
+    ReplicaContext,
+    "store" | "onRemoved" | "nextReadToken" | "checkpointQueue" | "auditBudget" | "mainMembers"
+  >,
 ): ReplicaContext {
   const {
     group,
@@ -45,8 +47,9 @@ export function createReplicaContext(
     callbacks,
     log,
     retention,
-    snapshots: createReplicaSnapshots(context, group, retention),
-    rowStore: context.rowStore,
+    snapshotSender: context.snapshotSender,
+    snapshotReceiver: context.snapshotReceiver,
+    pressure: context.pressure,
     rulings: folder.rulings,
     applied: folder.applied,
     skippedSteps,
@@ -74,37 +77,5 @@ export function createReplicaContext(
     upgradesAutomatically,
     observer: observer ?? null,
     ...groupFields,
-  };
-}
-
-function createReplicaSnapshots(
-  { folder: { snapshots }, snapshotSender, snapshotReceiver }: GroupsContext,
-  group: number,
-  retention: LogRetention,
-): ReplicaSnapshots {
-  return {
-    checkpoint: (head, image, done) =>
-      takeCheckpoint({ snapshots, log: retention }, head, image, (error) => {
-        // A stalled transfer must not keep the space that was reserved for this checkpoint. If
-        // the disk was full, the replica will try again.
-        if (snapshotReceiver.isReceiving(group)) done(error, undefined);
-        else snapshotReceiver.abort(group, () => done(error, undefined));
-      }),
-    read: (groupId, push, done, omitsRows) => {
-      const latest = snapshots.latest(groupId);
-      const end: typeof done = (error, head) => {
-        if (error?.code === "LOG_CORRUPT" && latest !== null) snapshots.reportDamaged(latest, error);
-        done(error, head);
-      };
-      snapshots.read(groupId, push, end, omitsRows);
-    },
-    check: (groupId, done) => snapshots.check(groupId, done),
-    reportDamaged: (head, error) => snapshots.reportDamaged(head, error),
-    latest: (groupId) => snapshots.latest(groupId),
-    bytes: (groupId) => snapshots.fileBytes(groupId),
-    readPart: (groupId, slot, position, done) => snapshotSender.readPart(groupId, slot, position, done),
-    retain: (groupId, slot) => snapshots.pin(groupId, slot, "backup")?.release ?? (() => undefined),
-    offer: (groupId, to) => snapshotSender.offer(groupId, to),
-    isReceiving: (groupId) => snapshotReceiver.isReceiving(groupId),
   };
 }

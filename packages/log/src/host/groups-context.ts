@@ -4,7 +4,8 @@ import type { CallbackQueue } from "../replica/context/callback-queue.ts";
 import type { HeardNodes } from "../replica/context/heard-nodes.ts";
 import type { KnownIdleTimes } from "../replica/context/log-clock.ts";
 import type { PeerDirectory } from "../replica/context/peer-directory.ts";
-import type { RowStore } from "../store/row-store.ts";
+import type { Pressure } from "../replica/context/replica-context.ts";
+import type { NodeStore } from "../store/group-store.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { OpenedFolder } from "./data-folder.ts";
 import type { DiskSpace } from "./upkeep/disk-space.ts";
@@ -31,7 +32,8 @@ export interface GroupsContext extends SnapshotTransfers {
   wakeForSlot(group: number): void;
   readonly waves: Waves;
   readonly space: DiskSpace;
-  readonly rowStore: RowStore;
+  readonly nodeStore: NodeStore;
+  pressure(): Pressure;
   /** The size of the snapshots that a checkpoint of each group would write again. */
   wholeSnapshotBytes(): number;
   /** Why no group can be opened any more; `null` while the host runs. */

@@ -1,5 +1,4 @@
 import { nameNodes, QuorateError } from "@quorate/base";
-import type { Composite } from "@quorate/machine";
 import {
   createEngine,
   type DurableState,
@@ -7,14 +6,14 @@ import {
   FIRST_ORDER_STATE,
   type MembershipEpoch,
   InvariantError,
+  must,
   type Member,
   type Members,
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
-import { assertionFailed, leftGroup, limitsTooLow, logCorrupt, unreadableImage } from "../errors.ts";
+import { assertionFailed, leftGroup, limitsTooLow, logCorrupt } from "../errors.ts";
 import { CheckpointQueue } from "../replica/context/checkpoint-queue.ts";
 import { AuditBudget } from "../replica/context/audit-budget.ts";
-import { type ImageReader, readState } from "../replica/apply/image-reader.ts";
 import { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { ReplicaStart } from "../replica/context/replica-context.ts";
@@ -23,6 +22,7 @@ import { withSharedShape } from "../shared-shape.ts";
 import type { LeaderClaim } from "../transport/transport.ts";
 import type { RecoveredGroup, SnapshotHead } from "../wal/group-log.ts";
 import { entryBytesMax } from "../wal/limits.ts";
+import { GroupStore } from "../store/group-store.ts";
 import { createReplicaContext } from "./create-replica-context.ts";
 import { MAIN_GROUP, stopsOnlyGroup } from "./failure-scope.ts";
 import type { FailedGroup, StoredGroup } from "./host-interface.ts";
@@ -198,20 +198,22 @@ export class Groups {
       return this.#writeEmptySnapshot(opening, identity, emptyAt);
     const slotNeeded = (recovered?.durable.base ?? 0) + (recovered?.hasLeft === true ? 1 : 0);
     if ((head?.slot ?? 0) < slotNeeded) return this.#fetchSnapshot(opening, identity, slotNeeded);
-    if (head === null) {
-      return this.#start(opening, identity, { composite: machine, slot: 0, orderState: FIRST_ORDER_STATE });
-    }
-    readState({ group, snapshots, rowStore: this.#context.rowStore }, machine, (error, readHead, image) => {
+    const store = new GroupStore(group, this.#context.nodeStore);
+    if (head === null)
+      return this.#start(opening, identity, store, { composite: machine, slot: 0, orderState: FIRST_ORDER_STATE });
+    store.restore(machine, (outcome) => {
+      must(outcome.kind !== "none", "a restore begins with the snapshot that is the newest");
       const stopReason = this.#context.stopError();
       if (stopReason !== null) return this.#context.callbacks.refuse(opening.done, stopReason);
-      if (error?.code === "LOG_CORRUPT") return this.#replaceDamaged(opening, identity, head, error);
-      if (error !== null) return this.#refuse(opening, error);
-      this.#startFromSnapshot(opening, identity, head, readHead, image);
+      if (outcome.kind === "damaged") return this.#replaceDamaged(opening, identity, head);
+      if (outcome.kind !== "restored") return this.#refuse(opening, outcome.error);
+      const { composite, files } = outcome;
+      this.#start(opening, identity, store, { composite, files, slot: head.slot, orderState: head.orderState });
+      outcome.release();
     });
   }
 
-  #replaceDamaged(opening: GroupOpening, identity: Identity, head: SnapshotHead, error: QuorateError): void {
-    this.#context.folder.snapshots.reportDamaged(head, error);
+  #replaceDamaged(opening: GroupOpening, identity: Identity, head: SnapshotHead): void {
     // If this is already the second unreadable copy of the same snapshot, the disk may be
     // damaged where its file is stored. So request a newer snapshot, which is stored in
     // another file.
@@ -239,32 +241,6 @@ export class Groups {
         else this.#refuse(opening, error);
       });
     snapshotReceiver.abort(group, () => unlessStopped(write));
-  }
-
-  #startFromSnapshot(
-    opening: GroupOpening,
-    identity: Identity,
-    expectedHead: SnapshotHead,
-    readHead: SnapshotHead | null,
-    image: ImageReader,
-  ): void {
-    const { group } = expectedHead;
-    if (readHead === null || readHead.slot !== expectedHead.slot) {
-      return this.#refuse(opening, logCorrupt(`snapshot of group ${group}`, 0, "it changed while it was read"));
-    }
-    let composite: Composite;
-    try {
-      composite = image.end();
-    } catch (thrown) {
-      if (image.files?.failure) return this.#replaceDamaged(opening, identity, readHead, image.files.failure);
-      return this.#refuse(opening, unreadableImage(group, readHead.slot, thrown));
-    }
-    this.#start(opening, identity, {
-      composite,
-      slot: readHead.slot,
-      orderState: readHead.orderState,
-      files: image.files,
-    });
   }
 
   /**
@@ -306,7 +282,7 @@ export class Groups {
     wakeGroup(group);
   }
 
-  #start(opening: GroupOpening, identity: Identity, start: ReplicaStart): void {
+  #start(opening: GroupOpening, identity: Identity, store: GroupStore, start: ReplicaStart): void {
     const { options, life, callbacks, folder, wakeGroup } = this.#context;
     const { group, priority = options.protocol.priority, leavesWhenRemoved = false } = opening.options;
     const { log, snapshots } = folder;
@@ -333,6 +309,7 @@ export class Groups {
       throw thrown;
     }
     const context = createReplicaContext(this.#context, opening.options, identity, {
+      store,
       onRemoved: () => {
         if (leavesWhenRemoved) this.#removed.set(group, opening.options);
       },

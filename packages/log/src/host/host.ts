@@ -8,7 +8,8 @@ import { CallbackQueue } from "../replica/context/callback-queue.ts";
 import { Counters } from "../replica/context/counters.ts";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import type { Replica } from "../replica/replica.ts";
-import { RowStore } from "../store/row-store.ts";
+import type { Pressure } from "../replica/context/replica-context.ts";
+import { BlockReader } from "../store/block-reader.ts";
 import type { Announcement, OldCopy, Relay } from "../transport/transport.ts";
 import { DataFolder, type OpenedFolder } from "./data-folder.ts";
 import { stopsOnlyGroup, withGroup } from "./failure-scope.ts";
@@ -433,7 +434,7 @@ class RunningHost implements Host {
     this.#disk.close();
     this.#cancelTick();
     this.#parts?.snapshotSender.close();
-    this.#parts?.rowStore.blocks.close();
+    this.#parts?.blocks.close();
     for (const replica of this.#replicas()) replica.end(error);
     for (const { done } of this.#pendingGroups.takeAll()) this.#callbacks.refuse(done, this.#endError());
     this.#options.transport.close();
@@ -442,6 +443,7 @@ class RunningHost implements Host {
 
 /** The parts of a host that exist once its data folder is open. */
 interface HostParts extends SnapshotTransfers {
+  readonly blocks: BlockReader;
   readonly dataBudget: DataBudget;
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
@@ -452,7 +454,6 @@ interface HostParts extends SnapshotTransfers {
   readonly nodeWatch: NodeWatch;
   readonly replayBudget: ReplayBudget;
   readonly router: MessageRouter;
-  readonly rowStore: RowStore;
   readonly scrubber: Scrubber;
   readonly space: DiskSpace;
   readonly waves: Waves;
@@ -484,11 +485,12 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   const waves = new Waves(folder.log.wal, (group) => schedule.wakeForSlot(group));
   const replicas = (): Iterable<GroupReplica> => groups.replicas.values();
   const space: DiskSpace = new DiskSpace(options, folder.log.wal, replicas);
-  const rowStore = new RowStore(options.disk, options.clock, folder.snapshots, options.blockReadsMax ?? 2);
+  const blocks = new BlockReader(options.disk, options.clock, options.blockReadsMax ?? 2);
   const shared = {
     waves,
     space,
-    rowStore,
+    nodeStore: { snapshots: folder.snapshots, blocks, clock: options.clock },
+    pressure: (): Pressure => budgets.dataBudget.pressure,
     wholeSnapshotBytes: (): number => folder.snapshots.totalBytes - budgets.dataBudget.coldBytes,
     ...context,
     folder,
@@ -539,13 +541,13 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     isWanted: (group) => pendingGroups.has(group),
   });
   const budgets = createBudgets(shared, groups.replicas);
-  const resources = { folder, waves, space, rowStore, ...budgets };
+  const resources = { folder, waves, space, blocks, ...budgets };
   return { ...resources, formation, fence, groups, idleTimes, nodeWatch, router, ...transfers };
 }
 
 /** Creates the parts that keep the log, the replay and the rows within their limits, and the files intact. */
 function createBudgets(
-  shared: Pick<GroupsContext, "options" | "folder" | "rowStore" | "wholeSnapshotBytes"> & { wakeAll(): void },
+  shared: Pick<GroupsContext, "options" | "folder" | "nodeStore" | "wholeSnapshotBytes"> & { wakeAll(): void },
   replicas: ReadonlyMap<number, GroupReplica>,
 ): Pick<HostParts, "logBudget" | "replayBudget" | "dataBudget" | "scrubber"> {
   const { options, folder } = shared;
@@ -553,8 +555,8 @@ function createBudgets(
   return {
     logBudget: new LogBudget(clock, limits, folder, replicas, shared.wholeSnapshotBytes),
     replayBudget: new ReplayBudget(clock, limits, snapshots, replicas),
-    dataBudget: new DataBudget({ ...shared, snapshots, replicas }),
-    scrubber: new Scrubber(clock, snapshots, replicas, random48Bits(seed, "scrubber")),
+    dataBudget: new DataBudget({ ...shared, ...shared.nodeStore, replicas }),
+    scrubber: new Scrubber(clock, replicas, random48Bits(seed, "scrubber")),
   };
 }
 

@@ -2,8 +2,8 @@ import { QuorateError } from "@quorate/base";
 import { type Image, splitImage } from "@quorate/machine";
 import { ballotOf, type MembershipEpoch, type Members, roundOf } from "@quorate/paxos";
 import type { Disk, Done } from "../disk/disk.ts";
-import { writePart } from "../format/write-part.ts";
-import { writeContent, writeSnapshotFile } from "../store/snapshot-file.ts";
+import { encodeSnapshot } from "../format/encode-snapshot.ts";
+import { writeSnapshotFile } from "../store/snapshot-file.ts";
 import { snapshotPath } from "../format/snapshot-format.ts";
 import { SnapshotReserve } from "../store/snapshot-reserve.ts";
 import { WritePace } from "../store/write-pace.ts";
@@ -77,12 +77,11 @@ function writeSnapshot(
 ): void {
   const [path, pace] = [snapshotPath(head.group, head.slot), new WritePace(chunkBytes)];
   const reserve = new SnapshotReserve(disk, chunkBytes);
-  const end = (error: QuorateError | null): void => done(error, undefined);
-  const split = splitImage(image);
-  if (split.tables.length === 0)
-    return writeSnapshotFile(disk, identity.cluster, path, head, split.image, pace, reserve, end);
-  const writes = writePart(identity.cluster, head, { ...split, merged: [], previous: null }, chunkBytes);
-  writeContent(disk, path, { group: head.group, writes, release: () => split.image.release() }, pace, reserve, end);
+  const { image: rest, tables } = splitImage(image);
+  const rows = tables.length === 0 ? null : { tables, merged: [], previous: null };
+  const writes = encodeSnapshot(identity.cluster, head, rest, rows, chunkBytes);
+  const content = { group: head.group, writes, release: () => rest.release() };
+  writeSnapshotFile(disk, path, content, pace, reserve, (error) => done(error, undefined));
 }
 
 /**

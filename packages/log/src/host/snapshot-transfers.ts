@@ -3,6 +3,7 @@ import type { Sender } from "@quorate/paxos";
 import type { GroupReplica } from "../replica/group-replica.ts";
 import { createSnapshotReceiver, type SnapshotReceiver } from "../transfer/receive.ts";
 import { createSnapshotSender, type SnapshotSender } from "../transfer/send.ts";
+import { findDamage } from "../store/damage.ts";
 import type { Snapshots } from "../store/snapshots.ts";
 import type { PeerMessage } from "../transport/transport.ts";
 import type { HostOptions } from "./host-options.ts";
@@ -40,9 +41,8 @@ export function createSnapshotTransfers(context: TransfersContext): SnapshotTran
   };
   const onUnreadable = (group: number, slot: number, error: QuorateError): void => {
     const [snapshot, own] = [snapshots.newest(group), replica(group)];
-    const hasFile = snapshot?.files.some(({ path }) => path === error.detail["file"]) === true;
-    if (snapshot === null || (snapshot.head.slot !== slot && !hasFile)) return;
-    if (own?.failure === null) own.snapshotDamaged(snapshot, error);
+    if (snapshot === null || (snapshot.head.slot !== slot && !snapshot.hasFile(findDamage(error)?.file))) return;
+    if (own?.failure === null) own.store.reportDamage(snapshot, error);
     else snapshots.reportDamaged(snapshot.head, error);
   };
   const snapshotSender = createSnapshotSender({

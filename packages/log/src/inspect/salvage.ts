@@ -8,7 +8,7 @@ import { unreadableImage } from "../errors.ts";
 import { type Identity, loadIdentity } from "../host/identity.ts";
 import { readRulings } from "../replica/context/ruling-file.ts";
 import { Applier } from "../replica/apply/applier.ts";
-import { ImageReader } from "../replica/apply/image-reader.ts";
+import { ImageReader } from "../store/image-reader.ts";
 import { SNAPSHOT_DEFAULTS } from "../store/limits.ts";
 import { openSnapshots } from "../store/snapshots.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";

@@ -13,7 +13,6 @@ import type { PendingRequests } from "./requests/pending-requests.ts";
 import type { Reads } from "./requests/reads.ts";
 import type { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext } from "./context/replica-context.ts";
-import type { StoredRows } from "./apply/stored-rows.ts";
 import type { Upgrades } from "./apply/upgrades.ts";
 
 /** What `EngineRounds` needs from its replica. */
@@ -28,7 +27,6 @@ export interface RoundParts {
   readonly dispatcher: OutputDispatcher;
   readonly applier: Applier;
   readonly queue: ApplyQueue;
-  readonly storedRows: StoredRows;
   readonly logClock: LogClock;
   readonly entrySupplier: EntrySupplier;
   readonly upgrades: Upgrades;
@@ -108,7 +106,9 @@ export class EngineRounds {
     if (batcher.openBallot === 0) return Infinity;
     if (this.#stateDueSlot !== applier.appliedTo) {
       this.#stateDueSlot = applier.appliedTo;
-      const isReadable = applier.composite.rows?.isWhole !== false || this.#parts.storedRows.prefetchDueTimes();
+      const isReadable =
+        applier.composite.rows?.isWhole !== false ||
+        this.#parts.context.store.prefetcher.prefetchDueTimes(this.#parts.context.wake);
       this.#stateDueMs = isReadable ? applier.composite.dueMs() : Infinity;
     }
     return this.#stateDueMs;

@@ -14,7 +14,7 @@ import type {
 } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { closed, noLeader, requestRefused } from "../errors.ts";
-import type { Snapshot } from "../store/snapshot-chain.ts";
+import type { GroupStore } from "../store/group-store.ts";
 import type { FaultMessage } from "../transport/fault-messages.ts";
 import type { DigestReport, LeaderClaim, SnapshotChunk } from "../transport/transport.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
@@ -23,7 +23,6 @@ import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts"
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./context/log-clock.ts";
-import type { StoredRows } from "./apply/stored-rows.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
@@ -81,13 +80,13 @@ export class GroupReplica implements Replica {
     return this.#refusal === null ? (this.#parts.applier.composite.listHistories?.() ?? []) : [];
   }
 
-  get storedRows(): StoredRows {
-    return this.#parts.storedRows;
+  get store(): GroupStore {
+    return this.#context.store;
   }
 
   /** Whether some of its rows are only on disk. */
   get isCold(): boolean {
-    return this.#parts.storedRows.isCold;
+    return this.store.isCold;
   }
 
   /** Whether it runs, and its state is intact. */
@@ -152,7 +151,7 @@ export class GroupReplica implements Replica {
     if (this.#refusal !== null) return callbacks.refuse(done, this.#refusal);
     const holding: Done<SnapshotChunk> = (error, chunk) => {
       if (error === null && this.#failure === null && position + chunk.bytes.length < chunk.bytesTotal)
-        this.#parts.checkpoints.held.holdForNextPart(chunk.slot);
+        this.store.backups.pinForNextPart(chunk.slot);
       done(error, chunk);
     };
     if (slot > 0) return this.#readSnapshot(slot, position, holding);
@@ -161,10 +160,10 @@ export class GroupReplica implements Replica {
   }
 
   #readSnapshot(slot: number, position: number, done: Done<SnapshotChunk>): void {
-    const { snapshotRequests, checkpoints } = this.#parts;
-    checkpoints.held.whenSettled(slot, () =>
-      snapshotRequests.read(slot, position, (error, chunk) => {
-        if (error === null && position + chunk.bytes.length >= chunk.bytesTotal) checkpoints.held.release(slot);
+    const { backups } = this.store;
+    backups.whenSettled(slot, () =>
+      this.#parts.snapshotRequests.read(slot, position, (error, chunk) => {
+        if (error === null && position + chunk.bytes.length >= chunk.bytesTotal) backups.release(slot);
         done(error, chunk);
       }),
     );
@@ -347,11 +346,6 @@ export class GroupReplica implements Replica {
     return this.#context.retention.heldEntries;
   }
 
-  /** Reports that a file of a snapshot of this group cannot be read. */
-  snapshotDamaged(snapshot: Snapshot, error: QuorateError): void {
-    if (this.#failure === null) this.#parts.storedRows.reportDamage(snapshot, error);
-  }
-
   /**
    * Keeps the log entries above `slot` for a peer that is downloading the snapshot of that slot.
    */
@@ -470,9 +464,8 @@ export class GroupReplica implements Replica {
     if (error === null) this.#parts.repair.close();
     upgrades.stopLeading();
     entrySupplier.close();
-    checkpoints.stopWaiting();
-    checkpoints.held.close();
-    this.#parts.storedRows.forgetBlocks();
+    checkpoints.close();
+    this.store.close();
     inbox.close();
     this.#reportLeader();
     // The host must tell the other nodes that this replica no longer leads.

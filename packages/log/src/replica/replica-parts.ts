@@ -28,7 +28,6 @@ import { Reads } from "./requests/reads.ts";
 import { EntrySupplier } from "./entry-supplier.ts";
 import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts";
 import { SnapshotRequests } from "./requests/snapshot-requests.ts";
-import { StoredRows } from "./apply/stored-rows.ts";
 import { Upgrades } from "./apply/upgrades.ts";
 import { Watches } from "./requests/watches.ts";
 
@@ -56,7 +55,6 @@ export interface ReplicaParts {
   readonly queue: ApplyQueue;
   readonly audits: Audits;
   readonly repair: Repair;
-  readonly storedRows: StoredRows;
   readonly counters: Counters;
 }
 
@@ -72,7 +70,7 @@ export function createReplicaParts(
   start: ReplicaStart,
   fail: (error: QuorateError) => void,
 ): ReplicaParts {
-  const { group, node, limits, callbacks, log, directory, observer } = context;
+  const { group, node, limits, callbacks, log, store, directory, observer } = context;
   const view = new EngineView(node, durable, context.clock.nowMs());
   const counters = new Counters(context.clock);
   const membershipHistory = new MembershipHistory(durable.memberships);
@@ -92,11 +90,14 @@ export function createReplicaParts(
     handleAppliedEntry,
   );
   if (start.slot > 0) applier.replace(start.composite, start.slot, start.orderState);
-  const storedRows = createStoredRows(context, applier, start, () => ({ repair, checkpoints }));
-  const watches = new Watches(group, limits, callbacks, storedRows);
+  store.open(start, {
+    onLost: (error) => repair.rowsLost(error),
+    onDetached: () => checkpoints.request(applier.appliedTo),
+  });
+  const watches = new Watches(group, limits, callbacks, store);
   const audits = createAudits(context, view, applier, () => repair);
   const batcher = new Batcher(limits, audits.plan);
-  const reads = createReads(context, view, applier, storedRows);
+  const reads = createReads(context, view, applier);
   const upgrades = createUpgrades(context, view, applier, () => repair);
   const snapshotRequests = new SnapshotRequests(context);
   const fullDisk = new FullDiskPolicy({ group, node, engine, directory, isDiskFull: context.isDiskFull });
@@ -117,12 +118,12 @@ export function createReplicaParts(
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const requestParts = { inbox, batcher, requests, reads, watches };
-  const shared = { context, engine, view, ...requestParts, dispatcher, applier, storedRows, fail };
+  const shared = { context, engine, view, ...requestParts, dispatcher, applier, fail };
   const digestExchange = new DigestExchange(context, view, applier);
   context.retention.awaited = new AwaitedMembers({
     log,
-    members: () => (storedRows.isCold && !context.rowStore.holdsTooManyEntries ? view.otherMembers : []),
-    snapshotBytes: () => context.snapshots.bytes(group),
+    members: () => (store.isCold && context.pressure().mayHoldEntries ? view.otherMembers : []),
+    snapshotBytes: () => store.bytes,
   });
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
@@ -135,7 +136,7 @@ export function createReplicaParts(
 /** Creates the parts that apply entries to the state, save it and repair it. */
 function createStateKeepers(
   parts: Omit<RepairParts, "queue" | "agreement" | "checkpoints" | "replayCheck"> &
-    Pick<ApplyQueueParts, "dispatcher" | "storedRows"> &
+    Pick<ApplyQueueParts, "dispatcher"> &
     Pick<CheckpointParts, "snapshotRequests" | "fail">,
   durable: DurableState,
 ): Pick<ReplicaParts, "checkpoints" | "queue" | "repair"> {
@@ -145,7 +146,6 @@ function createStateKeepers(
     context,
     applier,
     agreement,
-    storedRows: parts.storedRows,
     dispatcher,
     membershipHistory,
     onFailure: (failure) => repair.callFailed(failure),
@@ -167,17 +167,6 @@ function createStateKeepers(
   const replayCheck = context.applied && new ReplayCheck(context, context.applied, applier, agreement.startSlot);
   const repair: Repair = new Repair(withSharedShape({ ...parts, queue, agreement, checkpoints, replayCheck }));
   return { checkpoints, queue, repair };
-}
-
-function createStoredRows(
-  context: ReplicaContext,
-  applier: Applier,
-  start: ReplicaStart,
-  others: () => Pick<ReplicaParts, "repair" | "checkpoints">,
-): StoredRows {
-  const onLost = (error: QuorateError): void => others().repair.rowsLost(error);
-  const onDetached = (): void => others().checkpoints.request(applier.appliedTo);
-  return new StoredRows({ context, applier, onLost, onDetached }, start.files ?? null);
 }
 
 function createAudits(context: ReplicaContext, view: EngineView, applier: Applier, repair: () => Repair): Audits {
@@ -203,10 +192,10 @@ function createIntake(context: ReplicaContext, queue: () => ApplyQueue): EntryIn
 // The functions below copy single fields of the context. With thousands of groups, complete copies
 // would take several MiB.
 
-function createReads(context: ReplicaContext, view: EngineView, applier: Applier, storedRows: StoredRows): Reads {
-  const { group, limits, callbacks, isLeaseValid, nextReadToken, observer, wake } = context;
+function createReads(context: ReplicaContext, view: EngineView, applier: Applier): Reads {
+  const { group, limits, callbacks, isLeaseValid, nextReadToken, observer, wake, store } = context;
   return new Reads({
-    storedRows,
+    store,
     wake,
     group,
     limits,
@@ -242,7 +231,7 @@ function createEntrySupplier(
     readonly membershipHistory: MembershipHistory;
   },
 ): EntrySupplier {
-  const { group, limits, log, messageEntriesMax, queuedBytes, wake, retention, snapshots, sender, send } = context;
+  const { group, limits, log, messageEntriesMax, queuedBytes, wake, retention, store, sender, send } = context;
   const { view, membershipHistory, applier, checkpoints, counters } = parts;
   return new EntrySupplier({
     limits,
@@ -262,8 +251,8 @@ function createEntrySupplier(
     },
     retainLogFor: (to, slotFrom) => retention.keepAbove(to, slotFrom - 1),
     offerSnapshot: (to) => {
-      retention.snapshotOffered(to, snapshots.latest(group)?.slot ?? 0);
-      snapshots.offer(group, to);
+      retention.snapshotOffered(to, store.head?.slot ?? 0);
+      context.snapshotSender.offer(group, to);
     },
   });
 }

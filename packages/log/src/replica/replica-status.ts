@@ -37,7 +37,7 @@ export function replicaState(
     commandsApplied: applier.commandsApplied,
     slotFirst: context.log.slotFirst,
     checkpointTo: checkpoints.savedTo,
-    snapshotBytes: context.snapshots.bytes(context.group),
+    snapshotBytes: context.store.bytes,
     waiting: batcher.waitingCount,
     waitingBytes: batcher.waitingBytes,
     undecided: batcher.undecidedCount,

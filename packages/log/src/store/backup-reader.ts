@@ -1,7 +1,7 @@
-import { concatenate, type QuorateError } from "@quorate/base";
+import { concatenate } from "@quorate/base";
 import type { Done } from "../disk/disk.ts";
 import { logCorrupt } from "../errors.ts";
-import { type ReadFile, type Reads, runReads } from "../format/file-reads.ts";
+import { ReadDriver, type ReadFile, type Reads } from "../format/file-reads.ts";
 import { ChunkEncoder } from "../format/image-chunks.ts";
 import { countRowChunkBytes, readWhole } from "../format/read-snapshot.ts";
 import type { Snapshot } from "./snapshot-chain.ts";
@@ -15,9 +15,7 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 export class BackupReader {
   readonly bytesTotal: number;
   readonly #snapshot: Snapshot;
-  /** Lets the conversion go on until it needs another read, ends or fails. Then it calls `#onPause`. */
-  #proceed: () => void;
-  #onPause: (error: QuorateError | null) => void = () => undefined;
+  readonly #driver: ReadDriver<void>;
   /** The bytes from `#from` to `#end`. A client may ask for the last part again. */
   #pieces: Uint8Array[] = [];
   #from = 0;
@@ -28,11 +26,7 @@ export class BackupReader {
     const newest = snapshot.files[0]!.parts[0]!;
     this.bytesTotal = newest.imageEnd + countRowChunkBytes(newest);
     this.#snapshot = snapshot;
-    const pause: ReadFile = (read, done) => {
-      this.#proceed = () => readFile(read, done);
-      this.#onPause(null);
-    };
-    this.#proceed = () => runReads(this.#convert(cluster), pause, (error) => this.#onPause(error));
+    this.#driver = new ReadDriver(this.#convert(cluster), readFile);
   }
 
   /** Whether `read` can go on at `position`. A new reader must read all bytes before it. */
@@ -44,15 +38,17 @@ export class BackupReader {
   read(position: number, bytesMax: number, done: Done<Uint8Array>): void {
     const end = Math.min(this.bytesTotal, position + bytesMax);
     const pin = this.#snapshot.pin("backup");
-    this.#onPause = (error) => {
+    const isEnough = (): boolean => {
+      // A download that begins in the middle must not collect all that comes before.
       this.#dropBefore(position);
-      if (error === null && this.#end < end) return this.#proceed();
+      return this.#end >= end;
+    };
+    this.#state = "reading";
+    this.#driver.run(isEnough, (error) => {
       pin.release();
       this.#state = error === null ? "idle" : "failed";
       done(error, error === null ? this.#slice(position, end) : NO_BYTES);
-    };
-    this.#state = "reading";
-    this.#onPause(null);
+    });
   }
 
   *#convert(cluster: string): Reads<void> {

@@ -36,6 +36,8 @@ export class BlockReader {
   readonly rowBlocks: BlockCache = new BlockCache();
   /** The most bytes of blocks that one batch or query may hold. */
   heldBytesMax: number = Infinity;
+  /** Without `Disk.readNow`, a step could not get a block that nobody has foreseen. So all rows stay in memory. */
+  readonly canReadNow: boolean;
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #runningMax: number;
@@ -54,6 +56,7 @@ export class BlockReader {
 
   /** @param runningMax - how many reads may be in progress. */
   constructor(disk: Disk, clock: Clock, runningMax: number) {
+    this.canReadNow = disk.readNow !== undefined;
     this.#disk = disk;
     this.#clock = clock;
     this.#runningMax = runningMax;

@@ -48,6 +48,10 @@ export class Snapshot {
     return [this, ...(this.previous?.chain ?? [])];
   }
 
+  hasFile(path: string | undefined): boolean {
+    return this.files.some((file) => file.path === path);
+  }
+
   /** The purposes of its own pins. Those of a newer snapshot that builds on it keep its file too. */
   get pinnedFor(): readonly PinPurpose[] {
     return [...this.#pins.values()];

@@ -1,10 +1,9 @@
-import { plainBytes, QuorateError } from "@quorate/base";
+import { QuorateError } from "@quorate/base";
 import type { Image } from "@quorate/machine";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { logCorrupt } from "../errors.ts";
-import type { Writes } from "../format/write-part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
-import { readerOf, type ReadFile, type Reads, runReads } from "../format/file-reads.ts";
+import { ReadDriver, readerOf, type Reads, runReads, type Writes } from "../format/file-reads.ts";
 import { encodeImage, type Push } from "../format/image-chunks.ts";
 import { readOutline, readWhole, type SnapshotFile } from "../format/read-snapshot.ts";
 import type { SnapshotReserve } from "./snapshot-reserve.ts";
@@ -21,39 +20,23 @@ export interface SnapshotContent<T> {
   readonly group: number;
   readonly writes: Writes<T>;
   /** Called before each write. May throw to abort. */
-  check?(): void;
+  readonly check?: (() => void) | undefined;
   release(): void;
 }
 
 /**
  * Writes a snapshot file under a temporary name, syncs it, then renames it. So a file under a final
- * name is always complete. Older snapshots of the group stay unchanged. Releases `image` in any
+ * name is always complete. Older snapshots of the group stay unchanged. Releases `content` in any
  * case, also after an error.
  *
- * `done` gets the size of the file in bytes. Errors: `DISK_FULL`; `LOG_FAILED`; any `QuorateError`
- * that `image` throws; `LOG_CORRUPT` if `image` throws something else. After an error, the
- * unfinished file is gone.
+ * `done` gets the size of the file in bytes, and what the generator has returned. Errors: `DISK_FULL`;
+ * `LOG_FAILED`; any `QuorateError` that `content` throws; `LOG_CORRUPT` if it throws something else.
+ * After an error, the unfinished file is gone.
  *
  * @param reserve - has the space that is reserved for this snapshot. After an error, it has this
  * space again, unless the disk has failed.
  */
-export function writeSnapshotFile(
-  disk: Disk,
-  cluster: string,
-  path: string,
-  head: SnapshotHead,
-  image: Image,
-  pace: WritePace,
-  reserve: SnapshotReserve,
-  done: Done<number>,
-): void {
-  const writes = snapshotParts(cluster, head, image, pace.chunkBytes);
-  const content = { group: head.group, writes, release: () => image.release() };
-  writeContent(disk, path, content, pace, reserve, (error, written) => done(error, written?.bytes ?? 0));
-}
-
-/** The same as {@link writeSnapshotFile}, for any content. `done` also gets what its generator has returned. */
-export function writeContent<T>(
+export function writeSnapshotFile<T>(
   disk: Disk,
   path: string,
   content: SnapshotContent<T>,
@@ -86,52 +69,45 @@ export function writeContent<T>(
         });
       });
     };
-    const next = (position: number): void =>
-      takeChunks(content, pace.beginWrite(), readerOf(disk), (thrown, buffers, last) => {
-        if (thrown?.error instanceof QuorateError) return abort(thrown.error);
-        if (thrown !== null) {
-          const why = `its image could not be encoded: ${String(thrown.error)}`;
-          return abort(logCorrupt(unfinishedPath, position, why, thrown.error));
-        }
-        const end = buffers.reduce((at, bytes) => at + bytes.length, position);
-        const proceed = (error: QuorateError | null): void => {
-          if (error !== null) abort(error);
-          else if (last === null) next(end);
-          else file.truncate(end, (endError) => (endError === null ? finish(end, last.value) : abort(endError)));
-        };
-        if (last !== null && buffers.length === 0) proceed(null);
-        else file.write(position, buffers, proceed);
-      });
+    let chunks: (readonly Uint8Array[])[] = [];
+    const driver = new ReadDriver(checked(content, unfinishedPath), readerOf(disk), (chunk) => chunks.push(chunk));
+    const next = (position: number): void => {
+      const count = pace.beginWrite();
+      driver.run(
+        () => chunks.length >= count,
+        (contentError, last) => {
+          if (contentError !== null) return abort(contentError);
+          const buffers = chunks.flat();
+          chunks = [];
+          const end = buffers.reduce((at, bytes) => at + bytes.length, position);
+          const proceed = (error: QuorateError | null): void => {
+            if (error !== null) abort(error);
+            else if (last === null) next(end);
+            // A reserved file may be longer than its new content.
+            else file.truncate(end, (endError) => (endError === null ? finish(end, last.value) : abort(endError)));
+          };
+          if (last !== null && buffers.length === 0) proceed(null);
+          else file.write(position, buffers, proceed);
+        },
+      );
+    };
     next(0);
   });
 }
 
-/** Generates the next `count` chunks of a file, or all that are left. `done` may run at once. */
-function takeChunks<T>(
-  { writes, check }: SnapshotContent<T>,
-  count: number,
-  read: ReadFile,
-  done: (thrown: { readonly error: unknown } | null, buffers: readonly Uint8Array[], end: { value: T } | null) => void,
-): void {
-  const buffers: Uint8Array[] = [];
-  let taken = 0;
-  const resume = (bytes?: Uint8Array): void => {
-    for (; taken < count; taken++) {
-      let step: ReturnType<Writes<T>["next"]>;
-      try {
-        check?.();
-        step = bytes === undefined ? writes.next() : writes.next(plainBytes(bytes));
-      } catch (error) {
-        return done({ error }, buffers, null);
-      }
-      if (step.done === true) return done(null, buffers, step);
-      if ("path" in step.value)
-        return read(step.value, (error, next) => (error === null ? resume(next) : done({ error }, buffers, null)));
-      for (const buffer of step.value) buffers.push(buffer);
+/** Calls `check` before each step. An image runs code of the application, so whatever it throws only fails the write. */
+function* checked<T>({ writes, check }: SnapshotContent<T>, path: string): Writes<T> {
+  try {
+    for (let bytes: Uint8Array = new Uint8Array(0); ;) {
+      check?.();
+      const step = writes.next(bytes);
+      if (step.done === true) return step.value;
+      bytes = yield step.value;
     }
-    done(null, buffers, null);
-  };
-  resume();
+  } catch (thrown) {
+    if (thrown instanceof QuorateError) throw thrown;
+    throw logCorrupt(path, 0, `its image could not be encoded: ${String(thrown)}`, thrown);
+  }
 }
 
 /**

@@ -1,23 +1,25 @@
 import { QuorateError } from "@quorate/base";
+import type { FrozenTable, Image } from "@quorate/machine";
 import { must } from "@quorate/paxos";
 import type { Disk, DiskFile, Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { logCorrupt } from "../errors.ts";
-import { type CheckpointImage, RowCheckpoints, type RowsToSave } from "./row-checkpoints.ts";
+import { encodeSnapshot } from "../format/encode-snapshot.ts";
+import { OpenReads, readerOf, type Reads, runReads } from "../format/file-reads.ts";
+import { chooseMerging, planMerge } from "../format/merge-plan.ts";
+import { readImage, readOutline, readWhole, type SnapshotFile } from "../format/read-snapshot.ts";
+import { parseSnapshotName, SNAPSHOT_FOLDER, snapshotPath } from "../format/snapshot-format.ts";
+import type { PartContent } from "../format/write-part.ts";
 import type { SnapshotHead } from "../wal/group-log.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import { BackupReader } from "./backup-reader.ts";
-import { OpenReads, readerOf, type Reads, runReads } from "../format/file-reads.ts";
+import { findDamage } from "./damage.ts";
 import type { SnapshotLimits } from "./limits.ts";
-import { readImage, readOutline, readWhole, type SnapshotFile } from "../format/read-snapshot.ts";
+import { Reserves } from "./reserves.ts";
 import { type Pin, type PinPurpose, Snapshot } from "./snapshot-chain.ts";
 import { readCompleteFile, readOpenFile, writeSnapshotFile } from "./snapshot-file.ts";
-import { parseSnapshotName, SNAPSHOT_FOLDER, snapshotPath } from "../format/snapshot-format.ts";
-import { groupOfFile, parseReserveName, SnapshotReserve } from "./snapshot-reserve.ts";
+import { groupOfFile, parseReserveName, type SnapshotReserve } from "./snapshot-reserve.ts";
 import { WritePace } from "./write-pace.ts";
-
-/** A group may grow by this factor before its next full checkpoint, after which the shared reserve follows. */
-const GROWTH_FACTOR = 4 / 3;
 
 /** Options of {@link openSnapshots}. */
 export interface SnapshotsOptions {
@@ -38,79 +40,23 @@ export interface SnapshotBytes {
   readonly bytes: Uint8Array;
 }
 
-/**
- * The snapshots of all groups of a process. Each group keeps only its newest snapshot, and older
- * ones while they are being read or sent.
- *
- * The file of the previous snapshot is kept as space for the next one. On a full disk, only a
- * checkpoint can make the log shorter, so a checkpoint must not need new space.
- */
-export interface Snapshots {
-  /**
-   * The damaged snapshots that were found. The file of each is kept until an intact snapshot covers
-   * at least as many slots.
-   */
-  readonly faults: readonly WalFault[];
-  /** The disk space that is reserved for the next snapshots. */
-  readonly reserve: SnapshotReserve;
-  /**
-   * Reports that the snapshot of `head` cannot be read because of `error`. This node then no longer
-   * uses it, except for the files that `keep` keeps for the state.
-   */
-  reportDamaged(head: SnapshotHead, error: QuorateError): void;
-  /** Returns the header of the group's newest snapshot; `null` if there is none. */
-  latest(group: number): SnapshotHead | null;
-  newest(group: number): Snapshot | null;
-  /**
-   * Keeps the files from which the state of the group reads its rows, or a restore that may become its
-   * state. Each call replaces the last one with the same purpose.
-   */
-  keep(group: number, purpose: "state" | "restore", snapshot: Snapshot | null): void;
-  /** Removes the files that are no longer needed. `write` and `adopt` do this themselves. */
-  removeOlder(done: () => void): void;
-  /** Returns the size of the files of the group's newest snapshot. 0 means that there is none. */
-  fileBytes(group: number): number;
-  /** Total size of the newest snapshot files of all groups. */
-  readonly totalBytes: number;
-  /** The size of all files that `write` has completed. */
-  readonly writtenBytes: number;
-  /**
-   * Writes a snapshot, then removes older ones. Throws if a snapshot of the group is already being
-   * written. After an error, nothing has changed. The image is always released.
-   */
-  write(head: SnapshotHead, image: CheckpointImage, done: Done): void;
-  /**
-   * Reads the group's newest snapshot; the result is `null` if there is none. `push` gets the state
-   * of the machines in chunks. Discard the chunks unless `done` reports success.
-   *
-   * @param omitsRows - whether to read only the image of a snapshot of format 2.
-   */
-  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>, omitsRows?: boolean): void;
-  /** Like `read`, but only checks the files. */
-  check(group: number, done: Done<SnapshotHead | null>): void;
-  /** Reads a part of the snapshot file of `slot`; the result is `null` if the file is gone. */
-  readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void;
-  /** Returns null unless the snapshot of `slot` has format 2. It must be pinned between the reads. */
-  openBackup(group: number, slot: number): BackupReader | null;
-  /** Returns undefined if the snapshot of `slot` is gone. */
-  pin(group: number, slot: number, purpose: PinPurpose): Pin | undefined;
-  /**
-   * Creates the file for a snapshot from a peer, in the space that the group has reserved.
-   *
-   * @param lacksSpace - lets a group with rows take the shared reserve instead.
-   */
-  createReceived(path: string, group: number, lacksSpace: boolean, done: Done<DiskFile>): void;
-  /**
-   * Checks a complete file that was received from a peer, syncs and closes it, makes it the group's
-   * newest snapshot, and removes older ones. After an error, the file is gone.
-   */
-  adopt(file: DiskFile, group: number, slot: number, done: Done<SnapshotHead>): void;
-  /** The groups that have files in the folder of the snapshots. */
-  readonly groups: ReadonlySet<number>;
-  /**
-   * Deletes all files of the group. No snapshot of the group may be written or received meanwhile.
-   */
-  remove(group: number, done: Done): void;
+/** The rows that an image leaves out. */
+export interface RowsToSave {
+  readonly tables: readonly FrozenTable[];
+  /** The snapshot that has all other rows; null if `tables` have all. */
+  readonly base: Snapshot | null;
+  readonly isStopping: boolean;
+  readonly isDiskFull: boolean;
+  /** Called when the snapshot is durable, before older files are removed. */
+  onSaved(snapshot: Snapshot): void;
+}
+
+/** What a checkpoint writes. */
+export interface CheckpointImage extends Image {
+  /** With these, the snapshot gets format 2. */
+  readonly rows?: RowsToSave | undefined;
+  /** Called before each write. Throws to abort. */
+  readonly check?: () => void;
 }
 
 /**
@@ -121,7 +67,7 @@ export interface Snapshots {
  */
 export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>): void {
   const { disk, cluster } = options;
-  const snapshots = new FolderSnapshots(options);
+  const snapshots = new Snapshots(options);
   const files: SnapshotFile[] = [];
   const fail = (error: QuorateError): void => {
     done(error, snapshots);
@@ -159,29 +105,38 @@ export function openSnapshots(options: SnapshotsOptions, done: Done<Snapshots>):
   });
 }
 
-class FolderSnapshots implements Snapshots {
+/**
+ * The folder with the snapshots of all groups. Each group keeps its newest snapshot, older ones while they are pinned,
+ * and the files on which these build.
+ */
+export class Snapshots {
+  /** The damage that was found. Its file is kept until an intact snapshot covers more slots. */
   readonly faults: WalFault[] = [];
+  /** The size of all files that `write` has completed. */
+  writtenBytes = 0;
   readonly #options: SnapshotsOptions;
   /** Snapshots by group, in ascending order of slots. The last one is the newest. Each has a file of its own. */
   readonly #snapshots = new Map<number, Snapshot[]>();
-  /** See `keep`. */
-  readonly #kept = { state: new Map<number, Pin>(), restore: new Map<number, Pin>() };
   readonly #groupsWriting = new Set<number>();
   /** The paths that a checkpoint or a received file is about to get. Two snapshots of a slot may have other bytes. */
   readonly #claimedPaths = new Set<string>();
   /** Paths of the files that cannot be read. */
   readonly #damaged = new Set<string>();
-  readonly #rowCheckpoints: RowCheckpoints;
-  #imageBytesWritten = 0;
-  readonly reserve: SnapshotReserve;
+  readonly #reserves: Reserves;
+  /** By group: how many checkpoints in a row have found the disk full. */
+  readonly #shortages = new Map<number, number>();
 
   constructor(options: SnapshotsOptions) {
-    const { disk, cluster, limits } = options;
     this.#options = options;
-    this.reserve = new SnapshotReserve(disk, limits.chunkBytes);
-    this.#rowCheckpoints = new RowCheckpoints(disk, cluster, limits.chunkBytes, this.reserve);
+    this.#reserves = new Reserves(options.disk, options.limits.chunkBytes);
   }
 
+  /** Takes back the space of a file that is not needed. */
+  get reserve(): SnapshotReserve {
+    return this.#reserves.own;
+  }
+
+  /** The groups that have files in the folder. */
   get groups(): ReadonlySet<number> {
     const damagedGroups = [...this.#damaged].map((path) => groupOfFile(path.slice(SNAPSHOT_FOLDER.length + 1)));
     return new Set([...this.#snapshots.keys(), ...this.reserve.groups, ...damagedGroups]);
@@ -195,26 +150,22 @@ class FolderSnapshots implements Snapshots {
     return this.newest(group)?.head ?? null;
   }
 
+  /** The size of all files of the newest snapshot; 0 if there is none. */
   fileBytes(group: number): number {
     return this.newest(group)?.bytes ?? 0;
   }
 
+  /** The same for all groups together. */
   get totalBytes(): number {
     let bytes = 0;
     for (const snapshots of this.#snapshots.values()) bytes += snapshots.at(-1)?.bytes ?? 0;
     return bytes;
   }
 
-  get writtenBytes(): number {
-    return this.#imageBytesWritten + this.#rowCheckpoints.writtenBytes;
-  }
-
-  keep(group: number, purpose: "state" | "restore", snapshot: Snapshot | null): void {
-    if (purpose === "state" && snapshot?.pinnedFor.includes("restore") === true) this.keep(group, "restore", null);
-    this.#kept[purpose].get(group)?.release();
-    if (snapshot !== null) this.#kept[purpose].set(group, snapshot.pin(purpose));
-  }
-
+  /**
+   * Stops using the snapshot of `head`, and those that build on it. The files from which the state reads stay in use,
+   * because they are the only copy of its other rows.
+   */
   reportDamaged({ group, slot }: SnapshotHead, error: QuorateError): void {
     const snapshots = this.#snapshots.get(group) ?? [];
     const inUse = snapshots.find(({ pinnedFor }) => pinnedFor.includes("state"))?.chain ?? [];
@@ -225,11 +176,7 @@ class FolderSnapshots implements Snapshots {
       snapshots.filter((one) => !unusable.includes(one)),
     );
     for (const { head } of unusable) this.#damaged.add(snapshotPath(group, head.slot));
-    const { file } = error.detail;
-    this.#addFault(
-      typeof file === "string" && file.startsWith(SNAPSHOT_FOLDER) ? file : snapshotPath(group, slot),
-      error,
-    );
+    this.#addFault(findDamage(error)?.file ?? snapshotPath(group, slot), error);
   }
 
   reportDamagedFile(path: string, error: QuorateError): void {
@@ -238,8 +185,7 @@ class FolderSnapshots implements Snapshots {
   }
 
   noteReserves(names: readonly string[]): void {
-    this.reserve.noteFiles(names);
-    this.#rowCheckpoints.sharedReserve.noteFiles(names);
+    this.#reserves.noteFiles(names);
   }
 
   /** Takes the files that an earlier process has left. */
@@ -262,8 +208,11 @@ class FolderSnapshots implements Snapshots {
     }
   }
 
+  /**
+   * Writes a snapshot, then removes older ones. Only one of a group may be written at a time. After an error, nothing
+   * has changed. The image is always released.
+   */
   write(head: SnapshotHead, image: CheckpointImage, done: Done): void {
-    const { disk, cluster, limits, logBytes } = this.#options;
     const { group, slot } = head;
     const path = snapshotPath(group, slot);
     if (this.#groupsWriting.has(group)) throw new RangeError(`a snapshot of group ${group} is being written already`);
@@ -273,56 +222,64 @@ class FolderSnapshots implements Snapshots {
       done(error, undefined);
     };
     const existing = this.#find(group, slot);
+    // A state may read from a file of format 2, so that is never replaced, and replaces none.
     const isSaved = existing !== undefined && (existing.hasRows || image.rows !== undefined);
     if (isSaved || this.#claimedPaths.has(path)) {
       image.release();
       return this.#later(() => end(isSaved ? null : sameSlot(group, slot)));
     }
     this.#claimedPaths.add(path);
-    this.keep(group, "restore", null);
-    const pace = new WritePace(limits.chunkBytes, logBytes);
-    if (image.rows !== undefined) return this.#writeRows(head, image, image.rows, pace, end);
-    writeSnapshotFile(disk, cluster, path, head, image, pace, this.reserve, (error, bytes) => {
+    this.#writeFile(head, image, (error, snapshot) => {
       this.#claimedPaths.delete(path);
       if (error !== null) return end(error);
-      this.#imageBytesWritten += bytes;
-      this.#add(new Snapshot({ path, bytes, head, parts: [] }, null));
-      this.removeOlder(() => this.reserve.extend(group, bytes, () => end()));
-    });
-  }
-
-  #writeRows(
-    head: SnapshotHead,
-    image: CheckpointImage,
-    rows: RowsToSave,
-    pace: WritePace,
-    done: (error: QuorateError | null) => void,
-  ): void {
-    const path = snapshotPath(head.group, head.slot);
-    const pin = rows.base?.pin("merge");
-    this.#rowCheckpoints.write(head, image, rows, pace, (error, snapshot) => {
-      pin?.release();
-      this.#claimedPaths.delete(path);
-      if (error !== null) return done(error);
       const { previous } = snapshot;
-      if (previous !== null && this.#find(head.group, previous.head.slot) !== previous) {
+      if (previous !== null && this.#find(group, previous.head.slot) !== previous) {
         this.#damaged.add(path);
-        return done(new QuorateError("TOO_STALE", "not-applied", `${path} builds on a file that is damaged`));
+        return end(new QuorateError("TOO_STALE", "not-applied", `${path} builds on a file that is damaged`));
       }
       this.#add(snapshot);
-      rows.onSaved(snapshot);
-      this.removeOlder(() => this.#rowCheckpoints.reserveFor(this.#sharedBytesWanted, () => done(null)));
+      image.rows?.onSaved(snapshot);
+      const listNewest = (): readonly Snapshot[] => [...this.#snapshots.values()].flatMap((all) => all.at(-1) ?? []);
+      this.removeOlder(() => this.#reserves.renew(snapshot, listNewest, () => end()));
     });
   }
 
-  get #sharedBytesWanted(): number {
-    const sizes = [...this.#snapshots.values()].map((all) => (all.at(-1)?.hasRows === true ? all.at(-1)!.bytes : 0));
-    return Math.min(
-      sizes.reduce((sum, bytes) => sum + bytes),
-      Math.ceil(GROWTH_FACTOR * Math.max(...sizes)),
+  #writeFile(head: SnapshotHead, image: CheckpointImage, done: Done<Snapshot>): void {
+    const { disk, cluster, limits, logBytes } = this.#options;
+    const [{ group, slot }, { rows, check }] = [head, image];
+    const path = snapshotPath(group, slot);
+    const shortages = rows === undefined ? 0 : (this.#shortages.get(group) ?? 0) + Number(rows.isDiskFull);
+    const merge = rows === undefined ? null : selectMerged(rows, shortages);
+    const pin = rows?.base?.pin("merge");
+    const loan = this.#reserves.borrow(group, shortages > 0);
+    if (merge?.kept === null) this.#reserves.expectFullCheckpoint();
+    const writes = encodeSnapshot(cluster, head, image, merge, limits.chunkBytes);
+    const content = { group, writes, check, release: () => image.release() };
+    writeSnapshotFile(
+      disk,
+      path,
+      content,
+      new WritePace(limits.chunkBytes, logBytes),
+      loan.reserve,
+      (error, written) => {
+        pin?.release();
+        loan.end();
+        if (error?.code === "DISK_FULL") this.#shortages.set(group, (this.#shortages.get(group) ?? 0) + 1);
+        else this.#shortages.delete(group);
+        if (error !== null) return done(error, undefined as never);
+        const { bytes, value: parts } = written;
+        this.writtenBytes += bytes;
+        done(null, new Snapshot({ path, bytes, head, parts }, merge?.kept ?? null));
+      },
     );
   }
 
+  /**
+   * Reads the group's newest snapshot; the result is `null` if there is none. `push` gets the state of the machines in
+   * chunks. Discard them unless `done` reports success.
+   *
+   * @param omitsRows - whether to read only the image of a snapshot of format 2.
+   */
   read(
     group: number,
     push: (chunk: Uint8Array) => void,
@@ -337,6 +294,7 @@ class FolderSnapshots implements Snapshots {
     );
   }
 
+  /** Like `read`, but only checks the files. */
   check(group: number, done: Done<SnapshotHead | null>): void {
     this.#readNewest(group, (files) => readWhole(files, this.#options.cluster, null), done);
   }
@@ -356,6 +314,7 @@ class FolderSnapshots implements Snapshots {
     });
   }
 
+  /** Reads a part of the snapshot of `slot`; the result is `null` if it is gone. */
   readBytes(group: number, slot: number, position: number, bytesMax: number, done: Done<SnapshotBytes | null>): void {
     const snapshot = this.#find(group, slot);
     if (snapshot === undefined) return this.#later((error) => done(error, null));
@@ -366,22 +325,35 @@ class FolderSnapshots implements Snapshots {
     });
   }
 
+  /** Returns null unless the snapshot of `slot` has format 2. It must be pinned between the reads. */
   openBackup(group: number, slot: number): BackupReader | null {
     const { disk, cluster } = this.#options;
     const snapshot = this.#find(group, slot);
     return snapshot?.hasRows === true ? new BackupReader(snapshot, cluster, readerOf(disk)) : null;
   }
 
+  /** Returns undefined if the snapshot of `slot` is gone. */
   pin(group: number, slot: number, purpose: PinPurpose): Pin | undefined {
     return this.#find(group, slot)?.pin(purpose);
   }
 
+  /**
+   * Creates the file for a snapshot from a peer, in the space that the group has reserved.
+   *
+   * @param lacksSpace - lets a group with rows take the shared reserve instead. The next checkpoint renews it.
+   */
   createReceived(path: string, group: number, lacksSpace: boolean, done: Done<DiskFile>): void {
-    if (lacksSpace && !this.reserve.has(group) && this.newest(group)?.hasRows === true)
-      this.#rowCheckpoints.createInReserve(path, done);
-    else this.reserve.createFile(path, group, done);
+    const loan = this.#reserves.borrow(group, lacksSpace && this.newest(group)?.hasRows === true);
+    loan.reserve.createFile(path, group, (error, file) => {
+      loan.end();
+      done(error, file);
+    });
   }
 
+  /**
+   * Checks a complete file that was received from a peer, syncs and closes it, makes it the group's newest snapshot,
+   * and removes older ones. After an error, the file is gone.
+   */
   adopt(file: DiskFile, group: number, slot: number, done: Done<SnapshotHead>): void {
     const [{ path, bytes }, finalPath] = [file, snapshotPath(group, slot)];
     const discard = (error: QuorateError): void => {
@@ -415,8 +387,9 @@ class FolderSnapshots implements Snapshots {
     });
   }
 
+  /** Deletes all files of the group, pinned or not. No snapshot of it may be written or received meanwhile. */
   remove(group: number, done: Done): void {
-    for (const byGroup of [this.#snapshots, this.#kept.state, this.#kept.restore]) byGroup.delete(group);
+    this.#snapshots.delete(group);
     this.reserve.forget(group);
     this.#options.disk.list(SNAPSHOT_FOLDER, (error, names) => {
       if (error !== null) return done(error, undefined);
@@ -428,7 +401,7 @@ class FolderSnapshots implements Snapshots {
   }
 
   /**
-   * Keeps the newest snapshot of each group. Removes the older ones that are not being read. If the
+   * Keeps the newest snapshot of each group. Removes the older ones that are not pinned. If the
    * disk cannot remove a file now, the next call tries again. This is no error: the newest snapshots
    * are complete.
    */
@@ -462,9 +435,7 @@ class FolderSnapshots implements Snapshots {
       }
       done();
     };
-    if (this.newest(group)?.hasRows !== true) this.reserve.recycle(path, end);
-    else if (snapshot.previous === null) this.#rowCheckpoints.sharedReserve.recycle(path, end);
-    else this.#options.disk.remove(path, end);
+    this.#reserves.recycle(snapshot, this.newest(group), end);
   }
 
   /** Removes the damaged snapshots that the newest snapshot of their group covers. */
@@ -511,6 +482,19 @@ class FolderSnapshots implements Snapshots {
   #later(done: (error: QuorateError | null) => void): void {
     this.#options.disk.list(SNAPSHOT_FOLDER, done);
   }
+}
+
+/** Divides the files of the base into those that are merged into the new one, and the snapshot that is `kept` below it. */
+function selectMerged(
+  { tables, base, isStopping }: RowsToSave,
+  shortages: number,
+): Omit<PartContent, "image"> & { readonly kept: Snapshot | null } {
+  const chain = base?.chain ?? [];
+  const files = chain.map(({ files: [file] }) => file!.parts);
+  const count = planMerge(files, tables, chooseMerging(isStopping, shortages));
+  const kept = chain[count] ?? null;
+  const previous = kept && { slot: kept.head.slot, part: files[count]![0]! };
+  return { tables, merged: files.slice(0, count).flat(), previous, kept };
 }
 
 function sameSlot(group: number, slot: number): QuorateError {

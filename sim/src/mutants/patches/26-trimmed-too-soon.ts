@@ -6,10 +6,9 @@ export const trimmedTooSoon: readonly Mutant[] = [
     what: "The log is trimmed when a snapshot begins, not when it is durable.",
     patches: [
       {
-        file: "packages/log/src/store/checkpoint.ts",
-        anchor: "  stores.snapshots.write(head, image, (error) => {\n    if (error === null) stores.log.trim(",
-        replacement:
-          "  stores.log.trim(head.slot, head.membership);\n  stores.snapshots.write(head, image, (error) => {\n    if (error === null) stores.log.trim(",
+        file: "packages/log/src/replica/checkpoints/checkpoints.ts",
+        anchor: "    this.writingTo = slot;\n",
+        replacement: "    this.writingTo = slot;\n    retention.trim(slot, membership);\n",
       },
     ],
     expects: ["E2", "M4"],

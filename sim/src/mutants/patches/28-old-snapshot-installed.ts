@@ -17,8 +17,8 @@ export const oldSnapshotInstalled: readonly Mutant[] = [
       },
       {
         file: "packages/log/src/replica/checkpoints/checkpoints.ts",
-        anchor: "else if (read.slot > applier.appliedTo) this.#replaceState(read, image);",
-        replacement: "else this.#replaceState(read, image);",
+        anchor: "if (isAhead) this.#replaceState(outcome);",
+        replacement: "this.#replaceState(outcome);",
       },
       {
         file: "packages/log/src/replica/apply/applier.ts",

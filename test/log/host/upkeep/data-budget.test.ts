@@ -22,10 +22,10 @@ function tableOf(rows: number, otherBytes = 0) {
 
 /** Returns the rows that each table keeps after one round. */
 function evict(tables: readonly ReturnType<typeof tableOf>[], bytesMax: number): number[] {
-  const replica = { group: 2, isServing: true, histories: [], queuedBytes: 0, storedRows: { rows: { tables } } };
+  const replica = { group: 2, isServing: true, histories: [], queuedBytes: 0, store: { rows: { tables } } };
   new DataBudget({
     options: { clock: { nowMs: () => 0 }, limits: {}, dataBytesMax: () => bytesMax },
-    rowStore: { blocks: { bytes: 0, limitTo: () => undefined } },
+    blocks: { bytes: 0, limitTo: () => undefined },
     snapshots: { fileBytes: () => 0 },
     replicas: new Map([[2, replica]]),
   } as never).tick();

@@ -40,6 +40,7 @@ function start({
       node: 1,
       incarnation: 7,
       isTrusted: false,
+      store: { use: nothing },
       timelineNumber: () => 1,
       areMembersLost: (members) => members === lost,
       ...context,

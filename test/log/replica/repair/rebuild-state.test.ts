@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rebuildState } from "../../../../packages/log/src/replica/repair/rebuild-state.ts";
+import { Folder } from "../../store/folder.ts";
+import { TextImage } from "../../store/images.ts";
 import { assertCases, entryOf, errorOf } from "../fakes.ts";
 
 /** Rebuilds slot 5 of a state that lists its history. The log gives one entry at a time. */
@@ -9,7 +11,7 @@ function rebuild({
   firstImage = "first" as string | null,
   slotFirst = 1,
   isWanted = true,
-  readError = null,
+  readFails = false,
   logError = null,
   isLogEmpty = false,
   thrown = null as Error | null,
@@ -20,17 +22,16 @@ function rebuild({
     history.push(skipped.length > 0 ? `(${slot})` : slot);
   };
   const restore = () => ({
-    push: (chunk) => history.push(chunk.toString()),
+    push: (chunk) => history.push(chunk === firstImage ? chunk : "snapshot"),
     end: () => (assert.ok(history.length > 0), { step }),
   });
-  const read = (_group, push, done) => {
-    if (snapshot !== null) push("snapshot");
-    done(readError, snapshot === null ? null : { slot: snapshot, orderState: {} });
-  };
+  const folder = new Folder();
+  if (snapshot !== null) folder.write(snapshot, 1, new TextImage(snapshot, 1));
+  if (readFails) folder.fail("open", "shortage");
   const entries = (slot, _to, _bytesMax, done) => done(logError, isLogEmpty ? [] : [entryOf(slot)]);
   const outcomes: string[] = [];
   rebuildState(
-    { group: 1, limits: {}, snapshots: { read }, log: { slotFirst, entries } } as never,
+    { group: 1, limits: {}, store: folder.createStore(), log: { slotFirst, entries } } as never,
     {
       composite: { restore },
       firstImage,
@@ -40,6 +41,7 @@ function rebuild({
     } as never,
     (error) => outcomes.push(error?.code ?? history.join(" ")),
   );
+  folder.turns.run();
   return outcomes.join();
 }
 
@@ -53,7 +55,7 @@ test("a state is rebuilt from the newest snapshot or the first image, and the lo
 
 test("a rebuild fails if a part is missing or unreadable, or if it is no longer wanted", () => {
   assertCases(rebuild, [
-    [{ readError: errorOf("OVERLOADED") }, "OVERLOADED"],
+    [{ readFails: true }, "OVERLOADED"],
     [{ logError: errorOf("LOG_FAILED") }, "LOG_FAILED"],
     [{ thrown: errorOf("OUT_OF_RESOURCES") }, "OUT_OF_RESOURCES"],
     ...[

@@ -94,11 +94,13 @@ function start({
       limits: { digestSlots: 100 },
       log: { slotFirst: 99 },
       rulings: { error: null },
-      snapshots: {
-        latest: () => world.stored,
-        isReceiving: () => world.isReceiving,
-        read: (_group, _push, done) => world.reads.push(done),
+      store: {
+        get head() {
+          return world.stored;
+        },
+        restore: (_like, done) => world.reads.push(done),
       },
+      snapshotReceiver: { isReceiving: () => world.isReceiving },
       wake: calls.of("wake"),
       report: ({ code }) => calls.of(`report ${code}`)(),
       send,
@@ -435,14 +437,14 @@ test("a torn state is rebuilt for a retry or a checkpoint, unless a peer has a s
   ]);
 });
 
-const SNAPSHOT = { slot: 5, orderState: {} };
+const RESTORED = { kind: "restored", head: { slot: 5, orderState: {} }, composite: {}, release: nothing };
 
 test("a rebuilt state replaces the torn one and closes the watches, unless the replica has moved on", () => {
   const callsAfter = ({ inbox = {}, queue = {}, applier = {} }): string[] => {
     const { parts, world, calls, turn } = start({ obstacle: "torn", isTorn: true });
     turn(0);
     for (const [name, fields] of Object.entries({ inbox, queue, applier })) Object.assign(parts[name], fields);
-    world.reads.pop()(null, SNAPSHOT);
+    world.reads.pop()(RESTORED);
     return calls.take();
   };
   assertCases(callsAfter, [
@@ -458,7 +460,7 @@ test("a failed rebuild is retried with exponential backoff, and reported for its
   const attemptsMs = [0, 199, 200, 599, 600].filter((nowMs) => {
     turn(nowMs);
     const done = world.reads.pop();
-    done?.(errorOf("LOG_CORRUPT"), null);
+    done?.({ kind: "damaged", error: errorOf("LOG_CORRUPT") });
     assert.deepEqual(calls.take(), []);
     return done !== undefined;
   });

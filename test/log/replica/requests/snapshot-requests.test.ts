@@ -6,13 +6,13 @@ import { SnapshotRequests } from "../../../../packages/log/src/replica/requests/
 type Done = (error: QuorateError | null, chunk?: unknown) => void;
 
 test("each request for a snapshot is answered once, by a recent enough snapshot or an error, and then forgotten", () => {
-  let latest = { slot: 10, revision: 10 };
+  const store = { head: { slot: 10, revision: 10 } };
   const requests = new SnapshotRequests({
     group: 1,
     limits: { staleWaitMs: 1_000 },
     callbacks: { refuse: (done: Done, error: QuorateError) => done(error) },
-    snapshots: {
-      latest: () => latest,
+    store,
+    snapshotSender: {
       readPart: (_group: number, slot: number, _position: number, done: Done) => done(null, { slot }),
     },
   } as never);
@@ -29,7 +29,7 @@ test("each request for a snapshot is answered once, by a recent enough snapshot 
   assert.deepEqual([requests.needsCheckpoint(19), requests.needsCheckpoint(20)], [false, true]);
   assert.deepEqual(answerAt(999), []);
   assert.deepEqual(answerAt(1_000), ["21: TOO_STALE"]);
-  latest = { slot: 20, revision: 20 };
+  store.head = { slot: 20, revision: 20 };
   assert.equal(requests.needsCheckpoint(20), false);
   assert.deepEqual([answerAt(5_000), requests.hasWaiting], [["20: 20"], false]);
 

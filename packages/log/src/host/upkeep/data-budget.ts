@@ -1,7 +1,8 @@
 import { Knob } from "@quorate/base";
 import type { RowTable } from "@quorate/machine";
+import type { Pressure } from "../../replica/context/replica-context.ts";
 import type { GroupReplica } from "../../replica/group-replica.ts";
-import type { RowStore } from "../../store/row-store.ts";
+import type { BlockReader } from "../../store/block-reader.ts";
 import { BLOCK_BYTES } from "../../format/write-part.ts";
 import type { Snapshots } from "../../store/snapshots.ts";
 import { limitHistories } from "./history-limit.ts";
@@ -38,7 +39,7 @@ interface Group {
 /** What `DataBudget` needs from the host. */
 export interface DataBudgetContext {
   readonly options: Pick<HostOptions, "clock" | "limits" | "dataBytesMax" | "onHistoryTooLarge">;
-  readonly rowStore: RowStore;
+  readonly blocks: BlockReader;
   readonly snapshots: Snapshots;
   readonly replicas: ReadonlyMap<number, GroupReplica>;
   wakeAll(): void;
@@ -51,6 +52,12 @@ export interface DataBudgetContext {
 export class DataBudget {
   /** The size of the snapshots of the cold groups. Their checkpoints write little of it. */
   coldBytes = 0;
+  readonly pressure: Record<keyof Pressure, boolean> = {
+    hasSpareMemory: false,
+    isSavingBehind: false,
+    isApplyingBehind: false,
+    mayHoldEntries: true,
+  };
   readonly #context: DataBudgetContext;
   #rowBytes = 0;
   #coldGroups = 0;
@@ -63,19 +70,19 @@ export class DataBudget {
   }
 
   get status(): DataStatus {
-    const { rowStore, snapshots } = this.#context;
+    const { blocks, snapshots } = this.#context;
     return {
       diskBytes: snapshots.totalBytes,
-      memoryBytes: this.#rowBytes + rowStore.blocks.bytes,
+      memoryBytes: this.#rowBytes + blocks.bytes,
       coldGroups: this.#coldGroups,
       checkpointBytes: snapshots.writtenBytes,
-      ...rowStore.blocks.counts,
+      ...blocks.counts,
     };
   }
 
   /** Call at each tick. */
   tick(): void {
-    const { options, rowStore } = this.#context;
+    const { options, blocks } = this.#context;
     const nowMs = options.clock.nowMs();
     if (nowMs < this.#nextRoundMs) return;
     const groups = this.#listGroups();
@@ -84,28 +91,28 @@ export class DataBudget {
     this.#coldGroups = cold.length;
     const running = groups.filter(({ replica }) => replica.isServing);
     this.#rowBytes = sumOfTables(running, ({ memoryBytes }) => memoryBytes);
-    const bytesMax = options.dataBytesMax?.(this.#rowBytes + rowStore.blocks.bytes) ?? Infinity;
-    rowStore.blocks.limitTo(bytesMax);
+    const bytesMax = options.dataBytesMax?.(this.#rowBytes + blocks.bytes) ?? Infinity;
+    blocks.limitTo(bytesMax);
     const wholeBytes = sumOfTables(groups, (table) => table.wholeBytes);
     const fits = wholeBytes <= SHARES.whole * bytesMax;
-    rowStore.hasSpareMemory = wholeBytes <= SHARES.changed * bytesMax;
+    this.pressure.hasSpareMemory = wholeBytes <= SHARES.changed * bytesMax;
     const hasUnmarked = markSaved(running);
-    const hasExcess = this.#evict(running, bytesMax - rowStore.blocks.bytes);
+    const hasExcess = this.#evict(running, bytesMax - blocks.bytes);
     const loading = fits ? running.find(({ replica }) => replica.isCold) : undefined;
-    loading?.replica.storedRows.load();
+    loading?.replica.store.load();
     const isShort = !fits && (cold.length > 0 || this.#rowBytes > SHARES.behind * bytesMax);
     this.#limitChanges(running, isShort ? bytesMax : Infinity);
     if (cold.length > 0) this.#limitReplay(running);
     if (nowMs >= this.#nextSweepMs) this.#sweep(running, isShort ? bytesMax : Infinity, nowMs);
     const calmMs = 4 * this.#rowBytes <= bytesMax ? CALM_ROUND_MS_PER_GROUP * groups.length : 0;
-    const hasWork = hasUnmarked || hasExcess || loading !== undefined || rowStore.isSavingBehind;
+    const hasWork = hasUnmarked || hasExcess || loading !== undefined || this.pressure.isSavingBehind;
     this.#nextRoundMs = hasWork ? nowMs : nowMs + Math.max(ROUND_MS, calmMs);
   }
 
   #listGroups(): readonly Group[] {
     const groups: Group[] = [];
     for (const replica of this.#context.replicas.values()) {
-      const tables = replica.storedRows.rows?.tables;
+      const tables = replica.store.rows?.tables;
       if (tables !== undefined)
         groups.push({ replica, tables, fileBytes: this.#context.snapshots.fileBytes(replica.group) });
     }
@@ -133,7 +140,7 @@ export class DataBudget {
   }
 
   #limitChanges(groups: readonly Group[], bytesMax: number): void {
-    const { rowStore, wakeAll } = this.#context;
+    const { wakeAll } = this.#context;
     const workingBytes = Math.max(bytesMax, WORKING_BYTES_MIN.value);
     const changedBytesOf = ({ tables }: Group): number => sum(tables, ({ changedBytes }) => changedBytes);
     requestCheckpoints(groups, changedBytesOf, SHARES.changed * workingBytes);
@@ -141,9 +148,9 @@ export class DataBudget {
     const isSavingBehind =
       sum(groups, changedBytesOf) > SHARES.behind * workingBytes &&
       groups.some(({ replica }) => replica.checkpointingTo > 0);
-    if (rowStore.isSavingBehind && !isSavingBehind) wakeAll();
-    rowStore.isSavingBehind = isSavingBehind;
-    rowStore.isApplyingBehind = sum(groups, ({ replica }) => replica.queuedBytes) > SHARES.queues * workingBytes;
+    if (this.pressure.isSavingBehind && !isSavingBehind) wakeAll();
+    this.pressure.isSavingBehind = isSavingBehind;
+    this.pressure.isApplyingBehind = sum(groups, ({ replica }) => replica.queuedBytes) > SHARES.queues * workingBytes;
   }
 
   /** The replay of a cold group reads a block for each changed row. */
@@ -161,11 +168,11 @@ export class DataBudget {
   #sweep(groups: readonly Group[], bytesMax: number, nowMs: number): void {
     this.#nextSweepMs = nowMs + SWEEP_MS;
     const replicas = groups.map(({ replica }) => replica);
-    for (const replica of replicas) if (replica.isCold) replica.storedRows.rows!.sweep();
-    const { options, rowStore } = this.#context;
+    for (const replica of replicas) if (replica.isCold) replica.store.rows!.sweep();
+    const { options } = this.#context;
     const workingBytes = Math.max(bytesMax, WORKING_BYTES_MIN.value);
     const heldMax = Math.min(options.limits.heldEntriesMax, (SHARES.held * workingBytes) / HELD_ENTRY_BYTES);
-    rowStore.holdsTooManyEntries = sum(replicas, ({ heldEntries }) => heldEntries) > heldMax;
+    this.pressure.mayHoldEntries = sum(replicas, ({ heldEntries }) => heldEntries) <= heldMax;
     if (bytesMax < Infinity) limitHistories(replicas, SHARES.histories * workingBytes, options.onHistoryTooLarge);
   }
 }

@@ -1,6 +1,5 @@
-import { type Clock, Knob, type QuorateError } from "@quorate/base";
+import { type Clock, Knob } from "@quorate/base";
 import type { GroupReplica } from "../../replica/group-replica.ts";
-import type { Snapshots } from "../../store/snapshots.ts";
 
 /** Each snapshot is read once in this time: a week. */
 const PERIOD_MS = new Knob("rows.scrubMs", 7 * 24 * 3_600_000);
@@ -10,16 +9,14 @@ const PAUSE_MS_MAX = 6 * 3_600_000;
 /** Finds damage in blocks that nobody reads, while the peers still have intact copies (rule 58). */
 export class Scrubber {
   readonly #clock: Clock;
-  readonly #snapshots: Snapshots;
   readonly #replicas: ReadonlyMap<number, GroupReplica>;
   #turn: number;
   #lastMs: number;
   #isReading = false;
 
   /** @param seed - decides which group is first. */
-  constructor(clock: Clock, snapshots: Snapshots, replicas: ReadonlyMap<number, GroupReplica>, seed: number) {
+  constructor(clock: Clock, replicas: ReadonlyMap<number, GroupReplica>, seed: number) {
     this.#clock = clock;
-    this.#snapshots = snapshots;
     this.#replicas = replicas;
     this.#turn = seed;
     this.#lastMs = clock.nowMs();
@@ -28,14 +25,9 @@ export class Scrubber {
   /** Call at each tick. */
   tick(): void {
     const replica = this.#isReading ? undefined : this.#takeNext();
-    if (replica === undefined) return;
-    const snapshot = this.#snapshots.newest(replica.group);
-    if (snapshot?.hasRows !== true || !replica.isServing) return;
+    if (replica?.isServing !== true) return;
     this.#isReading = true;
-    this.#snapshots.check(replica.group, (error: QuorateError | null) => {
-      this.#isReading = false;
-      if (error !== null && error.code !== "OVERLOADED") replica.snapshotDamaged(snapshot, error);
-    });
+    replica.store.scrub(() => (this.#isReading = false));
   }
 
   #takeNext(): GroupReplica | undefined {

@@ -1,11 +1,10 @@
 import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
 import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
-import type { SnapshotRows } from "../../store/snapshot-rows.ts";
+import type { StoredState } from "../../store/group-store.ts";
 import type { Applier } from "./applier.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
 import type { OutputDispatcher } from "../engine/output-dispatcher.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
-import type { StoredRows } from "./stored-rows.ts";
 import type { SkipAgreement } from "./skip-agreement.ts";
 
 /** From this version of "session" on, all members follow rule 28. */
@@ -31,7 +30,6 @@ export interface ApplyQueueParts {
   readonly context: ReplicaContext;
   readonly applier: Applier;
   readonly agreement: SkipAgreement;
-  readonly storedRows: StoredRows;
   readonly dispatcher: OutputDispatcher;
   readonly membershipHistory: MembershipHistory;
   onFailure(failure: CallFailure): void;
@@ -88,16 +86,16 @@ export class ApplyQueue {
   /** Whether this replica must take no more commands for now, because its rows cannot follow them. */
   get mustPause(): boolean {
     const { applier, context } = this.#parts;
-    return Boolean(applier.composite.rows) && context.rowStore.isSavingBehind;
+    return Boolean(applier.composite.rows) && context.pressure().isSavingBehind;
   }
 
   /** Whether it must take no more entries from its peers either. A group that does not wait for rows always may. */
   get isBehind(): boolean {
-    return this.mustPause || (this.#isReading && this.#parts.context.rowStore.isApplyingBehind);
+    return this.mustPause || (this.#isReading && this.#parts.context.pressure().isApplyingBehind);
   }
 
   get #isReading(): boolean {
-    return Boolean(this.#parts.applier.composite.rows) && this.#parts.storedRows.isWaiting;
+    return Boolean(this.#parts.applier.composite.rows) && this.#parts.context.store.prefetcher.isWaiting;
   }
 
   add(chosen: readonly Entry[]): void {
@@ -137,15 +135,15 @@ export class ApplyQueue {
    * @throws what `Composite.step` throws, except for a `CallFailure`.
    */
   run(nowMs: number): boolean {
-    const { applier, agreement, storedRows, onSkipped } = this.#parts;
+    const { context, applier, agreement, onSkipped } = this.#parts;
     const appliedBefore = applier.appliedTo;
     while (this.canApply(nowMs)) {
       const entry = this.next!;
       const skipped = agreement.skippedIn(entry.slot);
       const needsRows = applier.composite.rows?.isWhole === false && entry.kind === "batch" && !this.isTorn;
-      if (needsRows && (!storedRows.prefetch(entry) || this.isDiverged)) break;
+      if (needsRows && (!context.store.prefetcher.prefetch(entry, context.wakeForSlot) || this.isDiverged)) break;
       try {
-        if (needsRows) storedRows.runStep(() => applier.apply(entry, skipped));
+        if (needsRows) context.store.prefetcher.runStep(() => applier.apply(entry, skipped));
         else applier.apply(entry, skipped, this.isTorn ? this.failure!.resume : null);
       } catch (thrown) {
         if (thrown instanceof UnreadableRows) {
@@ -161,14 +159,14 @@ export class ApplyQueue {
       if (skipped.length > 0) onSkipped(entry.slot);
       if (entry.kind === "members") this.#noteMembership(entry);
     }
-    if (this.#isReading) storedRows.prefetchAhead(this.#entries, this.#firstIndex + 1);
+    if (this.#isReading) context.store.prefetcher.prefetchAhead(this.#entries, this.#firstIndex + 1);
     return applier.appliedTo > appliedBefore;
   }
 
   /** Replaces a torn state by one that was rebuilt up to the entry before the next. */
-  replaceTorn(composite: Composite, files: SnapshotRows | null = null): void {
-    this.#parts.applier.rewind(composite);
-    if (composite.rows) this.#parts.storedRows.stateReplaced(files);
+  replaceTorn(state: StoredState): void {
+    this.#parts.applier.rewind(state.composite);
+    this.#parts.context.store.use(state);
     this.isTorn = false;
   }
 

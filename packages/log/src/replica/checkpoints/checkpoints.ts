@@ -1,18 +1,14 @@
 import type { QuorateError } from "@quorate/base";
-import type { Composite, Image } from "@quorate/machine";
 import type { DurableState, Engine } from "@quorate/paxos";
-import { checkpointAborted, unreadableImage } from "../../errors.ts";
-import { isCheckpointDue } from "../../store/checkpoint.ts";
+import { checkpointAborted } from "../../errors.ts";
+import type { Capture, Restored } from "../../store/group-store.ts";
 import type { SnapshotHead } from "../../wal/group-log.ts";
 import type { Applier } from "../apply/applier.ts";
 import type { Counters } from "../context/counters.ts";
-import { type CapturedState, HeldSnapshots } from "./held-snapshots.ts";
-import { type ImageReader, readState } from "../apply/image-reader.ts";
 import type { Inbox } from "../engine/inbox.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import type { SnapshotRequests } from "../requests/snapshot-requests.ts";
-import type { StoredRows } from "../apply/stored-rows.ts";
 import type { Watches } from "../requests/watches.ts";
 
 /**
@@ -23,6 +19,12 @@ import type { Watches } from "../requests/watches.ts";
 const REPLAY_ENTRIES_MAX = 100;
 const REPLAY_BYTES_MAX = 64 << 10;
 
+interface CapturedState {
+  readonly capture: Capture;
+  /** See `Composite.describeFormats`. */
+  readonly formats: string;
+}
+
 /** What `Checkpoints` needs from its replica. */
 export interface CheckpointParts {
   readonly context: ReplicaContext;
@@ -31,7 +33,6 @@ export interface CheckpointParts {
   readonly applier: Applier;
   readonly membershipHistory: MembershipHistory;
   readonly snapshotRequests: SnapshotRequests;
-  readonly storedRows: StoredRows;
   readonly watches: Watches;
   readonly counters: Counters;
   /** Whether the state is torn or may be wrong, so that it must not be saved. */
@@ -49,8 +50,9 @@ export interface CheckpointParts {
  * one of these operations runs at a time.
  */
 export class Checkpoints {
-  readonly held: HeldSnapshots;
   readonly #parts: CheckpointParts;
+  /** A state that a backup has frozen, until its checkpoint begins. */
+  #frozen: CapturedState | null = null;
   #isSaving = false;
   /** Called when the checkpoint in progress has ended, because `saveFinal` may wait for it. */
   #onWritten: (() => void) | null = null;
@@ -87,7 +89,6 @@ export class Checkpoints {
 
   constructor(parts: CheckpointParts, { base, memberships }: DurableState) {
     this.#parts = parts;
-    this.held = new HeldSnapshots(parts.context);
     this.#membersSlot = memberships[0]!.slot;
     this.savedTo = base;
     this.#savedFormats = parts.applier.composite.describeFormats();
@@ -133,12 +134,14 @@ export class Checkpoints {
   #isNeeded(): boolean {
     const { context, applier, snapshotRequests } = this.#parts;
     const { entriesSinceCheckpoint, bytesSinceCheckpoint, composite } = applier;
-    if (this.#isRequested || this.held.frozen !== null) return true;
+    if (this.#isRequested || this.#frozen !== null) return true;
     if (entriesSinceCheckpoint === 0) return false;
-    // A checkpoint of a cold replica writes little more than its changes.
-    const snapshotBytes = composite.rows?.isWhole === false ? 0 : context.snapshots.bytes(context.group);
+    const { limits, store } = context;
     return (
-      isCheckpointDue(entriesSinceCheckpoint, bytesSinceCheckpoint, snapshotBytes, context.limits) ||
+      entriesSinceCheckpoint >= limits.checkpointEntries ||
+      // A large state is not rewritten after a few changes. A higher limit would save writes, but the next start must
+      // have memory for the state and for all these entries.
+      (bytesSinceCheckpoint >= limits.checkpointBytes && bytesSinceCheckpoint >= store.checkpointCost) ||
       snapshotRequests.needsCheckpoint(composite.revision)
     );
   }
@@ -147,32 +150,33 @@ export class Checkpoints {
   turn(nowMs: number): void {
     const { context } = this.#parts;
     const { checkpointQueue, group } = context;
-    if (this.held.frozen !== null && !this.#isSaving) this.#dropIfCovered(this.held.frozen);
-    const head = nowMs >= this.#startMs ? (this.held.frozen?.head ?? this.#createHead()) : null;
-    if (head === null) return this.stopWaiting();
+    if (this.#frozen !== null && !this.#isSaving) this.#dropIfCovered(this.#frozen);
+    const head = nowMs >= this.#startMs ? (this.#frozen?.capture.head ?? this.#createHead()) : null;
+    if (head === null) return this.#stopWaiting();
     if (!checkpointQueue.enter(group)) return;
     this.#isSaving = true;
-    const state = this.held.frozen ?? this.#begin(head, true);
-    this.held.frozen = null;
+    const state = this.#frozen ?? this.#begin(head, true);
+    this.#frozen = null;
     this.#write(state, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
   }
 
   /** Makes the present state the next checkpoint, and returns its slot; null if that is not possible now. */
   freeze(): number | null {
-    const head = this.held.frozen === null && !this.isInstalling ? this.#createHead() : null;
-    if (head !== null) this.held.add(this.#begin(head));
-    return head?.slot ?? null;
+    const head = this.#frozen === null && !this.isInstalling ? this.#createHead() : null;
+    if (head === null) return null;
+    this.#frozen = this.#begin(head);
+    this.#parts.context.store.backups.expect(head.slot);
+    return head.slot;
   }
 
   /** A checkpoint of the same slot, or a snapshot from a peer, may have come first. */
-  #dropIfCovered({ head, image }: CapturedState): void {
-    if ((this.#parts.context.snapshots.latest(head.group)?.slot ?? 0) < head.slot) return;
-    image.release();
-    this.held.frozen = null;
-    this.held.settle(head.slot);
+  #dropIfCovered({ capture }: CapturedState): void {
+    if ((this.#parts.context.store.head?.slot ?? 0) < capture.head.slot) return;
+    this.#frozen = null;
+    capture.release();
   }
 
-  /** @param isAlone - see `StoredRows.capture`. */
+  /** @param isAlone - whether no earlier capture waits for its checkpoint. */
   #begin(head: SnapshotHead, isAlone: boolean = false): CapturedState {
     const { context, applier } = this.#parts;
     this.#isRequested = false;
@@ -184,13 +188,20 @@ export class Checkpoints {
   }
 
   #capture(head: SnapshotHead, isAlone: boolean = false): CapturedState {
-    const { composite } = this.#parts.applier;
-    const rows = composite.rows ? this.#parts.storedRows.capture(isAlone) : null;
-    return { head, image: rows ?? composite.image(), formats: composite.describeFormats() };
+    const { context, applier } = this.#parts;
+    const capture = context.store.capture(head, isAlone && context.pressure().hasSpareMemory);
+    return { capture, formats: applier.composite.describeFormats() };
+  }
+
+  /** Must be called when the replica ends. */
+  close(): void {
+    this.#stopWaiting();
+    this.#frozen?.capture.release();
+    this.#frozen = null;
   }
 
   /** Lets other groups take their checkpoints, if this one was waiting to begin its own. */
-  stopWaiting(): void {
+  #stopWaiting(): void {
     const { checkpointQueue, group } = this.#parts.context;
     if (checkpointQueue.isWaiting(group)) checkpointQueue.leave(group);
   }
@@ -221,7 +232,7 @@ export class Checkpoints {
 
   #saveLast(done: () => void): void {
     const { context, applier } = this.#parts;
-    const savedTo = context.snapshots.latest(context.group)?.slot ?? 0;
+    const savedTo = context.store.head?.slot ?? 0;
     const head = this.#isWorthSaving(applier.appliedTo - savedTo) && !this.#isInstalling ? this.#createHead() : null;
     if (head === null) return done();
     this.#write(this.#capture(head), (error) => {
@@ -241,24 +252,29 @@ export class Checkpoints {
     return entries > 0 && hasUpgraded;
   }
 
-  #write({ head, image, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
-    const { context } = this.#parts;
+  #write({ capture, formats }: CapturedState, done: (error: QuorateError | null) => void): void {
+    const { group, clock, retention, snapshotReceiver, checkpointQueue, isDiskFull } = this.#parts.context;
+    const { slot, membership } = capture.head;
     const check = (): void => {
-      if (context.clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(context.group);
+      if (clock.nowMs() >= this.#abortAtMs) throw checkpointAborted(group);
     };
-    const abortableImage =
-      "imageFor" in image ? image.imageFor(this.#abortAtMs < Infinity, check) : abortable(image, check);
-    this.writingTo = head.slot;
-    context.snapshots.checkpoint(head, abortableImage, (error) => {
+    const end = (error: QuorateError | null): void => {
       this.writingTo = null;
-      context.checkpointQueue.leave(context.group);
+      checkpointQueue.leave(group);
       if (error === null) this.#savedFormats = formats;
-      this.held.settle(head.slot);
       const onWritten = this.#onWritten;
-      // Any function made here would keep `image` alive, and with it the state that was saved.
       this.#onWritten = null;
       done(error);
       onWritten?.();
+    };
+    this.writingTo = slot;
+    capture.save({ isStopping: this.#abortAtMs < Infinity, isDiskFull: isDiskFull(), check }, (error) => {
+      // Only now: even after a power loss, there must be a complete snapshot, and the log must have every entry above it.
+      if (error === null) retention.trim(slot, membership);
+      // A stalled transfer must not keep the space that was reserved for this checkpoint. If the disk was full, the
+      // replica will try again.
+      if (snapshotReceiver.isReceiving(group)) end(error);
+      else snapshotReceiver.abort(group, () => end(error));
     });
   }
 
@@ -283,29 +299,28 @@ export class Checkpoints {
       return;
     }
     this.#isInstalling = true;
-    readState(context, applier.composite, (error, read, image) => {
+    context.store.restore(applier.composite, (outcome) => {
       inbox.add(() => {
         this.#isInstalling = false;
-        // If the read failed, the file is damaged or was replaced. The peer will offer its
-        // snapshot again.
-        if (error !== null || read === null) counters.add("snapshot-unreadable");
-        else if (read.slot > applier.appliedTo) this.#replaceState(read, image);
+        // The log may have brought the same entries during the read.
+        const isAhead = outcome.kind !== "none" && outcome.head.slot > applier.appliedTo;
+        if (outcome.kind === "restored") {
+          if (isAhead) this.#replaceState(outcome);
+          outcome.release();
+        }
+        // The peer will offer its snapshot again.
+        else if (outcome.kind !== "refused") counters.add("snapshot-unreadable");
+        else if (isAhead) this.#parts.fail(outcome.error);
         this.#installNext();
       });
     });
   }
 
-  #replaceState(head: SnapshotHead, image: ImageReader): void {
-    const { context, engine, applier, membershipHistory, watches, counters, fail } = this.#parts;
-    let composite: Composite;
-    try {
-      composite = image.end();
-    } catch (thrown) {
-      if (image.files?.failure) return context.snapshots.reportDamaged(head, image.files.failure);
-      return fail(unreadableImage(context.group, head.slot, thrown));
-    }
+  #replaceState(restored: Restored): void {
+    const { context, engine, applier, membershipHistory, watches, counters } = this.#parts;
+    const { head, composite } = restored;
     applier.replace(composite, head.slot, head.orderState);
-    if (composite.rows) this.#parts.storedRows.stateReplaced(image.files);
+    context.store.use(restored);
     membershipHistory.add(head.membership);
     this.#membersSlot = Math.max(this.#membersSlot, head.membership.slot);
     context.retention.snapshotInstalled(head.slot, head.membership);
@@ -340,7 +355,7 @@ export class Checkpoints {
       return counters.add("checkpoints");
     }
     snapshotRequests.refuseAll(error);
-    if (applier.composite.rows) this.#parts.storedRows.checkpointFailed(error);
+    context.store.checkpointFailed(error);
     // The disk may have been full, so make the checkpoint due again. The next attempt starts after
     // `checkpointRetryMs`. The log keeps its entries until a checkpoint succeeds.
     counters.add(`checkpoint-failed-${error.code}`);
@@ -360,14 +375,4 @@ export class Checkpoints {
     const { revision, digest } = composite;
     return { group: context.group, slot: appliedTo, membership, orderState, revision, digest };
   }
-}
-
-function abortable(image: Image, check: () => void): Image {
-  return {
-    next: (bytesMax) => {
-      check();
-      return image.next(bytesMax);
-    },
-    release: () => image.release(),
-  };
 }

@@ -1,14 +1,12 @@
 import type { Clock, QuorateError } from "@quorate/base";
-import type { Composite } from "@quorate/machine";
 import type { Members, OrderState, Sender } from "@quorate/paxos";
-import type { Done } from "../../disk/disk.ts";
 import type { LogLimits } from "../../limits.ts";
-import type { CheckpointImage } from "../../store/row-checkpoints.ts";
-import type { RowStore } from "../../store/row-store.ts";
-import type { SnapshotRows } from "../../store/snapshot-rows.ts";
+import type { GroupStore, StoredState } from "../../store/group-store.ts";
+import type { SnapshotReceiver } from "../../transfer/receive.ts";
+import type { SnapshotSender } from "../../transfer/send.ts";
 import type { Step } from "../../transport/fault-messages.ts";
-import type { PeerMessage, SnapshotChunk } from "../../transport/transport.ts";
-import type { GroupLog, SnapshotHead } from "../../wal/group-log.ts";
+import type { PeerMessage } from "../../transport/transport.ts";
+import type { GroupLog } from "../../wal/group-log.ts";
 import type { CallbackQueue } from "./callback-queue.ts";
 import type { CheckpointQueue } from "./checkpoint-queue.ts";
 import type { AppliedFile } from "./applied-file.ts";
@@ -20,30 +18,16 @@ import type { LogRetention } from "./log-retention.ts";
 import type { PeerDirectory } from "./peer-directory.ts";
 import type { ReplicaObserver } from "./replica-observer.ts";
 
-/** Stores and loads the snapshots of all groups. */
-export interface ReplicaSnapshots {
-  /**
-   * Writes a durable checkpoint, then allows the log to drop the entries that it covers. Always
-   * releases `image`, even after an error.
-   */
-  checkpoint(head: SnapshotHead, image: CheckpointImage, done: Done): void;
-  /** Reads the newest snapshot in chunks. `done` gets its header, or `null` if there is none. */
-  read(group: number, push: (chunk: Uint8Array) => void, done: Done<SnapshotHead | null>, omitsRows?: boolean): void;
-  /** See `Snapshots` for these two. */
-  check(group: number, done: Done<SnapshotHead | null>): void;
-  reportDamaged(head: SnapshotHead, error: QuorateError): void;
-  /** The header of the newest snapshot; `null` if there is none. */
-  latest(group: number): SnapshotHead | null;
-  /** The size of the newest snapshot in bytes; 0 if there is none. */
-  bytes(group: number): number;
-  /** Reads part of the snapshot of `slot`, for a client; `null` if it was deleted. */
-  readPart(group: number, slot: number, position: number, done: Done<SnapshotChunk | null>): void;
-  /** Keeps the snapshot of `slot` until the returned function is called. */
-  retain(group: number, slot: number): () => void;
-  /** Offers the newest snapshot to a peer that lacks entries which the log no longer has. */
-  offer(group: number, to: number): void;
-  /** Whether a snapshot is arriving from a peer. */
-  isReceiving(group: number): boolean;
+/** What the memory of the node allows its groups. */
+export interface Pressure {
+  /** Whether the budget would hold if all rows were changed. */
+  readonly hasSpareMemory: boolean;
+  /** Whether rows change faster than checkpoints save them. */
+  readonly isSavingBehind: boolean;
+  /** Whether the entries that wait for rows take too much memory. */
+  readonly isApplyingBehind: boolean;
+  /** Whether the logs may keep entries for members that are away. */
+  readonly mayHoldEntries: boolean;
 }
 
 /** What the host provides to a replica. */
@@ -57,9 +41,11 @@ export interface ReplicaContext {
   readonly log: GroupLog;
   /** Keeps log entries below the newest checkpoint as long as lagging peers need them. */
   readonly retention: LogRetention;
-  readonly snapshots: ReplicaSnapshots;
+  readonly store: GroupStore;
   /** All groups of the node share these. */
-  readonly rowStore: RowStore;
+  readonly snapshotSender: Pick<SnapshotSender, "offer" | "readPart">;
+  readonly snapshotReceiver: Pick<SnapshotReceiver, "isReceiving" | "abort">;
+  pressure(): Pressure;
   readonly checkpointQueue: CheckpointQueue;
   readonly auditBudget: AuditBudget;
   readonly rulings: RulingFile;
@@ -130,10 +116,7 @@ export interface ReplicaContext {
 }
 
 /** The state that a replica starts from: that of a snapshot, or the initial state at slot 0. */
-export interface ReplicaStart {
-  readonly composite: Composite;
+export interface ReplicaStart extends StoredState {
   readonly slot: number;
   readonly orderState: OrderState;
-  /** The rows that `composite` reads from its snapshot. */
-  readonly files?: SnapshotRows | null;
 }

@@ -3,8 +3,8 @@ import type { Composite } from "@quorate/machine";
 import type { Done } from "../../disk/disk.ts";
 import { logCorrupt, unreadableImage } from "../../errors.ts";
 import { Applier } from "../apply/applier.ts";
-import { readState } from "../apply/image-reader.ts";
-import type { SnapshotRows } from "../../store/snapshot-rows.ts";
+import type { StoredState } from "../../store/group-store.ts";
+import type { Pin } from "../../store/snapshot-chain.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 
 /** What to rebuild. */
@@ -18,34 +18,39 @@ export interface Rebuild {
   isWanted(): boolean;
 }
 
-/** Builds the state after `slotTo` anew from the newest snapshot and the log, as a restart would. */
-export function rebuildState(
-  context: ReplicaContext,
-  rebuild: Rebuild,
-  done: (error: QuorateError | null, composite: Composite, files: SnapshotRows | null) => void,
-): void {
-  const { group } = context;
-  readState(context, rebuild.composite, (error, head, image) => {
-    const end: Done<Composite> = (failure, composite) => done(failure, composite, image.files);
-    if (error !== null) return end(error, undefined as never);
-    let applier: Applier;
-    try {
-      if (head === null && rebuild.firstImage !== null) image.push(rebuild.firstImage);
-      const composite = image.end();
-      applier = new Applier(composite, ignore, ignore);
-      if (head !== null) applier.replace(composite, head.slot, head.orderState);
-    } catch (thrown) {
-      return end(unreadableImage(group, head?.slot ?? 0, thrown), undefined as never);
-    }
-    replay(context, rebuild, applier, end);
+/** Builds the state after `slotTo` anew from the newest snapshot and the log, as a restart would. See `Restored.release`. */
+export function rebuildState(context: ReplicaContext, rebuild: Rebuild, done: Done<StoredState & Pin>): void {
+  context.store.restore(rebuild.composite, (outcome) => {
+    const start = outcome.kind === "none" ? restoreFirst(context.group, rebuild) : outcome;
+    if ("error" in start) return done(start.error, undefined as never);
+    const applier = new Applier(start.composite, ignore, ignore);
+    if (outcome.kind === "restored" && outcome.head.slot > 0)
+      applier.replace(start.composite, outcome.head.slot, outcome.head.orderState);
+    replay(context, rebuild, applier, (error) => {
+      if (error !== null) start.release();
+      done(error, start);
+    });
   });
 }
 
-function replay(context: ReplicaContext, rebuild: Rebuild, applier: Applier, done: Done<Composite>): void {
+function restoreFirst(
+  group: number,
+  { composite, firstImage }: Rebuild,
+): (StoredState & Pin) | { readonly error: QuorateError } {
+  try {
+    const restore = composite.restore();
+    if (firstImage !== null) restore.push(firstImage);
+    return { composite: restore.end(), release: ignore };
+  } catch (thrown) {
+    return { error: unreadableImage(group, 0, thrown) };
+  }
+}
+
+function replay(context: ReplicaContext, rebuild: Rebuild, applier: Applier, done: Done): void {
   const slot = applier.appliedTo + 1;
   const fail = (error: QuorateError | null): void =>
-    done(error ?? logCorrupt(`group ${context.group}`, 0, `the log lacks slot ${slot}`), undefined as never);
-  if (applier.appliedTo === rebuild.slotTo) return done(null, applier.composite);
+    done(error ?? logCorrupt(`group ${context.group}`, 0, `the log lacks slot ${slot}`), undefined);
+  if (applier.appliedTo === rebuild.slotTo) return done(null, undefined);
   if (slot > rebuild.slotTo || slot < context.log.slotFirst || !rebuild.isWanted()) return fail(null);
   context.log.entries(slot, rebuild.slotTo, context.limits.supplyBytesPerTurn, (error, entries) => {
     if (error !== null || entries.length === 0) return fail(error);

@@ -1,7 +1,8 @@
 import type { QuorateError } from "@quorate/base";
-import { type CallFailure, type Composite, readWholeImage } from "@quorate/machine";
+import { type CallFailure, readWholeImage } from "@quorate/machine";
 import type { Engine, Entry, Member, Members, Sender } from "@quorate/paxos";
-import type { SnapshotRows } from "../../store/snapshot-rows.ts";
+import type { StoredState } from "../../store/group-store.ts";
+import type { Pin } from "../../store/snapshot-chain.ts";
 import type { FaultMessage, Progress } from "../../transport/fault-messages.ts";
 import type { Checkpoints } from "../checkpoints/checkpoints.ts";
 import type { Counters } from "../context/counters.ts";
@@ -403,8 +404,9 @@ export class Repair {
       ({ progress, heardMs }) => nowMs - heardMs < HEARD_MS_MAX && progress.divergedAt === 0 && isSource(progress),
     );
     if (sources.length === 0) return false;
-    if (nowMs < wait.wantAtMs || checkpoints.isInstalling || context.snapshots.isReceiving(context.group)) return true;
-    const stored = context.snapshots.latest(context.group);
+    if (nowMs < wait.wantAtMs || checkpoints.isInstalling || context.snapshotReceiver.isReceiving(context.group))
+      return true;
+    const stored = context.store.head;
     wait.wantAtMs = nowMs + ASK_MS_MIN * Math.min(10, ++wait.wantCount);
     wait.askAtMs = Math.min(wait.askAtMs, wait.wantAtMs);
     if (stored !== null && stored.slot > wait.appliedTo) checkpoints.install(stored);
@@ -424,27 +426,28 @@ export class Repair {
       !inbox.isClosed && (queue.isTorn || this.#damage !== null) && applier.appliedTo === slotTo;
     const skippedIn = (slot: number): readonly number[] => agreement.skippedIn(slot);
     this.#isRebuilding = true;
-    const finish = (error: QuorateError | null, rebuilt: Composite, files: SnapshotRows | null): void =>
+    const finish = (error: QuorateError | null, rebuilt?: StoredState & Pin): void =>
       inbox.add(() => {
         this.#isRebuilding = false;
-        if (isWanted()) this.#finishRebuild(error, rebuilt, files);
+        if (isWanted()) this.#finishRebuild(error, rebuilt!);
+        rebuilt?.release();
       });
     const begin = (error: QuorateError | null): void => {
-      if (error !== null || !isWanted()) finish(error, composite, null);
+      if (error !== null || !isWanted()) finish(error);
       else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
     };
     if (this.#damage === null) begin(null);
-    else context.snapshots.check(context.group, begin);
+    else context.store.check(begin);
   }
 
-  #finishRebuild(error: QuorateError | null, rebuilt: Composite, files: SnapshotRows | null): void {
+  #finishRebuild(error: QuorateError | null, rebuilt: StoredState): void {
     const { context, queue, audits, watches, counters } = this.#parts;
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : context.clock.nowMs() + this.#rebuildRetryMs;
     if (error !== null) return;
     watches.closeAll();
-    queue.replaceTorn(rebuilt, files);
+    queue.replaceTorn(rebuilt);
     if (this.#damage !== null) queue.isDiverged = false;
     this.#damage = null;
     audits.plan.stateReplaced();

@@ -24,11 +24,11 @@ export function findMemoryRefusal(
 
 /** Refuses a command that would read more from disk than a batch may hold. Every replica and replay would block for it. */
 export function findReadRefusal(
-  { group, node, rowStore }: ReplicaContext,
+  { group, node, store }: ReplicaContext,
   bytes: number,
   request: RequestId,
 ): QuorateError | null {
-  const bytesMax = Math.max(COMMAND_BYTES_MIN, rowStore.blocks.heldBytesMax);
+  const bytesMax = Math.max(COMMAND_BYTES_MIN, store.heldBytesMax);
   return bytes <= bytesMax ? null : readsTooMuch(group, node, Math.round(bytes), Math.round(bytesMax), request);
 }
 

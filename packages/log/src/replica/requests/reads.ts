@@ -7,7 +7,7 @@ import type { LogLimits } from "../../limits.ts";
 import type { Reading } from "../../store/reading.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
 import type { ReplicaObserver } from "../context/replica-observer.ts";
-import type { StoredRows } from "../apply/stored-rows.ts";
+import type { GroupStore } from "../../store/group-store.ts";
 
 interface PendingRead {
   readonly minRevision: number;
@@ -42,7 +42,7 @@ export interface ReadContext {
   readonly group: number;
   readonly limits: LogLimits;
   readonly callbacks: CallbackQueue;
-  readonly storedRows: StoredRows;
+  readonly store: GroupStore;
   /** Makes sure that the replica soon has a turn. */
   readonly wake: () => void;
   composite(): Composite;
@@ -278,9 +278,9 @@ export class Reads {
   }
 
   #queryCold(composite: Composite, read: PendingRead): Uint8Array {
-    const { storedRows, wake } = this.#context;
-    read.reading ??= storedRows.createReading(wake);
-    return storedRows.run(read.reading, () => composite.query(read.machine, read.query, read.waitsUpTo));
+    const { store, wake } = this.#context;
+    read.reading ??= store.createReading(wake);
+    return store.attempt(read.reading, () => composite.query(read.machine, read.query, read.waitsUpTo));
   }
 
   #answerSessionReads(nowMs: number): void {

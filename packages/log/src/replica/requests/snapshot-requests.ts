@@ -1,11 +1,8 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done } from "../../disk/disk.ts";
 import { snapshotGone, tooStale } from "../../errors.ts";
-import type { LogLimits } from "../../limits.ts";
 import type { SnapshotChunk } from "../../transport/transport.ts";
-import type { SnapshotHead } from "../../wal/group-log.ts";
-import type { CallbackQueue } from "../context/callback-queue.ts";
-import type { ReplicaSnapshots } from "../context/replica-context.ts";
+import type { ReplicaContext } from "../context/replica-context.ts";
 
 interface SnapshotRequest {
   readonly minRevision: number;
@@ -15,12 +12,7 @@ interface SnapshotRequest {
 }
 
 /** What `SnapshotRequests` needs from its replica. */
-export interface SnapshotRequestContext {
-  readonly group: number;
-  readonly limits: LogLimits;
-  readonly callbacks: CallbackQueue;
-  readonly snapshots: Pick<ReplicaSnapshots, "latest" | "readPart">;
-}
+type SnapshotRequestContext = Pick<ReplicaContext, "group" | "limits" | "callbacks" | "store" | "snapshotSender">;
 
 /**
  * Serves snapshots to clients. The first request of a client waits for a snapshot that includes the
@@ -46,8 +38,8 @@ export class SnapshotRequests {
 
   /** Reads part of the snapshot of `slot`, from byte `position` on. */
   read(slot: number, position: number, done: Done<SnapshotChunk>): void {
-    const { group, snapshots } = this.#context;
-    snapshots.readPart(group, slot, position, (error, chunk) => {
+    const { group, snapshotSender } = this.#context;
+    snapshotSender.readPart(group, slot, position, (error, chunk) => {
       if (error === null && chunk !== null) done(null, chunk);
       else done(error ?? snapshotGone(group, slot), undefined as never);
     });
@@ -74,7 +66,7 @@ export class SnapshotRequests {
     const { group, limits, callbacks } = this.#context;
     const stillWaiting: SnapshotRequest[] = [];
     for (const request of this.#waiting) {
-      if (this.#isMet(request)) this.read(this.#latest()!.slot, request.position, request.done);
+      if (this.#isMet(request)) this.read(this.#context.store.head!.slot, request.position, request.done);
       else if (request.minRevision > revision && nowMs - request.arrivedMs >= limits.staleWaitMs)
         callbacks.refuse(request.done, tooStale(group, revision, request.minRevision));
       else stillWaiting.push(request);
@@ -89,14 +81,9 @@ export class SnapshotRequests {
     for (const { done } of requests) this.#context.callbacks.refuse(done, error);
   }
 
-  /** The header of the newest durable snapshot; `null` if there is none. */
-  #latest(): SnapshotHead | null {
-    return this.#context.snapshots.latest(this.#context.group);
-  }
-
   /** Whether the newest snapshot includes the revision that the request needs. */
   #isMet({ minRevision }: SnapshotRequest): boolean {
-    const latest = this.#latest();
+    const latest = this.#context.store.head;
     return latest !== null && latest.revision >= minRevision;
   }
 }

@@ -6,7 +6,7 @@ import type { LogLimits } from "../../limits.ts";
 import type { Reading } from "../../store/reading.ts";
 import type { CallbackQueue } from "../context/callback-queue.ts";
 import { queryError } from "./reads.ts";
-import type { StoredRows } from "../apply/stored-rows.ts";
+import type { GroupStore } from "../../store/group-store.ts";
 
 /**
  * A replica serves no watches once it has requested the same chosen entry for this many
@@ -81,7 +81,7 @@ export class Watches {
   readonly #group: number;
   readonly #limits: LogLimits;
   readonly #callbacks: CallbackQueue;
-  readonly #storedRows: StoredRows | null;
+  readonly #store: GroupStore | null;
   readonly #liveWatches = new Set<LiveWatch>();
   readonly #urgentWatches = new Set<LiveWatch>();
   #pending: PendingWatch[] = [];
@@ -92,8 +92,8 @@ export class Watches {
   /** Whether the requests for `#missingSlot` have lasted for `MISSING_ENTRY_MS_MAX`. */
   #isOverdue = false;
 
-  constructor(group: number, limits: LogLimits, callbacks: CallbackQueue, storedRows: StoredRows | null = null) {
-    this.#storedRows = storedRows;
+  constructor(group: number, limits: LogLimits, callbacks: CallbackQueue, store: GroupStore | null = null) {
+    this.#store = store;
     this.#group = group;
     this.#limits = limits;
     this.#callbacks = callbacks;
@@ -181,13 +181,11 @@ export class Watches {
 
   /** If the pull misses a block, the owner of the watch is notified when it has arrived. */
   pull(watch: LiveWatch, watcher: Watcher<Uint8Array>, bytesMax: number): readonly Uint8Array[] {
-    const storedRows = this.#storedRows;
-    if (storedRows?.isCold !== true) return watcher.pull(bytesMax);
-    const reading = (watch.reading ??= storedRows.createReading(() =>
-      this.#callbacks.add(watch.wake, null, undefined),
-    ));
+    const store = this.#store;
+    if (store?.isCold !== true) return watcher.pull(bytesMax);
+    const reading = (watch.reading ??= store.createReading(() => this.#callbacks.add(watch.wake, null, undefined)));
     try {
-      return reading.isWaiting ? [] : storedRows.run(reading, () => watcher.pull(bytesMax));
+      return reading.isWaiting ? [] : store.attempt(reading, () => watcher.pull(bytesMax));
     } finally {
       if (!reading.isWaiting) watch.reading = null;
     }
