@@ -8,6 +8,7 @@ import {
   type ClusterOptions,
   type VirtualClient,
   VirtualCluster,
+  type VirtualNode,
   VirtualWorld,
 } from "../../cluster/virtual-cluster.ts";
 import type { Interfaces } from "./interfaces.ts";
@@ -47,7 +48,9 @@ export interface Model {
 }
 
 export interface Component {
-  start(run: Run): Model | Promise<Model>;
+  /** Called before the nodes start, to configure them. `start` gets the result. */
+  prepare?(run: Run): unknown;
+  start(run: Run, prepared: unknown): Model | Promise<Model>;
   /** Such as `machines`. There are two keyed groups by default. */
   readonly cluster?: ClusterOptions;
   readonly client?: Partial<ConnectOptions>;
@@ -117,18 +120,24 @@ export class Run {
     work.catch(this.#fail);
   }
 
+  /** Waits for the commands and faults that have begun or are queued. A model may begin faults itself. */
+  async untilIdle(): Promise<void> {
+    await Promise.all(this.#lanes.values());
+  }
+
   async #runSteps(): Promise<void> {
     const { callers, steps } = this.#program;
+    const prepared = this.#component.prepare?.(this);
     await this.cluster.start();
     while (this.callers.length < callers) this.callers.push(new Caller(this.connect()));
-    this.#model = await this.#component.start(this);
+    this.#model = await this.#component.start(this, prepared);
     for (const step of steps) {
       const lane = step.lane % callers;
       if (step.name in FAULTS) await this[step.name](lane, ...step.parameters);
       else await this.#enqueue(lane, this.#commandOf(step, lane));
       if (step.pauseMs > 0) await this.world.sleep(step.pauseMs);
     }
-    await Promise.all(this.#lanes.values());
+    await this.untilIdle();
     await this.#model.end();
   }
 
@@ -149,15 +158,18 @@ export class Run {
 
   // ── the faults ──
 
-  restart(_lane: number, index: number, how: "kill" | "stop" | "power", downMs: number): Promise<void> {
-    return this.#enqueue("restart", async () => {
-      const node = this.cluster.nodes[index % this.cluster.nodes.length]!;
+  restart(_lane: number, index: number | "all", how: "kill" | "stop" | "power", downMs: number): Promise<void> {
+    const { nodes } = this.cluster;
+    const restart = async (node: VirtualNode): Promise<void> => {
       if (how === "stop") await node.stop();
       else if (how === "power") node.losePower(this.#program.seed + node.startCount);
       else node.kill();
       await this.world.sleep(downMs);
       await node.start();
-    });
+    };
+    return this.#enqueue("restart", () =>
+      index === "all" ? Promise.all(nodes.map(restart)) : restart(nodes[index % nodes.length]!),
+    );
   }
 
   /** Moves a target to another group; if `isWide`, also what follows it there. */

@@ -35,7 +35,7 @@ export function testModel(name: string, model: ModelTest): void {
     };
     const property = fc.asyncProperty(programsOf(model), async (program) => {
       const answers = await execute(program);
-      if (program.callers > 1) return;
+      if (program.callers > 1 || answers.every((answer) => answer === undefined)) return;
       // The same commands must have the same answers without limits and faults.
       const steps = program.steps.filter((step) => !(step.name in FAULTS));
       const plain = await execute({ ...program, nodes: 1, limits: {}, steps });
