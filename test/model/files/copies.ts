@@ -1,0 +1,175 @@
+/** Everything that copies the files of a group: backups, downloads from one replica, and the tools for stopped disks. */
+import assert from "node:assert/strict";
+import { concatenate, crc32c, QuorateError } from "@quorate/base";
+import { type FolderReport, inspectFolder, LOSE_ALL, MemoryDisk, openSalvage, type SnapshotChunk } from "@quorate/log";
+import { downloadCluster, planSalvage, promiseOf, restoreFolders, type WriteSnapshot } from "@quorate/server/portable";
+import { openBackup, writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import { VirtualCluster, type VirtualNode } from "../../cluster/virtual-cluster.ts";
+import type { Run } from "../harness/run.ts";
+import { ask, type Nodes } from "./nodes.ts";
+import { cells, checkScan, type Possible, type Rows } from "./rows.ts";
+
+/** A reader pauses at the beginning of each snapshot, and goes away after `abandonsAfter` parts. */
+export interface Pace {
+  readonly pauseMs: number;
+  readonly abandonsAfter?: number;
+}
+
+/** How long a node keeps the files of a reader that has gone away. */
+const KEPT_MS = { frozen: 3_600_000, other: 60_000 };
+
+export class Copies {
+  /** Until when each process may keep files for readers that have not finished. */
+  readonly keptUntilMs = new Map<VirtualNode["process"], number>();
+  readonly #run: Run;
+  readonly #nodes: Nodes;
+  readonly #rows: Rows;
+  readonly #reader;
+  /** When somebody last read the end of a snapshot of each group, after which it may be removed. */
+  readonly #finishedMs = new Map<number, number>();
+  #backupsRunning = 0;
+  #lastBackupMs = -Infinity;
+  #restoreCount = 0;
+
+  constructor(run: Run, nodes: Nodes, rows: Rows) {
+    this.#run = run;
+    this.#nodes = nodes;
+    this.#rows = rows;
+    this.#reader = run.connect();
+  }
+
+  /** Does what `quorate snapshot save` does. Only a full or damaged disk may prevent that. */
+  async backUp({ pauseMs, abandonsAfter }: Pace): Promise<void> {
+    const { world, cluster } = this.#run;
+    const [client, endRead, beganMs] = [this.#run.connect(), this.#rows.beginRead(), world.nowMs];
+    const abandoned = new Error("abandoned");
+    let [parts, tries, restarts, isSaved] = [0, 0, 0, false];
+    const paced =
+      (download: WriteSnapshot): WriteSnapshot =>
+      (writer) => {
+        let partsOfGroup = 0;
+        const write = async (bytes: Uint8Array) => {
+          if (++parts === abandonsAfter) throw abandoned;
+          if (++partsOfGroup === 1) await world.sleep(pauseMs);
+          await writer.write(bytes);
+        };
+        return download({ write, restart: () => (restarts++, writer.restart()) });
+      };
+    this.#backupsRunning += 1;
+    try {
+      const options = { file: "backup", endpoints: cluster.endpoints, timeoutMs: 15_000 };
+      const createId = () => `${client.owner} ${++tries}`;
+      const file = await downloadCluster(client, client.process.clock, options, createId, (all) =>
+        writeBackup(all.map(paced)),
+      );
+      const possible = endRead();
+      isSaved = true;
+      await this.checkRestore("a backup", file, possible);
+    } catch (error) {
+      // A node sends a snapshot of format 1 unchecked. The command finds the damage when it reads its file back.
+      const causes = isSaved ? ["rot"] : ["full", "unreadable", "failed sync"];
+      const isExplained = error instanceof QuorateError && (!isSaved || error.code === "LOG_CORRUPT");
+      if (error !== abandoned && !(isExplained && this.#nodes.wasHit(causes, beganMs - 1_000))) throw error;
+    }
+    if (!isSaved || tries > 1 || restarts > 0)
+      for (const node of this.#nodes.all) this.#noteKept(node.process, KEPT_MS.frozen);
+    this.#backupsRunning -= 1;
+    this.#lastBackupMs = world.nowMs;
+    client.process.end();
+  }
+
+  /** Reads a snapshot from one replica. Once it has begun, its files must stay. */
+  async download(index: number, group: number, freezes: boolean, pace: Pace): Promise<void> {
+    const [node, beganMs] = [this.#nodes.at(index), this.#run.world.nowMs];
+    const { process } = node;
+    if (node.replica(group) === undefined) return;
+    const hasEnded = () => node.process !== process || this.#nodes.wasHit(["removed"], beganMs - 1_000, node);
+    const installed = () => this.#nodes.replica(node, group)?.status().counters["snapshots-installed"];
+    const installedBefore = installed();
+    try {
+      if ((await this.readSnapshot(node, group, freezes, pace)) !== null) return;
+    } catch (error) {
+      const isShared = () =>
+        this.#backupsRunning > 0 || Math.max(this.#lastBackupMs, this.#finishedMs.get(group) ?? 0) >= beganMs;
+      const isSpoiled = this.#nodes.wasHit(["full", "unreadable", "rot", "failed sync"], beganMs - 3_000, node);
+      const isExplained =
+        ["CLOSED", "TOO_STALE"].includes(error.code) ||
+        this.#nodes.explains(error, beganMs, node) ||
+        (error.code === "COMPACTED" &&
+          (hasEnded() || isSpoiled || isShared() || (freezes && installed() !== installedBefore)));
+      if (!isExplained) throw error;
+    }
+    this.#noteKept(process, freezes ? KEPT_MS.frozen : KEPT_MS.other);
+  }
+
+  /** Returns a checked snapshot that has the present revision of the replica; null if the reader goes away. */
+  async readSnapshot(node: VirtualNode, group: number, freezes: boolean, { pauseMs, abandonsAfter }: Pace) {
+    const [process, replica] = [node.process!, this.#nodes.replica(node, group)!];
+    const { revision, appliedTo } = replica.state();
+    let slot = freezes ? await ask<number>(process, (done) => replica.freeze!(done)) : 0;
+    if (freezes) assert.equal(slot, appliedTo);
+    const parts: Uint8Array[] = [];
+    for (let position = 0, bytesTotal = Infinity; position < bytesTotal; position += parts.at(-1)!.length) {
+      if (parts.length === abandonsAfter) return null;
+      if (slot > 0 && parts.length <= 1) await this.#run.world.sleep(pauseMs);
+      const read = () => ask<SnapshotChunk>(process, (done) => replica.snapshot(slot, position, revision, done));
+      let part = await read();
+      // A client asks again if it has lost the answer.
+      if (parts.length === 1 && position + part.bytes.length < part.bytesTotal) part = await read();
+      assert.deepEqual([part.slot, part.position, part.checksum], [slot || part.slot, position, crc32c(part.bytes)]);
+      ({ slot, bytesTotal } = part);
+      parts.push(part.bytes);
+    }
+    this.#finishedMs.set(group, this.#run.world.nowMs);
+    const save: WriteSnapshot = async (writer) => {
+      await writer.write(concatenate(parts));
+      return { cluster: this.#run.cluster.name, node: node.id, savedAt: "", chosenTo: 0 };
+    };
+    const read = await openBackup(await writeBackup([save]), this.#reader.process.clock);
+    const [{ head }] = await read();
+    assert.deepEqual([head.group, head.slot], [group, slot]);
+    assert.ok(freezes ? head.revision === revision : head.revision >= revision, `${head.revision} is not ${revision}`);
+    return save;
+  }
+
+  /** Does what `quorate log verify` does. No moment of a crash may look like damage. */
+  async inspect(node: VirtualNode, losesPower: boolean): Promise<FolderReport> {
+    const disk = this.#nodes.copyDisk(node);
+    if (losesPower) disk.crash(LOSE_ALL);
+    const report = await promiseOf<FolderReport>((done) => inspectFolder(disk, () => undefined, done));
+    if (!this.#nodes.wasHit(["rot"], 0, node)) assert.deepEqual(report.faults, []);
+    return report;
+  }
+
+  /** Does what `quorate snapshot save --data` does with the disks of all nodes. */
+  async salvage(losesPower: boolean): Promise<void> {
+    const possible = this.#rows.beginRead()();
+    const disks = this.#nodes.all.map((node) => this.#nodes.copyDisk(node));
+    if (losesPower) for (const disk of disks) disk.crash(LOSE_ALL);
+    const folders = await Promise.all(disks.map((disk) => promiseOf((done) => openSalvage(disk, done))));
+    const { snapshots, ...losses } = (await planSalvage(folders, { machines: [cells], savedAt: "" }))!;
+    const file = await writeBackup(snapshots);
+    assert.deepEqual(losses, { incompleteGroups: [], missingGroups: [], failedSteps: [] });
+    await this.checkRestore("a salvage", file, possible);
+  }
+
+  /** Starts a new cluster from a saved file, and reads all its rows. */
+  async checkRestore(what: string, file: Uint8Array, possible: Possible): Promise<void> {
+    const { world } = this.#run;
+    const read = await openBackup(file, this.#reader.process.clock);
+    const groupCount = (await read()).length - 1;
+    const copy = new VirtualCluster(world, { cluster: `copy${++this.#restoreCount}`, nodes: 1, machines: [cells] });
+    const disk = new MemoryDisk({ runLater: (run) => world.time.after(0, run) });
+    const members = [{ node: 1, incarnation: 1 }];
+    await restoreFolders({ cluster: copy.name, members, groupCount, nowMs: 1e12, diskOf: () => disk, read });
+    copy.node(1).disk.replaceBy(disk);
+    const client = (await copy.start()).connect();
+    for (const store of ["kv", "keyspace", "rooms"] as const) await checkScan(what, client, store, () => possible);
+    client.process.end();
+    copy.node(1).kill();
+  }
+
+  #noteKept(process: VirtualNode["process"], ms: number): void {
+    this.keptUntilMs.set(process, Math.max(this.keptUntilMs.get(process) ?? 0, this.#run.world.nowMs + ms));
+  }
+}
