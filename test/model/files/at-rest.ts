@@ -1,0 +1,215 @@
+/** What must be true of each node once all commands and faults have ended. */
+import assert from "node:assert/strict";
+import type { FolderReport, SnapshotReport } from "@quorate/log";
+import { writeBackup } from "../../../sim/src/clients/backup-file.ts";
+import type { VirtualClient, VirtualNode } from "../../cluster/virtual-cluster.ts";
+import type { Run } from "../harness/run.ts";
+import type { Copies } from "./copies.ts";
+import { GROUPS, LIMITS, type Nodes } from "./nodes.ts";
+import { NAMES, PATIENT, type Rows } from "./rows.ts";
+import { isSnapshot } from "./watched-disk.ts";
+
+const HEALING_MS = 20_000;
+
+/** Each turns off the check that finds a defect of the store. Delete it with the defect. */
+const KNOWN_DEFECTS = {
+  /** A sender ends a finished transfer, and frees its files, only when it next sends a snapshot. */
+  transferKeepsFiles: true,
+  /** An old file replaces the shared reserve while that is being extended, and nothing extends it again. */
+  reserveIsReplaced: true,
+};
+
+export class AtRest {
+  readonly #run: Run;
+  readonly #nodes: Nodes;
+  readonly #rows: Rows;
+  readonly #copies: Copies;
+  readonly #client: VirtualClient;
+
+  constructor(run: Run, nodes: Nodes, rows: Rows, copies: Copies) {
+    this.#run = run;
+    this.#nodes = nodes;
+    this.#rows = rows;
+    this.#copies = copies;
+    this.#client = run.connect();
+  }
+
+  async check(rotting: VirtualNode | undefined): Promise<void> {
+    const [{ world }, { all }] = [this.#run, this.#nodes];
+    const intact = all.filter((node) => node !== rotting);
+    await this.#endAbandonedReads();
+    if (rotting !== undefined) {
+      await this.#untilWell();
+      // Nothing checks the snapshot of the main group, so its damage stays until the next checkpoint.
+      await this.#forceCheckpoints();
+      await this.#checkRows(rotting);
+    }
+    await this.#untilWell();
+    // A transfer keeps its files for this long after its last chunk.
+    if (all.length > 1) await world.sleep(world.lowLimits["snapshot.giveUpMs"] ?? LIMITS.giveUpMs);
+    if (!KNOWN_DEFECTS.transferKeepsFiles) await this.#checkFiles(intact, isSnapshot);
+    for (const node of intact) await this.#checkRows(node);
+    for (const node of all) await this.#eventually(() => this.#checkMemory(node));
+    await this.#checkFiles(intact, (path) => !isReserve(path));
+    for (const node of intact) await this.#eventually(() => this.#checkReserves(node));
+    if (rotting !== undefined) await this.#checkScrubbing(rotting);
+    for (const node of all) this.#checkReports(node);
+    await Promise.all(all.map((node) => node.stop()));
+    for (const [node, { openFiles }] of this.#nodes.disks) {
+      assert.deepEqual(pathsOf(openFiles), [], `node ${node.id} has stopped with open files`);
+      await this.#copies.inspect(node, true);
+    }
+  }
+
+  /** Waits for the end of the time for which a node keeps files. If that is too dear, restarts the node. */
+  async #endAbandonedReads(): Promise<void> {
+    const { world } = this.#run;
+    for (const node of this.#nodes.all) {
+      const ms = (this.#copies.keptUntilMs.get(node.process) ?? 0) - world.nowMs;
+      if (ms > 0) await (this.#nodes.all.length === 1 && ms <= 60_000 ? world.sleep(ms) : node.restart());
+    }
+  }
+
+  /** Waits until each replica serves, and has all entries. */
+  #untilWell(): Promise<void> {
+    return this.#eventually(() => {
+      for (const node of this.#nodes.all) {
+        const { fetching, failedGroups, diskFull } = this.#nodes.host(node)!.status();
+        assert.deepEqual({ fetching, failedGroups, diskFull }, { fetching: [], failedGroups: [], diskFull: false });
+        for (const group of GROUPS) {
+          const { halt, checkpointError, appliedTo, leader } = this.#nodes.replica(node, group)?.state() ?? {};
+          const chosenTo =
+            this.#nodes.all
+              .find(({ id }) => id === leader)
+              ?.replica(group)
+              ?.state().chosenTo ?? -1;
+          const found = { node: node.id, group, halt, checkpointError, appliedTo };
+          assert.deepEqual(found, { ...found, halt: null, checkpointError: null, appliedTo: chosenTo });
+        }
+      }
+    });
+  }
+
+  /** Restores a cluster from the replicas of one node. Reading them may bring damage to light. */
+  async #checkRows(node: VirtualNode): Promise<void> {
+    const snapshots = [];
+    for (const group of GROUPS) {
+      const read = async () => snapshots.push(await this.#copies.readSnapshot(node, group, false, { pauseMs: 0 }));
+      await (this.#nodes.wasHit(["rot"], 0, node) ? this.#eventually(() => this.#untilWell().then(read)) : read());
+    }
+    await this.#copies.checkRestore(`node ${node.id}`, await writeBackup(snapshots), this.#rows.beginRead()());
+  }
+
+  /** Writes until each node has taken a checkpoint of the main group, without reading a snapshot. */
+  async #forceCheckpoints(): Promise<void> {
+    const stateOf = (node: VirtualNode) => this.#nodes.replica(node, 1)!.state();
+    const slot = Math.max(...this.#nodes.all.map((node) => stateOf(node).appliedTo));
+    for (let count = 0; this.#nodes.all.some((node) => stateOf(node).checkpointTo <= slot); count++) {
+      assert.ok(count < 200, "a node takes no checkpoint");
+      await this.#nodes.despiteFaults(() => this.#client.kv.put("filler", "", PATIENT));
+    }
+  }
+
+  #checkMemory(node: VirtualNode): void {
+    const { coldGroups } = this.#nodes.host(node)!.status().data!;
+    const [budget, possible] = [this.#nodes.budgets.get(node), this.#rows.beginRead()()];
+    if (budget === Infinity) assert.equal(coldGroups, 0, `node ${node.id} does not load its rows`);
+    if (budget === 0 && NAMES.some((name) => possible("keyspace", name)[0] !== undefined))
+      assert.ok(coldGroups > 0, `node ${node.id} keeps its rows in memory`);
+  }
+
+  /** After a checkpoint of any group, a node has only the newest snapshots. Its status says how large they are. */
+  async #checkFiles(nodes: VirtualNode[], isJudged: (path: string) => boolean): Promise<void> {
+    await this.#forceCheckpoints();
+    const checkNode = async (node: VirtualNode) => {
+      const [paths, open] = [node.disk.memory.paths(), pathsOf(this.#nodes.disks.get(node)!.openFiles)];
+      const [stated, { data, arriving }] = [this.#snapshotBytes(node), this.#nodes.host(node)!.status()];
+      const report = await this.#copies.inspect(node, false);
+      const chains = GROUPS.map((group) => newestChain(report, group));
+      const needed = chains.flat().map(({ file }) => file);
+      const isLeftOver = (path: string) => path.startsWith("snapshot/") && isJudged(path) && !needed.includes(path);
+      assert.deepEqual(paths.filter(isLeftOver), [], `node ${node.id} keeps ${paths.filter(isLeftOver).join()}`);
+      assert.deepEqual(open.filter(isLeftOver), [], `node ${node.id} keeps ${open.filter(isLeftOver).join()} open`);
+      const bytes = chains.map((chain) => sum(chain.map((each) => each.bytes)));
+      assert.deepEqual([stated, data!.diskBytes], [bytes, sum(bytes)]);
+      if (!paths.some((path) => path.endsWith(".part"))) assert.deepEqual(arriving, []);
+    };
+    for (const node of nodes) await this.#eventually(() => checkNode(node));
+  }
+
+  /** The next snapshot of each group must fit on a full disk. */
+  #checkReserves(node: VirtualNode): void {
+    const { memory } = node.disk;
+    const sizeOf = (path: string) => (memory.paths().includes(path) ? memory.bytes(path).length : 0);
+    const [main, ...keyed] = this.#snapshotBytes(node);
+    const [own, shared] = [sizeOf("snapshot/1.space"), sizeOf("snapshot/shared.space")];
+    assert.ok(own >= main! && own <= 2 * main!, `node ${node.id} reserves ${own} bytes for a snapshot of ${main}`);
+    if (KNOWN_DEFECTS.reserveIsReplaced && this.#nodes.disks.get(node)!.replacedPaths.has("snapshot/shared.space"))
+      return;
+    assert.ok(
+      shared >= Math.max(...keyed),
+      `node ${node.id} reserves ${shared} bytes for snapshots of ${keyed.join()}`,
+    );
+  }
+
+  #snapshotBytes(node: VirtualNode): number[] {
+    return GROUPS.map((group) => this.#nodes.replica(node, group)!.state().snapshotBytes);
+  }
+
+  /** Without a fault, a node reports neither errors nor damage. */
+  #checkReports(node: VirtualNode): void {
+    // A stop aborts the checkpoints that exceed a low limit.
+    const isAbort = ({ code }) => code === "CLOSED" && "log.closeMsMax" in this.#run.world.lowLimits;
+    assert.deepEqual(
+      node.errors.filter((error) => !isAbort(error) && !this.#nodes.explains(error, 0, node)),
+      [],
+    );
+    if (!this.#nodes.wasHit(["unreadable", "rot"], 0, node))
+      assert.deepEqual(this.#nodes.host(node)!.status().faults, []);
+  }
+
+  /** A node must repair a row that nobody reads. */
+  async #checkScrubbing(node: VirtualNode): Promise<void> {
+    const { memory } = node.disk;
+    const textOf = (path: string) => Buffer.from(memory.bytes(path)).toString("latin1");
+    const files = memory.paths().filter(isSnapshot);
+    const possible = this.#rows.beginRead()();
+    // A value that is in the files only once is in its row.
+    const isUnique = (value) => value !== undefined && files.map(textOf).join().split(value).length === 2;
+    const value = NAMES.map((name) => possible("rooms", name)[0]).find(isUnique);
+    if (value === undefined) return;
+    const path = files.find((each) => textOf(each).includes(value))!;
+    memory.flipBit(path, textOf(path).indexOf(value), 0);
+    await this.#eventually(() =>
+      assert.ok(
+        !memory.paths().includes(path) || textOf(path).includes(value),
+        `${path} of node ${node.id} stays damaged`,
+      ),
+    );
+    await this.#untilWell();
+  }
+
+  async #eventually(check: () => unknown): Promise<void> {
+    const { world } = this.#run;
+    for (let waitedMs = 0, pauseMs = 20; ; waitedMs += pauseMs, pauseMs *= 1.5) {
+      try {
+        return void (await check());
+      } catch (error) {
+        if (waitedMs > HEALING_MS) throw error;
+      }
+      await world.sleep(pauseMs);
+    }
+  }
+}
+
+const isReserve = (path: string): boolean => /^snapshot\/(?:\d+|shared)\.space$/u.test(path);
+const pathsOf = (files: Iterable<{ path: string }>): string[] => [...files].map(({ path }) => path);
+const sum = (numbers: number[]): number => numbers.reduce((total, each) => total + each, 0);
+
+/** The newest snapshot of a group, and the files on which it builds. */
+function newestChain({ snapshots }: FolderReport, group: number): SnapshotReport[] {
+  const chain: SnapshotReport[] = [];
+  for (const file of snapshots.filter((each) => each.group === group).toReversed())
+    if (file.slot === (chain.at(-1)?.previousSlot ?? file.slot)) chain.push(file);
+  return chain;
+}
