@@ -30,8 +30,8 @@ export const ROWS: readonly Removal[] = [
   ]),
   removal(55, "a batch does not wait for its rows", COLD_GROUPS, [
     "log/src/replica/apply/apply-queue.ts",
-    "(!context.store.prefetcher.prefetch(entry, context.wakeForSlot) || this.isDiverged)",
-    "this.isDiverged",
+    "(!context.store.prefetcher.prefetch(entry, context.wakeForSlot) || health.isBroken)",
+    "health.isBroken",
   ]),
   removal(56, "an audit leaves out the changed rows", COMPOSITE, [
     "machine/src/compose/log-rows.ts",

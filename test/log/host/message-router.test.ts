@@ -73,7 +73,7 @@ test("a request for a newer snapshot causes a checkpoint", () => {
 });
 
 test("a diverged replica sends no snapshot, and one that installs a snapshot takes no other", () => {
-  assert.deepEqual(route({ kind: "snapshot-wanted", slot: 20 }, { replica: { isDiverged: true } }), ["wakeGroup 7"]);
+  assert.deepEqual(route({ kind: "snapshot-wanted", slot: 20 }, { replica: { isBroken: true } }), ["wakeGroup 7"]);
   assert.deepEqual(route({ kind: "snapshot-chunk" }, { replica: { isInstalling: true } }), ["wakeGroup 7"]);
 });
 

@@ -91,7 +91,7 @@ export class MessageRouter {
         if (!replica.isInstalling) snapshotReceiver.receiveChunk(group, from.node, message, replica.appliedTo);
         break;
       case "snapshot-wanted":
-        if (replica.isDiverged) break;
+        if (replica.isBroken) break;
         if (message.slot > (folder.snapshots.latest(group)?.slot ?? 0)) replica.requestCheckpoint(message.slot);
         replica.keepLogAbove(from.node, message.slot);
         snapshotSender.sendRequestedChunk(group, from.node, message);

@@ -6,6 +6,7 @@ import type { Batcher } from "./requests/batcher.ts";
 import type { Counters } from "./context/counters.ts";
 import type { EngineView } from "./engine/engine-view.ts";
 import type { ApplyQueue } from "./apply/apply-queue.ts";
+import type { Health } from "./apply/health.ts";
 import type { Inbox } from "./engine/inbox.ts";
 import type { LogClock } from "./context/log-clock.ts";
 import type { OutputDispatcher } from "./engine/output-dispatcher.ts";
@@ -27,6 +28,7 @@ export interface RoundParts {
   readonly dispatcher: OutputDispatcher;
   readonly applier: Applier;
   readonly queue: ApplyQueue;
+  readonly health: Health;
   readonly logClock: LogClock;
   readonly entrySupplier: EntrySupplier;
   readonly upgrades: Upgrades;
@@ -79,8 +81,8 @@ export class EngineRounds {
 
   /** A leader that cannot apply its entries proposes no more. */
   get #mayPropose(): boolean {
-    const { queue } = this.#parts;
-    return queue.failure === null && !queue.isDiverged && !queue.mustPause;
+    const { health, queue } = this.#parts;
+    return health.state.kind === "well" && !queue.mustPause;
   }
 
   /**

@@ -91,7 +91,7 @@ export class GroupReplica implements Replica {
 
   /** Whether it runs, and its state is intact. */
   get isServing(): boolean {
-    return this.#failure === null && !this.#parts.queue.isTorn && !this.#parts.queue.isDiverged;
+    return this.#failure === null && this.#parts.health.isIntact;
   }
 
   /** The size of the chosen entries that it has not applied. */
@@ -264,9 +264,9 @@ export class GroupReplica implements Replica {
     return { ...members, revision, isSettled };
   }
 
-  /** Whether the state differs from that of the peers, so that they must not get a snapshot of it. */
-  get isDiverged(): boolean {
-    return this.#parts.queue.isDiverged;
+  /** See `Health.isBroken`. */
+  get isBroken(): boolean {
+    return this.#parts.health.isBroken;
   }
 
   /** Whether the replica may delete its data now, if it was removed from its group. */
@@ -395,11 +395,11 @@ export class GroupReplica implements Replica {
 
   /** Runs the parts that follow the state: upgrades, audits, repair, retention, checkpoints and reads. */
   #keepUp(nowMs: number): void {
-    const { view, batcher, rounds, upgrades, queue, audits, repair } = this.#parts;
+    const { view, batcher, rounds, upgrades, health, audits, repair } = this.#parts;
     const { entrySupplier, digestExchange, checkpoints, logClock } = this.#parts;
     const { retention } = this.#context;
     // Only now `view` has the present members, and all of them must support a new version.
-    const activations = queue.failure === null ? upgrades.turn(nowMs) : NO_ACTIVATIONS;
+    const activations = health.failure === null ? upgrades.turn(nowMs) : NO_ACTIVATIONS;
     if (activations.length > 0) {
       batcher.activate(activations);
       rounds.run(nowMs);
@@ -412,7 +412,7 @@ export class GroupReplica implements Replica {
     retention.turn(nowMs);
     checkpoints.turn(nowMs);
     if (repair.halt !== null) this.#refuseAll(this.#refusal!);
-    else if (!queue.isTorn) this.#answer(nowMs);
+    else if (!health.isTorn) this.#answer(nowMs);
     this.#reportLeader();
   }
 

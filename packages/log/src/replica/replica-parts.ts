@@ -13,6 +13,7 @@ import { EngineRounds } from "./engine-rounds.ts";
 import { EngineView } from "./engine/engine-view.ts";
 import { EntryIntake } from "./engine/entry-intake.ts";
 import { ApplyQueue, type ApplyQueueParts } from "./apply/apply-queue.ts";
+import { Health } from "./apply/health.ts";
 import { Audits } from "./audit/audits.ts";
 import { Repair, type RepairParts } from "./repair/repair.ts";
 import { ReplayCheck } from "./audit/replay-check.ts";
@@ -53,6 +54,7 @@ export interface ReplicaParts {
   readonly digests: Digests;
   readonly digestExchange: DigestExchange;
   readonly queue: ApplyQueue;
+  readonly health: Health;
   readonly audits: Audits;
   readonly repair: Repair;
   readonly counters: Counters;
@@ -118,7 +120,7 @@ export function createReplicaParts(
   const logClock = new LogClock(group, context, context.idleTimes);
   const nodeReports = new NodeReports(group, context.heardNodes, logClock);
   const requestParts = { inbox, batcher, requests, reads, watches };
-  const shared = { context, engine, view, ...requestParts, dispatcher, applier, fail };
+  const shared = { context, engine, view, ...requestParts, dispatcher, applier, health: new Health(), fail };
   const digestExchange = new DigestExchange(context, view, applier);
   context.retention.awaited = new AwaitedMembers({
     log,
@@ -140,11 +142,12 @@ function createStateKeepers(
     Pick<CheckpointParts, "snapshotRequests" | "fail">,
   durable: DurableState,
 ): Pick<ReplicaParts, "checkpoints" | "queue" | "repair"> {
-  const { context, applier, dispatcher, membershipHistory, audits, view } = parts;
+  const { context, applier, health, dispatcher, membershipHistory, audits, view } = parts;
   const agreement = new SkipAgreement(context, durable);
   const queue = new ApplyQueue({
     context,
     applier,
+    health,
     agreement,
     dispatcher,
     membershipHistory,
@@ -155,7 +158,7 @@ function createStateKeepers(
   const checkpoints = new Checkpoints(
     withSharedShape<CheckpointParts>({
       ...parts,
-      isSuspect: () => queue.isTorn || queue.isDiverged || audits.isSuspect || replayCheck?.isPending === true,
+      isSuspect: () => !health.isIntact || audits.isSuspect || replayCheck?.isPending === true,
       onSaved: (slot) => {
         agreement.checkpointed(slot);
         if (view.leader === context.node) audits.plan.auditAll();

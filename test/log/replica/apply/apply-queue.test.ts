@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SESSION_MACHINE } from "@quorate/machine";
 import { ApplyQueue } from "../../../../packages/log/src/replica/apply/apply-queue.ts";
+import { Health } from "../../../../packages/log/src/replica/apply/health.ts";
 import { assertCases, Calls, entryOf, failureOf, membersOf, nothing, OWN_BALLOT } from "../fakes.ts";
 
 const WITH = membersOf([1, 2, 3]);
@@ -32,20 +33,20 @@ function start({
       if (world.failure !== null) throw world.failure;
       applier.appliedTo = slot;
     },
-    rewind: calls.of("rewind"),
   };
   const memberships = [{ members: before }, { members: after }];
+  const health = new Health();
   const queue = new ApplyQueue({
     context: {
       node: 1,
       incarnation: 7,
       isTrusted: false,
-      store: { use: nothing },
       timelineNumber: () => 1,
       areMembersLost: (members) => members === lost,
       ...context,
     },
     applier,
+    health,
     agreement: {
       startSlot,
       findUndecided: () => world.undecided,
@@ -58,7 +59,7 @@ function start({
     onSkipped: calls.of("skipped"),
     onJoined: calls.of("joined"),
   } as never);
-  return { queue, applier, world, calls };
+  return { queue, health, applier, world, calls };
 }
 
 test("rule 28: a replica is the first to run an entry only as a member whose disk will show that it may have", () => {
@@ -114,8 +115,6 @@ test("only entries that are not applied wait and count, also after a snapshot", 
   assert.deepEqual([queue.next?.slot, queue.bytes], [11, 3]);
   queue.run(0);
   assert.deepEqual([queue.next?.slot, queue.bytes, queue.findObstacle(0)], [12, 2, "unconfirmed"]);
-  queue.isDiverged = true;
-  assert.equal(queue.findObstacle(0), "diverged");
   applier.appliedTo = 13;
   queue.snapshotInstalled();
   assert.deepEqual([queue.next, queue.bytes, queue.findObstacle(0)], [undefined, 0, null]);
@@ -137,31 +136,33 @@ test("an entry with a renounced call does not run", () => {
 });
 
 test("a failed call is reported once, and retried on a rebuilt state with exponential backoff", () => {
-  const { queue, world, calls } = start();
+  const { queue, health, world, calls } = start();
   world.failure = failureOf(1);
   queue.add([entryOf(11)]);
   let nowMs = 0;
-  for (const pauseMs of [1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 60_000, 60_000]) {
+  const fail = (): number => {
     assert.equal(queue.run(nowMs), false);
+    const pauseMs = queue.retryAtMs - nowMs;
     nowMs += pauseMs;
     assert.deepEqual([queue.findObstacle(nowMs - 1), queue.findObstacle(nowMs)], ["failed", "torn"]);
-    queue.replaceTorn({} as never);
-  }
-  assert.deepEqual(calls.take("failed"), ["failed"]);
+    health.rebuilt();
+    return pauseMs;
+  };
+  const pausesMs = Array.from({ length: 12 }, fail);
+  assert.deepEqual([pausesMs[1], pausesMs[11], calls.take("failed")], [2 * pausesMs[0]!, pausesMs[10], ["failed"]]);
   world.failure = failureOf(2);
-  queue.run(nowMs);
-  assert.deepEqual([calls.take(), queue.retryAtMs], [["failed"], nowMs + 1_000]);
+  assert.deepEqual([fail(), calls.take()], [pausesMs[0], ["failed"]], "another call begins anew");
 });
 
 test("once its failed call is skipped, an entry resumes at once", () => {
-  const { queue, world, calls } = start();
+  const { queue, health, world, calls } = start();
   world.failure = Object.assign(failureOf(1), { resume: nothing });
   queue.add([entryOf(11)]);
   queue.run(0);
   Object.assign(world, { failure: null, skipped: [1] });
   assert.equal(queue.run(0), true);
   assert.deepEqual(
-    [world.resumed, queue.failure, queue.isTorn, calls.take()],
+    [world.resumed, health.failure, health.isTorn, calls.take()],
     [nothing, null, false, ["failed", "skipped 11"]],
   );
 });

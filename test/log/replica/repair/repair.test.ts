@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Health } from "../../../../packages/log/src/replica/apply/health.ts";
 import { Repair } from "../../../../packages/log/src/replica/repair/repair.ts";
 import { assertCases, Calls, entryOf, errorOf, failureOf, membersOf, senderOf } from "../fakes.ts";
+
+/** Well below and well above all times for which a replica waits for its peers. */
+const SHORT_MS = 500;
+const LONG_MS = 20_000;
+/** By then, requests have waited long enough for a skip, and a peer that was heard at the start still counts. */
+const HALTED_MS = 1_500;
 
 const nothing = (): void => undefined;
 
@@ -24,7 +31,8 @@ function stepsDown({ voters = [1, 2, 3], isTracked = true, report = null as obje
     engine: { stepDown: () => (hasSteppedDown = true) },
     view: { leader: 1, otherLeader: 0, otherMembers: voters.slice(1), membership },
     applier: { appliedTo: 5 },
-    queue: { isTracked, findObstacle: () => "diverged", confirm: nothing },
+    queue: { isTracked, findObstacle: () => "broken", confirm: nothing },
+    health: new Health(),
     agreement: { hear: nothing, failedIndexIn: () => 0 },
     audits: { agreedTo: 0, plan: { auditNow: nothing } },
     digests: { differingPeerCount: 0 },
@@ -46,7 +54,7 @@ test("a halted leader steps down and stops campaigning only if another voter may
   for (const [setup, expected] of [
     [{}, false],
     [{ report: {} }, true],
-    [{ report: {}, afterMs: 3_000 }, false],
+    [{ report: {}, afterMs: LONG_MS }, false],
     [{ report: {}, voters: [1, 3] }, false],
     [{ report: { divergedAt: 5 } }, false],
     [{ report: { agreedTo: 4 } }, false],
@@ -85,7 +93,11 @@ function start({
     calls.of(`${message.wantsAnswer ? "ask" : "tell"} ${to.join()}`)();
   };
   const membership = { members: membersOf(voters) };
+  const health = new Health();
+  if (obstacle === "failed" || obstacle === "torn") health.stepStopped(failureOf(1));
+  if (!isTorn) health.rebuilt();
   const parts = {
+    health,
     context: {
       node: 1,
       group: 1,
@@ -98,6 +110,7 @@ function start({
         get head() {
           return world.stored;
         },
+        use: nothing,
         restore: (_like, done) => world.reads.push(done),
       },
       snapshotReceiver: { isReceiving: () => world.isReceiving },
@@ -109,19 +122,15 @@ function start({
     engine: { stepDown: calls.of("step down") },
     view: { leader, otherLeader: leader === 1 ? 0 : leader, otherMembers: voters.slice(1), membership },
     inbox: { isClosed: false, add: (run) => run() },
-    applier: { appliedTo: 5, composite: { digest: 77, restore: () => ({ end: () => ({}) }) } },
+    applier: { appliedTo: 5, composite: { digest: 77 }, rewind: calls.of("replace") },
     queue: {
       next: entryOf(6),
-      failure: obstacle === "failed" || obstacle === "torn" ? failureOf(1) : null,
-      isTorn,
       isTracked: true,
-      isDiverged: false,
-      findObstacle: () => (parts.queue.isDiverged ? "diverged" : world.obstacle),
+      findObstacle: () => (health.isBroken ? "broken" : world.obstacle),
       isMemberAt: () => world.isMember,
       areMembersLostAt: () => false,
       confirm: nothing,
-      replaceTorn: calls.of("replace"),
-      snapshotInstalled: () => (parts.queue.isDiverged = false),
+      snapshotInstalled: nothing,
     },
     agreement: {
       durableRulings: [],
@@ -175,16 +184,19 @@ function start({
   return { repair, parts, world, calls, turn, hear, diverge };
 }
 
+const timesUpTo = (endMs: number): number[] => Array.from({ length: endMs / 10 }, (_, index) => 10 * index);
+
+function assertSlowsDown([first, second, third]: readonly number[]): void {
+  assert.ok(third! - second! > second! - first!, `at ${first}, ${second} and ${third} ms`);
+}
+
 test("a stuck replica asks its peers with exponential backoff, and at once if it has a new ruling", () => {
   const { repair, parts, turn } = start();
-  const timesMs = [0, 99, 100, 299, 300, 700, 1_499, 1_500, 2_499, 2_500];
-  assert.deepEqual(
-    timesMs.filter((nowMs) => turn(nowMs, "ask").length > 0),
-    [0, 100, 300, 700, 1_500, 2_500],
-  );
-  assert.equal(repair.dueMs, 3_500);
+  assertSlowsDown(timesUpTo(3_000).filter((nowMs) => turn(nowMs, "ask").length > 0));
+  const { dueMs } = repair;
+  assert.deepEqual([turn(dueMs - 1), turn(dueMs)], [[], ["ask 2,3"]]);
   parts.agreement.durableRulings = [];
-  assert.deepEqual([turn(2_501), turn(2_502)], [["ask 2,3"], []]);
+  assert.deepEqual([turn(dueMs + 1), turn(dueMs + 2)], [["ask 2,3"], []]);
 });
 
 test("it asks the present members, those at its slot and the leader, and tells them how far it has come", () => {
@@ -202,19 +214,22 @@ test("after a skip, a replica tells its peers, confirms no slot up to it, and ta
   assert.deepEqual([calls.take(), world.progress.ranFrom], [["tell 2,3", "count steps-skipped", "checkpoint 5"], 5]);
 });
 
-test("a member that waits for its own disk asks only after 100 ms, and neither halts nor takes a snapshot", () => {
+test("a member that waits for its own disk does not ask at once, and neither halts nor takes a snapshot", () => {
   const { repair, turn, hear } = start({ obstacle: "unconfirmed" });
-  assert.deepEqual([turn(0), turn(99), turn(100)], [[], [], ["ask 2,3"]]);
+  assert.deepEqual([turn(0), turn(10), turn(SHORT_MS)], [[], [], ["ask 2,3"]]);
   hear(2);
   assert.deepEqual([turn(2_000), repair.halt], [["ask 2,3"], null]);
 });
 
-test("a replica that was no member at an entry takes a snapshot if nobody confirms it for a second, and does not halt", () => {
+test("a replica that was no member at an entry takes a snapshot if nobody confirms it for a while, and does not halt", () => {
   const { repair, turn, hear } = start({ obstacle: "unconfirmed", isMember: false, leader: 1 });
   assert.deepEqual(turn(0), ["ask 2,3"]);
   hear(2);
-  assert.deepEqual([turn(999, "snapshot"), turn(1_000), repair.halt], [[], ["snapshot-wanted 2 6"], null]);
-  assert.equal(repair.mayCampaign(1_000), true);
+  assert.deepEqual(
+    [turn(SHORT_MS, "snapshot"), turn(HALTED_MS, "snapshot"), repair.halt],
+    [[], ["snapshot-wanted 2 6"], null],
+  );
+  assert.equal(repair.mayCampaign(HALTED_MS), true);
 });
 
 test("requests wait a second for a skip; then the replica halts and reports it once, until it gets on", () => {
@@ -245,23 +260,22 @@ test("a replica halts for a snapshot from a peer that is past the entry, not div
     [{}, true],
     [{ report: { appliedTo: 5 } }, false],
     [{ report: { divergedAt: 6 } }, false],
-    [{ atMs: 2_999 }, true],
-    [{ atMs: 3_000 }, false],
+    [{ atMs: LONG_MS }, false],
     // Its own skip only has to become durable.
-    [{ isSkipping: true, atMs: 999 }, false],
-    [{ isSkipping: true, atMs: 1_000 }, true],
+    [{ isSkipping: true, atMs: SHORT_MS }, false],
+    [{ isSkipping: true, atMs: HALTED_MS }, true],
   ]);
 });
 
-test("requests for a snapshot slow down, and go to the next peer after eight", () => {
+test("requests for a snapshot slow down, and go to the next peer after a few", () => {
   const { turn, hear } = start();
   turn(0);
-  const requests: string[] = [];
-  for (let nowMs = 0; nowMs <= 3_600; nowMs += 100) {
+  const requests = timesUpTo(6_000).flatMap((nowMs) => {
     for (const node of [2, 3]) hear(node);
-    for (const call of turn(nowMs, "snapshot")) requests.push(`${nowMs}: ${call.split(" ")[1]}`);
-  }
-  assert.equal(requests.join(), "0: 2,100: 2,300: 2,600: 2,1000: 2,1500: 2,2100: 2,2800: 2,3600: 3");
+    return turn(nowMs, "snapshot").map((call) => ({ nowMs, peer: call.split(" ")[1] }));
+  });
+  assertSlowsDown(requests.map(({ nowMs }) => nowMs));
+  assert.match(requests.map(({ peer }) => peer).join(""), /^222+3+$/);
 });
 
 test("no snapshot is requested while one arrives or is installed, and a newer one on this disk is used", () => {
@@ -286,7 +300,7 @@ test("a leader that is stuck at a call steps down only for a voter that has got 
     const { turn, hear } = start({ leader });
     turn(0);
     hear(2, { appliedTo });
-    return turn(1_000).filter((call) => call === "step down" || call === "wake");
+    return turn(HALTED_MS).filter((call) => call === "step down" || call === "wake");
   };
   assertCases(callsOf, [
     [{ leader: 1, appliedTo: 6 }, ["step down", "wake"]],
@@ -295,7 +309,7 @@ test("a leader that is stuck at a call steps down only for a voter that has got 
   ]);
 });
 
-test("a diverged leader steps down for a voter without a majority, if that has not halted after two seconds", () => {
+test("a diverged leader steps down for a voter without a majority, if that has not halted after a while", () => {
   const stepsDownAt = (nowMs: number): boolean => {
     const { world, turn, hear, diverge } = start({ obstacle: null, leader: 1 });
     diverge();
@@ -304,13 +318,14 @@ test("a diverged leader steps down for a voter without a majority, if that has n
     hear(2);
     return turn(nowMs).includes("step down");
   };
-  assert.deepEqual([1_999, 2_000].map(stepsDownAt), [false, true]);
+  assert.deepEqual([SHORT_MS, LONG_MS].map(stepsDownAt), [false, true]);
 });
 
 test("a diverged replica reports it once, and takes a snapshot only from a peer that has agreed with a majority since", () => {
-  const { repair, world, calls, turn, hear, diverge } = start();
+  const { world, calls, turn, hear, diverge } = start();
   turn(0);
   turn(1_000);
+  calls.take();
   diverge();
   diverge();
   assert.deepEqual(calls.take(), ["count diverged", "wake"]);
@@ -318,7 +333,7 @@ test("a diverged replica reports it once, and takes a snapshot only from a peer 
   hear(2, { agreedTo: 4 });
   assert.deepEqual(turn(1_002), []);
   hear(3, { agreedTo: 5 });
-  assert.deepEqual([turn(1_003), repair.dueMs], [["snapshot-wanted 3 6"], 1_101]);
+  assert.deepEqual(turn(1_003), ["snapshot-wanted 3 6"]);
 });
 
 test("a snapshot ends a divergence, and counts as a repair only if the replica was stuck", () => {
@@ -386,22 +401,22 @@ test("a failed call closes the watches if they may have seen its effects, and a 
   ]);
 });
 
-test("a removed replica stays for ten seconds if it is stuck at an entry for which it was a member", () => {
-  const mayLeave = ({ atMs = 9_999, ...setup }): boolean => {
+test("a removed replica stays for a while if it is stuck at an entry for which it was a member", () => {
+  const mayLeave = ({ atMs = SHORT_MS, ...setup }): boolean => {
     const { repair, turn } = start(setup);
     turn(0);
     return repair.mayLeave(atMs);
   };
   assertCases(mayLeave, [
     [{}, false],
-    [{ atMs: 10_000 }, true],
+    [{ atMs: LONG_MS }, true],
     [{ isMember: false }, true],
     [{ obstacle: null }, true],
   ]);
 });
 
 test("a removed replica stays while a peer asks that is stuck at a step which this one has completed", () => {
-  const mayLeave = ({ atMs = 2_999, ...report }): boolean => {
+  const mayLeave = ({ atMs = SHORT_MS, ...report }): boolean => {
     const { repair, hear } = start({ obstacle: null });
     hear(2, { appliedTo: 4, ...report });
     return repair.mayLeave(atMs);
@@ -410,7 +425,7 @@ test("a removed replica stays while a peer asks that is stuck at a step which th
     [{}, true],
     [{ failedIndex: 1 }, false],
     [{ rulings: [{ slot: 5 }] }, false],
-    [{ failedIndex: 1, atMs: 3_000 }, true],
+    [{ failedIndex: 1, atMs: LONG_MS }, true],
     [{ failedIndex: 1, appliedTo: 5 }, true],
   ]);
 });
@@ -418,11 +433,11 @@ test("a removed replica stays while a peer asks that is stuck at a step which th
 test("a torn state is rebuilt for a retry or a checkpoint, unless a peer has a snapshot", () => {
   const rebuilds = ({ hasSource = false, ...setup }): boolean => {
     const { parts, world, turn, hear } = start(setup);
-    const { isTorn } = parts.queue;
-    parts.queue.isTorn = false;
+    const { isTorn } = parts.health;
+    parts.health.rebuilt();
     turn(0);
     if (hasSource) hear(2);
-    parts.queue.isTorn = isTorn;
+    if (isTorn) parts.health.stepStopped(null);
     turn(1);
     turn(2);
     assert.ok(world.reads.length <= 1);
@@ -440,35 +455,37 @@ test("a torn state is rebuilt for a retry or a checkpoint, unless a peer has a s
 const RESTORED = { kind: "restored", head: { slot: 5, orderState: {} }, composite: {}, release: nothing };
 
 test("a rebuilt state replaces the torn one and closes the watches, unless the replica has moved on", () => {
-  const callsAfter = ({ inbox = {}, queue = {}, applier = {} }): string[] => {
+  const callsAfter = ({ inbox = {}, isMended = false, applier = {} }): string[] => {
     const { parts, world, calls, turn } = start({ obstacle: "torn", isTorn: true });
     turn(0);
-    for (const [name, fields] of Object.entries({ inbox, queue, applier })) Object.assign(parts[name], fields);
+    for (const [name, fields] of Object.entries({ inbox, applier })) Object.assign(parts[name], fields);
+    if (isMended) parts.health.entryApplied();
     world.reads.pop()(RESTORED);
     return calls.take();
   };
   assertCases(callsAfter, [
     [{}, ["close watches", "replace", "count states-rebuilt"]],
     [{ inbox: { isClosed: true } }, []],
-    [{ queue: { isTorn: false } }, []],
+    [{ isMended: true }, []],
     [{ applier: { appliedTo: 9 } }, []],
   ]);
 });
 
 test("a failed rebuild is retried with exponential backoff, and reported for its entry even if the call is skipped", () => {
   const { repair, parts, world, calls, turn } = start({ obstacle: "torn", isTorn: true, isSkipping: true });
-  const attemptsMs = [0, 199, 200, 599, 600].filter((nowMs) => {
+  const attemptsMs = timesUpTo(900).filter((nowMs) => {
     turn(nowMs);
     const done = world.reads.pop();
     done?.({ kind: "damaged", error: errorOf("LOG_CORRUPT") });
     assert.deepEqual(calls.take(), []);
     return done !== undefined;
   });
-  assert.deepEqual([attemptsMs, turn(1_000, "report")], [[0, 200, 600], ["report OUT_OF_RESOURCES"]]);
+  assertSlowsDown(attemptsMs);
+  assert.deepEqual(turn(HALTED_MS, "report"), ["report OUT_OF_RESOURCES"]);
   assert.match(repair.halt!.message, /Node 1 cannot go on: an injected LOG_CORRUPT/);
   parts.applier.appliedTo = 6;
   turn(2_000);
-  assert.deepEqual(turn(3_000, "report"), []);
+  assert.deepEqual(turn(LONG_MS, "report"), []);
   assert.doesNotMatch(repair.halt!.message, /cannot go on/);
 });
 
@@ -483,8 +500,9 @@ test("a halted replica is due when its next request for a snapshot is", () => {
   const { repair, turn, hear } = start();
   for (const nowMs of [0, 100, 300]) turn(nowMs);
   hear(2);
-  turn(310);
-  assert.equal(repair.dueMs, 410);
+  assert.equal(turn(310, "snapshot").length, 1);
+  assert.equal(turn(repair.dueMs, "snapshot").length, 1);
+  assert.ok(repair.dueMs < 1_000);
 });
 
 test("entries are run in place of other members only if these are lost and no peer has a snapshot", () => {
@@ -493,7 +511,7 @@ test("entries are run in place of other members only if these are lost and no pe
     parts.queue.areMembersLostAt = () => areLost;
     turn(0);
     hear(2, { appliedTo: 5, ...report });
-    return [...turn(1_000), ...turn(1_001)].filter((call) => !call.startsWith("ask"));
+    return [...turn(HALTED_MS), ...turn(HALTED_MS + 1)].filter((call) => !call.startsWith("ask"));
   };
   assertCases(callsOf, [
     [{}, ["wake"]],

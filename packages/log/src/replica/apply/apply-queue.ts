@@ -1,7 +1,7 @@
 import { CallFailure, type Composite, SESSION_MACHINE, UnreadableRows } from "@quorate/machine";
 import { type Entry, type MembershipEpoch, nodeOf } from "@quorate/paxos";
-import type { StoredState } from "../../store/group-store.ts";
 import type { Applier } from "./applier.ts";
+import type { Health } from "./health.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
 import type { OutputDispatcher } from "../engine/output-dispatcher.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
@@ -20,15 +20,16 @@ const RETRY_MS_MAX = 60_000;
  * - `undecided`: this replica has renounced one of its calls.
  * - `torn`: one of its calls has failed, and the state must be rebuilt.
  * - `failed`: one of its calls has failed, and is retried later.
- * - `diverged`: the state differs from that of the peers (rule 29), or its rows are damaged (rule 58).
+ * - `broken`: see `Health.isBroken`.
  * - `reading`: rows that it needs are being read from disk (rule 55).
  */
-export type Obstacle = "unconfirmed" | "undecided" | "torn" | "failed" | "diverged" | "reading";
+export type Obstacle = "unconfirmed" | "undecided" | "torn" | "failed" | "broken" | "reading";
 
 /** What `ApplyQueue` needs from its replica. */
 export interface ApplyQueueParts {
   readonly context: ReplicaContext;
   readonly applier: Applier;
+  readonly health: Health;
   readonly agreement: SkipAgreement;
   readonly dispatcher: OutputDispatcher;
   readonly membershipHistory: MembershipHistory;
@@ -46,11 +47,6 @@ export class ApplyQueue {
   #firstIndex = 0;
   /** Size of the waiting entries, in bytes. */
   bytes = 0;
-  /** The last failure in the next entry; null if there was none. */
-  failure: CallFailure | null = null;
-  /** Whether the state contains a part of the next entry. */
-  isTorn = false;
-  isDiverged = false;
   /** Whether all members apply the next entry, and all later ones, as rule 28 demands. */
   isTracked: boolean;
   retryAtMs = 0;
@@ -114,15 +110,17 @@ export class ApplyQueue {
 
   /** Returns why the next entry must wait; null if it need not, or if there is none. */
   findObstacle(nowMs: number): Obstacle | null {
-    if (this.isDiverged) return "diverged";
+    const { health } = this.#parts;
+    if (health.isBroken) return "broken";
     const entry = this.next;
     if (entry?.kind !== "batch") return null;
     if (this.#parts.agreement.findUndecided(entry) !== undefined) return "undecided";
     if (this.#isReading) return "reading";
-    if (this.failure === null) return this.#mayRun(entry) ? null : "unconfirmed";
+    const { failure } = health;
+    if (failure === null) return this.#mayRun(entry) ? null : "unconfirmed";
     const skipped = this.#parts.agreement.skippedIn(entry.slot);
-    if (!skipped.includes(this.failure.call.index) && nowMs < this.retryAtMs) return "failed";
-    return !this.isTorn || this.failure.mayResume(skipped) ? null : "torn";
+    if (!skipped.includes(failure.call.index) && nowMs < this.retryAtMs) return "failed";
+    return !health.isTorn || failure.mayResume(skipped) ? null : "torn";
   }
 
   canApply(nowMs: number): boolean {
@@ -135,19 +133,19 @@ export class ApplyQueue {
    * @throws what `Composite.step` throws, except for a `CallFailure`.
    */
   run(nowMs: number): boolean {
-    const { context, applier, agreement, onSkipped } = this.#parts;
+    const { context, applier, health, agreement, onSkipped } = this.#parts;
     const appliedBefore = applier.appliedTo;
     while (this.canApply(nowMs)) {
       const entry = this.next!;
       const skipped = agreement.skippedIn(entry.slot);
-      const needsRows = applier.composite.rows?.isWhole === false && entry.kind === "batch" && !this.isTorn;
-      if (needsRows && (!context.store.prefetcher.prefetch(entry, context.wakeForSlot) || this.isDiverged)) break;
+      const needsRows = applier.composite.rows?.isWhole === false && entry.kind === "batch" && !health.isTorn;
+      if (needsRows && (!context.store.prefetcher.prefetch(entry, context.wakeForSlot) || health.isBroken)) break;
       try {
         if (needsRows) context.store.prefetcher.runStep(() => applier.apply(entry, skipped));
-        else applier.apply(entry, skipped, this.isTorn ? this.failure!.resume : null);
+        else applier.apply(entry, skipped, health.isTorn ? health.failure!.resume : null);
       } catch (thrown) {
         if (thrown instanceof UnreadableRows) {
-          this.isTorn = true;
+          health.stepStopped(null);
           agreement.noteInterruption(entry.slot, thrown.callIndex);
           break;
         }
@@ -155,6 +153,7 @@ export class ApplyQueue {
         this.#noteFailure(entry, thrown, nowMs);
         break;
       }
+      health.entryApplied();
       this.#dropApplied();
       if (skipped.length > 0) onSkipped(entry.slot);
       if (entry.kind === "members") this.#noteMembership(entry);
@@ -163,16 +162,8 @@ export class ApplyQueue {
     return applier.appliedTo > appliedBefore;
   }
 
-  /** Replaces a torn state by one that was rebuilt up to the entry before the next. */
-  replaceTorn(state: StoredState): void {
-    this.#parts.applier.rewind(state.composite);
-    this.#parts.context.store.use(state);
-    this.isTorn = false;
-  }
-
   /** Must be called after a snapshot has replaced the state. */
   snapshotInstalled(): void {
-    this.isDiverged = false;
     this.#dropApplied();
   }
 
@@ -218,18 +209,15 @@ export class ApplyQueue {
   }
 
   #noteFailure(entry: Entry, failure: CallFailure, nowMs: number): void {
-    const isRepeated = this.failure?.call.index === failure.call.index;
+    const isRepeated = this.#parts.health.failure?.call.index === failure.call.index;
     this.#retryMs = isRepeated ? Math.min(2 * this.#retryMs, RETRY_MS_MAX) : RETRY_MS_MIN;
     this.retryAtMs = nowMs + this.#retryMs;
-    this.failure = failure;
-    this.isTorn = true;
+    this.#parts.health.stepStopped(failure);
     this.#parts.agreement.noteFailure(entry, failure, this.isTracked);
     if (!isRepeated) this.#parts.onFailure(failure);
   }
 
   #dropApplied(): void {
-    this.failure = null;
-    this.isTorn = false;
     const { appliedTo, composite } = this.#parts.applier;
     this.isTracked ||= isTracked(composite);
     for (let entry = this.next; entry !== undefined && entry.slot <= appliedTo; entry = this.next) {

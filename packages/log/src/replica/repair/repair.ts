@@ -12,6 +12,7 @@ import type { Inbox } from "../engine/inbox.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
 import type { Watches } from "../requests/watches.ts";
 import type { ApplyQueue, Obstacle } from "../apply/apply-queue.ts";
+import type { Health, Search } from "../apply/health.ts";
 import { DifferenceSearch, readDetails, type SearchParts } from "../audit/difference-search.ts";
 import {
   callFailed,
@@ -46,6 +47,7 @@ export interface RepairParts extends SearchParts {
   readonly view: EngineView;
   readonly inbox: Inbox;
   readonly queue: ApplyQueue;
+  readonly health: Health;
   readonly agreement: SkipAgreement;
   readonly checkpoints: Checkpoints;
   readonly replayCheck: ReplayCheck | undefined;
@@ -91,9 +93,6 @@ export class Repair {
   readonly #parts: RepairParts;
   readonly #firstImage: Uint8Array | null;
   #wait: Wait | null = null;
-  #search: DifferenceSearch | null = null;
-  /** Why rows of the state cannot be read; null if they can. */
-  #damage: QuorateError | null = null;
   /** The last report of a peer at which a step has failed. */
   #stuckPeer: { readonly appliedTo: number; readonly heardMs: number } | null = null;
   #lastSkipSlot = 0;
@@ -121,6 +120,15 @@ export class Repair {
       : Math.min(wait.askAtMs, this.#search?.dueMs ?? Infinity);
   }
 
+  get #search(): Search | null {
+    const { state } = this.#parts.health;
+    return state.kind === "diverged" ? state.search : null;
+  }
+
+  get #isDamaged(): boolean {
+    return this.#parts.health.state.kind === "damaged";
+  }
+
   /** A halted replica leaves the leadership to a peer that can serve. */
   mayCampaign(nowMs: number): boolean {
     return this.halt === null || this.#wait === null || !this.#canPeerLead(this.#wait, nowMs);
@@ -138,14 +146,14 @@ export class Repair {
 
   /** Must be called after each entry. */
   entryApplied(slot: number): void {
-    const { replayCheck, audits, queue } = this.#parts;
-    if (queue.isDiverged || replayCheck?.entryApplied() !== false) return;
+    const { replayCheck, audits, health } = this.#parts;
+    if (health.isBroken || replayCheck?.entryApplied() !== false) return;
     this.diverge({ kind: "replayed", machine: "", slotFrom: Math.min(audits.agreedTo + 1, slot), slotTo: slot }, 0);
   }
 
   /** Must be called when the replica is closed. */
   close(): void {
-    if (!this.#parts.queue.isDiverged) this.#parts.replayCheck?.record();
+    if (!this.#parts.health.isBroken) this.#parts.replayCheck?.record();
   }
 
   callFailed(failure: CallFailure): void {
@@ -167,42 +175,41 @@ export class Repair {
 
   /** Halts this replica because its state is wrong. `peer` has the other state; 0 if none is known. */
   diverge(difference: Omit<Difference, "key" | "suspects">, peer: number): void {
-    const { context, queue, counters } = this.#parts;
-    if (queue.isDiverged) return;
-    queue.isDiverged = true;
+    const { context, health, counters } = this.#parts;
+    if (health.isBroken) return;
     counters.add("diverged");
     this.#parts.replayCheck?.diverged();
     this.#wait = null;
-    this.#search = new DifferenceSearch(
+    const search = new DifferenceSearch(
       this.#parts,
       { ...difference, key: "", suspects: [] },
       peer,
       context.clock.nowMs(),
     );
+    health.diverged(search);
     context.wake();
   }
 
   /** Halts this replica because it cannot read rows (rule 58). May be called within a step. */
   rowsLost(error: QuorateError): void {
-    const { context, queue, watches, counters } = this.#parts;
-    if (queue.isDiverged) return;
-    queue.isDiverged = true;
-    this.#damage = rowsLost(context, error);
+    const { context, health, watches, counters } = this.#parts;
+    if (health.isBroken) return;
+    const damage = rowsLost(context, error);
+    health.damaged(damage);
     this.#wait = null;
     watches.closeAll();
     counters.add("rows-lost");
-    context.report(this.#damage);
+    context.report(damage);
     context.wake();
   }
 
   snapshotInstalled(): void {
-    const { queue, audits, digests, applier, counters } = this.#parts;
-    if (queue.isDiverged || queue.failure !== null) counters.add("repairs");
+    const { queue, health, audits, digests, applier, counters } = this.#parts;
+    if (health.state.kind !== "well") counters.add("repairs");
+    health.snapshotInstalled();
     queue.snapshotInstalled();
     audits.reset();
     digests.reset(applier.appliedTo, applier.composite.digest);
-    this.#search = null;
-    this.#damage = null;
   }
 
   receive(from: Sender, message: FaultMessage): void {
@@ -239,8 +246,9 @@ export class Repair {
     if (nowMs < wait.quietToMs) return;
     this.#ask(wait, nowMs);
     if (waitsForDisk) return;
-    if (this.#damage !== null) this.#handleDamage(wait, this.#damage, nowMs);
-    else if (obstacle === "diverged") this.#handleDivergence(wait, nowMs);
+    const { state } = this.#parts.health;
+    if (state.kind === "damaged") this.#handleDamage(wait, state.error, nowMs);
+    else if (state.kind === "diverged") this.#handleDivergence(wait, state.search, nowMs);
     else if (obstacle === "reading")
       this.halt = this.#canPeerLead(wait, nowMs) ? readsStalled(this.#parts.context) : null;
     else if (obstacle !== "unconfirmed" || nowMs - wait.sinceMs >= PATIENCE_MS)
@@ -261,7 +269,7 @@ export class Repair {
     return voters.some(({ node }) => {
       const peer = wait.peers.get(node);
       if (peer === undefined || peer.progress.divergedAt > 0 || nowMs - peer.heardMs >= HEARD_MS_MAX) return false;
-      if (this.#damage !== null) return peer.progress.appliedTo >= wait.appliedTo;
+      if (this.#isDamaged) return peer.progress.appliedTo >= wait.appliedTo;
       if (divergedAt === 0) return peer.progress.appliedTo > wait.appliedTo;
       // A peer without a majority may be about to halt, too.
       return peer.progress.agreedTo >= divergedAt || peer.heardMs - wait.sinceMs >= 2 * PATIENCE_MS;
@@ -293,7 +301,7 @@ export class Repair {
   }
 
   #ask(wait: Wait, nowMs: number): void {
-    const { context, view, queue, agreement, digestExchange } = this.#parts;
+    const { context, view, health, agreement, digestExchange } = this.#parts;
     if (nowMs < wait.askAtMs && wait.toldRulings === agreement.durableRulings) return;
     wait.toldRulings = agreement.durableRulings;
     wait.askAtMs = nowMs + wait.askMs;
@@ -303,7 +311,7 @@ export class Repair {
     // A replica that joins may know only members that have left since.
     const leaders = view.otherLeader === 0 ? [] : [view.otherLeader];
     this.#sendProgress([...new Set([...view.otherMembers, ...witnesses, ...leaders])], true);
-    if (queue.isDiverged) digestExchange.repeat();
+    if (health.isBroken) digestExchange.repeat();
   }
 
   get #membersAtNext(): Members {
@@ -321,15 +329,14 @@ export class Repair {
       ranFrom: Math.max(checkpoints.restoredTo, this.#lastSkipSlot),
       failedIndex: agreement.failedIndexIn(appliedTo + 1),
       // Any later state repairs damage, so it claims the earliest slot.
-      divergedAt: this.#search?.difference.slotTo ?? (this.#damage === null ? 0 : 1),
+      divergedAt: this.#search?.difference.slotTo ?? (this.#isDamaged ? 1 : 0),
       agreedTo: context.isTrusted ? appliedTo : audits.agreedTo,
       rulings: agreement.durableRulings,
     });
   }
 
-  #handleDivergence(wait: Wait, nowMs: number): void {
+  #handleDivergence(wait: Wait, search: Search, nowMs: number): void {
     const { context, agreement, applier, queue, replayCheck } = this.#parts;
-    const search = this.#search!;
     // The peers may be stuck at a later step, and can give no snapshot before this replica renounces it.
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
     search.turn(nowMs);
@@ -352,7 +359,7 @@ export class Repair {
   }
 
   #handleStuckEntry(wait: Wait, obstacle: Obstacle, nowMs: number): void {
-    const { queue, agreement, applier, checkpoints } = this.#parts;
+    const { queue, health, agreement, applier, checkpoints } = this.#parts;
     const entry = queue.next!;
     const waitedMs = nowMs - wait.sinceMs;
     for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
@@ -361,7 +368,7 @@ export class Repair {
     const isSkipping = obstacle !== "unconfirmed" && agreement.isSkipping(entry.slot) && waitedMs < PATIENCE_MS;
     const hasSource = !isSkipping && this.#wantSnapshot(wait, nowMs, ({ appliedTo }) => appliedTo >= entry.slot);
     // A peer may need a snapshot of the state before the entry, to join the agreement.
-    if (!hasSource && queue.isTorn && (obstacle === "torn" || checkpoints.isRequested)) this.#rebuild(nowMs);
+    if (!hasSource && health.isTorn && (obstacle === "torn" || checkpoints.isRequested)) this.#rebuild(nowMs);
     if (obstacle === "unconfirmed" && !hasSource) this.#replaceLostMembers(wait, entry);
     if (obstacle === "unconfirmed" || (!hasSource && waitedMs < PATIENCE_MS)) return;
     this.halt = hasSource ? takesSnapshot(this.#parts.context) : this.#describeStuckCall(wait, entry);
@@ -379,8 +386,8 @@ export class Repair {
   }
 
   #describeStuckCall(wait: Wait, entry: Entry): QuorateError {
-    const { context, queue, agreement } = this.#parts;
-    const { failure } = queue;
+    const { context, health, agreement } = this.#parts;
+    const { failure } = health;
     const ruling = agreement.findUndecided(entry);
     const step = { slot: entry.slot, index: ruling?.index ?? failure!.call.index };
     return stuckAtCall(context, {
@@ -420,10 +427,10 @@ export class Repair {
 
   #rebuild(nowMs: number): void {
     if (this.#isRebuilding || nowMs < this.#rebuildAtMs) return;
-    const { context, inbox, applier, queue, agreement } = this.#parts;
+    const { context, inbox, applier, health, agreement } = this.#parts;
     const { composite, appliedTo: slotTo } = applier;
     const isWanted = (): boolean =>
-      !inbox.isClosed && (queue.isTorn || this.#damage !== null) && applier.appliedTo === slotTo;
+      !inbox.isClosed && (health.isTorn || this.#isDamaged) && applier.appliedTo === slotTo;
     const skippedIn = (slot: number): readonly number[] => agreement.skippedIn(slot);
     this.#isRebuilding = true;
     const finish = (error: QuorateError | null, rebuilt?: StoredState & Pin): void =>
@@ -436,20 +443,21 @@ export class Repair {
       if (error !== null || !isWanted()) finish(error);
       else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
     };
-    if (this.#damage === null) begin(null);
-    else context.store.check(begin);
+    // A cold state restores without reading the damaged block, and would only fail at it again.
+    if (this.#isDamaged) context.store.check(begin);
+    else begin(null);
   }
 
   #finishRebuild(error: QuorateError | null, rebuilt: StoredState): void {
-    const { context, queue, audits, watches, counters } = this.#parts;
+    const { context, applier, health, audits, watches, counters } = this.#parts;
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : context.clock.nowMs() + this.#rebuildRetryMs;
     if (error !== null) return;
     watches.closeAll();
-    queue.replaceTorn(rebuilt);
-    if (this.#damage !== null) queue.isDiverged = false;
-    this.#damage = null;
+    applier.rewind(rebuilt.composite);
+    context.store.use(rebuilt);
+    health.rebuilt();
     audits.plan.stateReplaced();
     counters.add("states-rebuilt");
   }
