@@ -272,7 +272,7 @@ const folderArrows: Readonly<Record<string, Readonly<Record<string, readonly str
       layers(
         ...["format", "store", "transfer"],
         ...["replica/context", "replica/engine", "replica/apply", "replica/requests", "replica/checkpoints"],
-        ...["replica/audit", "replica/repair", "replica", "host", "inspect"],
+        ...["replica/audit", "replica/repair", "replica", "host/upkeep", "host", "inspect"],
       ),
     ),
     node: ["", "disk", "transport"],

@@ -132,7 +132,7 @@ test("a leader that cannot apply its entries proposes no more", () => {
     turn({});
     calls.take();
     turn();
-    replica.requestCheckpoint(replica.appliedTo);
+    replica.requestCheckpoint(replica.appliedTo, "peer");
     turn();
     folder.turns.run();
     assert.deepEqual([world.proposed, calls.take("output"), folder.names], [[], [], ""], fault);

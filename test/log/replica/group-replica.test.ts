@@ -138,7 +138,7 @@ test("holdings are settled only if they are durable and nothing is about to chan
 test("the log is kept above a snapshot only if this node has had that snapshot, and has the next entry", () => {
   const { replica, context, calls, turn, settle } = startReplica();
   turn({ chosen: [1, 2, 3].map((slot) => batchAt(slot)) });
-  replica.requestCheckpoint(3);
+  replica.requestCheckpoint(3, "peer");
   turn();
   settle();
   context.log.slotFirst = 3;

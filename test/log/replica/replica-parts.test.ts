@@ -75,7 +75,7 @@ test("no checkpoint is taken of a state that differs from a voter, or between a 
     const { replica, turn } = startReplica();
     turn({ chosen: [entry] });
     replica.receiveFaultMessage(senderOf(2), { kind: "audit", slot: 1, digests } as never);
-    replica.requestCheckpoint(1);
+    replica.requestCheckpoint(1, "peer");
     turn();
     return replica.checkpointingTo;
   };
@@ -90,7 +90,7 @@ test("a checkpoint of the leader, and only of the leader, is followed by an audi
   const hasNote = (leader: number): boolean => {
     const { replica, world, turn, settle, lead, submit } = startReplica();
     turn({ leader, chosen: [batchAt(1)] });
-    replica.requestCheckpoint(1);
+    replica.requestCheckpoint(1, "peer");
     turn();
     settle();
     lead();

@@ -6,6 +6,7 @@ import type { Relay } from "../transport/transport.ts";
 import type { WalFault } from "../wal/recovered.ts";
 import type { ReplicaOptions } from "./host-options.ts";
 import type { NodeSilence } from "./node-watch.ts";
+import type { DataStatus } from "./upkeep/upkeep.ts";
 import type { Timelines } from "./timeline.ts";
 
 /** A group whose replica could not be opened, or has stopped. */
@@ -146,21 +147,4 @@ export interface Host {
    * releases the data folder. Checkpoints that take longer than `closeMsMax` are aborted.
    */
   close(done: Done): void;
-}
-
-/** Where the data of a node is. The counters count from the start of the process. */
-export interface DataStatus {
-  /** The size of the newest snapshots of all groups. */
-  readonly diskBytes: number;
-  /** An estimate of the memory that rooms and keyspaces take, with the blocks that are cached. */
-  readonly memoryBytes: number;
-  /** The number of groups of which some rooms or keys are only on disk. */
-  readonly coldGroups: number;
-  /** The size of all files that checkpoints have written. */
-  readonly checkpointBytes: number;
-  /** The reads of blocks, and the time that they have taken in all. */
-  readonly coldReads: number;
-  readonly coldReadMs: number;
-  /** The reads that have blocked the process, because they had not been requested in time. */
-  readonly unforeseenReads: number;
 }

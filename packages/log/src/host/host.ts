@@ -22,12 +22,9 @@ import { SleepGuard } from "./sleep-guard.ts";
 import { TurnSchedule } from "./turn-schedule.ts";
 import { PeerDirectory } from "../replica/context/peer-directory.ts";
 import { ClusterFormation } from "./cluster-formation.ts";
-import { DataBudget } from "./upkeep/data-budget.ts";
 import { DiskSpace } from "./upkeep/disk-space.ts";
 import { Groups } from "./groups.ts";
-import type { GroupsContext } from "./groups-context.ts";
 import { IdleTimes } from "./idle-times.ts";
-import { LogBudget } from "./upkeep/log-budget.ts";
 import { MessageRouter } from "./message-router.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { Scrubber } from "./upkeep/scrubber.ts";
@@ -35,7 +32,7 @@ import { createSnapshotTransfers, type SnapshotTransfers } from "./snapshot-tran
 import type { Timelines } from "./timeline.ts";
 import { TimelineFence } from "./timeline-fence.ts";
 import { Waves } from "./waves.ts";
-import { ReplayBudget } from "./upkeep/replay-budget.ts";
+import { Upkeep } from "./upkeep/upkeep.ts";
 import type { LogLimits } from "../limits.ts";
 import { entryBytesMax, type WalLimits } from "../wal/limits.ts";
 
@@ -128,7 +125,7 @@ class RunningHost implements Host {
       walBytesWritten: wal?.bytesWritten ?? 0,
       diskFull: wal?.isDiskFull ?? false,
       memoryFull: this.#isMemoryFull,
-      ...(parts === null ? {} : { data: parts.dataBudget.status }),
+      ...(parts === null ? {} : { data: parts.upkeep.status }),
       hasLostPromises: this.#folder.log?.hasLostPromises ?? false,
       votesInNewGroups: this.#folder.log?.initialState.promisedLost !== true,
       shortage: this.#disk.shortage?.message ?? "",
@@ -248,8 +245,7 @@ class RunningHost implements Host {
   readonly #onTick = (): void => {
     this.#scheduleTick();
     this.#checkSpace();
-    this.#parts?.replayBudget.requestCheckpoints();
-    this.#parts?.dataBudget.tick();
+    this.#parts?.upkeep.tick();
     this.#parts?.scrubber.tick();
     this.#parts?.waves.release();
     this.#checkMemory();
@@ -258,9 +254,8 @@ class RunningHost implements Host {
 
   #checkSpace(): void {
     if (this.#parts === null) return;
-    const { space, logBudget, folder } = this.#parts;
+    const { space, folder } = this.#parts;
     space.measure();
-    logBudget.requestCheckpoints(space.isLogTooLong);
     const { diskLow = false, logExhausted = false } = this.#directory.ownAnnouncement;
     if (diskLow === space.isLow && logExhausted === folder.log.wal.isExhausted) return;
     this.#mustAnnounce = true;
@@ -444,18 +439,16 @@ class RunningHost implements Host {
 /** The parts of a host that exist once its data folder is open. */
 interface HostParts extends SnapshotTransfers {
   readonly blocks: BlockReader;
-  readonly dataBudget: DataBudget;
   readonly folder: OpenedFolder;
   readonly formation: ClusterFormation;
   readonly fence: TimelineFence;
   readonly groups: Groups;
   readonly idleTimes: IdleTimes;
-  readonly logBudget: LogBudget;
   readonly nodeWatch: NodeWatch;
-  readonly replayBudget: ReplayBudget;
   readonly router: MessageRouter;
   readonly scrubber: Scrubber;
   readonly space: DiskSpace;
+  readonly upkeep: Upkeep;
   readonly waves: Waves;
 }
 
@@ -490,8 +483,8 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     waves,
     space,
     nodeStore: { snapshots: folder.snapshots, blocks, clock: options.clock },
-    pressure: (): Pressure => budgets.dataBudget.pressure,
-    wholeSnapshotBytes: (): number => folder.snapshots.totalBytes - budgets.dataBudget.coldBytes,
+    pressure: (): Pressure => upkeep.pressure,
+    wholeSnapshotBytes: (): number => upkeep.checkpointCost,
     ...context,
     folder,
     wake: () => schedule.wake(),
@@ -540,24 +533,10 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
     nodeWatch,
     isWanted: (group) => pendingGroups.has(group),
   });
-  const budgets = createBudgets(shared, groups.replicas);
-  const resources = { folder, waves, space, blocks, ...budgets };
+  const upkeep: Upkeep = new Upkeep({ ...shared, wal: folder.log.wal, replicas: groups.replicas });
+  const scrubber = new Scrubber(options.clock, groups.replicas, random48Bits(options.seed, "scrubber"));
+  const resources = { folder, waves, space, blocks, upkeep, scrubber };
   return { ...resources, formation, fence, groups, idleTimes, nodeWatch, router, ...transfers };
-}
-
-/** Creates the parts that keep the log, the replay and the rows within their limits, and the files intact. */
-function createBudgets(
-  shared: Pick<GroupsContext, "options" | "folder" | "nodeStore" | "wholeSnapshotBytes"> & { wakeAll(): void },
-  replicas: ReadonlyMap<number, GroupReplica>,
-): Pick<HostParts, "logBudget" | "replayBudget" | "dataBudget" | "scrubber"> {
-  const { options, folder } = shared;
-  const [{ clock, limits, seed }, { snapshots }] = [options, folder];
-  return {
-    logBudget: new LogBudget(clock, limits, folder, replicas, shared.wholeSnapshotBytes),
-    replayBudget: new ReplayBudget(clock, limits, snapshots, replicas),
-    dataBudget: new DataBudget({ ...shared, ...shared.nodeStore, replicas }),
-    scrubber: new Scrubber(clock, replicas, random48Bits(seed, "scrubber")),
-  };
 }
 
 /**

@@ -92,7 +92,7 @@ export class MessageRouter {
         break;
       case "snapshot-wanted":
         if (replica.isBroken) break;
-        if (message.slot > (folder.snapshots.latest(group)?.slot ?? 0)) replica.requestCheckpoint(message.slot);
+        if (message.slot > (folder.snapshots.latest(group)?.slot ?? 0)) replica.requestCheckpoint(message.slot, "peer");
         replica.keepLogAbove(from.node, message.slot);
         snapshotSender.sendRequestedChunk(group, from.node, message);
         break;

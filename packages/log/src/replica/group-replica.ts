@@ -23,6 +23,7 @@ import type { ReplicaContext, ReplicaStart } from "./context/replica-context.ts"
 import { createReplicaParts, type ReplicaParts } from "./replica-parts.ts";
 import { replicaCounters, replicaState } from "./replica-status.ts";
 import type { IdleTime } from "./context/log-clock.ts";
+import type { CheckpointReason } from "./checkpoints/reasons.ts";
 import { findUpkeepMs } from "./next-turn.ts";
 
 const NO_ACTIVATIONS: readonly Activation[] = [];
@@ -82,11 +83,6 @@ export class GroupReplica implements Replica {
 
   get store(): GroupStore {
     return this.#context.store;
-  }
-
-  /** Whether some of its rows are only on disk. */
-  get isCold(): boolean {
-    return this.store.isCold;
   }
 
   /** Whether it runs, and its state is intact. */
@@ -331,14 +327,12 @@ export class GroupReplica implements Replica {
   }
 
   /** Takes a checkpoint in the next turn, if this replica has applied `slot`. */
-  requestCheckpoint(slot: number): void {
-    this.#parts.checkpoints.request(slot);
+  requestCheckpoint(slot: number, why: CheckpointReason): void {
+    if (this.#failure === null) this.#parts.checkpoints.request(slot, why);
   }
 
-  /** Takes a checkpoint, unless nothing was applied since the last one. */
-  saveChanges(): void {
-    const { checkpoints, applier } = this.#parts;
-    if (checkpoints.savedTo < applier.appliedTo && !checkpoints.isRequested) checkpoints.request(applier.appliedTo);
+  get isCheckpointRequested(): boolean {
+    return this.#parts.checkpoints.isRequested;
   }
 
   /** See `LogRetention.heldEntries`. */

@@ -94,7 +94,7 @@ export function createReplicaParts(
   if (start.slot > 0) applier.replace(start.composite, start.slot, start.orderState);
   store.open(start, {
     onLost: (error) => repair.rowsLost(error),
-    onDetached: () => checkpoints.request(applier.appliedTo),
+    onDetached: () => checkpoints.request(applier.appliedTo, "damage"),
   });
   const watches = new Watches(group, limits, callbacks, store);
   const audits = createAudits(context, view, applier, () => repair);
@@ -153,7 +153,7 @@ function createStateKeepers(
     membershipHistory,
     onFailure: (failure) => repair.callFailed(failure),
     onSkipped: (slot) => repair.skipped(slot),
-    onJoined: (slot) => checkpoints.request(slot),
+    onJoined: (slot) => checkpoints.request(slot, "join"),
   });
   const checkpoints = new Checkpoints(
     withSharedShape<CheckpointParts>({
@@ -250,7 +250,7 @@ function createEntrySupplier(
     send: (to, message) => send(sender(), [to], message),
     onUnreadable: (slot) => {
       counters.add("entries-unreadable");
-      if (slot > checkpoints.savedTo) checkpoints.request(slot);
+      if (slot > checkpoints.savedTo) checkpoints.request(slot, "damage");
     },
     retainLogFor: (to, slotFrom) => retention.keepAbove(to, slotFrom - 1),
     offerSnapshot: (to) => {

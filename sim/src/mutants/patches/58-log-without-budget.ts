@@ -6,7 +6,7 @@ export const logWithoutBudget: readonly Mutant[] = [
     what: "Idle groups take no checkpoints, so their old entries keep the log of all other groups from being trimmed.",
     patches: [
       {
-        file: "packages/log/src/host/upkeep/log-budget.ts",
+        file: "packages/log/src/host/upkeep/upkeep.ts",
         anchor: "    if (pinningGroups.length === 0) return;\n",
         replacement: "    if (pinningGroups.length >= 0) return;\n",
       },

@@ -13,7 +13,7 @@ function start(appliedTo = 3, { bytes = 1, ...options } = {}) {
     const slots = Array.from({ length: slot - replica.appliedTo }, (_, index) => replica.appliedTo + 1 + index);
     turn({ chosen: slots.map((each) => batchAt(each, { kind: "noop", bytes: new Uint8Array(bytes) })) });
   };
-  const begin = (): void => (replica.requestCheckpoint(replica.appliedTo), turn());
+  const begin = (): void => (replica.requestCheckpoint(replica.appliedTo, "peer"), turn());
   applyTo(appliedTo);
   return {
     ...scripted,
@@ -44,7 +44,7 @@ test("a checkpoint is due by the number of entries, or by their bytes once these
 
 test("a request is served if its slot is applied, after the checkpoint in progress", () => {
   const { replica, turn, settle, begin, applyTo, savedTo } = start();
-  replica.requestCheckpoint(4);
+  replica.requestCheckpoint(4, "peer");
   turn();
   assert.equal(replica.checkpointingTo, 0);
   begin();
@@ -52,7 +52,7 @@ test("a request is served if its slot is applied, after the checkpoint in progre
   begin();
   assert.equal(replica.checkpointingTo, 3);
   for (const slot of [3, 4, 4]) assert.equal((settle(), savedTo()), slot);
-  assert.equal(replica.status().counters["checkpoints"], 2);
+  assert.equal(replica.status().counters["checkpoints-for-peer"], 2);
 });
 
 test("a failed checkpoint trims nothing, refuses those who wait for it, and is repeated after a pause", () => {

@@ -1,17 +1,26 @@
+import type { Clock } from "@quorate/base";
+import type { Disk } from "../../disk/disk.ts";
 import type { GroupReplica } from "../../replica/group-replica.ts";
 import type { Wal } from "../../wal/group-log.ts";
-import { limitHistories } from "./history-limit.ts";
-import type { HostOptions } from "../host-options.ts";
+import { limitHistories, type ShortenHistory } from "./history-limit.ts";
 
 /** Other programs use the disk too, so it is measured this often even if the log does not grow. */
 const MEASURE_MS = 1_000;
+
+/** See `HostOptions`. */
+interface DiskSpaceOptions {
+  readonly clock: Clock;
+  readonly disk: Disk;
+  readonly walLimits: { readonly segmentBytes: number };
+  readonly onHistoryTooLong?: ShortenHistory;
+}
 
 /**
  * Measures the free space, and says when the log and the histories must give way. Each may take half of
  * what is still free, so they shrink as the disk fills, and the next checkpoint still fits.
  */
 export class DiskSpace {
-  readonly #options: Pick<HostOptions, "clock" | "disk" | "walLimits" | "onHistoryTooLong">;
+  readonly #options: DiskSpaceOptions;
   readonly #wal: Wal;
   readonly #replicas: () => Iterable<GroupReplica>;
   #freeBytes = Infinity;
@@ -21,7 +30,7 @@ export class DiskSpace {
   #logBytes = 0;
   #writtenBytes = 0;
 
-  constructor(options: HostOptions, wal: Wal, replicas: () => Iterable<GroupReplica>) {
+  constructor(options: DiskSpaceOptions, wal: Wal, replicas: () => Iterable<GroupReplica>) {
     this.#options = options;
     this.#wal = wal;
     this.#replicas = replicas;
@@ -56,7 +65,7 @@ export class DiskSpace {
       // The measurement does not show a quota.
       this.#freeBytes = this.#wal.isDiskFull ? 0 : freeBytes;
       this.#logBytes = this.#wal.bytes;
-      if (this.#freeBytes < Infinity) this.#limitHistories();
+      this.#limitHistories();
     });
   }
 

@@ -1,13 +1,16 @@
 import type { MachineHistory } from "@quorate/machine";
 import type { GroupReplica } from "../../replica/group-replica.ts";
-import type { HostOptions } from "../host-options.ts";
 
-/** If the histories exceed `bytesMax`, has them all shortened by the same factor, to half of it. */
+/** See `HostOptions.onHistoryTooLong`. */
+export type ShortenHistory = (group: number, history: MachineHistory, bytesMax: number) => void;
+
+/** If the histories exceed `bytesMax`, on disk or in memory, has them all shortened by the same factor, to half of it. */
 export function limitHistories(
   replicas: Iterable<GroupReplica>,
   bytesMax: number,
-  shorten: HostOptions["onHistoryTooLong"],
+  shorten: ShortenHistory | undefined,
 ): void {
+  if (bytesMax === Infinity) return;
   const histories: (readonly [group: number, history: MachineHistory])[] = [];
   for (const replica of replicas) for (const history of replica.histories) histories.push([replica.group, history]);
   const bytes = histories.reduce((sum, [, history]) => sum + history.bytes, 0);

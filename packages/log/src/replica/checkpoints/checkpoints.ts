@@ -9,6 +9,7 @@ import type { Inbox } from "../engine/inbox.ts";
 import type { MembershipHistory } from "../engine/membership-history.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 import type { SnapshotRequests } from "../requests/snapshot-requests.ts";
+import type { CheckpointReason } from "./reasons.ts";
 import type { Watches } from "../requests/watches.ts";
 
 /**
@@ -61,8 +62,8 @@ export class Checkpoints {
    */
   #abortAtMs = Infinity;
   #isInstalling = false;
-  /** Whether a checkpoint must be taken even if none is due, because `request` was called. */
-  #isRequested = false;
+  /** The reason of the first `request` since the last checkpoint began; null if there was none. */
+  #requestedFor: CheckpointReason | null = null;
   /** After a failed checkpoint: when the next attempt may start. */
   #notBeforeMs = 0;
   /** The slot of the last applied membership change. */
@@ -100,18 +101,15 @@ export class Checkpoints {
     this.#membersSlot = slot;
   }
 
-  /**
-   * Takes a checkpoint in the next turn, if this replica has applied `slot`. Called if a peer needs
-   * a snapshot that includes `slot`, or if the log is too long.
-   */
-  request(slot: number): void {
+  /** Takes a checkpoint in the next turn, if this replica has applied `slot`. */
+  request(slot: number, why: CheckpointReason): void {
     if (slot > this.#parts.applier.appliedTo) return;
-    this.#isRequested = true;
+    this.#requestedFor ??= why;
     this.#parts.context.wake();
   }
 
   get isRequested(): boolean {
-    return this.#isRequested;
+    return this.#requestedFor !== null;
   }
 
   /**
@@ -125,25 +123,22 @@ export class Checkpoints {
 
   /** The same as `dueMs`, but without regard to other groups. */
   get #startMs(): number {
-    return this.#isSaving || this.#isInstalling || !this.#isNeeded() || this.#parts.isSuspect()
+    return this.#isSaving || this.#isInstalling || this.#findReason() === null || this.#parts.isSuspect()
       ? Infinity
       : this.#notBeforeMs;
   }
 
-  /** Whether a checkpoint is due or requested. */
-  #isNeeded(): boolean {
+  /** Returns null if no checkpoint is needed. The plan of the host would come too late for the limits of one group. */
+  #findReason(): CheckpointReason | null {
     const { context, applier, snapshotRequests } = this.#parts;
-    const { entriesSinceCheckpoint, bytesSinceCheckpoint, composite } = applier;
-    if (this.#isRequested || this.#frozen !== null) return true;
-    if (entriesSinceCheckpoint === 0) return false;
-    const { limits, store } = context;
-    return (
-      entriesSinceCheckpoint >= limits.checkpointEntries ||
-      // A large state is not rewritten after a few changes. A higher limit would save writes, but the next start must
-      // have memory for the state and for all these entries.
-      (bytesSinceCheckpoint >= limits.checkpointBytes && bytesSinceCheckpoint >= store.checkpointCost) ||
-      snapshotRequests.needsCheckpoint(composite.revision)
-    );
+    const { entriesSinceCheckpoint: entries, bytesSinceCheckpoint: bytes, composite } = applier;
+    if (this.#frozen !== null) return "backup";
+    if (this.#requestedFor !== null || entries === 0) return this.#requestedFor;
+    if (entries >= context.limits.checkpointEntries) return "entries";
+    // A large state is not rewritten after a few changes. A higher limit would save writes, but the next start must
+    // have memory for the state and for all these entries.
+    if (bytes >= context.limits.checkpointBytes && bytes >= context.store.checkpointCost) return "bytes";
+    return snapshotRequests.needsCheckpoint(composite.revision) ? "backup" : null;
   }
 
   /** Starts a checkpoint if one is needed. */
@@ -155,6 +150,7 @@ export class Checkpoints {
     if (head === null) return this.#stopWaiting();
     if (!checkpointQueue.enter(group)) return;
     this.#isSaving = true;
+    this.#parts.counters.add(`checkpoints-for-${this.error === null ? this.#findReason() : "retry"}`);
     const state = this.#frozen ?? this.#begin(head, true);
     this.#frozen = null;
     this.#write(state, (error) => this.#parts.inbox.add(() => this.#handleSaved(head, error)));
@@ -179,7 +175,7 @@ export class Checkpoints {
   /** @param isAlone - whether no earlier capture waits for its checkpoint. */
   #begin(head: SnapshotHead, isAlone: boolean = false): CapturedState {
     const { context, applier } = this.#parts;
-    this.#isRequested = false;
+    this.#requestedFor = null;
     applier.entriesSinceCheckpoint = 0;
     applier.bytesSinceCheckpoint = 0;
     applier.msSinceCheckpoint = 0;

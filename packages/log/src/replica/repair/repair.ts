@@ -170,7 +170,7 @@ export class Repair {
     // Peers that wait for the same agreement need not ask again.
     this.#sendProgress(this.#parts.view.otherMembers, false);
     counters.add("steps-skipped");
-    checkpoints.request(slot);
+    checkpoints.request(slot, "skip");
   }
 
   /** Halts this replica because its state is wrong. `peer` has the other state; 0 if none is known. */

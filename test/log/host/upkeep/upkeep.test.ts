@@ -3,10 +3,7 @@ import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { initialMembers, LOG_LIMITS, type Replica } from "@quorate/log";
 import { compose } from "@quorate/machine";
-import type { OpenedFolder } from "../../../../packages/log/src/host/data-folder.ts";
-import { LogBudget } from "../../../../packages/log/src/host/upkeep/log-budget.ts";
-import { ReplayBudget } from "../../../../packages/log/src/host/upkeep/replay-budget.ts";
-import type { GroupReplica } from "../../../../packages/log/src/replica/group-replica.ts";
+import { Upkeep } from "../../../../packages/log/src/host/upkeep/upkeep.ts";
 import { MemoryCluster } from "../../memory-cluster.ts";
 import { Turns } from "../../turns.ts";
 import { count, GroupClient } from "../group-client.ts";
@@ -75,7 +72,7 @@ function assertLogStaysShort(cluster: MemoryCluster): void {
 test("an idle group does not make the log of a busy one grow without end: it takes a checkpoint", () => {
   const { cluster, idle } = withIdleGroup([1, 2, 3]);
   assertLogStaysShort(cluster);
-  for (const replica of idle) assert.ok(replica.status().checkpointTo > 0, "an idle replica took no checkpoint");
+  for (const replica of idle) assert.ok(replica.status().counters["checkpoints-for-log-size"]! > 0);
 });
 
 test("groups take checkpoints before a start would have to read too many of their entries", () => {
@@ -87,33 +84,6 @@ test("groups take checkpoints before a start would have to read too many of thei
     cluster.time.run(5_000);
     for (const replica of idle) assert.equal(replica.status().checkpointTo > 0, takesCheckpoint);
   }
-});
-
-test("a node with a large state takes the checkpoints that shorten its start, but only once it is quiet", () => {
-  const MIB = KIB * KIB;
-  const requests = new Set<number>();
-  const replicas = [300, 10].map((mebibytes, group) => ({
-    group,
-    replayBytes: mebibytes * MIB,
-    requestCheckpoint: () => requests.add(group),
-  }));
-  let nowMs = 0;
-  const budget = new ReplayBudget(
-    { nowMs: () => nowMs } as never,
-    LOG_LIMITS,
-    { fileBytes: () => 500 * MIB },
-    new Map(replicas.entries()) as never,
-  );
-  const grow = (...steps: number[]) => {
-    for (const bytes of steps) {
-      nowMs += 1_000;
-      replicas[0]!.replayBytes += bytes;
-      budget.requestCheckpoints();
-    }
-    return [...requests];
-  };
-  assert.deepEqual(grow(MIB, MIB, 0, 0, -MIB, 0, MIB, 0, KIB), []);
-  assert.deepEqual(grow(0), [0]);
 });
 
 test("a group that does not run takes no checkpoint, but the log stays short and keeps its entries", () => {
@@ -153,105 +123,77 @@ test("votes of an idle group that are never decided do not make the log of their
   assert.ok(walBytes <= LOG_BYTES_MAX + 256 * KIB, `the log has ${walBytes} bytes`);
 });
 
-test("a log that is too long causes no checkpoint if the one in progress makes it short enough", () => {
-  const requestsWith = (checkpointingTo: number): readonly number[] => {
-    const requests: number[] = [];
-    const requestCheckpoint = (slot: number): number => requests.push(slot);
-    const replica = { failure: null, appliedTo: 50, checkpointingTo, requestCheckpoint };
-    const wal = { bytes: LOG_LIMITS.logBytesMax + 1, findPinningGroups: () => [{ group: 1, slot: 40 }] };
-    const folder = { log: { wal }, snapshots: { totalBytes: 0, latest: () => null } };
-    const replicas = new Map([[1, replica as unknown as GroupReplica]]);
-    new LogBudget(new Turns(), LOG_LIMITS, folder as unknown as OpenedFolder, replicas).requestCheckpoints();
-    return requests;
-  };
-  assert.deepEqual([39, 40].map(requestsWith), [[40], []]);
-});
-
-/** Returns a budget of 1,000 bytes for a longer log, whose oldest segment group 1 needs up to slot 40. */
-function createBudget() {
+/** The upkeep of a log with a target of 1,000 bytes, whose oldest segment group 1 needs up to slot 40. */
+function createUpkeep({ bytes = 2_000, isDiskFull = false, snapshotBytes = 0, liveBytes = [100] } = {}) {
   const clock = new Turns();
-  const calls: string[] = [];
+  const actions = new Set<string>();
   const replica = {
-    failure: null as Error | null,
-    appliedTo: 40,
-    checkpointingTo: 0,
-    requestCheckpoint: () => calls.push("checkpoint"),
+    ...{ group: 1, failure: null as Error | null, appliedTo: 40, checkpointingTo: 0, replayBytes: 0, replayMs: 0 },
+    store: { rows: null, checkpointCost: snapshotBytes },
+    requestCheckpoint: (_slot, why) => actions.add(why),
   };
-  const pinning = [{ group: 1, slot: 40 }];
-  const groups = [{ group: 1, liveBytes: 100 }];
   const wal = {
-    bytes: 2_000,
-    isDiskFull: false,
-    groups,
-    findPinningGroups: () => pinning,
-    freeOldestSegment: () => calls.push("copy"),
+    bytes,
+    isDiskFull,
+    groups: liveBytes.map((each, index) => ({ group: index + 1, liveBytes: each })),
+    findPinningGroups: () => [{ group: 1, slot: 40 }],
+    freeOldestSegment: () => actions.add("copy"),
   };
-  const snapshots = { totalBytes: 0, latest: () => null };
-  const replicas = new Map([[1, replica]]);
-  const budget = new LogBudget(
-    clock,
-    { ...LOG_LIMITS, logBytesMax: 1_000 },
-    { log: { wal }, snapshots } as never,
-    replicas as never,
-  );
-  const checkAfter = (ms = 0) => (clock.advance(ms), budget.requestCheckpoints(), calls.splice(0));
-  return { replica, replicas, pinning, wal, snapshots, checkAfter };
+  const upkeep = new Upkeep({
+    options: { clock, limits: { ...LOG_LIMITS, logBytesMax: 1_000 } },
+    wal,
+    space: {},
+    nodeStore: { snapshots: { totalBytes: snapshotBytes }, blocks: { bytes: 0, limitTo: () => undefined } },
+    replicas: new Map([[1, replica]]),
+  } as never);
+  /** Returns what it does within that time, in which the entries to replay grow by `grownBytes` a second. */
+  const actionsIn = (seconds: number, grownBytes = 0): string[] => {
+    actions.clear();
+    for (let tick = 0; tick < 10 * seconds; tick++) {
+      clock.advance(100);
+      replica.replayBytes += grownBytes / 10;
+      upkeep.tick();
+    }
+    return [...actions].sort();
+  };
+  return { replica, wal, actionsIn };
 }
 
-test("the log is too long if it exceeds both its budget and the snapshots, or if the disk is full", () => {
-  for (const [bytes, totalBytes, isDiskFull, isTooLong] of [
-    [1_000, 0, false, false],
-    [1_001, 0, false, true],
-    [2_000, 2_000, false, false],
-    [2_001, 2_000, false, true],
-    [10, 0, true, true],
-  ] as const) {
-    const { wal, snapshots, checkAfter } = createBudget();
-    Object.assign(wal, { bytes, isDiskFull });
-    snapshots.totalBytes = totalBytes;
-    assert.deepEqual(checkAfter(), isTooLong ? ["checkpoint"] : []);
-  }
+test("the log is too long if it exceeds both its target and the snapshots, or if the disk is full", () => {
+  for (const { actions, ...setup } of [
+    { bytes: 1_000, actions: [] },
+    { bytes: 1_001, actions: ["log-size"] },
+    { bytes: 2_000, snapshotBytes: 2_000, actions: [] },
+    { bytes: 2_001, snapshotBytes: 2_000, actions: ["log-size"] },
+    { bytes: 10, isDiskFull: true, actions: ["log-size"] },
+  ])
+    assert.deepEqual(createUpkeep(setup).actionsIn(1), actions, JSON.stringify(setup));
 });
 
-test("a checkpoint is requested once, when the replica has applied the slot", () => {
-  const { replica, pinning, checkAfter } = createBudget();
-  pinning.push({ group: 2, slot: 1 });
-  replica.appliedTo = 39;
-  assert.deepEqual(checkAfter(), []);
-  replica.appliedTo = 40;
-  assert.deepEqual([checkAfter(), checkAfter()], [["checkpoint"], []]);
-});
-
-test("the oldest segment is copied after the log was too long for 30 s, then every 5 s, but not to a full disk", () => {
-  const { wal, checkAfter } = createBudget();
-  wal.bytes = 10;
-  checkAfter(20_000);
+test("the oldest segment is copied only after checkpoints have had their time, and not to a full disk", () => {
+  const { wal, actionsIn } = createUpkeep({ bytes: 10 });
+  actionsIn(100);
   wal.bytes = 2_000;
-  assert.deepEqual(
-    [29_999, 1, 4_999, 1].map((ms) => checkAfter(ms)),
-    [["checkpoint"], ["copy"], [], ["copy"]],
-  );
+  assert.deepEqual([actionsIn(15), actionsIn(45)], [["log-size"], ["copy", "log-size"]]);
   wal.isDiskFull = true;
-  assert.deepEqual(checkAfter(5_000), []);
+  assert.deepEqual(actionsIn(60), ["disk-full", "log-size"]);
 });
 
 test("entries of stopped replicas are copied at once, if they take at most half of the log", () => {
-  for (const [stopped, unopened, isCopied] of [
-    [0, 0, false],
-    [600, 400, true],
-    [600, 401, false],
-  ] as const) {
-    const { replica, replicas, wal, checkAfter } = createBudget();
-    replicas.set(3, { ...replica });
+  for (const { liveBytes, isCopied } of [
+    { liveBytes: [0, 0], isCopied: false },
+    { liveBytes: [600, 400], isCopied: true },
+    { liveBytes: [600, 401], isCopied: false },
+  ]) {
+    const { replica, actionsIn } = createUpkeep({ liveBytes });
     replica.failure = new Error("stopped");
-    wal.groups = [stopped, unopened, 900].map((liveBytes, index) => ({ group: index + 1, liveBytes }));
-    assert.deepEqual(checkAfter(), isCopied ? ["copy"] : []);
+    assert.equal(actionsIn(1).includes("copy"), isCopied, liveBytes.join());
   }
 });
 
-test("nothing is copied if no group needs the oldest segment", () => {
-  const { replicas, pinning, checkAfter } = createBudget();
-  replicas.clear();
-  pinning.length = 0;
-  assert.deepEqual(checkAfter(), []);
+test("a node rewrites a large state to shorten its start, but only once it is quiet", () => {
+  const { replica, actionsIn } = createUpkeep({ bytes: 10, snapshotBytes: 500 * KIB * KIB });
+  replica.replayBytes = 300 * KIB * KIB;
+  assert.deepEqual([actionsIn(10, KIB * KIB), actionsIn(10, -KIB)], [[], []]);
+  assert.deepEqual([actionsIn(1, KIB), actionsIn(10, KIB)], [[], ["replay-quiet"]]);
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DataBudget } from "../../../../packages/log/src/host/upkeep/data-budget.ts";
+import { Eviction } from "../../../../packages/log/src/host/upkeep/eviction.ts";
 
 /** A table whose unchanged rows take 100 bytes each. */
 function tableOf(rows: number, otherBytes = 0) {
@@ -11,7 +11,6 @@ function tableOf(rows: number, otherBytes = 0) {
     get memoryBytes() {
       return otherBytes + 100 * keys.size;
     },
-    markSaved: () => 0,
     evict(visits: number): number {
       const count = Math.min(visits, keys.size);
       keys.size -= count;
@@ -22,13 +21,8 @@ function tableOf(rows: number, otherBytes = 0) {
 
 /** Returns the rows that each table keeps after one round. */
 function evict(tables: readonly ReturnType<typeof tableOf>[], bytesMax: number): number[] {
-  const replica = { group: 2, isServing: true, histories: [], queuedBytes: 0, store: { rows: { tables } } };
-  new DataBudget({
-    options: { clock: { nowMs: () => 0 }, limits: {}, dataBytesMax: () => bytesMax },
-    blocks: { bytes: 0, limitTo: () => undefined },
-    snapshots: { fileBytes: () => 0 },
-    replicas: new Map([[2, replica]]),
-  } as never).tick();
+  const bytes = tables.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0);
+  new Eviction().evict(tables as never, bytes - bytesMax);
   return tables.map(({ memory }) => memory.keys().size);
 }
 

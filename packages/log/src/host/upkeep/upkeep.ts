@@ -1,0 +1,245 @@
+import type { Clock } from "@quorate/base";
+import type { RowTable } from "@quorate/machine";
+import type { LogLimits } from "../../limits.ts";
+import type { Pressure } from "../../replica/context/replica-context.ts";
+import type { GroupReplica } from "../../replica/group-replica.ts";
+import type { NodeStore } from "../../store/group-store.ts";
+import type { Wal } from "../../wal/group-log.ts";
+import type { DiskSpace } from "./disk-space.ts";
+import { Eviction, markSaved } from "./eviction.ts";
+import { limitHistories, type ShortenHistory } from "./history-limit.ts";
+import { OldestSegment } from "./oldest-segment.ts";
+import {
+  fitsInMemory,
+  type GroupFacts,
+  historyBytesMaxOf,
+  type MemoryFacts,
+  type NodeFacts,
+  type Occasion,
+  planCheckpoints,
+  planPressure,
+  sum,
+} from "./plan.ts";
+
+/** The pause between two rounds of eviction, unless work is left. A node with many groups and memory to spare has time. */
+const ROUND_MS = 100;
+const CALM_ROUND_MS_PER_GROUP = 0.5;
+const SECOND_MS = 1_000;
+/** While the disk is full, all groups that have changed take a checkpoint this often. */
+const FULL_CHECKPOINT_MS = 5_000;
+/** A node is quiet once the entries to replay have grown by at most so many bytes in several seconds in a row. */
+const QUIET_BYTES_MAX = 64 * 1024;
+const QUIET_SECONDS = 3;
+
+const NO_TABLES: readonly RowTable[] = [];
+
+/** Where the data of a node is. The counters count from the start of the process. */
+export interface DataStatus {
+  /** The size of the newest snapshots of all groups. */
+  readonly diskBytes: number;
+  /** An estimate of the memory that rooms and keyspaces take, with the blocks that are cached. */
+  readonly memoryBytes: number;
+  /** The number of groups of which some rooms or keys are only on disk. */
+  readonly coldGroups: number;
+  /** The size of all files that checkpoints have written. */
+  readonly checkpointBytes: number;
+  /** The reads of blocks, and the time that they have taken in all. */
+  readonly coldReads: number;
+  readonly coldReadMs: number;
+  /** The reads that have blocked the process, because they had not been requested in time. */
+  readonly unforeseenReads: number;
+}
+
+/** What `Upkeep` needs from the host. */
+export interface UpkeepContext {
+  /** See `HostOptions`. */
+  readonly options: {
+    readonly clock: Clock;
+    readonly limits: LogLimits;
+    readonly dataBytesMax?: (usedBytes: number) => number;
+    readonly onHistoryTooLarge?: ShortenHistory;
+  };
+  readonly wal: Wal;
+  readonly space: Pick<DiskSpace, "isLogTooLong">;
+  readonly nodeStore: NodeStore;
+  readonly replicas: ReadonlyMap<number, GroupReplica>;
+  wakeAll(): void;
+}
+
+/** Keeps the log, the replay and the rows of a node within their limits. It measures, asks the plan, and carries that out. */
+export class Upkeep {
+  readonly #context: UpkeepContext;
+  readonly #eviction = new Eviction();
+  readonly #oldestSegment: OldestSegment;
+  #pressure: Pressure = { hasSpareMemory: false, isSavingBehind: false, isApplyingBehind: false, mayHoldEntries: true };
+  /** These two are as of the last round. */
+  #memory: MemoryFacts = { bytesMax: Infinity, rowBytes: 0, wholeBytes: 0, coldGroups: 0 };
+  #coldBytes = 0;
+  #nextRoundMs = -Infinity;
+  #nextSecondMs = -Infinity;
+  #nextSweepMs = -Infinity;
+  #fullCheckpointMs = Infinity;
+  #lastReplayBytes = 0;
+  #quietSeconds = 0;
+
+  constructor(context: UpkeepContext) {
+    const { options, wal, replicas } = context;
+    this.#context = context;
+    this.#oldestSegment = new OldestSegment(
+      wal,
+      (group) => replicas.get(group)?.failure === null,
+      options.clock.nowMs(),
+    );
+  }
+
+  get pressure(): Pressure {
+    return this.#pressure;
+  }
+
+  /** The sum of `GroupStore.checkpointCost` over all groups. */
+  get checkpointCost(): number {
+    return this.#context.nodeStore.snapshots.totalBytes - this.#coldBytes;
+  }
+
+  get status(): DataStatus {
+    const { snapshots, blocks } = this.#context.nodeStore;
+    return {
+      diskBytes: snapshots.totalBytes,
+      memoryBytes: this.#memory.rowBytes + blocks.bytes,
+      coldGroups: this.#memory.coldGroups,
+      checkpointBytes: snapshots.writtenBytes,
+      ...blocks.counts,
+    };
+  }
+
+  /** Call at each tick. */
+  tick(): void {
+    const nowMs = this.#context.options.clock.nowMs();
+    this.#checkFullDisk(nowMs);
+    this.#checkLog(nowMs);
+    if (nowMs >= this.#nextSecondMs) this.#checkReplay(nowMs);
+    if (nowMs >= this.#nextRoundMs) this.#checkMemory(nowMs);
+  }
+
+  #checkFullDisk(nowMs: number): void {
+    const { wal, replicas } = this.#context;
+    this.#fullCheckpointMs = wal.isDiskFull ? Math.min(this.#fullCheckpointMs, nowMs + FULL_CHECKPOINT_MS) : Infinity;
+    if (nowMs < this.#fullCheckpointMs) return;
+    this.#fullCheckpointMs = Infinity;
+    this.#request(
+      "full-disk",
+      Array.from(replicas.values(), (replica) => factsOf(replica)),
+    );
+  }
+
+  #checkLog(nowMs: number): void {
+    const { options, wal, space, replicas } = this.#context;
+    // With a target below the cost, a large state would be written again and again to remove a little of the log.
+    const isOverTarget = wal.bytes > options.limits.logBytesMax && wal.bytes > this.checkpointCost;
+    if (!isOverTarget && !wal.isDiskFull && !space.isLogTooLong) return this.#oldestSegment.logIsShort(nowMs);
+    const pinningGroups = wal.findPinningGroups();
+    if (pinningGroups.length === 0) return;
+    this.#oldestSegment.logIsLong(pinningGroups, nowMs);
+    const groups = pinningGroups.flatMap(({ group, slot }) => {
+      const replica = replicas.get(group);
+      return replica === undefined ? [] : factsOf(replica, slot);
+    });
+    this.#request("long-log", groups);
+  }
+
+  #checkReplay(nowMs: number): void {
+    this.#nextSecondMs = nowMs + SECOND_MS;
+    const groups = Array.from(this.#context.replicas.values(), (replica) => factsOf(replica));
+    const bytes = sum(groups, ({ replayBytes }) => replayBytes);
+    // If the sum has fallen, a checkpoint has begun, which hides the growth.
+    const isQuiet = bytes >= this.#lastReplayBytes && bytes - this.#lastReplayBytes <= QUIET_BYTES_MAX;
+    this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
+    this.#lastReplayBytes = bytes;
+    this.#request("second", groups);
+  }
+
+  #checkMemory(nowMs: number): void {
+    const withRows = [...this.#context.replicas.values()].filter(({ store }) => store.rows !== null);
+    // The tables of the others may be in the middle of a step.
+    const serving = withRows.filter(({ isServing }) => isServing);
+    const hasWork = this.#fitRows(withRows, serving);
+    const groups = serving.map((replica) => factsOf(replica));
+    this.#request("memory", groups);
+    const wasBehind = this.#pressure.isSavingBehind;
+    this.#pressure = planPressure(this.#nodeFacts, groups);
+    if (wasBehind && !this.#pressure.isSavingBehind) this.#context.wakeAll();
+    if (nowMs >= this.#nextSweepMs) this.#sweep(serving, nowMs);
+    const { rowBytes, bytesMax } = this.#memory;
+    const calmMs = 4 * rowBytes <= bytesMax ? CALM_ROUND_MS_PER_GROUP * withRows.length : 0;
+    this.#nextRoundMs = hasWork || this.#pressure.isSavingBehind ? nowMs : nowMs + Math.max(ROUND_MS, calmMs);
+  }
+
+  /** Measures the rows, and drops or loads some. Returns whether it must go on at the next tick. */
+  #fitRows(withRows: readonly GroupReplica[], serving: readonly GroupReplica[]): boolean {
+    const { options, nodeStore } = this.#context;
+    const { blocks } = nodeStore;
+    const cold = withRows.filter(({ store }) => store.isCold);
+    const tables = serving.flatMap(tablesOf);
+    const rowBytes = sum(tables, ({ memoryBytes }) => memoryBytes);
+    const bytesMax = options.dataBytesMax?.(rowBytes + blocks.bytes) ?? Infinity;
+    const wholeBytes = sum(withRows.flatMap(tablesOf), (table) => table.wholeBytes);
+    blocks.limitTo(bytesMax);
+    const hasUnmarked = markSaved(tables);
+    const excessBytes = rowBytes + blocks.bytes - bytesMax;
+    const freedBytes = this.#eviction.evict(tables, excessBytes);
+    this.#coldBytes = sum(cold, ({ store }) => store.bytes);
+    this.#memory = { bytesMax, rowBytes: rowBytes - freedBytes, wholeBytes, coldGroups: cold.length };
+    const loading = fitsInMemory(this.#memory) ? serving.find(({ store }) => store.isCold) : undefined;
+    loading?.store.load();
+    return hasUnmarked || (freedBytes > 0 && freedBytes < excessBytes) || loading !== undefined;
+  }
+
+  #sweep(serving: readonly GroupReplica[], nowMs: number): void {
+    this.#nextSweepMs = nowMs + SECOND_MS;
+    for (const { store } of serving) if (store.isCold) store.rows!.sweep();
+    limitHistories(serving, historyBytesMaxOf(this.#memory), this.#context.options.onHistoryTooLarge);
+  }
+
+  get #nodeFacts(): NodeFacts {
+    const { options, nodeStore } = this.#context;
+    return {
+      limits: options.limits,
+      memory: this.#memory,
+      diskBytes: nodeStore.snapshots.totalBytes,
+      isQuiet: this.#quietSeconds >= QUIET_SECONDS,
+    };
+  }
+
+  #request(occasion: Occasion, groups: readonly GroupFacts[]): void {
+    for (const [group, why] of planCheckpoints(occasion, this.#nodeFacts, groups)) {
+      const replica = this.#context.replicas.get(group)!;
+      replica.requestCheckpoint(replica.appliedTo, why);
+    }
+  }
+}
+
+function tablesOf({ store }: GroupReplica): readonly RowTable[] {
+  return store.rows?.tables ?? NO_TABLES;
+}
+
+function factsOf(replica: GroupReplica, pinnedSlot: number = 0): GroupFacts {
+  const { store, checkpointingTo } = replica;
+  const tables = tablesOf(replica);
+  return {
+    group: replica.group,
+    appliedTo: replica.appliedTo,
+    coveredTo: Math.max(store.head?.slot ?? 0, checkpointingTo),
+    pinnedSlot,
+    isRequested: replica.isCheckpointRequested,
+    isWriting: checkpointingTo > 0,
+    checkpointCost: store.checkpointCost,
+    coldBytes: store.isCold ? store.bytes : 0,
+    replayBytes: replica.replayBytes,
+    replayMs: replica.replayMs,
+    changedBytes: sum(tables, ({ changedBytes }) => changedBytes),
+    changedCount: tables[0]?.changedCount ?? 0,
+    hasUnmarked: tables.some(({ hasUnmarked }) => hasUnmarked),
+    queuedBytes: replica.queuedBytes,
+    heldEntries: replica.heldEntries,
+  };
+}
