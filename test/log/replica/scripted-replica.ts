@@ -102,6 +102,7 @@ export function startReplica({
       turn: calls.of("upkeep"),
       keepAbove: calls.of("keep"),
       snapshotOffered: nothing,
+      noteApplied: nothing,
       trim: calls.of("trim"),
       snapshotInstalled: calls.of("trim"),
     },

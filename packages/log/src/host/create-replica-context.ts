@@ -14,6 +14,7 @@ export function createReplicaContext(
     ReplicaContext,
     "store" | "onRemoved" | "nextReadToken" | "checkpointQueue" | "auditBudget" | "mainMembers"
   >,
+  otherMembers: () => readonly number[],
 ): ReplicaContext {
   const {
     group,
@@ -27,16 +28,17 @@ export function createReplicaContext(
   const { options, callbacks, folder, sender, isLeaseValid, wakeGroup } = context;
   const { directory, heardNodes, idleTimes } = context;
   const { id, clock, limits, transport, protocol } = options;
-  const { snapshots } = folder;
+  const { store } = groupFields;
   const { wal } = folder.log;
   const log = wal.group(group);
   const retention = new LogRetention({
     log,
     limits,
     logBytes: () => wal.bytes,
-    snapshotBytes: () => snapshots.fileBytes(group),
+    store,
     totalSnapshotBytes: context.wholeSnapshotBytes,
     isDiskFull: () => wal.isDiskFull || context.space.isLogTooLong,
+    awaitedMembers: () => (store.isCold && context.pressure().mayHoldEntries ? otherMembers() : []),
   });
   return {
     group,

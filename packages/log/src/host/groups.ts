@@ -308,16 +308,18 @@ export class Groups {
       if (thrown instanceof InvariantError) return this.#refuse(opening, assertionFailed(options.id, thrown));
       throw thrown;
     }
-    const context = createReplicaContext(this.#context, opening.options, identity, {
+    const groupFields = {
       store,
-      onRemoved: () => {
+      onRemoved: (): void => {
         if (leavesWhenRemoved) this.#removed.set(group, opening.options);
       },
       nextReadToken: this.#nextReadToken,
       checkpointQueue: this.#checkpointQueue,
       auditBudget: this.#auditBudget,
       mainMembers: this.#mainMembers,
-    });
+    };
+    const otherMembers = (): readonly number[] => this.#replicas.get(group)?.otherMembers ?? [];
+    const context = createReplicaContext(this.#context, opening.options, identity, groupFields, otherMembers);
     // If the snapshot is newer than the last trim, an earlier process ended before it could trim
     // the log. So trim the log now.
     if (head !== null && head.slot > (recovered?.base ?? 0)) context.log.trim(head.slot, head.membership);

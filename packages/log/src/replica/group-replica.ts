@@ -235,7 +235,7 @@ export class GroupReplica implements Replica {
 
   receiveDigest(from: Sender, report: DigestReport): void {
     const { inbox, digests, applier } = this.#parts;
-    this.#context.retention.awaited?.noteApplied(from.node, report.slot);
+    this.#context.retention.noteApplied(from.node, report.slot);
     inbox.add(() => digests.receive(from.node, report, applier.appliedTo));
   }
 
@@ -273,6 +273,10 @@ export class GroupReplica implements Replica {
   /** The members of the group, as far as this replica knows. */
   get members(): Members {
     return this.#parts.view.membership.members;
+  }
+
+  get otherMembers(): readonly number[] {
+    return this.#parts.view.otherMembers;
   }
 
   /**

@@ -3,7 +3,6 @@ import type { DurableState, Engine, Entry, Message, Sender } from "@quorate/paxo
 import { withSharedShape } from "../shared-shape.ts";
 import { Admission } from "./requests/admission.ts";
 import { Applier } from "./apply/applier.ts";
-import { AwaitedMembers } from "./context/awaited-members.ts";
 import { Batcher } from "./requests/batcher.ts";
 import { type CheckpointParts, Checkpoints } from "./checkpoints/checkpoints.ts";
 import { Counters } from "./context/counters.ts";
@@ -122,11 +121,6 @@ export function createReplicaParts(
   const requestParts = { inbox, batcher, requests, reads, watches };
   const shared = { context, engine, view, ...requestParts, dispatcher, applier, health: new Health(), fail };
   const digestExchange = new DigestExchange(context, view, applier);
-  context.retention.awaited = new AwaitedMembers({
-    log,
-    members: () => (store.isCold && context.pressure().mayHoldEntries ? view.otherMembers : []),
-    snapshotBytes: () => store.bytes,
-  });
   const stateParts = { ...shared, membershipHistory, snapshotRequests, counters, audits, digests, digestExchange };
   const { checkpoints, queue, repair } = createStateKeepers(stateParts, durable);
   const entrySupplier = createEntrySupplier(context, { view, membershipHistory, applier, checkpoints, counters });

@@ -10,6 +10,11 @@ export const trimmedTooSoon: readonly Mutant[] = [
         anchor: "    this.writingTo = slot;\n",
         replacement: "    this.writingTo = slot;\n    retention.trim(slot, membership);\n",
       },
+      {
+        file: "packages/log/src/replica/context/log-retention.ts",
+        anchor: "must(base <= this.#context.store.durableTo,",
+        replacement: "must(base >= 0,",
+      },
     ],
     expects: ["E2", "M4"],
     revealedBy: "contention",

@@ -11,19 +11,22 @@ const heldLogBytesMax = LOG_LIMITS.logBytesMax + LOG_LIMITS.heldLogBytesMax;
 class Bench {
   readonly cuts: number[] = [];
   logBytes = 0;
-  snapshotBytes = 0;
+  readonly store = { bytes: 0, durableTo: 0 };
+  awaited: number[] = [];
   totalSnapshotBytes = 0;
   diskFull = false;
   readonly held = new LogRetention({
     log: { trim: (base) => this.cuts.push(base) },
     limits: LOG_LIMITS,
     logBytes: () => this.logBytes,
-    snapshotBytes: () => this.snapshotBytes,
+    store: this.store,
+    awaitedMembers: () => this.awaited,
     totalSnapshotBytes: () => this.totalSnapshotBytes,
     isDiskFull: () => this.diskFull,
   });
 
   checkpoint(slot: number): void {
+    this.store.durableTo = slot;
     this.held.trim(slot, FORMED);
   }
 }
@@ -122,7 +125,8 @@ describe("the log that is held back for peers", () => {
     ]) {
       const bench = new Bench();
       bench.held.keepAbove(2, 10);
-      Object.assign(bench, { logBytes, snapshotBytes, diskFull });
+      Object.assign(bench, { logBytes, diskFull });
+      bench.store.bytes = snapshotBytes;
       bench.checkpoint(20);
       assert.deepEqual([bench.cuts, bench.held.earlyTrimCount], isHeld ? [[], 0] : [[20], 1]);
     }
@@ -156,9 +160,21 @@ it("a timer runs only while entries are kept for a peer", () => {
   const { held } = new Bench();
   assert.equal(held.dueMs, Infinity);
   held.keepAbove(2, 10);
-  assert.equal(held.dueMs, 100);
+  assert.ok(held.dueMs < heldForMs);
   held.turn(heldForMs + 1);
   assert.equal(held.dueMs, Infinity);
+});
+
+it("the log is not trimmed beyond the durable snapshot", () => {
+  assert.throws(() => new Bench().held.trim(1, FORMED), /only up to a durable snapshot/);
+});
+
+it("a member that is too far behind does not take the entries from one that is not", () => {
+  const bench = new Bench();
+  bench.awaited = [2, 3];
+  bench.held.noteApplied(3, 500);
+  for (const slot of [20, 600, 11 + heldEntriesMax]) bench.checkpoint(slot);
+  assert.deepEqual(bench.cuts, [20]);
 });
 
 it("a peer that was given up is counted once", () => {

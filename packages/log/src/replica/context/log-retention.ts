@@ -1,26 +1,33 @@
-import type { MembershipEpoch } from "@quorate/paxos";
+import { type MembershipEpoch, must } from "@quorate/paxos";
 import type { LogLimits } from "../../limits.ts";
+import type { GroupStore } from "../../store/group-store.ts";
 import type { GroupLog } from "../../wal/group-log.ts";
-import type { AwaitedMembers } from "./awaited-members.ts";
 
 /** What `LogRetention` needs to know. */
 export interface LogRetentionContext {
-  readonly log: Pick<GroupLog, "trim" | "slotFirst">;
+  readonly log: Pick<GroupLog, "trim" | "slotFirst" | "liveBytes">;
+  readonly store: Pick<GroupStore, "bytes" | "durableTo">;
   readonly limits: LogLimits;
   /** Bytes that the log of all groups together takes on disk. */
   logBytes(): number;
-  /** Bytes of the group's newest snapshot. */
-  snapshotBytes(): number;
   /** Bytes of the newest snapshots of all groups together. */
   totalSnapshotBytes(): number;
   /** Whether the disk is full, or too small for the present log. */
   isDiskFull(): boolean;
+  /**
+   * The other members if the replica is cold, and its node has memory for more entries. Otherwise none. The checkpoints
+   * of a cold replica follow each other within seconds, so a member would need a copy of all its data after each restart
+   * under load.
+   */
+  awaitedMembers(): readonly number[];
 }
 
 /** How often to check whether the entries that are kept for peers can be trimmed, in milliseconds. */
 const CHECK_MS = 100;
 /** The same for entries that are only kept for members that are away. */
 const AWAITED_CHECK_MS = 1_000;
+/** How long a trim waits for such members. Enough for a restart or an upgrade of a node. */
+const AWAIT_MS = 300_000;
 
 /**
  * After a transfer of a snapshot, the entries after it are kept for this many times the duration of
@@ -36,13 +43,10 @@ interface PendingTrim {
   readonly sinceMs: number;
 }
 
-/** The log entries above `slot` are kept for one peer. */
-interface PeerRetention {
+/** The log keeps the entries above `slot` for one peer, until `endMs`. */
+interface Hold {
   readonly slot: number;
-  /** When the log began to keep the entries above `slot` for this peer. */
-  readonly sinceMs: number;
-  /** When the peer last requested entries or part of a snapshot. */
-  readonly requestedMs: number;
+  readonly endMs: number;
 }
 
 /**
@@ -58,12 +62,13 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    * How often entries were trimmed although a peer still needed them, because a limit was reached.
    */
   earlyTrimCount = 0;
-  /** Set by the replica. */
-  awaited: AwaitedMembers | null = null;
   readonly #context: LogRetentionContext;
   /** In ascending order of slots. */
   #pendingTrims: PendingTrim[] = [];
-  readonly #retainedForPeers = new Map<number, PeerRetention>();
+  /** By node: the holds of the peers that request entries or a snapshot. */
+  readonly #requested = new Map<number, Hold & { readonly sinceMs: number }>();
+  /** By node: the last slot that it has applied, as far as this replica knows. */
+  readonly #appliedTo = new Map<number, number>();
   #trimmedTo = 0;
   #nowMs = 0;
 
@@ -76,6 +81,7 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    * as a peer still needs some of them.
    */
   trim(base: number, membership: MembershipEpoch): void {
+    must(base <= this.#context.store.durableTo, "a log is trimmed only up to a durable snapshot");
     this.#pendingTrims.push({ slot: base, membership, sinceMs: this.#nowMs });
     this.#trimLog();
   }
@@ -85,7 +91,7 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    * if entries are already kept for that peer.
    */
   snapshotOffered(node: number, slot: number): void {
-    if (!this.#retainedForPeers.has(node)) this.keepAbove(node, slot);
+    if (!this.#requested.has(node)) this.keepAbove(node, slot);
   }
 
   /**
@@ -93,9 +99,14 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    * receiving the snapshot of `slot` and needs them next.
    */
   keepAbove(node: number, slot: number): void {
-    const previous = this.#retainedForPeers.get(node);
+    const previous = this.#requested.get(node);
     const sinceMs = previous?.slot === slot ? previous.sinceMs : this.#nowMs;
-    this.#retainedForPeers.set(node, { slot, sinceMs, requestedMs: this.#nowMs });
+    const endMs = this.#nowMs + Math.max(this.#context.limits.heldForMs, INSTALL_TIME_FACTOR * (this.#nowMs - sinceMs));
+    this.#requested.set(node, { slot, sinceMs, endMs });
+  }
+
+  noteApplied(node: number, slot: number): void {
+    this.#appliedTo.set(node, slot);
   }
 
   /**
@@ -105,7 +116,7 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
    */
   snapshotInstalled(slot: number, membership: MembershipEpoch): void {
     this.#pendingTrims = [];
-    this.#retainedForPeers.clear();
+    this.#requested.clear();
     this.#trimmedTo = slot;
     this.#context.log.trim(slot, membership);
   }
@@ -118,17 +129,14 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
 
   /** When `turn` must be called next; Infinity if no entries are kept for peers. */
   get dueMs(): number {
-    if (this.#retainedForPeers.size > 0) return this.#nowMs + CHECK_MS;
+    if (this.#requested.size > 0) return this.#nowMs + CHECK_MS;
     return this.#pendingTrims.length > 0 ? this.#nowMs + AWAITED_CHECK_MS : Infinity;
   }
 
   turn(nowMs: number): void {
     this.#nowMs = nowMs;
-    if (this.#retainedForPeers.size === 0 && this.#pendingTrims.length === 0) return;
-    for (const [node, { sinceMs, requestedMs }] of this.#retainedForPeers) {
-      const keepMs = Math.max(this.#context.limits.heldForMs, INSTALL_TIME_FACTOR * (requestedMs - sinceMs));
-      if (nowMs - requestedMs > keepMs) this.#retainedForPeers.delete(node);
-    }
+    if (this.#requested.size === 0 && this.#pendingTrims.length === 0) return;
+    for (const [node, { endMs }] of this.#requested) if (nowMs > endMs) this.#requested.delete(node);
     this.#trimLog();
   }
 
@@ -137,15 +145,14 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
     if (last === undefined) return;
     const { limits, log } = this.#context;
     const slotMin = this.#isOverLimit() ? last.slot : last.slot - limits.heldEntriesMax;
-    const awaitedSlot =
-      this.awaited?.findKeptSlot(this.#trimmedTo, this.#nowMs - this.#pendingTrims[0]!.sinceMs) ?? Infinity;
-    let trimToSlot = awaitedSlot < slotMin ? last.slot : Math.min(last.slot, awaitedSlot);
-    for (const [node, { slot }] of this.#retainedForPeers) {
-      if (slot < slotMin) {
-        this.#retainedForPeers.delete(node);
-        this.earlyTrimCount += 1;
-      } else trimToSlot = Math.min(trimToSlot, slot);
+    for (const [node, { slot }] of this.#requested) {
+      if (slot >= slotMin) continue;
+      this.#requested.delete(node);
+      this.earlyTrimCount += 1;
     }
+    const holds = [...this.#requested.values(), ...this.#listAwaited()];
+    const slots = holds.filter(({ slot, endMs }) => slot >= slotMin && this.#nowMs <= endMs).map(({ slot }) => slot);
+    const trimToSlot = Math.min(last.slot, ...slots);
     const count = this.#pendingTrims.filter(({ slot }) => slot <= trimToSlot).length;
     if (count === 0) return;
     const { slot, membership } = this.#pendingTrims[count - 1]!;
@@ -154,11 +161,22 @@ export class LogRetention implements Pick<GroupLog, "trim"> {
     log.trim(slot, membership);
   }
 
+  /** The holds of members that request nothing, because they may be away. */
+  #listAwaited(): readonly Hold[] {
+    const { log, store, awaitedMembers } = this.#context;
+    // The snapshot is then cheaper to send than the entries.
+    if (log.liveBytes > store.bytes) return [];
+    const endMs = this.#pendingTrims[0]!.sinceMs + AWAIT_MS;
+    const holds = awaitedMembers().map((node) => ({ slot: this.#appliedTo.get(node) ?? 0, endMs }));
+    // A member that lacks older entries is likely to need a snapshot anyway.
+    return holds.filter(({ slot }) => slot >= this.#trimmedTo);
+  }
+
   #isOverLimit(): boolean {
-    const { limits, logBytes, snapshotBytes, totalSnapshotBytes, isDiskFull } = this.#context;
+    const { limits, store, logBytes, totalSnapshotBytes, isDiskFull } = this.#context;
     if (isDiskFull()) return true;
     const bytes = logBytes();
-    if (bytes <= Math.max(limits.logBytesMax + limits.heldLogBytesMax, 4 * snapshotBytes())) return false;
+    if (bytes <= Math.max(limits.logBytesMax + limits.heldLogBytesMax, 4 * store.bytes)) return false;
     // Allow `heldLogBytesMax` above the target size of the log, which rises with the snapshots.
     return bytes > totalSnapshotBytes() + limits.heldLogBytesMax;
   }
