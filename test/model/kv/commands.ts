@@ -2,31 +2,32 @@
 import fc from "fast-check";
 
 /** Some are prefixes of others. UTF-8 would order the last two the other way round. */
-const KEYS = ["a", "a/", "a/1", "a/2", "a0", "b", "b/1", "😀", "\uffff"];
+export const KEYS = ["a", "a/", "a/1", "a/2", "a0", "b", "b/1", "😀", "\uffff"];
 
-const some = (fields) => fc.record(fields, { requiredKeys: [] });
-const named = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
-const few = <T>(each: fc.Arbitrary<T>, maxLength: number) => fc.array(each, { maxLength });
+export const some = (fields) => fc.record(fields, { requiredKeys: [] });
+export const named = (name: string, ...parameters: fc.Arbitrary<unknown>[]) =>
+  fc.tuple(fc.constant(name), ...parameters);
+export const few = <T>(each: fc.Arbitrary<T>, maxLength: number) => fc.array(each, { maxLength });
 
-const key = fc.constantFrom(...KEYS);
-const text = fc.constantFrom("", "0", "1", "-7", "07", "9007199254740991", "x", "é", "long".repeat(90));
-const range = fc.oneof(
+export const key = fc.constantFrom(...KEYS);
+export const text = fc.constantFrom("", "0", "1", "-7", "07", "9007199254740991", "x", "é", "long".repeat(90));
+export const range = fc.oneof(
   fc.record({ key }),
   fc.record({ prefix: fc.constantFrom("", "", "a", "a/", "b", "\uffff") }),
   fc.record({ from: fc.oneof(fc.constant(""), key), end: key }, { requiredKeys: ["from"] }),
 );
-const flag = fc.boolean();
+export const flag = fc.boolean();
 const limit = fc.nat(3);
 const lifetime = fc.constantFrom(
   ...[{}, {}, {}, {}, { keepLifetime: true }, { keepLifetime: true }, { ephemeral: true }],
   ...[{ ttlMs: 5 }, { ttlMs: 150 }, { ttlMs: 60, ephemeral: true }],
 );
 const putOptions = fc.tuple(lifetime, some({ previous: flag })).map(([one, other]) => ({ ...one, ...other }));
-const paging = { limit, after: key, descending: flag, keysOnly: flag };
+export const paging = { limit, after: key, descending: flag, keysOnly: flag };
 /** Stands for the `modRevision` that this key has just before the command. */
 const revisionOf = fc.record({ revisionOf: key });
-const operator = fc.constantFrom("=", "!=", "<", ">");
-const compared = fc.oneof(key, key, range);
+export const operator = fc.constantFrom("=", "!=", "<", ">");
+export const compared = fc.oneof(key, key, range);
 
 const condition = fc.oneof(
   named("value", compared, operator, text),
@@ -62,9 +63,14 @@ const nested = named("transaction", ...transactionOf(simple));
 
 /** `back` reads the store as it was that many changes ago. */
 const freshness = { level: fc.constantFrom("linearizable", "lease", "session", "stale"), back: fc.nat(8) };
-const watching = some({ previous: flag, keysOnly: flag, progress: flag, only: fc.constantFrom("puts", "deletes") });
+export const watching = some({
+  previous: flag,
+  keysOnly: flag,
+  progress: flag,
+  only: fc.constantFrom("puts", "deletes"),
+});
 /** After each event, the reader is busy for this long. */
-const readerMs = fc.constantFrom(0, 0, 30, 400);
+export const readerMs = fc.constantFrom(0, 0, 30, 400);
 
 export const COMMANDS = {
   put: [14, ...WRITES.put],

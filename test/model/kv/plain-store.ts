@@ -54,6 +54,10 @@ export class PlainStep {
     this.#writer = writer;
   }
 
+  copy(): PlainStep {
+    return new PlainStep(this.keys, this.#writer);
+  }
+
   put(key: string, text: string, options) {
     const previous = this.keys.get(key) ?? null;
     const { revision, session, beganMs } = this.#writer;
@@ -139,5 +143,15 @@ export class PlainStep {
       if (entry === undefined) return operator === "!=";
       return ORDERS[operator](Buffer.compare(Buffer.from(entry.text), Buffer.from(operand)));
     });
+  }
+}
+
+/** Returns what `apply` returns, or the reason of its refusal. */
+export function unlessRefused<T>(apply: () => T): T | { refusal: string } {
+  try {
+    return apply();
+  } catch (error) {
+    if (error instanceof Refusal) return { refusal: error.message };
+    throw error;
   }
 }

@@ -82,15 +82,18 @@ export class Timeline {
   }
 }
 
-/** Compares real results with the model's. Of an entry's expiry, the model knows only whether there is one. */
+/** Compares real results with the model's. */
 export function assertSame(real: unknown, expected: unknown, what: string): void {
-  const plain = (value: unknown) =>
-    JSON.parse(
-      JSON.stringify(value, (_, each) => {
-        if (each?.modRevision === undefined) return each;
-        const { value: _value, expiresAtMs, expiresAfterMs, ...entry } = each;
-        return { ...entry, text: each.text, expires: (expiresAtMs ?? expiresAfterMs) > 0 };
-      }),
-    );
-  assert.deepEqual({ [what]: plain(real) }, { [what]: plain(expected) });
+  assert.deepEqual({ [what]: plainOf(real) }, { [what]: plainOf(expected) });
+}
+
+/** Gives real entries and those of the model one form. Of an expiry, the model knows only whether there is one. */
+export function plainOf(value: unknown) {
+  return JSON.parse(
+    JSON.stringify(value, (_, each) => {
+      if (each?.modRevision === undefined) return each;
+      const { value: _value, expiresAtMs, expiresAfterMs, ...entry } = each;
+      return { ...entry, text: each.text, expires: (expiresAtMs ?? expiresAfterMs) > 0 };
+    }),
+  );
 }

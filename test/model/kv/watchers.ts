@@ -114,11 +114,11 @@ export class Watchers {
 
 const byKey = (entries) => entries.toSorted((one, other) => (one.key < other.key ? -1 : 1));
 
-function plainChanges(changes) {
+export function plainChanges(changes) {
   return byKey(changes.map(({ key, entry = null, previous, cause = "command" }) => ({ key, entry, previous, cause })));
 }
 
-function assertSameMap(map, copy: Map<string, unknown>): void {
+export function assertSameMap(map, copy: Map<string, unknown>): void {
   const visited = new Map();
   map.forEach((entry, key) => visited.set(key, entry));
   const looked = new Map([...map.keys()].filter((key) => map.has(key)).map((key) => [key, map.get(key)]));
