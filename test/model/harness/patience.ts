@@ -1,0 +1,94 @@
+/** Judges what must happen soon. Only calm time counts: neither a fault, nor the recovery from it. */
+import assert from "node:assert/strict";
+import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
+import type { Run } from "./run.ts";
+
+const TICK_MS = 40;
+/** Ample for a few requests under the lowest limits. */
+const SOON_MS = 400;
+/** Clients back off, so the recovery takes longer after a longer fault. */
+const RECOVERY_MS = { min: 200, perTick: 3 * TICK_MS, max: 2_500 };
+
+interface Expectation {
+  readonly client: VirtualClient | null;
+  readonly what: string;
+  readonly isMet: () => unknown;
+  readonly limitMs: number;
+  readonly isLasting: boolean;
+  unmetMs: number;
+}
+
+export class Patience {
+  readonly #run: Run;
+  readonly #expectations = new Set<Expectation>();
+  /** By client; null stands for the cluster. */
+  readonly #recoveredAtMs = new Map<VirtualClient | null, number>();
+  /** A restart may take less than a tick. */
+  #knownStartCount: number;
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#knownStartCount = this.#startCount;
+    run.spawn(this.#keepWatch());
+  }
+
+  /** Whether a fault of the cluster or of `client` may have had an effect since that time. */
+  wasTroubled(client: VirtualClient | null, sinceMs: number): boolean {
+    const recoveredAtMs = Math.max(...[null, client].map((each) => this.#recoveredAtMs.get(each) ?? -Infinity));
+    return recoveredAtMs >= sinceMs || client?.process.isRunning === false || !this.#isCalm();
+  }
+
+  /** `isMet` must become true, unless the client dies. */
+  expect(client: VirtualClient | null, what: string, isMet: () => unknown, extraMs = 0): void {
+    this.#expectations.add({ client, what, isMet, limitMs: SOON_MS + extraMs, isLasting: false, unmetMs: 0 });
+  }
+
+  /** `isMet` must never be false for long, while the client lives. */
+  keep(client: VirtualClient | null, what: string, isMet: () => unknown, extraMs = 0): void {
+    this.#expectations.add({ client, what, isMet, limitMs: SOON_MS + extraMs, isLasting: true, unmetMs: 0 });
+  }
+
+  /** Waits for `isMet`, as `expect` demands it. */
+  async until(what: string, isMet: () => unknown, extraMs = 0): Promise<void> {
+    this.expect(null, what, isMet, extraMs);
+    while (!isMet()) await this.#run.world.sleep(TICK_MS);
+  }
+
+  /** Waits until all expectations are met. */
+  async end(): Promise<void> {
+    do await this.#run.world.sleep(TICK_MS);
+    while ([...this.#expectations].some(({ client, isMet }) => client?.process.isAlive !== false && !isMet()));
+  }
+
+  async #keepWatch(): Promise<never> {
+    for (const { world, callers } = this.#run; ; await world.sleep(TICK_MS)) {
+      if (!this.#isCalm()) this.#noteFault(null);
+      this.#knownStartCount = this.#startCount;
+      for (const { client } of callers) if (client.process.isStopped) this.#noteFault(client);
+      for (const each of this.#expectations) {
+        const { client, what, isMet, isLasting, limitMs } = each;
+        const isDead = client?.process.isAlive === false;
+        if (isDead || isMet()) {
+          each.unmetMs = 0;
+          if (isDead || !isLasting) this.#expectations.delete(each);
+        } else if (!this.wasTroubled(client, world.nowMs)) each.unmetMs += TICK_MS;
+        assert.ok(each.unmetMs <= limitMs, `not within ${limitMs} calm ms, at ${world.nowMs}: ${what}`);
+      }
+    }
+  }
+
+  #noteFault(client: VirtualClient | null): void {
+    const { nowMs } = this.#run.world;
+    const earlierMs = Math.max(nowMs + RECOVERY_MS.min, this.#recoveredAtMs.get(client) ?? 0);
+    this.#recoveredAtMs.set(client, Math.min(earlierMs + RECOVERY_MS.perTick, nowMs + RECOVERY_MS.max));
+  }
+
+  #isCalm(): boolean {
+    const roles = this.#run.cluster.nodes.map((node) => node.replica()?.state().role);
+    return roles.includes("leader") && !roles.includes(undefined) && this.#startCount === this.#knownStartCount;
+  }
+
+  get #startCount(): number {
+    return this.#run.cluster.nodes.reduce((sum, node) => sum + node.startCount, 0);
+  }
+}
