@@ -1,0 +1,228 @@
+/** One call of `acquire`, `tryAcquire`, `withLock` or `campaign`, and all that its caller may see until the release. */
+import assert from "node:assert/strict";
+import { type Election, type HeldLock, type Leadership } from "@quorate/lock";
+import type { Patience } from "../harness/patience.ts";
+import type { Caller, Run } from "../harness/run.ts";
+import { type Claim, type Claims, holds, isDelayed, type Wish } from "./plain-locks.ts";
+
+export const SESSION_TTL_MS = 1_500;
+
+export interface Context {
+  readonly run: Run;
+  readonly patience: Patience;
+  electionOf(caller: Caller, name: string): Election;
+  /** Whether the caller has closed its client, or a fault may have cost it its session or a confirmation. */
+  isExcused(caller: Caller): boolean;
+}
+
+const bytesOf = (text: string) => new TextEncoder().encode(text);
+
+export class Acquisition {
+  readonly caller: Caller;
+  readonly wish: Wish;
+  readonly mayWait: boolean;
+  /** The model's answer to the command. */
+  outcome: "made" | "busy" | "refused" | null = null;
+  /** The session in which the log has made the claim. */
+  session = 0;
+  /** Its present state in the model. */
+  claim: Claim | undefined;
+  wasForcedNow = false;
+  wasWithdrawn = false;
+  held: HeldLock | null = null;
+  leadership: Leadership | null = null;
+  /** From this time on, the client may take the claim out of the log. */
+  withdrawsAtMs = Infinity;
+  isOver = false;
+  readonly #context: Context;
+  readonly #what: string;
+  readonly #abort = new AbortController();
+  readonly #tokens: number[] = [];
+  #leave = (): void => undefined;
+  #isAnswered = false;
+  #wasRevoked = false;
+  /** Whether the claim has ended otherwise than by a command of its holder. */
+  #wasTaken = false;
+  #isDelayed = false;
+  #wasDelayed = false;
+  #hasHeardOfDelay = false;
+  readonly #hearsOfDelays: boolean;
+
+  /** @param value - undefined for the default. */
+  constructor(context: Context, caller: Caller, method: string, names: string[], options, value: string | undefined) {
+    const { shared, permits, delayMs = 1_000 } = options;
+    this.#context = context;
+    this.caller = caller;
+    this.mayWait = method !== "tryAcquire";
+    this.#hearsOfDelays = options.onDelayed === true;
+    this.#what = `${method} of ${names} by ${caller.client.owner} at ${context.run.world.nowMs}`;
+    this.wish = {
+      names: names.toSorted(),
+      mode: permits ? "permits" : shared ? "shared" : "exclusive",
+      permits: permits?.take ?? 0,
+      permitsMax: permits?.of ?? 0,
+      delayMs,
+      sessionTtlMs: SESSION_TTL_MS,
+      value: value ?? caller.client.owner,
+    };
+    context.run.spawn(this.#call(method, names, options, value).finally(() => (this.isOver = true)));
+  }
+
+  get isAnswered(): boolean {
+    return this.#isAnswered;
+  }
+
+  /** Stops waiting, or releases. */
+  giveUp(): void {
+    this.#abort.abort();
+    this.#leave();
+    this.#expect("its end", () => this.isOver);
+  }
+
+  /** Called after each step of the model. */
+  follow(claims: Claims, claim: Claim | undefined): void {
+    const before = this.claim;
+    this.claim = claim;
+    this.#wasRevoked ||= claim?.state === "revoked";
+    const isDelayedNow = claim !== undefined && isDelayed(claims, claim);
+    if (isDelayedNow && !this.#isDelayed && this.#hearsOfDelays)
+      this.#expect("onDelayed", () => this.#hasHeardOfDelay || !this.#isDelayed || this.#isAnswered);
+    this.#isDelayed = isDelayedNow;
+    this.#wasDelayed ||= isDelayedNow;
+    if (holds(claim) && !holds(before)) {
+      this.#tokens.push(claim!.token);
+      this.#expect("the news of its grant", () => this.#isAnswered);
+    }
+    if (holds(before) && !holds(claim)) this.#judgeEnd();
+  }
+
+  /** The lock may pass on, so its holder must know that it is gone. */
+  #judgeEnd(): void {
+    const { held } = this;
+    this.#wasTaken = !this.wasWithdrawn;
+    if (held === null || !this.caller.client.process.isAlive || this.#hasEnded(held)) return;
+    if (this.wasForcedNow) return this.#expect("the news of its loss", () => this.#hasEnded(held), SESSION_TTL_MS / 3);
+    assert.ok(this.caller.client.process.isStopped, `${this.#what}: its signal is late`);
+    assert.throws(() => held.assertHeld(), { code: "LOCK_LOST" }, `${this.#what} is trusted too long`);
+    assert.deepEqual([held.state, held.remainingMs()], ["lost", 0]);
+  }
+
+  #hasEnded(held: HeldLock): boolean {
+    return held.signal.aborted || this.withdrawsAtMs < Infinity;
+  }
+
+  async #call(method: string, names: string[], { holdMs, exit, onDelayed, ...drawn }, value?: string): Promise<void> {
+    const { run } = this.#context;
+    const lock = run.cover("LockClient", this.caller.client.lock);
+    const options = { ...drawn, signal: this.#abort.signal, ...(onDelayed && { onDelayed: this.#onDelayed }) };
+    const given = [names.length === 1 ? names[0]! : names, { ...options, ...(value && { value: bytesOf(value) }) }];
+    const deadlineMs = run.world.nowMs + (drawn.timeoutMs || Infinity);
+    if (drawn.timeoutMs > 0) this.#expect("its deadline", () => this.#isAnswered, drawn.timeoutMs);
+    if (!this.mayWait) this.#expect("an answer", () => this.#isAnswered);
+    try {
+      if (method === "withLock") return await this.#withLock(lock, given, holdMs, exit === "dispose");
+      if (method === "campaign") {
+        const elected = await this.#context.electionOf(this.caller, names[0]!).campaign(bytesOf(value!), options);
+        this.leadership = run.cover("Leadership", elected);
+      }
+      const granted = this.leadership?.held ?? (await lock[method](...given));
+      if (granted === null) return assert.equal(this.outcome, "busy", `${this.#what} is refused`);
+      await this.#hold(granted, holdMs);
+      if (exit === "dispose") await (this.leadership ?? this.held!)[Symbol.asyncDispose]();
+      else await (this.leadership?.resign() ?? Promise.all([this.held!.release(), this.held!.release()]));
+      this.#judgeRelease(() => this.held!.assertHeldUntilRelease());
+    } catch (error) {
+      if (!this.#explains(error, deadlineMs)) throw error;
+      this.withdrawsAtMs = Math.min(this.withdrawsAtMs, run.world.nowMs);
+    } finally {
+      this.#isAnswered = true;
+      const isGone = () => this.claim === undefined || this.claim.state === "lost";
+      const what = `${this.#what} leaves the log`;
+      this.#context.patience.keep(this.caller.client, what, isGone, this.wish.delayMs + SESSION_TTL_MS);
+      if (!this.held?.signal.aborted) this.#expect("its withdrawal", () => isGone() || this.#isExcused());
+    }
+  }
+
+  async #withLock(lock, [names, options], holdMs: number, throws: boolean): Promise<void> {
+    const result = new Error("the result of the work");
+    const work = async (held: HeldLock) => {
+      await this.#hold(held, holdMs);
+      if (throws) throw result;
+      return result;
+    };
+    const [{ value, reason }] = await Promise.allSettled([lock.withLock(names, work, options)]);
+    if (this.held === null) throw reason;
+    if (throws) return assert.equal(reason, result);
+    this.#judgeRelease(() => {
+      if (reason !== undefined) throw reason;
+      assert.equal(value, result);
+    });
+  }
+
+  /** Resolves when the holder is about to release. */
+  async #hold(granted: HeldLock, holdMs: number): Promise<void> {
+    const { run } = this.#context;
+    // Only the lock client calls the others.
+    const held = (this.held = run.cover("HeldLock", granted, ["handleStatus", "checkClocks"]));
+    this.#isAnswered = true;
+    assert.deepEqual([held.names, held.token], [this.wish.names, this.#tokens.at(-1)], `${this.#what} is granted`);
+    assert.ok(holds(this.claim) || this.wasForcedNow || this.#isExcused(), `${this.#what} has an old grant`);
+    if (!holds(this.claim)) this.#judgeEnd();
+    const states = [held.state];
+    held.onState((state) => {
+      states.push(state);
+      if (state === "lost") this.withdrawsAtMs = run.world.nowMs + this.wish.delayMs;
+      run.spawn(Promise.resolve().then(() => this.#judgeState(states, held)));
+    });
+    held.onState(() => states.push("a listener that has unsubscribed"))();
+    if (!this.#abort.signal.aborted)
+      await new Promise<void>((resolve) => void this.caller.sleep(holdMs).then((this.#leave = resolve)));
+    const { state } = held;
+    assert.equal(state, states.at(-1), "onState misses a change");
+    assert.equal(held.signal.aborted, state === "lost");
+    if (state === "lost") return;
+    held.assertHeld();
+    assert.ok(held.remainingMs() > 0 && held.remainingMs() < SESSION_TTL_MS);
+    this.withdrawsAtMs = run.world.nowMs;
+  }
+
+  #judgeState(states: string[], held: HeldLock): void {
+    assert.match(states.join(" "), /^(?:jeopardy )?(?:held jeopardy )*(?:held )?(?:held|jeopardy|lost|released)$/u);
+    assert.ok(this.#wasRevoked || !held.revoked);
+    if (this.wasForcedNow || this.#isExcused() || ["held", "released"].includes(states.at(-1)!)) return;
+    assert.ok(held.revoked, `${this.#what} became ${states.at(-1)} without a reason`);
+  }
+
+  /** @param assertHeld - must throw if the lock was lost before its release. */
+  #judgeRelease(assertHeld: () => void): void {
+    const isLost = this.held!.signal.aborted;
+    assert.equal(this.held!.state, isLost ? "lost" : "released");
+    // The holder waits for no answer after an abort or the end of its session.
+    const isAnswered = !isLost && !this.#abort.signal.aborted && !this.#isExcused();
+    if (isAnswered) assert.ok(!holds(this.claim), `${this.#what}: the release has returned early`);
+    if (isLost || (isAnswered && this.#wasTaken)) assert.throws(assertHeld, { code: "LOCK_LOST" });
+    else if (!this.#wasTaken && !this.#isExcused()) assertHeld();
+  }
+
+  #explains({ code }, deadlineMs: number): boolean {
+    if (code === "ABORTED") return this.#abort.signal.aborted;
+    if (code === "DEADLINE") return this.#context.run.world.nowMs >= deadlineMs - 0.001;
+    if (code === "BAD_COMMAND") return this.outcome === "refused";
+    if (code === "LOCK_LOST" && this.held === null) return this.wasForcedNow || this.#wasRevoked || this.#isExcused();
+    return (code === "SESSION_ENDED" || code === "CLOSED") && this.#isExcused();
+  }
+
+  readonly #onDelayed = (remainingMs: number): void => {
+    this.#hasHeardOfDelay = true;
+    const isRight = this.#wasDelayed && remainingMs >= 0 && remainingMs <= 1_000.001;
+    assert.ok(isRight, `${this.#what} hears of a delay of ${remainingMs} ms`);
+  };
+
+  #isExcused(): boolean {
+    return this.#context.isExcused(this.caller);
+  }
+
+  #expect(what: string, isMet: () => unknown, extraMs = 0): void {
+    this.#context.patience.expect(this.caller.client, `${this.#what}: ${what}`, isMet, extraMs);
+  }
+}

@@ -1,0 +1,149 @@
+/** The locks as one list of claims in the order of their arrival, which is searched from the front after each step. */
+
+export interface Step {
+  readonly revision: number;
+  readonly logTimeMs: number;
+}
+
+/** What a caller has asked for. */
+export interface Wish {
+  readonly names: readonly string[];
+  readonly mode: "exclusive" | "shared" | "permits";
+  readonly permits: number;
+  readonly permitsMax: number;
+  readonly delayMs: number;
+  readonly sessionTtlMs: number;
+  readonly value: string;
+}
+
+export interface Claim extends Wish {
+  readonly session: number;
+  readonly claim: number;
+  readonly state: "queued" | "held" | "revoked" | "lost";
+  readonly token: number;
+  readonly valueRevision: number;
+  readonly queuedAtMs: number;
+  readonly grantedAtMs: number;
+  readonly endsAtMs: number;
+}
+
+export type Claims = readonly Claim[];
+
+const DESCRIBED_MAX = 16;
+
+export const holds = (claim?: Claim): boolean => claim?.state === "held" || claim?.state === "revoked";
+const waits = ({ state }: Claim): boolean => state === "queued";
+const claimsOf = (claims: Claims, name: string) => claims.filter(({ names }) => names.includes(name));
+const occupantsOf = (claims: Claims, name: string) => claimsOf(claims, name).filter((each) => !waits(each));
+const byToken = (one: Claim, other: Claim): number => one.token - other.token;
+const sizeOf = (claims: Claims, name: string) => Math.max(0, ...claimsOf(claims, name).map((each) => each.permitsMax));
+
+function fits({ mode, permits, permitsMax }: Wish, occupants: Claims): boolean {
+  if (occupants.some((other) => mode === "exclusive" || other.mode !== mode)) return false;
+  return occupants.reduce((sum, other) => sum + other.permits, permits) <= permitsMax;
+}
+
+export function mayHave(claims: Claims, claim: Claim): boolean {
+  const isFirst = (name: string) => claimsOf(claims, name).find(waits) === claim;
+  return claim.names.every((name) => isFirst(name) && fits(claim, occupantsOf(claims, name)));
+}
+
+/** Whether only lock delays keep the claim waiting. */
+export function isDelayed(claims: Claims, claim: Claim): boolean {
+  const living = claims.filter(({ state }) => state !== "lost");
+  return mayHave(living, claim);
+}
+
+export class PlainLocks {
+  claims: Claims = [];
+  readonly audit: unknown[] = [];
+
+  acquire(wish: Wish, session: number, number: number, mayWait: boolean, step: Step): "made" | "busy" | "refused" {
+    const differs = (name: string) => ![0, wish.permitsMax].includes(sizeOf(this.claims, name));
+    if (wish.mode === "permits" && wish.names.some(differs)) return "refused";
+    const times = { valueRevision: step.revision, queuedAtMs: step.logTimeMs, grantedAtMs: 0, endsAtMs: 0 };
+    const claim: Claim = { ...wish, session, claim: number, state: "queued", token: 0, ...times };
+    if (!mayWait && !mayHave([...this.claims, claim], claim)) return "busy";
+    this.claims = [...this.claims, claim];
+    return "made";
+  }
+
+  change(claim: Claim, changes: Partial<Claim>): void {
+    this.claims = this.claims.map((each) => (each === claim ? { ...each, ...changes } : each));
+  }
+
+  remove(claim: Claim): void {
+    this.claims = this.claims.filter((each) => each !== claim);
+  }
+
+  /** A grant that ends in its own step has reached nobody, and needs no delay. */
+  endSession(session: number, step: Step): void {
+    for (const claim of this.claims.filter((each) => each.session === session && each.state !== "lost")) {
+      if (waits(claim) || claim.token === step.revision) this.remove(claim);
+      else this.#lose(claim, step);
+    }
+  }
+
+  advance(step: Step): void {
+    for (const claim of this.claims.filter(({ endsAtMs }) => endsAtMs > 0 && endsAtMs <= step.logTimeMs)) {
+      if (claim.state === "lost") this.remove(claim);
+      else this.#lose(claim, step);
+    }
+  }
+
+  force(lock: string, { token = 0, now = false, reason }, session: number, { revision, logTimeMs }: Step) {
+    const isMeant = (claim: Claim) => (holds(claim) ? [0, claim.token].includes(token) : now && token === 0);
+    const forced = occupantsOf(this.claims, lock)
+      .filter(isMeant)
+      .map((claim) => {
+        const endsAtMs = now ? 0 : claim.endsAtMs || logTimeMs + claim.sessionTtlMs;
+        if (now) this.remove(claim);
+        else this.change(claim, { state: "revoked", endsAtMs });
+        return { session: claim.session, claim: claim.claim, token: claim.token, endsAtMs };
+      });
+    const taken = forced.map((each) => [each.session, each.token]);
+    if (taken.length > 0) this.audit.push({ revision, logTimeMs, lock, session, now, reason, taken });
+    return forced;
+  }
+
+  /** Ends each step. */
+  grant({ revision, logTimeMs }: Step): void {
+    for (const claim of this.claims)
+      if (mayHave(this.claims, claim)) this.change(claim, { state: "held", token: revision, grantedAtMs: logTimeMs });
+  }
+
+  #lose(claim: Claim, { logTimeMs }: Step): void {
+    if (claim.delayMs === 0) this.remove(claim);
+    else this.change(claim, { state: "lost", endsAtMs: logTimeMs + claim.delayMs });
+  }
+}
+
+export function describe(claims: Claims, name: string) {
+  const show = ({ names: _, permitsMax: _size, delayMs: _delay, valueRevision: _revision, ...shown }: Claim) => shown;
+  const [occupants, waiters] = [occupantsOf(claims, name).sort(byToken), claimsOf(claims, name).filter(waits)];
+  return {
+    name,
+    permitsMax: sizeOf(claims, name),
+    occupants: occupants.slice(0, DESCRIBED_MAX).map(show),
+    occupantCount: occupants.length,
+    waiters: waiters.slice(0, DESCRIBED_MAX).map(show),
+    waiterCount: waiters.length,
+  };
+}
+
+export function list(claims: Claims, { prefix, after = "", limit = Infinity }) {
+  const all = new Set(claims.flatMap(({ names }) => names));
+  const names = [...all].filter((name) => name.startsWith(prefix) && name > after).sort();
+  return { locks: names.slice(0, limit).map((name) => describe(claims, name)), more: names.length > limit };
+}
+
+export function isHeldUnder(claims: Claims, name: string, token: number): boolean {
+  return claimsOf(claims, name).some((claim) => holds(claim) && claim.token === token);
+}
+
+export function leaderOf(claims: Claims, name: string) {
+  const [first] = claimsOf(claims, name).filter(holds).sort(byToken);
+  if (first === undefined) return null;
+  const { session, token, value, valueRevision, endsAtMs } = first;
+  return { session, token, value, valueRevision, endsAtMs };
+}
