@@ -1,0 +1,158 @@
+/** The services `Lock` and `Election`: each contender has the key `NAME/LEASE-IN-HEX`, and the oldest key wins. */
+import assert from "node:assert/strict";
+import { isDeepStrictEqual } from "node:util";
+import type { Patience } from "../harness/patience.ts";
+import type { Run } from "../harness/run.ts";
+import type { KeyRequests } from "./keys.ts";
+import type { Leases } from "./leases.ts";
+import { COMPARED_FIELDS, type KeyValue, LEASE_NOT_FOUND, select } from "./plain-etcd.ts";
+import type { State, Timeline } from "./timeline.ts";
+import { type Call, UNKNOWN, type Wire } from "./wire.ts";
+
+interface Contender {
+  readonly key: string;
+  readonly call: Call;
+  isCancelled: boolean;
+}
+
+function leaderOf({ keys }: State, name: string): KeyValue | undefined {
+  const contenders = select(keys, { key: `${name}/`, range_end: `${name}0` });
+  return contenders.sort((one, other) => one.create_revision - other.create_revision)[0];
+}
+
+export class Elections {
+  readonly #run: Run;
+  readonly #patience: Patience;
+  readonly #wire: Wire;
+  readonly #timeline: Timeline;
+  readonly #keys: KeyRequests;
+  readonly #leases: Leases;
+  readonly #contenders: Contender[] = [];
+  readonly #observers: { name: string; floor: number; call: Call }[] = [];
+
+  constructor(run: Run, patience: Patience, wire: Wire, timeline: Timeline, keys: KeyRequests, leases: Leases) {
+    this.#run = run;
+    this.#patience = patience;
+    this.#wire = wire;
+    this.#timeline = timeline;
+    this.#keys = keys;
+    this.#leases = leases;
+  }
+
+  /** Does not wait for the answer. */
+  async contend(method: "Lock" | "Campaign", name: string, lease: string, value: string): Promise<void> {
+    const call = await this.#wire.open(method);
+    const key = `${name}/${BigInt(lease).toString(16)}`;
+    if (this.#contenders.some((each) => each.key === key)) return;
+    const [contender, floor] = [{ key, call, isCancelled: false }, this.#keys.acknowledged];
+    this.#contenders.push(contender);
+    this.#keys.allow({ operation: { request_put: { key, value, lease } }, floor, beganMs: call.beganMs });
+    call.send({ name, lease, value }).real.finish();
+    const mustWait = ({ keys } = this.#timeline.latest) => keys.has(key) && leaderOf({ keys }, name)!.key !== key;
+    const isOver = () => call.endedMs < Infinity || contender.isCancelled;
+    this.#patience.keep(null, `${key} is answered once it has won or gone`, () => isOver() || mustWait());
+    const judge = (error: string | undefined): void => {
+      if (error === UNKNOWN) return this.#allowDeletion(key);
+      if (error === LEASE_NOT_FOUND) return this.#leases.judge(lease, true, call);
+      if (error !== undefined) {
+        assert.equal(error, "mutex: session is expired");
+        const hasGone = ({ keys, revision }: State) => !keys.has(key) && this.#timeline.at(revision - 1).keys.has(key);
+        return this.#keys.judgeSome(floor, call.endedMs, `the end of ${key}`, hasGone);
+      }
+      this.#wire.noteSuccess(method);
+      const { header, ...won } = call.responses[0];
+      this.#keys.judgeAt(header, floor + 1, method, (state) => {
+        const oldest = leaderOf(state, name)!;
+        const leader = { name: `${name}/`, key: oldest.key, rev: oldest.create_revision, lease: oldest.lease };
+        assert.deepEqual([oldest.key, won], [key, method === "Lock" ? { key } : { leader }]);
+      });
+    };
+    this.#run.spawn(call.ended.then(judge));
+  }
+
+  /** A contender stops waiting, unlocks or resigns. */
+  async leave(back: number): Promise<void> {
+    const { keys } = this.#timeline.latest;
+    const present = this.#contenders.filter(({ key }) => keys.has(key));
+    const contender = present[back % present.length] ?? this.#contenders.at(-1);
+    if (contender === undefined) return;
+    const { key, call } = contender;
+    const { leader } = call.responses[0] ?? {};
+    const floor = this.#keys.acknowledged;
+    this.#allowDeletion(key);
+    if (call.endedMs === Infinity && !contender.isCancelled) {
+      contender.isCancelled = true;
+      call.real.cancel();
+      const mayStay = () => call.responses.length > 0 || this.#patience.wasTroubled(null, call.beganMs);
+      return this.#patience.expect(null, `${key} goes`, () => !this.#timeline.latest.keys.has(key) || mayStay());
+    }
+    if (call.responses.length === 0) return;
+    const { error, response } = await (leader
+      ? this.#wire.ask("Resign", { leader })
+      : this.#wire.ask("Unlock", { key }));
+    if (error === UNKNOWN) return;
+    assert.equal(error, undefined);
+    this.#keys.judgeAt(response.header, floor, `the end of ${key}`, (state) => assert.ok(!state.keys.has(key)));
+  }
+
+  async proclaim(back: number, value: string): Promise<void> {
+    const leaders = this.#contenders.flatMap(({ call }) => call.responses[0]?.leader ?? []);
+    const leader = leaders.at(-1 - (back % leaders.length));
+    if (leader === undefined) return;
+    const { key, lease, rev } = leader;
+    const floor = this.#keys.acknowledged;
+    const { call, error, response } = await this.#wire.ask("Proclaim", { leader, value });
+    const compare = [{ key, target: COMPARED_FIELDS.indexOf("create_revision"), create_revision: rev }];
+    const operation = { request_txn: { compare, success: [{ request_put: { key, lease, value } }] } };
+    const asked = { operation, floor, beganMs: call.beganMs, endedMs: call.endedMs };
+    if (error === UNKNOWN) return this.#keys.allow(asked);
+    if (error !== undefined) {
+      assert.equal(error, "election: not leader");
+      return this.#keys.judgeSome(floor, call.endedMs, error, ({ keys }) => !keys.has(key));
+    }
+    const responses = [{ response_put: { ...response, prev_kv: null } }];
+    this.#keys.noteResponse(asked, { response_txn: { ...response, succeeded: true, responses } });
+  }
+
+  async leader(name: string): Promise<void> {
+    const floor = this.#keys.acknowledged;
+    const { call, error, response } = await this.#wire.ask("Leader", { name });
+    if (error === undefined)
+      this.#keys.judgeAt(response.header, floor, "Leader", (state) =>
+        assert.deepEqual(response.kv, leaderOf(state, name)),
+      );
+    else if (error !== UNKNOWN) {
+      assert.equal(error, "election: no leader");
+      this.#keys.judgeSome(floor, call.endedMs, error, (state) => leaderOf(state, name) === undefined);
+    }
+  }
+
+  async observe(name: string): Promise<void> {
+    const call = await this.#wire.open("Observe");
+    this.#observers.push({ name, floor: this.#keys.acknowledged, call: call.send({ name }) });
+    const keepsUp = (leader = leaderOf(this.#timeline.latest, name)) =>
+      call.endedMs < Infinity || leader === undefined || isDeepStrictEqual(call.responses.at(-1)?.kv, leader);
+    this.#patience.keep(null, `an observer of ${name} keeps up`, keepsUp);
+  }
+
+  /** An observer gets each leader and each of its values once, unless the history has dropped them. */
+  judge(): void {
+    for (const { name, floor, call } of this.#observers.filter((each) => each.call.responses.length > 0)) {
+      this.#wire.noteSuccess("Observe");
+      const [from, to] = [call.responses[0].header, call.responses.at(-1).header];
+      assert.ok(from >= floor);
+      const leaders = new Set(this.#timeline.between(from, to).flatMap((state) => leaderOf(state, name) ?? []));
+      const seen = call.responses.map(({ kv }) => kv);
+      const mayMiss = this.#keys.isCompacted(from, { beganMs: 0, endedMs: Infinity }) !== "no";
+      const isSeen = (leader: KeyValue) => seen.some((kv) => isDeepStrictEqual(kv, leader));
+      assert.deepEqual(
+        seen,
+        [...leaders].filter((leader) => !mayMiss || isSeen(leader)),
+      );
+    }
+  }
+
+  #allowDeletion(key: string): void {
+    this.#keys.allow({ operation: { request_delete_range: { key } }, floor: 0, beganMs: 0 });
+  }
+}
