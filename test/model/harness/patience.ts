@@ -64,7 +64,10 @@ export class Patience {
     for (const { world, callers } = this.#run; ; await world.sleep(TICK_MS)) {
       if (!this.#isCalm()) this.#noteFault(null);
       this.#knownStartCount = this.#startCount;
-      for (const { client } of callers) if (client.process.isStopped) this.#noteFault(client);
+      // A client's backoff goes on from that of an earlier fault, unless its connection has lasted for a second.
+      const mayBackOff = world.nowMs < (this.#recoveredAtMs.get(null) ?? -Infinity) + RECOVERY_MS.max;
+      for (const { client } of callers)
+        if (client.process.isStopped || (mayBackOff && client.sockets.size === 0)) this.#noteFault(client);
       for (const each of this.#expectations) {
         const { client, what, isMet, isLasting, limitMs } = each;
         const isDead = client?.process.isAlive === false;
