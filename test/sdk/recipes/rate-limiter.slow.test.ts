@@ -122,7 +122,7 @@ test("a caller keeps waiting while the restarted nodes do not serve yet", async 
 test("a caller keeps waiting while its token is missing, if the cluster has answered before", async () => {
   const denial = new QuorateError("DENIED", "not-applied", "no node knows this token", { refused: "client" });
   await assert.rejects(limiterWithAnswers([denial, lastAnswer]).acquire(), denial);
-  const grants = { kind: "range", entries: [{ text: "1" }] };
+  const grants = { kind: "range", entries: [{ text: "1" }], next: "" };
   const limitReached = { results: [{ kind: "range", entries: [] }, grants], revision: 1 };
   const limiter = limiterWithAnswers([limitReached, denial, lastAnswer]);
   assert.equal(await limiter.tryAcquire(), false);

@@ -46,11 +46,11 @@ export class RateGrants {
         .transaction()
         .do(...read)
         .commit();
-      const [turns, grants] = results.map((result) => (result.kind === "range" ? result.entries : []));
-      const free = grants!.reduce((rest, { text }) => rest - Number(text), this.#limit);
+      const [turns, grants] = results.filter((result) => result.kind === "range");
+      const free = this.#limit - (await this.#countActions(grants!));
       const granted = Math.min(wanted(), free);
       if (!(granted > 0)) return { granted: 0, revision };
-      const isStored = await this.#store(turns![0], revision, granted, free - granted);
+      const isStored = await this.#store(turns!.entries[0], revision, granted, free - granted);
       const spreadMs = isStored ? this.#spreadMs / 2 : Math.max(SPREAD_MS_MIN, this.#spreadMs * 2);
       this.#spreadMs = Math.min(spreadMs, SPREAD_MS_MAX, this.#periodMs);
       if (isStored) return { granted, revision };
@@ -67,6 +67,16 @@ export class RateGrants {
     }
     // All waiting processes wake at once. Without a pause, each would write for every free action.
     if (this.#spreadMs >= 1) await sleep(this.#tools, this.#tools.random() * this.#spreadMs, signal);
+  }
+
+  /**
+   * A store with small pages does not return all grants at once. One that is stored between two pages may count both
+   * here and in `turn`, which can only fail this attempt.
+   */
+  async #countActions({ entries, next }: { entries: readonly KvEntry[]; next: string }): Promise<number> {
+    const count = entries.reduce((sum, { text }) => sum + Number(text), 0);
+    if (next === "") return count;
+    return count + (await this.#countActions(await this.#kv.range({ prefix: this.#grantPrefix }, { after: next })));
   }
 
   /** Stores a grant, unless others were granted more than `spare` actions after `revision`. */
