@@ -255,7 +255,7 @@ class EtcdModel {
     const isCompacted = (revision: number) => this.#keys.isCompacted(revision, { beganMs: 0, endedMs: Infinity });
     const sendsNotices = "etcd.progressMs" in this.#run.world.lowLimits;
     const debts = () => this.#streams.flatMap((stream) => stream.judge(isCompacted, sendsNotices));
-    await this.#patience.until(`streams send ${debts()}`, () => debts().length === 0, 400);
+    await this.#patience.until(`streams send ${debts().join()}`, () => debts().length === 0, 400);
     if (shown().length > 0) this.#wire.noteSuccess("Watch");
   }
 }

@@ -66,7 +66,10 @@ const plain = (answer: unknown) =>
       return this[key] instanceof Uint8Array ? textOf(this[key]) : each;
     }),
   );
-const withoutTime = ({ logTimeMs: _, ...listing }) => listing;
+const withoutTime = ({ logTimeMs, ...listing }) => {
+  assert.ok([...listing.occupants, ...listing.waiters].every(({ queuedAtMs }) => queuedAtMs <= logTimeMs));
+  return listing;
+};
 
 /** Applies to plain locks what the callers have asked for, in the order of the log, and judges each answer at once. */
 class LocksModel {
@@ -145,7 +148,7 @@ class LocksModel {
       this.#proclaimed.add(textOf(command.value));
       this.#locks.change(own.claim, { value: textOf(command.value), valueRevision: step.revision });
     } else if (own.claim.state !== "lost") {
-      assert.ok(own.withdrawsAtMs <= this.run.world.nowMs + 0.001, `a claim for ${own.wish.names} is withdrawn early`);
+      assert.ok(own.withdrawsAtMs <= this.run.world.nowMs + 0.001, "a claim is withdrawn early");
       own.wasWithdrawn = true;
       this.#locks.remove(own.claim);
     }

@@ -144,7 +144,7 @@ export class KeyRequests {
     const what = `nothing explains revision ${revision}`;
     assert.deepEqual({ [what]: keys }, { [what]: new Map([...before.keys].filter(([, kv]) => !ended.has(kv.lease))) });
     const mayEnd = (id: string) => id !== NO_LEASE && this.#leases.isGone(id, { beganMs: 0, endedMs: seenMs }) !== "no";
-    assert.ok([...ended].every(mayEnd), `${what}: the keys of the leases ${[...ended]} go at ${seenMs}`);
+    assert.ok([...ended].every(mayEnd), `${what}: the keys of the leases ${[...ended].join()} go at ${seenMs}`);
     const later = this.#timeline.between(revision, Infinity).flatMap((state) => [...state.keys.values()]);
     assert.ok(!later.some(({ lease }) => ended.has(lease)), `a lease gets a key after its end at ${revision}`);
   }

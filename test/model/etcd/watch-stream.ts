@@ -74,12 +74,12 @@ export class WatchStream {
         for (const each of watches.values()) this.#assertReported(each, header);
         progress = header;
       } else if (canceled) {
-        assert.ok(watches.delete(id), `the unknown watch ${id} ends`);
-        if (compact_revision === 0) assert.ok(this.#cancellations.has(id), `watch ${id} ends by itself`);
+        assert.ok(watches.delete(id), "an unknown watch ends");
+        if (compact_revision === 0) assert.ok(this.#cancellations.has(id), "a watch ends by itself");
         else
           assert.ok(compact_revision > watch.from && isCompacted(compact_revision - 1) !== "no", "a wrong compaction");
       } else {
-        assert.ok(watch !== undefined, `watch ${id} reports after its end`);
+        assert.ok(watch !== undefined, "a watch reports after its end");
         assert.ok(events.length > 0 || watch.request.progress_notify, "nobody has asked for notices");
         assert.ok(events.every(({ kv }, index) => kv.mod_revision >= (events[index - 1]?.kv.mod_revision ?? 0)));
         watch.hasHadNotice ||= events.length === 0;

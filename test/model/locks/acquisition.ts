@@ -55,7 +55,7 @@ export class Acquisition {
     this.caller = caller;
     this.mayWait = method !== "tryAcquire";
     this.#hearsOfDelays = options.onDelayed === true;
-    this.#what = `${method} of ${names} by ${caller.client.owner} at ${context.run.world.nowMs}`;
+    this.#what = `${method} of ${names.join()} by ${caller.client.owner} at ${context.run.world.nowMs}`;
     this.wish = {
       names: names.toSorted(),
       mode: permits ? "permits" : shared ? "shared" : "exclusive",

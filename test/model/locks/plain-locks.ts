@@ -30,6 +30,7 @@ export interface Claim extends Wish {
 export type Claims = readonly Claim[];
 
 const DESCRIBED_MAX = 16;
+const UNSHOWN = ["names", "permitsMax", "delayMs", "valueRevision"];
 
 export const holds = (claim?: Claim): boolean => claim?.state === "held" || claim?.state === "revoked";
 const waits = ({ state }: Claim): boolean => state === "queued";
@@ -119,7 +120,8 @@ export class PlainLocks {
 }
 
 export function describe(claims: Claims, name: string) {
-  const show = ({ names: _, permitsMax: _size, delayMs: _delay, valueRevision: _revision, ...shown }: Claim) => shown;
+  const show = (claim: Claim) =>
+    Object.fromEntries(Object.entries(claim).filter(([field]) => !UNSHOWN.includes(field)));
   const [occupants, waiters] = [occupantsOf(claims, name).sort(byToken), claimsOf(claims, name).filter(waits)];
   return {
     name,

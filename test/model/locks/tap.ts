@@ -34,7 +34,7 @@ export function listen(run: Run, listener: Record<(typeof INPUTS)[number], (...p
     if (!run.cluster.nodes.some(({ process }) => process?.clock === clock)) return;
     // The replica reuses its objects.
     const parameters = structuredClone(given.slice(0, input === "advance" ? 1 : 2));
-    const id = `${parameters.at(-1).revision} ${input === "sessionEnded" ? parameters[0] : input}`;
+    const id = `${parameters.at(-1).revision} ${input === "sessionEnded" ? String(parameters[0]) : input}`;
     if (!seen.has(id)) run.spawn(Promise.resolve().then(() => listener[input](...parameters)));
     seen.add(id);
   };
