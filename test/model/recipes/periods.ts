@@ -1,0 +1,80 @@
+/** `oncePer`, called as cron does it: by a new process each time. Their wall clocks skip the time between. */
+import assert from "node:assert/strict";
+import { oncePer } from "../../../packages/sdk/src/recipes/index.ts";
+import { goesOn, type Scene, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
+
+const NAME = "periodic";
+const PERIOD_MS = 600_000;
+const DUE_MS = 0.9 * PERIOD_MS;
+
+interface Call {
+  readonly beganMs: number;
+  /** How far the wall clock of its process is ahead. */
+  readonly aheadMs: number;
+  /** From then on, it has no lock. */
+  freedMs: number;
+  work?: Work;
+  jobBeganMs?: number;
+  /** Undefined if the outcome is unknown. */
+  counts?: boolean;
+}
+
+export class Periods {
+  readonly #scene: Scene;
+  readonly #calls: Call[] = [];
+  #aheadMs = 0;
+
+  constructor(scene: Scene) {
+    this.#scene = scene;
+  }
+
+  async call(skippedMs: number, jobMs: number, fate: "succeeds" | "throws" | "dies" | "loses its lock"): Promise<void> {
+    const scene = this.#scene;
+    const client = scene.run.connect();
+    client.process.clocks.jumpWallClock((this.#aheadMs += skippedMs));
+    const call: Call = { beganMs: scene.nowMs, aheadMs: this.#aheadMs, freedMs: Infinity };
+    const failure = new Error("the job has failed");
+    const died = new Promise<[]>((resolve) => client.process.whenEnded(() => resolve([])));
+    const job = async (signal: AbortSignal, { token }) => {
+      this.#judgeRun(call);
+      const work = { client, signal, hasEnded: false };
+      Object.assign(call, { work, jobBeganMs: scene.nowMs, ...(fate !== "succeeds" && { counts: false }) });
+      await sleep(client, jobMs);
+      if (fate === "dies") return new Promise<void>(() => client.process.end());
+      work.hasEnded = true;
+      if (fate === "throws") throw failure;
+      if (fate === "loses its lock") await scene.admin.lock.forceRelease(NAME, { token, now: true, reason: "" });
+    };
+    this.#calls.push(call);
+    const [outcome] = await Promise.race([Promise.allSettled([oncePer(client, NAME, PERIOD_MS, job)]), died]);
+    const isShaken = scene.isShaken(scene.admin, call.beganMs);
+    call.freedMs = outcome === undefined || isShaken ? Infinity : scene.nowMs;
+    if (outcome === undefined) return;
+    const { value: hasRun, reason } = outcome;
+    if (hasRun) assert.equal((call.counts ??= call.work!.hasEnded), true, "a failed run counts");
+    else if (hasRun === false)
+      assert.ok(!call.work && (isShaken || this.#explainsRefusal(call)), "a due job does not run");
+    else if (call.work && fate === "throws") assert.equal(reason, failure);
+    else assert.ok(isShaken || (fate === "loses its lock" && reason.code === "LOCK_LOST"), reason);
+    await client.close();
+  }
+
+  #judgeRun(call: Call): void {
+    for (const { work, counts, beganMs, aheadMs } of this.#calls) {
+      assert.ok(work === undefined || !goesOn(work), "two runs overlap");
+      assert.ok(
+        !counts || this.#scene.nowMs + call.aheadMs - beganMs - aheadMs >= DUE_MS,
+        "a job runs twice in a period",
+      );
+    }
+  }
+
+  #explainsRefusal(call: Call): boolean {
+    const isRecent = ({ counts, jobBeganMs, aheadMs }: Call) =>
+      counts !== false && call.beganMs + call.aheadMs - jobBeganMs! - aheadMs < DUE_MS;
+    const isCalm = !this.#scene.isShaken(this.#scene.admin, call.beganMs - TAKEOVER_MS);
+    const mayHaveLock = ({ freedMs, beganMs }: Call) =>
+      Math.min(freedMs, isCalm ? beganMs + 2 * TAKEOVER_MS : Infinity) >= call.beganMs;
+    return this.#calls.some((other) => other !== call && (isRecent(other) || mayHaveLock(other)));
+  }
+}
