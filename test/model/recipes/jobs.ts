@@ -1,0 +1,142 @@
+/** `jobQueue`: each job takes effect once, in one worker at a time, and neither early nor too often. */
+import assert from "node:assert/strict";
+import { operation } from "@quorate/kv";
+import { jobQueue } from "../../../packages/sdk/src/recipes/index.ts";
+import type { VirtualClient } from "../../cluster/virtual-cluster.ts";
+import { goesOn, type Scene, sleep, TAKEOVER_MS, type Work } from "./scene.ts";
+
+const QUEUE = "jobs";
+const OPTIONS = { attemptsMax: 3, retryMs: 100, visibilityTimeoutMs: 1_000 };
+
+interface Attempt extends Work {
+  readonly number: number;
+  readonly beganMs: number;
+  threwAtMs?: number;
+}
+
+interface Job {
+  /** What its attempts do. The later ones succeed. */
+  readonly plan: readonly ("throws" | "hangs" | "is slow")[];
+  readonly earliestMs: number;
+  readonly attempts: Attempt[];
+  /** Undefined if the outcome of `add` is unknown. */
+  id?: number | undefined;
+}
+
+export class Jobs {
+  readonly #scene: Scene;
+  readonly #jobs: Job[] = [];
+  readonly #workers: { client: VirtualClient; stop: AbortController; isOver: boolean }[] = [];
+  #retryCount = 0;
+
+  constructor(scene: Scene) {
+    this.#scene = scene;
+  }
+
+  async add(client: VirtualClient, plan: Job["plan"], waitMs: number, isDate: boolean): Promise<void> {
+    const job: Job = { plan, earliestMs: this.#scene.nowMs + waitMs, attempts: [] };
+    const index = this.#jobs.push(job) - 1;
+    const wait = isDate ? { dueDateMs: Math.ceil(client.process.clock.wallMs()) + waitMs } : { delayMs: waitMs };
+    const adding = this.#queueOf(client).add(index, { ...wait, operations: [operation.increment(`added/${index}`)] });
+    const id = await this.#scene.unlessShaken(client, adding);
+    assert.ok(id === undefined || this.#jobs.every((other) => other.id !== id), `two jobs have the number ${id}`);
+    job.id = id;
+  }
+
+  work(client: VirtualClient, concurrency: number): void {
+    const worker = { client, stop: new AbortController(), isOver: false };
+    const own: Attempt[] = [];
+    const reported = new Set<Attempt>();
+    const handle = async ({ id, data: index, attempt: number }, signal: AbortSignal) => {
+      const job = this.#jobs[index]!;
+      const attempt: Attempt = { client, signal, number, beganMs: this.#scene.nowMs, hasEnded: false };
+      // The worker would take a failed assertion for a failed job.
+      this.#scene.run.spawn(this.#judgeBeginning(job, attempt, id, concurrency - own.filter(goesOn).length));
+      const action = job.plan[job.attempts.length];
+      for (const list of [own, job.attempts]) list.push(attempt);
+      await sleep(client, { hangs: Infinity, "is slow": 80 }[action] ?? 0, signal);
+      attempt.hasEnded = true;
+      if (action !== "throws") return [operation.increment(`done/${index}`)];
+      attempt.threwAtMs = this.#scene.nowMs;
+      this.#scene.patience.expect(client, "onFailed", () => reported.has(attempt));
+      throw Object.assign(new Error("the job has failed"), { attempt });
+    };
+    const options = {
+      ...OPTIONS,
+      concurrency,
+      signal: worker.stop.signal,
+      onFailed: ({ attempt }) => reported.add(attempt),
+    };
+    const judgeEnd = () => {
+      worker.isOver = true;
+      assert.ok(worker.stop.signal.aborted && !own.some(goesOn), "a worker ends too early");
+    };
+    this.#workers.push(worker);
+    this.#scene.run.spawn(this.#queueOf(client).work(handle, options).then(judgeEnd));
+  }
+
+  async #judgeBeginning(job: Job, { client, number, beganMs }: Attempt, id: number, freeSlots: number): Promise<void> {
+    assert.equal(id, job.id ?? id);
+    assert.ok(freeSlots > 0, "a worker exceeds its concurrency");
+    assert.ok(beganMs >= job.earliestMs - 1, `job ${id} starts early`);
+    assert.ok(number <= OPTIONS.attemptsMax, `job ${id} is tried too often`);
+    assert.ok(!job.attempts.some(goesOn), `job ${id} runs twice at a time`);
+    const last = job.attempts.at(-1);
+    if (last === undefined || this.#scene.isShaken(last.client, last.beganMs)) return;
+    assert.ok(last.threwAtMs !== undefined || last.signal.aborted, `job ${id} runs again after its success`);
+    if (number <= last.number) return assert.ok(this.#retryCount > 0, `job ${id} repeats attempt ${number}`);
+    const pauseMs = OPTIONS.retryMs * 2 ** (last.number - 1);
+    assert.ok(!(beganMs < last.threwAtMs! + pauseMs), `job ${id} is retried early by ${client.owner}`);
+  }
+
+  stop(client: VirtualClient): void {
+    const worker = this.#workers.find((each) => each.client === client && !each.stop.signal.aborted);
+    if (worker === undefined) return;
+    worker.stop.abort();
+    this.#scene.patience.expect(client, "a worker ends", () => worker.isOver, OPTIONS.visibilityTimeoutMs);
+  }
+
+  async retryFailed(client: VirtualClient): Promise<number | undefined> {
+    this.#retryCount += 1;
+    return this.#scene.unlessShaken(client, this.#queueOf(client).retryFailed());
+  }
+
+  /** All jobs end in the workers that are left, and those that have failed succeed once they are put back. */
+  async end(): Promise<void> {
+    const scene = this.#scene;
+    if (this.#jobs.length === 0 && this.#workers.length === 0) return;
+    const isWorking = ({ client, stop }) => client.process.isAlive && !stop.signal.aborted;
+    if (!this.#workers.some(isWorking)) this.work(scene.admin, 4);
+    for (let failedCount = 1; failedCount > 0;) {
+      let isIdle = false;
+      const attemptCount = () => this.#jobs.flatMap(({ attempts }) => attempts).length;
+      while (!isIdle) {
+        const before = attemptCount();
+        scene.patience.expect(null, "a job starts", () => isIdle || attemptCount() > before, TAKEOVER_MS);
+        await scene.run.world.sleep(100);
+        isIdle = (await scene.admin.kv.count({ prefix: `quorate/queues/${QUEUE}/jobs/` })).count === 0;
+      }
+      const [added, done] = [await scene.read("added/"), await scene.read("done/")];
+      const failed = [...added.keys()].filter((index) => !done.has(index)).map((index) => this.#jobs[index]);
+      const isCalm = !this.#workers.some(({ client }) => scene.isShaken(client, 0));
+      assert.ok(!isCalm || failed.every(({ attempts }) => attempts.at(-1)?.number === OPTIONS.attemptsMax));
+      failedCount = failed.length;
+      assert.equal(await this.retryFailed(scene.admin), failedCount);
+    }
+    const [added, done] = [await scene.read("added/"), await scene.read("done/")];
+    assert.deepEqual(done, added);
+    assert.ok(
+      [...done.values()].every((count) => count === "1"),
+      "operations are applied twice",
+    );
+    assert.ok(
+      this.#jobs.every(({ id }, index) => id === undefined || added.has(`${index}`)),
+      "a job is lost",
+    );
+    for (const { client } of this.#workers) this.stop(client);
+  }
+
+  #queueOf(client: VirtualClient) {
+    return this.#scene.run.cover("JobQueue", jobQueue(client, QUEUE));
+  }
+}
