@@ -32,6 +32,8 @@ export interface ProgramShape {
   readonly stepsMax?: number;
   /** The sizes of the cluster. By default, one run of four has three nodes, and the others one. */
   readonly nodes?: readonly number[];
+  /** Whether the programs have no faults. */
+  readonly isCalm?: boolean;
   /** Further low limits, or other values than the simulator's, by their full names. */
   readonly limits?: Readonly<Record<string, readonly number[]>>;
 }
@@ -49,10 +51,11 @@ export const FAULTS: Commands = {
   vanish: [1],
 };
 
-export function programsOf({ commands, stepsMax = 160, nodes = [1, 1, 1, 3], limits = {} }: ProgramShape) {
+export function programsOf(shape: ProgramShape) {
+  const { commands, stepsMax = 160, nodes = [1, 1, 1, 3], limits = {}, isCalm = false } = shape;
   const step = fc.oneof(
     { weight: 100 - FAULT_SHARE, arbitrary: stepsOf(commands) },
-    { weight: FAULT_SHARE, arbitrary: stepsOf(FAULTS) },
+    { weight: isCalm ? 0 : FAULT_SHARE, arbitrary: stepsOf(FAULTS) },
   );
   return fc.record<Program>({
     steps: fc.array(step, { maxLength: stepsMax, size: "max" }),
