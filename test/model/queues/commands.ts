@@ -1,0 +1,53 @@
+/** The application of the model of queues, and what its callers do. */
+import { queue, room } from "@quorate/app";
+import { refuse } from "@quorate/machine";
+import fc from "fast-check";
+import * as v from "valibot";
+
+/** Workers use `q.queue` for the first, and `jobQueue` for the second. One name is the start of the other. */
+export const QUEUES = ["mail", "mail-2"] as const;
+export const ATTEMPTS_MAX = { mail: 2, "mail-2": 3 };
+export const RETRY_MS = 120;
+export const VISIBILITY_MS = 1_000;
+
+const job = v.object({ number: v.number(), content: v.unknown() });
+export const definitions = Object.fromEntries(QUEUES.map((name) => [name, queue({ name, job })]));
+export const senders = room({
+  name: "senders",
+  state: 0,
+  methods: {
+    send(c, { name, data, options, commits }) {
+      c.queue(definitions[name]).add(data, options);
+      if (!commits) refuse("on purpose");
+    },
+  },
+});
+
+const name = fc.constantFrom(...QUEUES);
+/** What a handler does at one start of a job. After the last of its plan, it completes the job. */
+const conduct = fc.constantFrom(
+  ...["throws", "throws", "throws", "throws", "returns", "is slow", "is late", "hangs"],
+  ...["completes and throws", "does not await", "fails unawaited", "completes slowly"],
+);
+const newJob = fc.record({
+  name,
+  plan: fc.array(conduct, { maxLength: 3 }),
+  content: fc.constantFrom(null, 'é\n"', [{ a: -1.5 }], "long".repeat(60)),
+  waitMs: fc.constantFrom(null, null, null, null, -1_000, 60, 400, 1_200),
+});
+const mostly = fc.constantFrom(true, true, true, false);
+/** A worker runs in its caller's process, or in one of its own. */
+const fate = fc.constantFrom("in its caller", "in its caller", "alone", "dies", "is cut off");
+
+export const COMMANDS = {
+  add: [6, newJob, fc.boolean()],
+  addInTransaction: [3, fc.array(newJob, { minLength: 1, maxLength: 2 }), mostly],
+  addInRoom: [2, newJob, mostly],
+  addBadly: [1, name],
+  work: [5, name, fc.constantFrom(undefined, 1, 2, 4), fate],
+  stop: [2, fc.nat(3)],
+  retryFailed: [2, name],
+  retryOne: [1, name],
+  deleteOne: [1, fc.nat()],
+  wait: [4, fc.constantFrom(30, 150, 500)],
+} as const;
