@@ -1,0 +1,189 @@
+import assert from "node:assert/strict";
+import fc from "fast-check";
+import type { Caller, Run } from "./harness/run.ts";
+import { testModel } from "./harness/test-model.ts";
+
+const MINUTE_MS = 60_000;
+/** A calendar has its times at the minutes since 1970 that leave the rest `at` when divided by `every`. */
+const CALENDARS = {
+  report: { cron: "*/5 * * * *", timeZone: "UTC", every: 5, at: 0 },
+  "report/india": { cron: "0 * * * *", timeZone: "Asia/Kolkata", every: 60, at: 30 },
+};
+const SESSION_TTL_MS = 4_000;
+/** Without faults, a few requests take no longer than this. */
+const SOON_MS = 400;
+
+interface Scheduler {
+  readonly name: string;
+  readonly caller: Caller;
+  readonly stop: AbortController;
+  ended?: Promise<void>;
+  /** Its runs, in their order. */
+  readonly runs: ScheduledRun[];
+}
+
+interface ScheduledRun {
+  readonly scheduler: Scheduler;
+  readonly signal: AbortSignal;
+  readonly startMs: number;
+  state: "running" | "threw" | "returned";
+  /** What `onFailed` has got. */
+  error?: Error;
+}
+
+/** Instead of waiting for the times of a calendar, it sets the clocks of the nodes forward. */
+class SchedulesModel {
+  readonly #run: Run;
+  readonly #schedulers: Scheduler[] = [];
+  readonly #runs: ScheduledRun[] = [];
+  /** What the next runs do. */
+  readonly #plan: { readonly takesMs: number; readonly throws: boolean }[] = [];
+  /** By name: when `schedule` was first called. */
+  readonly #beganMs = new Map<string, number>();
+  /** From `atMs` on, the date of the nodes is this far ahead of the world's time. */
+  readonly #offsets: { readonly atMs: number; readonly aheadMs: number }[];
+
+  constructor(run: Run) {
+    this.#run = run;
+    this.#offsets = [{ atMs: -Infinity, aheadMs: run.cluster.node(1).clocks.wallMs() - run.world.nowMs }];
+  }
+
+  schedule(caller: Caller, name: string): void {
+    const scheduler: Scheduler = { name, caller, stop: new AbortController(), runs: [] };
+    const { cron, timeZone } = CALENDARS[name];
+    const { signal } = scheduler.stop;
+    const onFailed = (error) => (scheduler.runs.at(-1)!.error = error);
+    if (!this.#beganMs.has(name)) this.#beganMs.set(name, this.#run.world.nowMs);
+    scheduler.ended = caller.client
+      .schedule(name, { cron, timeZone, signal, onFailed }, (lost) => this.#perform(scheduler, lost))
+      .then(() => {
+        assert.ok(signal.aborted, "a schedule ends by itself");
+        assert.notEqual(scheduler.runs.at(-1)?.state, "running", "a schedule ends before its run");
+      });
+    this.#run.spawn(scheduler.ended);
+    this.#schedulers.push(scheduler);
+  }
+
+  stop(_caller: Caller, index: number): void {
+    this.#living.filter(({ stop }) => !stop.signal.aborted)[index]?.stop.abort();
+  }
+
+  plan(_caller: Caller, takesMs: number, throws: boolean): void {
+    this.#plan.push({ takesMs, throws });
+  }
+
+  wait = (caller: Caller, ms: number) => caller.sleep(ms);
+
+  /** Passes `missed` times of a calendar, and goes to shortly before the next one. */
+  skip(_caller: Caller, name: string, missed: number, leftMs: number): void {
+    const { world, cluster } = this.#run;
+    const dateMs = this.#dateAt(world.nowMs);
+    const byMs = nextTime(name, dateMs + leftMs) + missed * CALENDARS[name].every * MINUTE_MS - leftMs - dateMs;
+    for (const { clocks } of cluster.nodes) clocks.jumpWallClock(byMs);
+    this.#offsets.push({ atMs: world.nowMs, aheadMs: this.#offsets.at(-1)!.aheadMs + byMs });
+  }
+
+  async #perform(scheduler: Scheduler, signal: AbortSignal): Promise<void> {
+    const { takesMs = 5, throws = false } = this.#plan.shift() ?? {};
+    const run: ScheduledRun = { scheduler, signal, startMs: this.#run.world.nowMs, state: "running" };
+    const isValid = (other: ScheduledRun): boolean =>
+      other.state === "running" && !other.signal.aborted && other.scheduler.caller.client.process.isRunning;
+    if (this.#runsOf(scheduler.name).some(isValid)) this.#run.spawn(Promise.reject(new Error("two runs overlap")));
+    this.#runs.push(run);
+    scheduler.runs.push(run);
+    await scheduler.caller.sleep(takesMs);
+    run.state = throws ? "threw" : "returned";
+    if (throws) throw new Error("on purpose");
+  }
+
+  async end(): Promise<void> {
+    const { world, callers } = this.#run;
+    this.#plan.length = 0;
+    for (const { stop } of this.#schedulers) stop.abort();
+    await Promise.all(this.#living.map(({ ended }) => ended!));
+    // The locks of vanished callers must end.
+    if (this.#living.length < this.#schedulers.length) await world.sleep(2.5 * SESSION_TTL_MS);
+    else if (this.#run.hasFaults) await world.sleep(SESSION_TTL_MS / 2);
+    for (const name of Object.keys(CALENDARS)) {
+      // New processes make up for what has failed or was missed.
+      for (const caller of callers) this.schedule(caller, name);
+      await world.sleep(SOON_MS);
+      const last = this.#runsOf(name).findLast(({ state }) => state === "returned");
+      const dueMs = last === undefined ? Infinity : nextTime(name, this.#dateAt(last.startMs));
+      assert.ok(dueMs > this.#dateAt(world.nowMs - SOON_MS), `${name} is overdue`);
+      await this.#assertRunsOnce(name);
+      this.#assertEachRunWasDue(name);
+    }
+  }
+
+  async #assertRunsOnce(name: string): Promise<void> {
+    const { world, callers } = this.#run;
+    await world.sleep(SOON_MS);
+    this.skip(callers[0]!, name, 0, SOON_MS);
+    const timeMs = world.nowMs + SOON_MS;
+    for (const caller of [...callers, callers[0]!]) this.schedule(caller, name);
+    await world.sleep(2 * SOON_MS);
+    const runs = this.#runsOf(name).filter(({ startMs }) => startMs >= timeMs);
+    assert.deepEqual(
+      runs.map(({ state }) => state),
+      ["returned"],
+    );
+  }
+
+  /** Each run needs a time of its own: one since the last run that was recorded. */
+  #assertEachRunWasDue(name: string): void {
+    const { hasFaults } = this.#run;
+    let sinceMs = this.#dateAt(this.#beganMs.get(name)! - 1);
+    for (const { scheduler, startMs, state, error } of this.#runsOf(name)) {
+      const timeMs = nextTime(name, sinceMs);
+      assert.ok(timeMs <= this.#dateAt(startMs), `${name} runs at ${startMs}, although no time has come`);
+      if (!scheduler.caller.client.process.isAlive) continue;
+      if (state === "threw" || !hasFaults) assert.equal(error?.message, state === "threw" ? "on purpose" : undefined);
+      // A run reads the date some time before it starts.
+      const readMs = this.#dateAt(startMs - (hasFaults ? SESSION_TTL_MS : SOON_MS / 4));
+      if (state === "returned" && error === undefined) sinceMs = Math.max(timeMs, readMs);
+    }
+  }
+
+  get #living(): Scheduler[] {
+    return this.#schedulers.filter(({ caller }) => caller.client.process.isAlive);
+  }
+
+  #runsOf(name: string): ScheduledRun[] {
+    return this.#runs.filter(({ scheduler }) => scheduler.name === name);
+  }
+
+  #dateAt(ms: number): number {
+    return ms + this.#offsets.findLast(({ atMs }) => atMs <= ms)!.aheadMs;
+  }
+}
+
+/** Returns the first time of a calendar after a date. */
+function nextTime(name: string, afterMs: number): number {
+  const { every, at } = CALENDARS[name];
+  return ((Math.floor((afterMs / MINUTE_MS - at) / every) + 1) * every + at) * MINUTE_MS;
+}
+
+const name = fc.constantFrom("report", "report", "report/india");
+
+const SCHEDULES_TEST = {
+  stepsMax: 60,
+  nodes: [1, 1, 1, 1, 1, 3],
+  commands: {
+    schedule: [8, name],
+    stop: [3, fc.nat(3)],
+    plan: [2, fc.constantFrom(0, 100, 700), fc.boolean()],
+    skip: [3, name, fc.constantFrom(0, 0, 0, 2), fc.constantFrom(30, 200)],
+    wait: [5, fc.constantFrom(30, 250)],
+  },
+  start: (run) => new SchedulesModel(run),
+  client: { sessionTtlMs: SESSION_TTL_MS },
+};
+
+testModel("without faults, a schedule runs once for the times that have come", {
+  ...SCHEDULES_TEST,
+  runs: 4,
+  isCalm: true,
+});
+
+testModel("a schedule repeats only the runs that were not recorded, and none overlap", { ...SCHEDULES_TEST, runs: 6 });
