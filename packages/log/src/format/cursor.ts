@@ -11,7 +11,10 @@ export interface BlockSource {
   rowBlock(part: Part, indexBlock: Block, index: number, ahead: number): Block;
 }
 
-/** A position in sorted rows. If `settle` throws, it may be called again. */
+/**
+ * A position in sorted rows. A source throws if a block is missing, and the walk goes on once it has arrived. So moving
+ * has two halves: `step` cannot fail, and `settle` may be called again after it has thrown.
+ */
 export interface Cursor {
   /** Finds the present row, and returns false at the end. */
   settle(): boolean;
@@ -86,6 +89,7 @@ export class PartCursor implements Cursor {
     this.#rootAt += this.#direction;
   }
 
+  /** A parent has the last key of each child. Beyond all of them, an ascending walk is over, and a descending one begins at the last. */
   #findChild(parent: Block): number {
     if (this.#direction === 1) return this.#start === null ? 0 : parent.findFrom(this.#start);
     return Math.min(parent.count - 1, this.#start === null ? Infinity : parent.findFrom(this.#start));
@@ -119,7 +123,7 @@ export class MergedCursor implements Cursor {
   settle(): boolean {
     this.#settleFront();
     const nextKey = this.#nextKey;
-    // Most rows come in long runs from the oldest part.
+    // Most rows come in long runs from the oldest part. Within a run, one comparison replaces one for each cursor.
     const goesOn =
       this.#front.length === 1 &&
       nextKey !== NO_KEY &&

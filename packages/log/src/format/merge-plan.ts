@@ -30,6 +30,10 @@ export function chooseMerging(isStopping: boolean, shortages: number): Merging {
 /**
  * Returns how many files a checkpoint merges with the changed rows.
  *
+ * This is size-tiered compaction. It always takes the newest files, because the new file replaces them in the chain:
+ * with one left out in between, its older rows would hide newer ones. A file joins only if it is not much larger than
+ * the result so far, so the sizes grow geometrically, and there are only a few files.
+ *
  * @param files - the parts of each file, newest first.
  */
 export function planMerge(
@@ -39,12 +43,14 @@ export function planMerge(
 ): number {
   if (files.length === 0 || merging === "all") return files.length;
   if (merging === "least") return files.length < 2 * FILES_MAX.value ? 0 : Math.floor(files.length / 2);
+  // Rows that were changed or deleted since the last checkpoint are dead in the files, so only the unchanged ones live.
   const liveBytes = sum(tables, ({ unchanged }) => unchanged.bytes);
   if (liveBytes < (1 - DEAD_SHARE_MAX.value) * sum(files, rowBytesOf)) return files.length;
   // Each part has an image, of which only the newest counts.
   let bytes = files[0]![0]!.imageEnd + sum(tables, ({ changedBytes }) => changedBytes);
   let count = 0;
   for (const file of files) {
+    // A file from a peer has all parts of its chain, and a lookup asks each part.
     const partsLeft = sum(files.slice(count), ({ length }) => length);
     if (sum(file, (part) => part.bytes) > MERGE_FACTOR.value * bytes && partsLeft < FILES_MAX.value) break;
     bytes += rowBytesOf(file);

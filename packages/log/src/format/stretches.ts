@@ -5,7 +5,11 @@ import { type BlockPointer, checkBlock, type Part, pointerAt, stretchFromAt } fr
 
 const NOT_READ = new Error("the stretch has not been read");
 
-/** The source of a walk over all rows. It reads an index block together with its blocks, and keeps one such stretch of each part. */
+/**
+ * The source of a walk over all rows. It reads an index block together with its blocks, and keeps one such stretch
+ * of each part. So a merge, a check or a backup needs few reads, and does not push the blocks of queries
+ * out of the cache.
+ */
 export class Stretches implements BlockSource {
   readonly #stretches = new Map<Part, { readonly from: number; readonly bytes: Uint8Array }>();
   readonly #wanted = new Map<Part, FileRead>();

@@ -29,7 +29,12 @@ export interface PartContent {
   readonly previous: { readonly slot: number; readonly part: Part } | null;
 }
 
-/** Generates one part (rule 54). It does not release the image. */
+/**
+ * Generates one part (rule 54). It does not release the image.
+ *
+ * Each pointer has the checksum of its block, so a block must precede its parent. That allows one pass without a seek,
+ * with only one block of each level in memory.
+ */
 export function* writePart(
   cluster: string,
   head: SnapshotHead,
@@ -58,6 +63,7 @@ function* writeTable(path: string, table: FrozenTable, content: PartContent, out
   const isFull = content.previous === null;
   const stretches = new Stretches();
   const changes = new ChangeCursor(table);
+  // The newest comes first, because of equal keys the first counts.
   const cursor = new MergedCursor([changes, ...cursorsOf(stretches, content.merged, table.name)], false);
   const writer = new TableWriter(output, !isFull);
   const written = noRows();
@@ -67,13 +73,14 @@ function* writeTable(path: string, table: FrozenTable, content: PartContent, out
       continue;
     }
     const { key, value } = cursor;
-    // An older part may still have the row that a deletion hides.
+    // A deletion stays as a tombstone while an older part may still have the row.
     if (value !== null || !isFull) writer.add(key, value);
     if (value !== null && isFull) countRow(written, key, value);
     cursor.step();
     if (output.isFull || (rows % ROWS_PER_TURN === 0 && !output.isGrowing())) yield output.take();
   }
   const { totals } = changes;
+  // Checksums cover only single blocks. This also finds a row that an earlier merge has lost or revived (rule 56).
   if (isFull && (written.count !== totals.count || written.sum !== totals.sum))
     throw logCorrupt(
       content.merged[0]?.path ?? path,

@@ -49,6 +49,7 @@ export class Reading implements BlockWaiter {
     return (this.#heldBefore?.size ?? 0) > 0;
   }
 
+  /** An attempt finds the blocks of the last one, but keeps only those that it uses. So a long scan does not hold all. */
   beginAttempt(): void {
     this.#heldBefore = this.#held;
     this.#held = new Map();

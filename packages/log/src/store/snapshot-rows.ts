@@ -93,6 +93,7 @@ export class SnapshotRows implements RowFiles, BlockSource {
       if (!mayContain(filterAt(index, indexAt), hash)) continue;
       const rows = this.rowBlock(part, index, indexAt, 0);
       const rowAt = rows.findFrom(key);
+      // A tombstone ends the search too: the older parts have the row that it hides.
       if (rows.compareKeyAt(rowAt, key) === 0) return rows.valueAt(rowAt);
     }
     return null;
@@ -171,6 +172,8 @@ export class SnapshotRows implements RowFiles, BlockSource {
       return block;
     }
     if (this.failure !== null || reading?.isPending(id) === true) throw ROWS_MISSING;
+    // Work that can wait does, unless it needs more blocks at once than it may hold. Then waiting would never end: a
+    // prefetch gives up, and a query reads as a step does.
     const permission = reading?.mayRequest(reader.heldBytesMax) ?? "never";
     if (permission === "now") this.#request(reading!, part, parent, index, ahead, cache);
     if (permission !== "never" || reading?.isOptional === true) throw ROWS_MISSING;

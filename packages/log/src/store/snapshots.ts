@@ -233,6 +233,7 @@ export class Snapshots {
       this.#claimedPaths.delete(path);
       if (error !== null) return end(error);
       const { previous } = snapshot;
+      // A pin keeps a file on the disk, but damage may have taken it out of use during the write.
       if (previous !== null && this.#find(group, previous.head.slot) !== previous) {
         this.#damaged.add(path);
         return end(new QuorateError("TOO_STALE", "not-applied", `${path} builds on a file that is damaged`));
@@ -418,6 +419,8 @@ export class Snapshots {
         snapshots.filter((one) => needed.has(one)),
       );
     }
+    // They have left the list before the first is removed, so nobody can find and pin them any more. The newest go
+    // first, so that a crash leaves no file without those on which it builds.
     this.#removeDamaged(() =>
       runInOrder(older, (snapshot, next) => this.#dispose(snapshot, () => next(null, undefined)), done),
     );
