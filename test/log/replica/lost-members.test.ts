@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SESSION_MACHINE } from "@quorate/machine";
 import { ApplyQueue } from "../../../packages/log/src/replica/apply/apply-queue.ts";
+import { Health } from "../../../packages/log/src/replica/apply/health.ts";
 import { Repair } from "../../../packages/log/src/replica/repair/repair.ts";
 
 const nothing = (): void => undefined;
@@ -37,6 +38,7 @@ function start() {
     checkpoints: { isInstalling: true, restoredTo: 0 },
     digests: { differingPeerCount: 0 },
     audits: { agreedTo: 0 },
+    health: new Health(),
   };
   const queue = new ApplyQueue(parts as never);
   const repair = new Repair({ ...parts, queue } as never);
