@@ -95,6 +95,7 @@ export class Copies {
       const isExplained =
         ["CLOSED", "TOO_STALE"].includes(error.code) ||
         this.#nodes.explains(error, beganMs, node) ||
+        (error.code === "NO_LEADER" && isSpoiled) ||
         (error.code === "COMPACTED" &&
           (hasEnded() || isSpoiled || isShared() || (freezes && installed() !== installedBefore)));
       if (!isExplained) throw error;

@@ -41,7 +41,8 @@ export type FaultKind = "cut" | "full" | "unreadable" | "rot" | "failed sync" | 
 const CAUSES: Partial<Record<Code, FaultKind[]>> = {
   DISK_FULL: ["full"],
   LOG_CORRUPT: ["unreadable", "rot"],
-  LOG_FAILED: ["failed sync"],
+  // An old snapshot with an unreadable block may become the reserve, and fail the next write.
+  LOG_FAILED: ["failed sync", "rot"],
 };
 /** A node may take this long to notice that a fault has ended. */
 const AFTERMATH_MS = 3_000;
