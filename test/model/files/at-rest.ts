@@ -52,8 +52,9 @@ export class AtRest {
     for (const node of all) await this.#eventually(() => this.#checkMemory(node));
     await this.#checkFiles(intact, (path) => !isReserve(path));
     for (const node of intact) await this.#eventually(() => this.#checkReserves(node));
-    if (rotting !== undefined) await this.#checkScrubbing(rotting);
     for (const node of all) this.#checkReports(node);
+    if (rotting !== undefined) await this.#checkScrubbing(rotting);
+    if (all.length === 1) await this.#checkRepairFromMemory(all[0]!);
     await Promise.all(all.map((node) => node.stop()));
     for (const [node, { openFiles }] of this.#nodes.disks) {
       assert.deepEqual(pathsOf(openFiles), [], `node ${node.id} has stopped with open files`);
@@ -166,6 +167,15 @@ export class AtRest {
     );
     if (!this.#nodes.wasHit(["unreadable", "rot"], 0, node))
       assert.deepEqual(this.#nodes.host(node)!.status().faults, []);
+  }
+
+  /** A node that has all rows in memory needs no peer for a repair. */
+  async #checkRepairFromMemory(node: VirtualNode): Promise<void> {
+    this.#nodes.budgets.set(node, Infinity);
+    // The status is that of the node's last look at its budget.
+    await this.#run.world.sleep(200);
+    await this.#eventually(() => this.#checkMemory(node));
+    await this.#checkScrubbing(node);
   }
 
   /** A node must repair a row that nobody reads. */
