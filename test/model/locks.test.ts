@@ -16,10 +16,10 @@ const NAMES = ["l/a", "l/a/1", "l/b"];
 const some = (fields) => fc.record(fields, { requiredKeys: [] });
 const name = fc.constantFrom(...NAMES);
 const oneName = fc.tuple(name);
-const names = fc.oneof(oneName, oneName, fc.shuffledSubarray(NAMES, { minLength: 2 }));
+const names = fc.oneof(oneName, oneName, fc.shuffledSubarray([...NAMES, "l/0", "l/c"], { minLength: 2 }));
 const flag = fc.boolean();
 const waiting = {
-  holdMs: fc.constantFrom(0, 0, 5, 40, 40, 300, 2_500),
+  holdMs: fc.constantFrom(0, 5, 40, 40, 300, 900, 2_500),
   exit: fc.constantFrom("release", "release", "dispose"),
   timeoutMs: fc.constantFrom(0, 0, 1, 30, 600),
   delayMs: fc.constantFrom(undefined, 0, 100, 100),
@@ -40,9 +40,9 @@ const COMMANDS = {
   tryAcquire: [5, ...acquiring],
   withLock: [4, ...acquiring],
   campaign: [4, oneName, fc.record(waiting)],
-  giveUp: [8, recent],
+  giveUp: [6, recent],
   proclaim: [3],
-  forceRelease: [3, name, some({ now: flag, token: recent })],
+  forceRelease: [5, name, some({ now: flag, token: recent })],
   describe: [4, name, reading],
   list: [3, fc.constantFrom("l/", "l/", "l/a"), some({ after: name, limit: fc.integer({ min: 1, max: 3 }) }), reading],
   validate: [3, recent, fc.option(name), reading],
@@ -353,6 +353,8 @@ class LocksModel {
 
   async end(): Promise<void> {
     const caller = this.run.callers[0]!;
+    const isRevoked = ({ state }) => state === "revoked";
+    await this.patience.until("revocations end", () => !this.#locks.claims.some(isRevoked), SESSION_TTL_MS);
     await this.patience.end();
     for (const each of this.#all.filter(({ isOver }) => !isOver)) each.giveUp();
     await this.patience.until("all locks are free", () => this.#locks.claims.length === 0, SESSION_TTL_MS + 1_000);

@@ -83,7 +83,11 @@ export class Acquisition {
   follow(claims: Claims, claim: Claim | undefined): void {
     const before = this.claim;
     this.claim = claim;
-    this.#wasRevoked ||= claim?.state === "revoked";
+    if (claim?.state === "revoked" && !this.#wasRevoked) {
+      this.#wasRevoked = true;
+      const hasHeard = () => this.isOver || (this.held !== null && (this.held.revoked || this.#hasEnded(this.held)));
+      this.#expect("the news of its revocation", hasHeard, SESSION_TTL_MS / 3);
+    }
     const isDelayedNow = claim !== undefined && isDelayed(claims, claim);
     if (isDelayedNow && !this.#isDelayed && this.#hearsOfDelays)
       this.#expect("onDelayed", () => this.#hasHeardOfDelay || !this.#isDelayed || this.#isAnswered);
@@ -181,6 +185,7 @@ export class Acquisition {
     assert.equal(state, states.at(-1), "onState misses a change");
     assert.equal(held.signal.aborted, state === "lost");
     if (state === "lost") return;
+    assert.ok(state === "jeopardy" || !held.revoked);
     held.assertHeld();
     assert.ok(held.remainingMs() > 0 && held.remainingMs() < SESSION_TTL_MS);
     this.withdrawsAtMs = run.world.nowMs;

@@ -106,7 +106,10 @@ export class Followers {
       assert.equal(previous, current ?? previous);
       see((current = next));
     };
-    const onInvalid = ({ code }) => see(code === "BAD_OPTION" ? INVALID : code);
+    const onInvalid = ({ code, message }) => {
+      assert.match(`${code}: ${message}`, /^BAD_OPTION: the configuration in the key config is invalid: ./u);
+      see(INVALID);
+    };
     const starting = liveConfig(client, CONFIG_KEY, check, { onChange, onInvalid });
     const config = await this.#start(own, "LiveConfig", starting.catch(onInvalid));
     if (config === undefined) return;
