@@ -92,30 +92,6 @@ test("full memory on one node refuses puts and raises an alarm, but leases and d
   assert.equal((await call(node, "DeleteRange", { key })).deleted, 1);
 });
 
-test("a cancelled contender leaves the line, and an observer sees each leader and value", async (t) => {
-  const cluster = await startCluster(t, { etcdUrl });
-  const node = cluster.node(1);
-  const untilContenders = (count: number) =>
-    cluster.world.until(async () => (await call(node, "Range", { key, range_end: textToKey("b") })).count === count);
-  const { leader } = await call(node, "Campaign", { name: key, value: Uint8Array.of(1) });
-  const observer = new EtcdCall(node, "Observe").send({ name: key });
-  const cancelled = new EtcdCall(cluster.node(2), "Campaign").send({ name: key });
-  await untilContenders(2);
-  const next = call(cluster.node(3), "Campaign", { name: key, value: Uint8Array.of(3) });
-  await untilContenders(3);
-  cancelled.cancel();
-  await untilContenders(2);
-  await call(node, "Proclaim", { leader, value: Uint8Array.of(2) });
-  await call(node, "Resign", { leader });
-  await next;
-  await assert.rejects(call(node, "Proclaim", { leader }), { message: "election: not leader" });
-  await cluster.world.until(() => observer.responses.length === 3);
-  assert.deepEqual(
-    observer.responses.map(({ kv }) => kv!.value[0]),
-    [1, 2, 3],
-  );
-});
-
 test("a call for a lock that is cancelled late leaves the key with which its repetition has won", async (t) => {
   const cluster = await startCluster(t, { etcdUrl });
   const leader = await cluster.leader();

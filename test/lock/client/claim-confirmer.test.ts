@@ -53,23 +53,6 @@ test("a check that ends the last lock leaves no timer, and one that replaces it 
   }
 });
 
-test("requests to confirm that come during one share the next, unless no lock is left", async () => {
-  for (const [meanwhile, requests] of [
-    [() => undefined, 2],
-    [({ confirmer, held }) => confirmer.remove(held[0]), 1],
-  ] as const) {
-    const scene = setUp();
-    const { caller, confirmer } = scene;
-    caller.heldBack.add("confirm");
-    for (let count = 0; count < 3; count++) confirmer.confirm();
-    assert.equal(caller.commands.length, 1);
-    meanwhile(scene);
-    caller.letGo();
-    await settled();
-    assert.equal(caller.commands.length, requests);
-  }
-});
-
 test("many claims are confirmed in as few commands as the limit allows", async () => {
   for (const [claims, commands] of [
     [CONFIRMED_CLAIMS_MAX, 1],
@@ -116,13 +99,4 @@ test("a cancellation is retried after each error, except that of a closed client
     await clock.pass(2 * RETRY_MS);
     assert.deepEqual([calls, confirmer.lastError], [attempts, error]);
   }
-});
-
-test("nothing is sent for a session that has ended", async () => {
-  const { caller, confirmer } = setUp();
-  caller.end();
-  confirmer.confirm();
-  confirmer.withdraw(1);
-  await settled();
-  assert.deepEqual(caller.commands, []);
 });

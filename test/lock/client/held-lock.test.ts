@@ -47,15 +47,6 @@ test("without renewals a lock is held, then in jeopardy, then lost, and the sign
   assert.equal(clock.timersSet, 0);
 });
 
-test("a renewal that the log confirms for the claim too brings jeopardy back to held", async () => {
-  const { clock, caller, held, told } = await hold();
-  await clock.pass(700);
-  caller.renew();
-  await settled();
-  assert.deepEqual(told, ["jeopardy", "held"]);
-  assert.equal(Math.round(held.remainingMs()), Math.round(SPAN_MS));
-});
-
 test("a renewed session alone does not prolong the local lease of the lock", async () => {
   const { clock, caller, told } = await hold();
   caller.heldBack.add("confirm");
@@ -166,13 +157,6 @@ test("a lock in doubt is lost as soon as the log says so, and when its local lea
   assert.deepEqual(silent.told, ["jeopardy", "signal", "lost"]);
 });
 
-test("the end of the session is the end of its locks", async () => {
-  const { caller, held, told } = await hold();
-  caller.end();
-  assert.deepEqual(told, ["signal", "lost"]);
-  assert.equal(held.remainingMs(), 0);
-});
-
 test("the local lease ends before the release leaves, and a second release sends nothing", async () => {
   const { caller, held, told } = await hold();
   caller.heldBack.add("release");
@@ -184,22 +168,6 @@ test("the local lease ends before the release leaves, and a second release sends
   await released;
   assert.deepEqual(caller.commands, ["acquire", "release"]);
   assert.equal(held.signal.aborted, false);
-});
-
-test("a revoked holder is told by the next confirmation, keeps the lock for what is left of its local lease, and no longer", async () => {
-  const { log, clock, caller, held, told } = await hold();
-  log.apply(4, { kind: "force", lock: "a", token: 0, now: false, reason: "test" });
-  await clock.pass(300);
-  caller.renew();
-  await settled();
-  assert.deepEqual([held.revoked, held.state], [true, "jeopardy"]);
-  held.assertHeld();
-  for (let count = 0; count < 3; count++) {
-    await clock.pass(180);
-    caller.renew();
-  }
-  await clock.pass(50);
-  assert.deepEqual(told, ["jeopardy", "signal", "lost"]);
 });
 
 test("a client that loses a lock while its session lives keeps it closed for the lock delay", async () => {

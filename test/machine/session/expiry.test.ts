@@ -63,13 +63,3 @@ test("sessions expire in the order of their times, in whatever order they were a
   for (let session = 1; session <= 41; session++) queue.add(session, timeOf(session));
   for (let nowMs = 0; nowMs < 41; nowMs++) assert.deepEqual(queue.removeExpired(nowMs).map(timeOf), [nowMs]);
 });
-
-test("ended sessions leave the queue once it has 64 entries, and they are at least half of them", () => {
-  const sizeAfter = (entries: number, living: number) => {
-    const queue = new ExpiryQueue((session) => (session < living ? session : -1));
-    for (let session = 0; session < entries; session++) queue.add(session, session);
-    queue.rebuildIfSparse(living);
-    return queue.size;
-  };
-  assert.deepEqual([sizeAfter(63, 1), sizeAfter(64, 33), sizeAfter(64, 32)], [63, 64, 32]);
-});

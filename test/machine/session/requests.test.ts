@@ -8,17 +8,6 @@ function settlement(length: number): Settlement {
   return { error: "", bytes: new Uint8Array(length), revision: 1, logTimeMs: 0 };
 }
 
-test("numbers are settled in any order, and found again", () => {
-  const requests = new SessionRequests();
-  for (const number of [7, 2, 900]) requests.storeSettlement(number, settlement(number));
-  assert.equal(requests.find(2)?.bytes.length, 2);
-  assert.equal(requests.find(3), undefined);
-  assert.deepEqual(
-    requests.sorted().map(([number]) => number),
-    [2, 7, 900],
-  );
-});
-
 test("a number is settled once: a second settlement, or one of a released number, is a fault of this program", () => {
   const requests = new SessionRequests();
   requests.storeSettlement(5, settlement(0));

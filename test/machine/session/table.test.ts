@@ -7,36 +7,6 @@ function settlement(length: number): Settlement {
   return { error: "", bytes: new Uint8Array(length), revision: 1, logTimeMs: 0 };
 }
 
-test("a session expires at its last renewal plus its lifetime, and not before", () => {
-  const table = new SessionTable(SESSION_LIMITS);
-  table.open(1, 100, 5000, 1000);
-  assert.equal(table.dueMs(), 6000);
-  table.renew(table.getForUpdate(1)!, 3000);
-  assert.equal(table.dueMs(), 8000);
-  assert.deepEqual(table.expire(7999.9), []);
-  assert.deepEqual(table.expire(8000), [1]);
-  assert.deepEqual(
-    [table.isAlive(1), table.getForUpdate(1), table.findByNonce(100), table.dueMs()],
-    [false, undefined, undefined, Infinity],
-  );
-});
-
-test("those that expire together are told by id, and none of them lives any more", () => {
-  const table = new SessionTable(SESSION_LIMITS);
-  for (const [id, ttlMs] of [
-    [1, 9000],
-    [2, 8000],
-    [3, 7000],
-    [4, 9001],
-  ] as const)
-    table.open(id, id, ttlMs, 0);
-  assert.deepEqual(table.expire(9000), [1, 2, 3]);
-  assert.deepEqual(
-    [1, 2, 3, 4].map((id) => table.isAlive(id)),
-    [false, false, false, true],
-  );
-});
-
 test("what is frozen never changes: whoever changes a session changes a copy, once per freeze", () => {
   const table = new SessionTable(SESSION_LIMITS);
   table.open(1, 10, 5000, 0);

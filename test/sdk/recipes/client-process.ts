@@ -11,7 +11,7 @@ const root = fileURLToPath(new URL("../../..", import.meta.url));
 const SESSION_TTL_MS = 3_000;
 
 /**
- * A client in a process of its own, which a test can kill or freeze. Its program has a connection
+ * A client in a process of its own, which a test can kill. Its program has a connection
  * `q` and all exports of the package as `quorate`. `await using` kills it at the end of the block.
  */
 export class ClientProcess implements AsyncDisposable {
@@ -31,15 +31,6 @@ export class ClientProcess implements AsyncDisposable {
     const { value, done } = await this.#lines.next();
     if (done === true) throw new Error("the client process has ended");
     return value;
-  }
-
-  /** Stops the process until `resume`, as a long pause of its machine would. */
-  freeze(): void {
-    this.#child.kill("SIGSTOP");
-  }
-
-  resume(): void {
-    this.#child.kill("SIGCONT");
   }
 
   async kill(): Promise<void> {

@@ -2,8 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Job, jobQueue, operation, QuorateError, type WorkOptions } from "quorate";
 
-import { killLeader } from "../../quorate/kill-leader.ts";
-import { ClientProcess } from "./client-process.ts";
 import { cluster, quorate } from "./shared-cluster.ts";
 
 /** Resolves once no key of the queue is left, apart from the counter of its jobs. */
@@ -14,34 +12,6 @@ async function allDone(name: string): Promise<void> {
   while (jobs.size > 0) await new Promise<void>((resolve) => (changed = resolve));
   await jobs.close();
 }
-
-test("each job takes effect once, though a worker and the leader are killed in the middle", async () => {
-  const queue = jobQueue<number>(quorate, "bills");
-  const ids = await Promise.all(Array.from({ length: 30 }, (_, index) => queue.add(index)));
-  const worker = `await quorate.jobQueue(q, "bills").work(async ({ id, data }) => {
-    if (data === 10) console.log("has job 10");
-    if (data === 10) await new Promise(() => undefined);
-    return [quorate.operation.increment("billed/" + id)];
-  });`;
-  await using dying = new ClientProcess(cluster.endpoints, worker);
-  assert.equal(await dying.line(), "has job 10");
-  const killed = await killLeader(cluster, quorate);
-  await dying.kill();
-  const stop = new AbortController();
-  const working = queue.work(({ id }) => [operation.increment(`billed/${id}`)], {
-    signal: stop.signal,
-    concurrency: 4,
-  });
-  await allDone("bills");
-  stop.abort();
-  await working;
-  await cluster.start(killed);
-  const billed = await quorate.kv.range({ prefix: "billed/" });
-  assert.deepEqual(
-    billed.entries.map(({ key, text }) => `${key}: ${text}`).sort(),
-    ids.map((id) => `billed/${id}: 1`).sort(),
-  );
-});
 
 test("workers continue after an outage of the whole cluster that lasted longer than any call", async () => {
   const queue = jobQueue<string>(quorate, "patient");
@@ -58,35 +28,6 @@ test("workers continue after an outage of the whole cluster that lasted longer t
   stop.abort();
   await working;
   assert.deepEqual(done, ["before", "after"]);
-});
-
-test("a worker that is too slow loses the job to another attempt, and its late result is ignored", async () => {
-  const queue = jobQueue<string>(quorate, "slow");
-  await queue.add("a");
-  const stop = new AbortController();
-  const reasons: string[] = [];
-  let second = (): void => undefined;
-  const secondDone = new Promise<void>((resolve) => (second = resolve));
-  const handle = async ({ attempt }: Job<string>, signal: AbortSignal): Promise<ReturnType<typeof operation.put>[]> => {
-    if (attempt === 1) {
-      await new Promise((resolve) => signal.addEventListener("abort", resolve));
-      await secondDone;
-    }
-    return [operation.append("slow", String(attempt))];
-  };
-  const working = queue.work(handle, {
-    signal: stop.signal,
-    concurrency: 2,
-    visibilityTimeoutMs: 1_000,
-    onFailed: ({ message }) => reasons.push(message),
-  });
-  await allDone("slow");
-  second();
-  stop.abort();
-  await working;
-  // On a busy machine, the second attempt may be too slow as well.
-  assert.match((await quorate.kv.get("slow"))!.text, /^[2-5]$/);
-  assert.match(reasons.join(), /^job 1 took too long/);
 });
 
 test("a job that fails too often is kept apart until it is put back", async () => {

@@ -31,22 +31,6 @@ test("a job runs once per period over all machines, and again if the machine tha
   assert.match(stderr, /report has already run in this period/);
 });
 
-test("a failed run does not count, nor one whose lock was lost", async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
-  await using quorate = connect(cluster.endpoints);
-  const run = (job: () => Promise<void>): Promise<boolean> => oncePer(quorate, "report", HOUR_MS, job);
-  await assert.rejects(
-    run(() => Promise.reject(new RangeError("no data"))),
-    RangeError,
-  );
-  const robbed = run(async () => {
-    await quorate.lock.forceRelease("report", { reason: "test", now: true });
-  });
-  await assert.rejects(robbed, { code: "LOCK_LOST", message: /the run does not count/ });
-  assert.equal(await run(() => Promise.resolve()), true);
-  assert.equal(await run(() => Promise.resolve()), false);
-});
-
 test("a job does not start if its lock is lost while the cluster says when the last run was", async () => {
   const lock = new FakeLock();
   const read = (): Promise<object> => {

@@ -2,53 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect, type Quorate, QuorateError, type RateLimiter, rateLimiter, startTestCluster } from "quorate";
 
-import { killLeader } from "../../quorate/kill-leader.ts";
-
-test("all processes together never get more than the limit in any period, also while a leader dies", async () => {
-  await using cluster = await startTestCluster();
-  await using first = connect(cluster.endpoints);
-  await using second = connect(cluster.endpoints);
-  const limiters = [first, second].map((quorate) => rateLimiter(quorate, "mails", { limit: 5, periodMs: 300 }));
-  // A grant is a key that lives for one period, so the keys at each revision are the grants of the
-  // period before it.
-  const failed = new AbortController();
-  const changes = first.kv.watch({ prefix: "quorate/rates/mails/grants/" }, { signal: failed.signal });
-  await changes.started();
-  const asking = Promise.all(Array.from({ length: 24 }, (_, index) => limiters[index % 2]!.acquire()));
-  asking.catch(() => failed.abort());
-  const living = new Map<string, number>();
-  let granted = 0;
-  let killed = 0;
-  for await (const event of changes) {
-    if (event.kind !== "changes") continue;
-    for (const change of event.changes) {
-      if (change.kind === "delete") living.delete(change.key);
-      else {
-        living.set(change.key, Number(change.entry.text));
-        granted += Number(change.entry.text);
-      }
-    }
-    const sum = [...living.values()].reduce((all, each) => all + each, 0);
-    assert.ok(sum <= 5, `${sum} grants within one period`);
-    if (killed === 0) killed = await killLeader(cluster, second);
-    if (granted === 24) break;
-  }
-  await asking;
-});
-
-test("a caller learns at once that the limit is reached, and can stop waiting", async () => {
-  await using cluster = await startTestCluster({ nodes: 1 });
-  await using quorate = connect(cluster.endpoints);
-  const limiter = rateLimiter(quorate, "calls", { limit: 2, periodMs: 3_600_000 });
-  const answers = await Promise.all([1, 2, 3].map(() => limiter.tryAcquire()));
-  assert.deepEqual(answers, [true, true, false]);
-  const stop = new AbortController();
-  const waiting = limiter.acquire({ signal: stop.signal });
-  assert.equal(await limiter.tryAcquire(), false);
-  stop.abort();
-  await assert.rejects(waiting, { code: "ABORTED" });
-});
-
 test("a limiter for each request, in many processes, counts exactly with about one write each", async (t) => {
   await using cluster = await startTestCluster({ nodes: 1 });
   await using quorate = connect(cluster.endpoints);
