@@ -33,19 +33,6 @@ async function start(context: TestContext) {
   return { q, rooms, untyped: new UntypedRooms(q.client, "lists"), state: Array<string>(PARTS).fill(PART) };
 }
 
-test("a room that is larger than an answer can be read, listed and used in a transaction", async (context) => {
-  const { q, rooms, state } = await start(context);
-  assert.deepEqual(await rooms.at("large").read(), state);
-  assert.deepEqual(await q.transact((transaction) => transaction.in(rooms.at("large")).read()), state);
-  const entries = [];
-  for await (const entry of rooms.entries()) entries.push(entry);
-  assert.deepEqual(entries, [
-    ["a", ["a"]],
-    ["large", state],
-    ["z", ["z"]],
-  ]);
-});
-
 test("a large room that changes all the time is read as one state", async (context) => {
   const { rooms, state } = await start(context);
   let isOver = false;

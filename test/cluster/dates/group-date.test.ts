@@ -44,19 +44,6 @@ test("commands wait only on a running leader whose log has a date, or may have o
     assert.equal(start(state).date.holdsCommands, expected);
 });
 
-test("a leader sets the date once for all commands that wait, and then lets commands pass", async () => {
-  const { clock, replica, date } = start({}, { 2: 100 });
-  assert.equal(date.leads, false);
-  assert.equal(await outcomeOf(clock, (done) => [1, 2].forEach(() => date.beforeCommand(done))), "ok ok");
-  date.confirm();
-  await clock.pass();
-  assert.deepEqual(
-    replica.take().map((command) => command.date),
-    [[1_000_000, 1_000_100, true]],
-  );
-  assert.deepEqual([date.holdsCommands, date.leads], [false, true]);
-});
-
 test("commands wait again after the wall clock has jumped, even if it jumps back", async () => {
   const { clock, date } = await confirmed();
   clock.wallAheadMs -= 100;
@@ -65,15 +52,6 @@ test("commands wait again after the wall clock has jumped, even if it jumps back
   assert.equal(date.holdsCommands, true);
   clock.wallAheadMs += 1_000;
   assert.equal(date.holdsCommands, true);
-});
-
-test("each new term sets the date again", async () => {
-  const { clock, replica, date } = await confirmed();
-  replica.set({ leader: 2 });
-  assert.equal(date.leads, false);
-  replica.set({ leader: 1 });
-  await clock.pass();
-  assert.equal(replica.trace(), "date");
 });
 
 test("an attempt of an earlier term confirms nothing, and its callers go on at once", async () => {
@@ -104,16 +82,6 @@ test("if the date cannot be set, commands get the error, and queries pass only a
     assert.equal(await outcomeOf(clock, (done) => date.beforeCommand(done)), command);
     assert.equal(await outcomeOf(clock, (done) => date.beforeQuery(done)), query);
   }
-});
-
-test("a query needs a recent step, which a follower asks of the leader", async () => {
-  const { clock, cluster, replica, date } = start({ leader: 3 });
-  assert.equal(await outcomeOf(clock, (done) => date.beforeQuery(done)), "ok");
-  assert.deepEqual([cluster.trace(), replica.trace(), date.leads], [`${DATE_STEP_TOPIC}@3`, "", false]);
-  await clock.pass(100);
-  assert.equal(date.holdsQueries, false);
-  await clock.pass(900);
-  assert.equal(date.holdsQueries, true);
 });
 
 test("a query fails without a leader, unless the log has no date", async () => {

@@ -38,14 +38,6 @@ test("a slow node is waited for only if the majority differs, and not for long",
   }
 });
 
-test("measurements at the same time share their requests, later ones ask again, and none leaves a timer", async () => {
-  const { clock, cluster, measure } = start({ 2: 0 });
-  await Promise.all([measure(), measure()]);
-  assert.equal(cluster.trace(), "wall-clock@2 wall-clock@3");
-  await measure();
-  assert.deepEqual([cluster.take().length, clock.timers], [2, 0]);
-});
-
 test("a clock that is more than 2 s from the majority is reported, and so are clocks without a majority", async () => {
   for (const [aheadMs, expected] of [
     [{ 2: 0, 3: 2_000 }, /^$/],

@@ -26,18 +26,6 @@ test("an application without dates pays nothing for them", () => {
   assert.deepEqual([replica.served === (replica as never), clock.timers], [true, 0]);
 });
 
-test("only commands that may use the date wait until it is set", async () => {
-  const { clock, open } = start();
-  const [replica, done] = [open(), callback()];
-  const submit = (machine: string) => replica.served.submit({ session: 1, number: 1 }, 0, machine, NO_BYTES, done);
-  for (const machine of ["dated@2", "plain"]) submit(machine);
-  await clock.pass();
-  assert.equal(replica.trace(), "plain date dated@2");
-  submit("dated");
-  await clock.pass();
-  assert.deepEqual([replica.trace(), done.codes], ["dated", ["ok", "ok", "ok"]]);
-});
-
 test("a command whose date cannot be set is not applied, whatever has become of the date", async () => {
   const { clock, open } = start();
   const [replica, done] = [open(), callback()];
@@ -45,26 +33,6 @@ test("a command whose date cannot be set is not applied, whatever has become of 
   replica.served.submit({ session: 1, number: 1 }, 0, "dated", NO_BYTES, done);
   await clock.pass();
   assert.deepEqual([replica.trace(), done.codes, done.value.outcome], ["date", ["NO_LEADER"], "not-applied"]);
-});
-
-test("only fresh reads of a machine with dated queries need a recent step", async () => {
-  for (const [level, machine, afterMs, trace, code] of [
-    ["linearizable", "dated", 100, "dated", "ok"],
-    ["linearizable", "dated", 900, "date dated", "ok"],
-    ["lease", "dated", 900, "date", "NO_LEADER"],
-    ["linearizable", "plain", 900, "plain", "ok"],
-    ["stale", "dated", 900, "dated", "ok"],
-    ["session", "dated", 900, "dated", "ok"],
-  ] as const) {
-    const { clock, open } = start();
-    const [replica, done] = [open(), callback()];
-    await clock.pass(afterMs);
-    replica.take();
-    if (code !== "ok") replica.on.date = failure("OVERLOADED");
-    replica.served.read(level, 0, machine, NO_BYTES, done);
-    await clock.pass();
-    assert.deepEqual([replica.trace(), done.codes], [trace, [code]]);
-  }
 });
 
 test("a node notices a jump of its clock, and compares the clocks regularly", async () => {

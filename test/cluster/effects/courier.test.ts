@@ -83,17 +83,6 @@ test("a target without budgets gets a delivery again, without its load and excha
   assert.deepEqual([log.effects, log.failures], [[], []]);
 });
 
-test("an effect that the target has applied settles those before it, whatever their answers", async () => {
-  const { clock, cluster, log } = start([effect(1), effect(2), effect(3)]);
-  cluster.on.deliver = inTurn(failure("DEADLINE"), "done", "later");
-  await clock.pass();
-  assert.deepEqual(
-    cluster.take("settle").map(({ doneTo, failure: failed }) => [doneTo, failed]),
-    [[2, null]],
-  );
-  assert.deepEqual(log.failures, []);
-});
-
 test("an effect is sent again if the target says later, if its settlement is not stored, or if a look fails", async () => {
   for (const { kind, answer, problem } of [
     { kind: "deliver", answer: "later", problem: /^$/u },

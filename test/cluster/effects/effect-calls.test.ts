@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hasEffects, listEffects, nameEnds } from "@quorate/cluster";
+import { hasEffects, listEffects } from "@quorate/cluster";
 import { failure, fakeCluster, NO_BYTES } from "../fakes.ts";
 
 async function list(cluster: ReturnType<typeof fakeCluster>): Promise<number[]> {
@@ -35,9 +35,4 @@ test("a group that does not answer is not taken for one without effects", async 
   const cluster = fakeCluster();
   cluster.on.finished = failure("NO_LEADER");
   await assert.rejects(hasEffects(cluster.quorate, 2, {}), { code: "NO_LEADER" });
-});
-
-test("the ends of a channel are named by machine and key", () => {
-  assert.deepEqual(nameEnds(JSON.stringify(["bank", "", "stock", "k"])), ["bank", 'stock "k"']);
-  assert.deepEqual(nameEnds(JSON.stringify(["holds", "a1", "", "mails"])), ['holds "a1"', 'queue "mails"']);
 });

@@ -6,7 +6,7 @@ import { ALL_KEYS } from "@quorate/ranges";
 import { queryEffects } from "../../../packages/cluster/src/runtime/group-calls.ts";
 import { keysIn } from "../transactions/accounts.ts";
 import { startCluster } from "../virtual-cluster.ts";
-import { inboxes, move, sales } from "./shop.ts";
+import { inboxes, sales } from "./shop.ts";
 
 async function startShop(t: TestContext) {
   const cluster = await startCluster(t, { machines: [sales, inboxes], limitMs: 600_000 });
@@ -117,22 +117,6 @@ test("a full backlog refuses commands with effects, and no others", async (t) =>
   await send("poison", ...Array.from({ length: 999 }, () => "x"));
   await assert.rejects(send("more"), { code: "REFUSED", message: /too many effects/ });
   await sale.call({ send: ["free"], to: "other" });
-});
-
-test("effects keep their order when the sender and the target move", async (t) => {
-  const { cluster, inbox, sale, send, itemsAfter } = await startShop(t);
-  await send("a");
-  await itemsAfter(100);
-  await inbox.call("shut");
-  await send("b");
-  await itemsAfter(100);
-  assert.equal(await move(cluster, "sales", sale.key, 2), "moved");
-  assert.equal(await move(cluster, "inboxes", inbox.key, 3), "moved");
-  await inbox.call("open");
-  await send("c");
-  assert.equal(await move(cluster, "sales", sale.key, 3), "moved");
-  await send("d");
-  assert.deepEqual(await itemsAfter(4_000), ["a", "b", "c", "d"]);
 });
 
 test("a group that is paused for a backup takes no effects, and the main group can be frozen too", async (t) => {

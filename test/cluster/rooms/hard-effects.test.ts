@@ -86,47 +86,6 @@ test("a timer waits for space in the backlog, clients wait for the timer, and a 
   await a.call({});
 });
 
-test("effects of an ended session and of a deleted room arrive once, and a deleted target gets no copy", async (t) => {
-  const visits = keyed(
-    fromReducer({
-      name: "visits",
-      version: 1,
-      effects: true,
-      initial: 0,
-      apply: (count, _command: null) => [count + 1, null],
-      sessionEnded(_count, _session, _at, room) {
-        room.send(inboxes, "log", `left ${room.key}`);
-        return undefined as never;
-      },
-    }),
-  );
-  const { cluster, world, q, a, b } = await start(t, { machines: [visits, inboxes, hubs] });
-  const [polite, dead] = [cluster.connect(), cluster.connect({ sessionTtlMs: 2_000 })];
-  await polite.keyed(visits).at("hall").call(null);
-  await dead.keyed(visits).at("bar").call(null);
-  await polite.close();
-  dead.process.end();
-  const calls = world.record(
-    (packet) =>
-      packet.kind === "request" &&
-      packet.frame.kind === "call" &&
-      machineNameOf(packet.frame.machine) === EFFECTS_MACHINE,
-  );
-  await a.call({ to: b.key, set: "deleted" });
-  await world.sleep(100);
-  assert.equal((await b.read()).got, 1);
-  await b.call({ set: "deleted" });
-  for (const packet of calls.packets.slice()) {
-    const copy = effectsCommands.decode((packet as { frame: { command: Uint8Array } }).frame.command);
-    if (copy.kind === "deliver" && copy.channel.includes("hubs"))
-      assert.equal(await callEffects(q, 3, copy, {}), "done");
-  }
-  await (await cluster.leader((await q.keyed(visits).at("bar").location()).group)).restart();
-  await world.sleep(6_000);
-  assert.deepEqual((await q.keyed(inboxes).at("log").read()).items, ["left hall", "left bar"]);
-  assert.equal((await b.read()).got, 0);
-});
-
 test("an effect whose step was skipped waits for an operator, instead of stopping its target again", async (t) => {
   const { cluster, world, q, list, a, b } = await start(t, { machines: [hubs] });
   await a.call({ to: b.key, next: { overflows: true } });

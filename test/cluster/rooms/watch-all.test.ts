@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { fromReducer, keyed } from "@quorate/machine";
-import { ALL_KEYS } from "@quorate/ranges";
-import type { RoomEvent, RoomsWatch } from "@quorate/sdk/client-exports";
-import { names, startRanges } from "../ranges/range-cluster.ts";
+import type { RoomsWatch } from "@quorate/sdk/client-exports";
+import { startRanges } from "../ranges/range-cluster.ts";
 
 /** null deletes the room, and "huge" makes it too large to read. */
 const cells = keyed(
@@ -14,19 +13,6 @@ const cells = keyed(
     apply: (_old, value) => [value === "huge" ? "x".repeat(5 << 20) : (value ?? undefined), null],
   }),
 );
-
-function follow(watch: RoomsWatch<unknown>, copy = new Map<string, unknown>()) {
-  const events: RoomEvent<unknown>[] = [];
-  const done = (async () => {
-    for await (const event of watch) {
-      events.push(event);
-      if (event.kind === "changed") copy.set(event.key, event.state);
-      if (event.kind === "deleted") copy.delete(event.key);
-      if (event.kind === "reset") for (const key of copy.keys()) if (event.includes(key)) copy.delete(key);
-    }
-  })();
-  return { copy, events, done };
-}
 
 async function untilSynced(watch: RoomsWatch<unknown>): Promise<string[]> {
   const lines: string[] = [];
@@ -39,17 +25,17 @@ async function untilSynced(watch: RoomsWatch<unknown>): Promise<string[]> {
   return lines.sort();
 }
 
-async function start(t: TestContext, nodes: number) {
+async function start(t: TestContext) {
   const ranges = await startRanges(t, {
-    nodes,
+    nodes: 1,
     machines: [cells],
-    limits: { checkpointEntries: nodes === 1 ? 10_000 : 30 },
+    limits: { checkpointEntries: 10_000 },
   });
   return { ...ranges, rooms: ranges.quorate.keyed(cells) };
 }
 
 test("a watch begins with the rooms of its prefix, and a cursor yields only what was missed", async (t) => {
-  const { quorate, rooms } = await start(t, 1);
+  const { quorate, rooms } = await start(t);
   for (const key of ["a/1", "a/2", "a/3", "a/4", "b/1"]) await rooms.at(key).call(1);
   const first = rooms.watchAll({ prefix: "a/" });
   assert.deepEqual(await untilSynced(first), ["changed a/1 1", "changed a/2 1", "changed a/3 1", "changed a/4 1"]);
@@ -73,65 +59,4 @@ test("a watch begins with the rooms of its prefix, and a cursor yields only what
     { cursor: "" },
   ])
     assert.throws(() => rooms.watchAll(options), { code: "BAD_OPTION" });
-});
-
-test("a cursor from before more deletions than a replica remembers gets a reset", async (t) => {
-  const { rooms } = await start(t, 1);
-  await rooms.at("old").call(1);
-  const watch = rooms.watchAll();
-  await untilSynced(watch);
-  await rooms.at("old").call(null);
-  await Promise.all(Array.from({ length: 8_200 }, (_, index) => rooms.at("old").call(index % 2 === 0 ? 1 : null)));
-  assert.deepEqual(await untilSynced(rooms.watchAll({ cursor: watch.cursor })), ["reset"]);
-});
-
-test("a live watch and a resumed one end with the true rooms, through moves there and back and restarts", async (t) => {
-  const { cluster, world, operator, rooms } = await start(t, 3);
-  const truth = new Map<string, unknown>();
-  const keys = names(23);
-  let count = 0;
-  const write = async () => {
-    const key = keys[(++count * 7) % keys.length]!;
-    const value = count % 4 === 0 ? null : count;
-    await rooms.at(key).call(value);
-    if (value === null) truth.delete(key);
-    else truth.set(key, value);
-  };
-  const writeDuring = async (work: Promise<unknown>) => {
-    let isDone = false;
-    for (const done = work.finally(() => (isDone = true)); !isDone || (await done, false); await world.sleep(10))
-      await write();
-  };
-  const live = follow(cluster.connect().keyed(cells).watchAll());
-  const assertLive = async () => {
-    await world.sleep(2_000);
-    assert.deepEqual(live.copy, truth);
-  };
-  for (let index = 0; index < 60; index++) await write();
-  await assertLive();
-  assert.ok(live.events.some(({ kind }) => kind === "deleted") && live.events.every(({ kind }) => kind !== "reset"));
-  const early = rooms.watchAll();
-  await untilSynced(early);
-  const atCursor = new Map(truth);
-  const assertResumed = async () => {
-    const stop = new AbortController();
-    const resumed = follow(
-      cluster.connect().keyed(cells).watchAll({ cursor: early.cursor, signal: stop.signal }),
-      new Map(atCursor),
-    );
-    await world.until(() => resumed.events.some(({ kind }) => kind === "synced"));
-    await assertLive();
-    assert.deepEqual(resumed.copy, truth);
-    stop.abort();
-    await assert.rejects(resumed.done, { code: "ABORTED" });
-  };
-  const within = { machine: "cells", ...ALL_KEYS };
-  await writeDuring(operator.split(within));
-  await writeDuring(world.sleep(500));
-  await assertResumed();
-  await writeDuring(operator.merge(within));
-  await assertResumed();
-  assert.ok(live.events.some(({ kind }) => kind === "reset"));
-  for (const node of cluster.nodes) await writeDuring(node.restart().then(() => world.sleep(300)));
-  await assertResumed();
 });

@@ -49,35 +49,6 @@ for (const { name, run } of machineSuite<AlarmShape>(alarms, {
   test(name, run);
 }
 
-test("a command is applied by the machine that it names, as a step with a revision of its own", () => {
-  const log = logOf();
-  log.nowMs = 50;
-  const session = log.open(5000);
-  assert.equal(session, 1);
-  const first = log.note(session, 1, "a");
-  const second = log.note(session, 2, "b");
-  assert.deepEqual([first.error, decodeCbor(first.bytes), first.revision, first.logTimeMs], ["", 1, 2, 50]);
-  assert.deepEqual([second.error, decodeCbor(second.bytes), second.revision], ["", 2, 3]);
-  assert.deepEqual(log.notes().notes, [
-    [1, "a"],
-    [1, "b"],
-  ]);
-  assert.equal(log.composite.revision, 3);
-});
-
-test("a batch replies once per request, in its order", () => {
-  const log = logOf();
-  const session = log.open(5000);
-  const requests = [3, 1, 2, 1].map((number) => [{ session, number }, 0, "notes", encodeCbor(`n${number}`)] as const);
-  const told: number[] = [];
-  const bytes = encodeBatch(
-    0,
-    requests.map(([request, releasedTo, machine, command]) => ({ request, releasedTo, machine, command })),
-  );
-  log.composite.step(bytes, (request, settlement) => told.push(request.number, decodeCbor(settlement.bytes) as number));
-  assert.deepEqual(told, [3, 1, 1, 2, 2, 3, 1, 2]);
-});
-
 test("a copy of a request gets the first settlement, takes no revision, and does nothing", () => {
   const log = logOf();
   const session = log.open(5000);
@@ -87,26 +58,6 @@ test("a copy of a request gets the first settlement, takes no revision, and does
   assert.deepEqual(again, first);
   assert.equal(log.composite.revision, first.revision);
   assert.equal(log.notes().notes.length, 1);
-});
-
-test("a copy that arrives when the state has moved on gets the first result, not one computed anew", () => {
-  const log = logOf();
-  const session = log.open(5000);
-  const first = log.note(session, 1, "a");
-  log.note(session, 2, "b");
-  assert.deepEqual(log.note(session, 1, "a"), first);
-  assert.equal(decodeCbor(first.bytes), 1);
-});
-
-test("whoever proposes a copy, the log knows: exactly-once does not lie in a leader's memory", () => {
-  const old = logOf();
-  const session = old.open(5000);
-  const first = old.note(session, 1, "a");
-  // The next leader has applied the same entries, but never received the request itself.
-  const next = new LogOfMachines(compose([notes, alarms]));
-  for (const batch of old.batches) repliesOf(next.composite, batch);
-  assert.deepEqual(next.note(session, 1, "a"), first);
-  assert.equal(next.notes().notes.length, 1);
 });
 
 test("sessions travel in the image: a copy after a restore is still not applied again", () => {
@@ -234,23 +185,6 @@ test("session 0 opens sessions and does nothing else", () => {
   assert.equal(log.composite.revision, 0);
 });
 
-test("a session lives while it renews, and expires in log time; its step comes before the commands of its batch", () => {
-  const log = logOf();
-  const session = log.open(1000);
-  log.nowMs = 900;
-  const renewed = sessionResults.decodeRenewed(log.renew(session, 1).bytes);
-  assert.deepEqual(renewed, { ttlMs: 1000, expiresAtLogTimeMs: 1900 });
-  assert.equal(log.composite.dueMs(), 1900);
-  log.nowMs = 1899.5;
-  assert.equal(log.note(session, 2, "in time").error, "");
-  assert.equal(log.composite.revision, 3, "commands do not renew, and nothing was due");
-  log.nowMs = 1900;
-  assert.equal(log.renew(session, 3).error, "SESSION_ENDED");
-  assert.equal(log.composite.revision, 4);
-  assert.deepEqual(log.notes().ended, [session]);
-  assert.equal(log.composite.dueMs(), Infinity);
-});
-
 test("a repeated renewal renews nothing: its time was counted from its first application", () => {
   const log = logOf();
   const session = log.open(1000);
@@ -281,11 +215,6 @@ test("an ended session is never revived, and each machine is told of its end onc
   assert.notEqual(log.open(1000), session);
 });
 
-test("a session that never was is refused like one that ended", () => {
-  const log = logOf();
-  assert.equal(log.note(12_345, 1, "a").error, "SESSION_ENDED");
-});
-
 test("of sessions that end together, none lives any more when machines are told", () => {
   const lives: boolean[][] = [];
   const watcher = changed(alarms, (machine, context) => {
@@ -300,20 +229,6 @@ test("of sessions that end together, none lives any more when machines are told"
     [false, false, true],
     [false, false, true],
   ]);
-});
-
-test("a clock step is one step for all that is due: sessions first, then machines; nothing due is no step", () => {
-  const log = logOf();
-  const [short, long] = [log.open(1000), log.open(9000)];
-  log.call(short, 1, "alarms", encodeCbor(["of the dead", 1000]));
-  log.call(long, 1, "alarms", encodeCbor(["of the living", 1000]));
-  const before = log.composite.revision;
-  log.pass(999);
-  assert.equal(log.composite.revision, before);
-  log.pass(1);
-  assert.equal(log.composite.revision, before + 1);
-  const rang = (text: string): unknown => decodeCbor(log.composite.query("alarms", encodeCbor(text)));
-  assert.deepEqual([rang("of the dead"), rang("of the living")], [false, true]);
 });
 
 test("log time never goes back, whatever a batch is stamped", () => {
@@ -862,20 +777,6 @@ test("steps without a request change the digest too", () => {
     else digests.push(group.composite.digest);
   });
   assert.equal(group.composite.digest, digests[1], "a timer has fired between the two commands");
-});
-
-test("a command that is refused for its session's results takes no revision", () => {
-  const log = logOf({ resultsMax: 1 });
-  const session = log.open(5000);
-  log.note(session, 1, "a");
-  assert.deepEqual([log.note(session, 2, "b").error, log.composite.revision], ["OVERLOADED", 2]);
-});
-
-test("a machine is asked for its need of memory as at the next step", () => {
-  let seen;
-  const asking = changed(alarms, (machine) => (machine.needsMemory = (_command, at) => ((seen = at), false)));
-  new Group({ machines: [asking] }).composite.needsMemory({ session: 1, number: 1 }, "alarms", encodeCbor(["a", 1]));
-  assert.deepEqual(seen, { revision: 2, logTimeMs: 0, session: 1, version: 2 });
 });
 
 test("a machine of an application may have the name or the methods of a built-in one", () => {

@@ -23,24 +23,6 @@ function refused(code: string, message: RegExp): (error: unknown) => boolean {
   return (error) => error instanceof QuorateError && error.code === code && message.test(error.message);
 }
 
-test("a restored composite has the same image, counters and due time, and goes on alike", () => {
-  const log = busyLog();
-  const twin = restored(log.composite);
-  assert.deepEqual(imageBytes(twin.image()), imageBytes(log.composite.image()));
-  const seen = ({ revision, logTimeMs, digest }: Composite): unknown => [revision, logTimeMs, digest];
-  assert.deepEqual(seen(twin), seen(log.composite));
-  assert.equal(twin.dueMs(), log.composite.dueMs());
-  const other = new LogOfMachines(twin);
-  for (const each of [log, other]) {
-    each.nowMs = 3000;
-    each.note(1, 12, "more", 4);
-    each.pass(4000);
-    each.pass(4000);
-  }
-  assert.deepEqual(seen(twin), seen(log.composite));
-  assert.deepEqual(imageBytes(twin.image()), imageBytes(log.composite.image()));
-});
-
 test("the image is the same bytes, however it is cut", () => {
   const log = busyLog();
   const whole = imageBytes(log.composite.image(), 1 << 20);

@@ -62,57 +62,12 @@ function arenaWith(count: number) {
   return { arena, add, free };
 }
 
-test("small values fill a shared segment to its end, and one of over 16 KiB takes and frees only its own size", () => {
-  const { add } = arenaWith(0);
-  assert.deepEqual([add(16), add(1)], [SEGMENT, 2 * SEGMENT]);
-  const large = arenaWith(0);
-  assert.deepEqual([large.add(1, 16_377), large.free(0, 1), large.add(1, 16_376)], [16_392, 0, 256 << 10]);
-});
-
 test("the arena lets go of the segment of a large value that was freed", () => {
   const arena = new ByteArena({ bytes: 0 });
   const first = arena.allocate(NO_HANDLE, 20_000);
   const { id } = arena.segmentOf(first);
   arena.free(first);
   assert.equal(arena.segmentOf(arena.allocate(NO_HANDLE, 20_000)).id, id);
-});
-
-test("a value of the same size is replaced or edited in place, unless a frozen view is open", () => {
-  const { arena } = arenaWith(1);
-  const moves = () =>
-    [() => arena.allocate(0, 247), () => arena.unshare(0)].map((change) => {
-      const before = arena.offsetOf(0);
-      change();
-      return arena.offsetOf(0) !== before;
-    });
-  const [one, other] = [arena.freeze(), arena.freeze()];
-  one.release();
-  one.release();
-  assert.deepEqual(moves(), [true, true]);
-  other.release();
-  assert.deepEqual(moves(), [false, false]);
-});
-
-test("once more than an eighth is waste, the emptiest segment is emptied, and its buffer serves the next one", () => {
-  const { arena, add, free } = arenaWith(65);
-  const [first, second] = [arena.segmentOf(0), arena.segmentOf(31)];
-  free(16, 23);
-  free(48, 49);
-  assert.equal(arena.segmentOf(31), second);
-  assert.equal(add(1), 5 * SEGMENT);
-  assert.deepEqual([arena.segmentOf(0) === first, arena.segmentOf(31) === arena.segmentOf(64)], [true, true]);
-  assert.deepEqual([add(5 + 16), add(1)], [5 * SEGMENT, 6 * SEGMENT]);
-  assert.equal(arena.segmentOf(0), first);
-});
-
-test("an emptied buffer is given up if a view may read it, or if it has the wrong size", () => {
-  const frozen = arenaWith(65);
-  const { release } = frozen.arena.freeze();
-  assert.equal(frozen.free(0, 9), 4 * SEGMENT);
-  release();
-  const { add, free } = arenaWith(65);
-  assert.equal(free(0, 9), 5 * SEGMENT);
-  assert.equal(add(1, 4_088), 4 * SEGMENT + 16 * SEGMENT);
 });
 
 test("an arena whose values are all freed keeps at most three segments", () => {

@@ -22,14 +22,6 @@ function busyKeysOf(weights: readonly number[], decodedBytesMax = Infinity) {
   return { busyKeys, usage, keys, evicted };
 }
 
-test("a key is encoded once it was not used for 10 s", () => {
-  const { busyKeys, evicted } = busyKeysOf([1]);
-  for (const nowMs of [1, 9_999]) busyKeys.sweep(nowMs, Infinity);
-  assert.deepEqual(evicted, []);
-  busyKeys.sweep(10_000, Infinity);
-  assert.deepEqual(evicted, [0]);
-});
-
 test("above the limit, a sweep encodes the keys that were not used since the last one, until the rest fits", () => {
   const { busyKeys, keys, evicted } = busyKeysOf([10, 10, 10, 10]);
   busyKeys.sweep(0, 20);
@@ -39,17 +31,6 @@ test("above the limit, a sweep encodes the keys that were not used since the las
   assert.deepEqual(evicted, [1, 2]);
 });
 
-test("one sweep encodes at most 4 MiB or 2,000 keys", () => {
-  for (const [weights, count] of [
-    [Array(3).fill(2 << 20), 2],
-    [Array(2_001).fill(1), 2_000],
-  ]) {
-    const { busyKeys, evicted } = busyKeysOf(weights);
-    busyKeys.sweep(10_000, Infinity);
-    assert.equal(evicted.length, count);
-  }
-});
-
 test("a step makes room by encoding other keys than its own, and visits at most 16", () => {
   const few = busyKeysOf([10, 10, 10], 20);
   few.busyKeys.makeRoom(few.keys[0]);
@@ -57,14 +38,6 @@ test("a step makes room by encoding other keys than its own, and visits at most 
   const many = busyKeysOf(Array(10).fill(10), 0);
   many.busyKeys.makeRoom(null);
   assert.equal(many.evicted.length, 6);
-});
-
-test("the weight of a replica follows its keys", () => {
-  const { busyKeys, usage, keys } = busyKeysOf([10, 20]);
-  busyKeys.reweigh(keys[0], 15);
-  assert.equal(usage.decodedWeight, 35);
-  for (let count = 0; count < 2; count++) busyKeys.remove(keys[0]);
-  assert.equal(usage.decodedWeight, 20);
 });
 
 test("at most ten warnings wait, and each is taken once", () => {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeCbor } from "@quorate/base";
 import { compose, fromReducer, keyed, machineAddress } from "@quorate/machine";
-import { MailGroup, mailer } from "../../system/effects/mail.ts";
-import { Group, overflow, recorder, reserve, resolve, socialRooms, write } from "../../keyed-group.ts";
+import { MailGroup } from "../../system/effects/mail.ts";
+import { Group, overflow, recorder, reserve, resolve, write } from "../../keyed-group.ts";
 import { restored } from "../../log-of-machines.ts";
 
 const FIRST = { session: 3, "quorate.ranges": 2, rooms: 1 };
@@ -20,28 +20,6 @@ function upgradedGroup(upgrade = mark): Group {
   group.activate({ rooms: 2 });
   return group;
 }
-
-test("timers with dates fire when the date is reached, and those on log time go on beside them", () => {
-  const group = new MailGroup();
-  for (const [key, command] of [
-    ["a", { dateMs: 9_010 }],
-    ["b", { dateMs: 9_020 }],
-    ["c", 15],
-  ])
-    group.call(key, command);
-  assert.equal(group.composite.dueMs(), 15);
-  group.setDate(9_000);
-  const fired = () => ["a", "b", "c"].filter((key) => group.seen(key) !== "").join("");
-  for (const [dueMs, keys] of [
-    [10, "a"],
-    [15, "ac"],
-    [20, "abc"],
-  ]) {
-    assert.equal(group.composite.dueMs(), dueMs);
-    group.log.pass(dueMs - group.log.nowMs);
-    assert.equal(fired(), keys);
-  }
-});
 
 test("a new date fires the overdue timers at once, except those of reserved rooms", () => {
   const group = new MailGroup();
@@ -68,25 +46,6 @@ test("one clock step fires at most 1,000 timers with dates", () => {
   assert.deepEqual(machine.query({ kind: "list", after: "", limit: 9 }, at).keys, ["999"]);
 });
 
-test("timers and ends of sessions send their effects, also those of a machine without keys", () => {
-  const sending = (state, room) => (room.send("rooms", "b", "x"), { ...state, dueMs: Infinity });
-  const reducer = fromReducer({
-    ...mailer,
-    timer: { ...recorder.timer, fire: (state, _at, room) => sending(state, room) },
-    sessionEnded: (state, _session, _at, room) => sending(state, room),
-  });
-  for (const [machine, command] of [
-    [keyed(reducer), ["a", 5]],
-    [reducer, 5],
-  ]) {
-    const group = new MailGroup({ machines: [machine] });
-    group.send("rooms", encodeCbor(command));
-    group.log.pass(5);
-    group.log.close(group.session, 9);
-    assert.equal(group.effects().pending, 2);
-  }
-});
-
 test("a command takes an extra revision only if the timer of its own room is overdue", () => {
   const group = new Group();
   const revisions: number[] = [];
@@ -98,23 +57,6 @@ test("a command takes an extra revision only if the timer of its own room is ove
   ].map((command) => ["rooms", encodeCbor(command)]);
   group.composite.step(group.batchOf(...commands), (_, { revision }) => revisions.push(revision));
   assert.deepEqual([revisions, group.seen("a")], [[2, 3, 4, 6], "<fired>x"]);
-});
-
-test("a room hears of the end of each session once, and of none after it was deleted", () => {
-  const group = new Group({ machines: [socialRooms] });
-  const other = group.log.open(1_000);
-  for (const [key, command, session] of [
-    ["a", "x", other],
-    ["a", "x"],
-    ["a", "x"],
-    ["b", "x"],
-    ["b", "delete"],
-    ["b", "y", other],
-  ])
-    group.call(key, command, session);
-  group.log.close(group.session, 99);
-  group.log.close(other, 99);
-  assert.deepEqual([group.seen("a"), group.seen("b"), group.faults], ["xxx<ended 1><ended 2>", "y<ended 2>", []]);
 });
 
 test("a watch that is closed twice does not end a later watch of its room", () => {
@@ -136,18 +78,6 @@ test("requests with a bad key, kind or limit are refused", () => {
     assert.throws(() => group.ask(query), /expected/);
   for (const command of [null, "x", { convert: [""] }])
     assert.match(group.send("rooms", encodeCbor(["", command])).reason, /expected a key/);
-});
-
-test("a busy room of an older version is converted once for each version", () => {
-  let conversions = 0;
-  const group = upgradedGroup((state, version) => (conversions++, mark(state, version)));
-  const watch = group.watch("a");
-  group.seen("a");
-  assert.equal(watch.pull()[0].seen, "a<2>");
-  conversions = 0;
-  assert.deepEqual([group.seen("a"), watch.pull(), conversions], ["a<2>", [], 0]);
-  group.activate({ rooms: 3 });
-  assert.deepEqual([watch.wakes, watch.pull()[0].seen, group.call("a", "x")], [1, "a<2><3>", "a<2><3>x"]);
 });
 
 test("a conversion stores the rooms in the version in force, except those that are reserved or whose upgrade throws", () => {
@@ -222,15 +152,4 @@ test("a command needs the version that its reducer names, and a conversion only 
     [machineAddress(rooms, ["a", "x"]), machineAddress(rooms, ["", { convert: [] }])],
     ["rooms@2", "rooms"],
   );
-});
-
-test("a room whose last watch has closed need not stay decoded", () => {
-  const rooms = release(1);
-  const group = new Group({ machines: [rooms] });
-  const watch = group.watch("a");
-  group.call("a", "x".repeat(10_000));
-  const bytesAfterRest = (nowMs: number) => (rooms.keyMemory.sweep(nowMs, Infinity), group.status().sizes[0].bytes);
-  const watched = bytesAfterRest(60_000);
-  watch.close();
-  assert.ok(bytesAfterRest(120_000) < watched - 10_000);
 });

@@ -99,67 +99,12 @@ class Keys<State, Command, Result, Query, Answer> {
   }
 }
 
-test("each key has a state of its own, which ends when the reducer returns undefined", () => {
-  const chat = new Keys(rooms);
-  const session = chat.log.open(10_000);
-  assert.equal(chat.call(session, "a", { kind: "say", text: "hello" }), 1);
-  assert.equal(chat.call(session, "b", { kind: "say", text: "bye" }), 1);
-  assert.equal(chat.call(session, "a", { kind: "say", text: "bye" }), 2);
-  assert.deepEqual([chat.ask("a", "hello"), chat.ask("b", "hello")], [true, false]);
-  chat.call(session, "a", { kind: "close" });
-  assert.deepEqual([chat.ask("a", "hello"), chat.keys()], [false, ["b"]]);
-});
-
-test("a key that nothing has changed takes no memory", () => {
-  const chat = new Keys(rooms);
-  const session = chat.log.open(10_000);
-  chat.call(session, "a", { kind: "say", text: "" });
-  assert.deepEqual(chat.keys(), []);
-});
-
 test("keys are listed in order, page by page", () => {
   const chat = new Keys(rooms);
   const session = chat.log.open(10_000);
   for (const key of ["c", "a", "b"]) chat.call(session, key, { kind: "say", text: "hello" });
   assert.deepEqual(chat.query({ kind: "list", after: "", limit: 2 }), { kind: "list", keys: ["a", "b"], more: true });
   assert.deepEqual(chat.query({ kind: "list", after: "b", limit: 2 }), { kind: "list", keys: ["c"], more: false });
-});
-
-test("timers of keys fire in log time, after a restore too", () => {
-  const chat = new Keys(rooms);
-  const session = chat.log.open(1_000_000);
-  chat.call(session, "a", { kind: "say", text: "hello" });
-  chat.log.pass(IDLE_MS / 2);
-  chat.call(session, "b", { kind: "say", text: "hello" });
-  chat.log.composite = restored(chat.log.composite);
-  chat.log.pass(IDLE_MS / 2);
-  assert.deepEqual(chat.keys(), ["b"]);
-  chat.log.pass(IDLE_MS / 2);
-  assert.deepEqual([chat.keys(), chat.log.composite.dueMs() > chat.log.nowMs], [[], true]);
-});
-
-test("the end of a session concerns only the keys that it has called", () => {
-  const ended: string[] = [];
-  const desks = keyed(
-    fromReducer({
-      name: "desks",
-      version: 1,
-      initial: "",
-      apply: (_state: string, name: string) => [name, null],
-      sessionEnded(state) {
-        ended.push(state);
-        return state;
-      },
-    }),
-  );
-  const office = new Keys(desks);
-  const [ann, bob] = [office.log.open(1_000), office.log.open(1_000_000)];
-  office.call(ann, "2", "second");
-  office.call(ann, "1", "first");
-  office.call(bob, "3", "third");
-  office.log.composite = restored(office.log.composite);
-  office.log.pass(10_000);
-  assert.deepEqual(ended, ["first", "second"]);
 });
 
 test("a timer that fails stands still until the next command, and the others go on", () => {

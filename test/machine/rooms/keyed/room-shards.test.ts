@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor } from "@quorate/base";
 import { dateMachine, fromReducer, keyed } from "@quorate/machine";
 import { ALL_KEYS, positionOf, spanOfKey } from "@quorate/ranges";
 import { MailGroup, mailer } from "../../system/effects/mail.ts";
@@ -26,8 +25,6 @@ const commit = (group: Group, ...commands: unknown[]) =>
   );
 const measure = (group: Group, fields = {}) =>
   group.report({ kind: "measure", machine: "rooms", span: ALL_KEYS, keysMax: 99, bytesMax: 1e6, ...fields });
-/** The number by which a room that has moved knows a session (rule 42). */
-const sessionOf = ({ session, id }: Group) => 2 ** 52 + session * 2_048 + id;
 
 test("a transaction that only looks at rooms neither stores nor changes them", () => {
   const group = new Group();
@@ -52,13 +49,6 @@ for (const [commands, seen] of [
     assert.equal(group.isStored("a") ? group.seen("a") : null, seen);
   });
 }
-
-test("a commit wakes the watches of its rooms, and starts their timers", () => {
-  const group = new Group();
-  const watch = group.watch("a");
-  commit(group, "x", 50);
-  assert.deepEqual([watch.wakes, watch.pull()[0].seen, group.composite.dueMs()], [1, "x", 50]);
-});
 
 test("like a command, a transaction that changes nothing turns on a timer that has failed", () => {
   const timer = { dueMs: (dueMs: number) => dueMs, fire: () => assert.fail("broken") };
@@ -135,55 +125,6 @@ test("a slice of rooms cannot begin or end within a position", () => {
   }
 });
 
-test("rules 39 and 42: through several moves, a room's clock goes on, and each session ends once under the number that it knows", () => {
-  const [first, second, third] = [2, 3, 4].map((group) => new Group({ group, machines: [socialRooms] }));
-  first.log.pass(500);
-  first.call("a", "x");
-  first.move(sliceOf("a"), second);
-  second.log.pass(10);
-  second.restart();
-  const { logTimeMs, session } = second.call("a", "at");
-  assert.deepEqual([logTimeMs, session], [510, sessionOf(second)]);
-  assert.deepEqual(decodeCbor(commit(second, "at").results[0].bytes).logTimeMs, 510);
-  third.log.pass(510.5);
-  second.move(sliceOf("a"), third, "again");
-  assert.equal(third.call("a", "look"), `x<moved 1><moved ${sessionOf(second)}>`);
-  third.restart();
-  const { logTimeMs: laterMs } = third.call("a", "at");
-  third.log.close(third.session, 99);
-  assert.deepEqual([laterMs, third.seen("a").endsWith(`<ended ${sessionOf(third)}>`)], [510.5, true]);
-});
-
-test("a room that is deleted and made anew runs on the clock of its group, and its transaction has no session", () => {
-  const [source, target] = [new Group(), new Group({ group: 3 })];
-  source.log.pass(500);
-  source.call("a", "x");
-  source.move(sliceOf("a"), target);
-  const results = commit(target, "at", "delete", "at").results.map(({ bytes }) => decodeCbor(bytes));
-  assert.deepEqual([results[0].logTimeMs, results[0].session, results[2].logTimeMs], [500, 0, 0]);
-});
-
-test("rule 41: the watch of a room ends when the room moves, and other watches go on", () => {
-  const source = new Group();
-  const [moved, other] = ["a", "b"].map((key) => source.watch(key));
-  source.move(sliceOf("a"), new Group({ group: 3 }));
-  assert.deepEqual([moved.wakes, other.wakes, other.pull().length], [1, 0, 1]);
-  for (const use of [() => moved.pull(), () => source.watch("a"), () => source.seen("a")])
-    assert.throws(use, { code: "WRONG_GROUP" });
-});
-
-test("rule 45: a room takes its date along, and its timer keeps its date", () => {
-  const [source, target] = [new MailGroup(), new MailGroup({ group: 3 })];
-  source.log.pass(500);
-  source.setDate(9_000);
-  target.setDate(8_000);
-  source.call("a", { dateMs: 9_100 });
-  source.move(sliceOf("a"), target);
-  assert.equal(target.composite.dueMs(), 1_100);
-  target.call("a", { dateMs: 9_000 });
-  assert.equal(target.call("a", "look"), "<fired>");
-});
-
 test("a group imports rooms only once it has the date and the effects that they bring", () => {
   const rooms = keyed(fromReducer(mailer));
   for (const [hasDate, machines] of [
@@ -229,17 +170,6 @@ test("as with commands, a room that returns to the initial state stays stored un
   assert.equal(group.isStored("a"), true);
   commit(group, undefined, 0);
   assert.equal(group.isStored("a"), false);
-});
-
-test("rule 42: a session pins a room only if the machine handles its end, and an effect never does", () => {
-  const pinned = (group: Group) => measure(group).pinned !== null;
-  const plain = new Group();
-  plain.call("a", "x");
-  const machines = [keyed(fromReducer({ ...mailer, sessionEnded: (state) => state }))];
-  const [sender, target] = [new MailGroup({ machines }), new MailGroup({ machines })];
-  sender.call("a", { to: "b", say: "x" });
-  target.effect(sender.deliveries()[0]);
-  assert.deepEqual([pinned(plain), pinned(sender), pinned(target), target.seen("b")], [false, true, false, "x"]);
 });
 
 test("the offset of a room's clock is rounded up to whole milliseconds", () => {

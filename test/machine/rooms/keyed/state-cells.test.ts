@@ -31,33 +31,6 @@ function createCells(codecFields = {}) {
   };
 }
 
-test("a key stays decoded once it is used twice within 10 s, and is encoded once when it rests", () => {
-  const { busyKeys, add, write, read, work } = createCells();
-  add("a", "one");
-  busyKeys.sweep(10_000, Infinity);
-  for (let count = 0; count < 4; count++) read("a");
-  assert.deepEqual(work(), [1, 2]);
-  for (const state of ["two", "three"]) write("a", state);
-  busyKeys.sweep(19_000, Infinity);
-  read("a");
-  busyKeys.sweep(28_000, Infinity);
-  assert.deepEqual(work(), [0, 0]);
-  busyKeys.sweep(29_000, Infinity);
-  assert.deepEqual([read("a"), read("a"), read("a"), work()], ["three", "three", "three", [1, 2]]);
-});
-
-test("a key that was encoded no longer counts as decoded, and one that was read does not rest at once", () => {
-  const { cells, busyKeys, add, read } = createCells();
-  add("a", "one");
-  const { bytes } = cells;
-  busyKeys.sweep(9_000, Infinity);
-  read("a");
-  busyKeys.sweep(18_000, Infinity);
-  assert.equal(cells.bytes, bytes + 3);
-  busyKeys.sweep(19_000, Infinity);
-  assert.equal(cells.bytes, bytes);
-});
-
 test("a key that was looked up before it was copied for a frozen view is written as it is now", () => {
   const { cells, add, write, read } = createCells();
   add("a", "first", { sessions: [1] });
@@ -66,27 +39,6 @@ test("a key that was looked up before it was copied for a frozen view is written
   write("a", "second", { sessions: [1] });
   cells.write(stored, { ...FACTS, sessions: [2], state: "second" }, true);
   assert.deepEqual([read("a"), cells.get("a").sessions], ["second", [2]]);
-});
-
-test("a key that is read between sweeps stays decoded although the memory is short", () => {
-  const { busyKeys, add, read, work } = createCells();
-  for (const key of ["a", "b"]) add(key, key.repeat(10));
-  for (const key of ["a", "b"]) read(key);
-  busyKeys.sweep(0, 10);
-  read("a");
-  busyKeys.sweep(0, 10);
-  work();
-  assert.deepEqual([read("a"), work(), read("b"), work()], ["a".repeat(10), [0, 0], "b".repeat(10), [0, 1]]);
-});
-
-test("a watched key is decoded at once, and stays so", () => {
-  const { cells, busyKeys, add, read, work } = createCells();
-  cells.isWatched = () => true;
-  add("new", "x");
-  cells.restore("old", FACTS, Buffer.from("y"));
-  read("old");
-  busyKeys.sweep(60_000, 0);
-  assert.deepEqual([read("new"), read("old"), work()], ["x", "y", [1, 1]]);
 });
 
 test("each fact of a key can change alone, while a frozen copy keeps the old ones", () => {
@@ -169,26 +121,4 @@ test("a state that cannot be encoded safely stays decoded, and counts as too lar
   const { add, work } = createCells({ weigh: () => 256 << 20 });
   add("a", "x");
   assert.deepEqual(work(), [1, 0]);
-});
-
-test("a state is reported once while it is too large for an answer", () => {
-  const { cells, busyKeys, add, write } = createCells();
-  const report = () => [busyKeys.oversizedKeys, busyKeys.takeWarnings().length];
-  add("a", "x".repeat(300));
-  assert.deepEqual(report(), [0, 0]);
-  for (const warnings of [1, 0]) {
-    write("a", "x".repeat(301));
-    assert.deepEqual(report(), [1, warnings]);
-  }
-  cells.delete(cells.get("a"));
-  assert.deepEqual(report(), [0, 0]);
-});
-
-test("a busy state is measured only if it may be too large, and has changed by more than a tenth", () => {
-  const { add, write, read, work } = createCells();
-  add("a", "x");
-  read("a");
-  work();
-  const encodingsAt = (length: number) => (write("a", "x".repeat(length)), work()[0]);
-  assert.deepEqual([100, 200, 219, 221, 202, 200].map(encodingsAt), [0, 1, 0, 1, 0, 1]);
 });

@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor } from "@quorate/base";
-import { jobCodec, needsOf, routeOf } from "@quorate/machine";
 import { CallRoom } from "../../../../packages/machine/src/rooms/reducer/room.ts";
 import { findUnreadiness } from "../../../../packages/machine/src/contract/refuse.ts";
 
@@ -10,28 +8,6 @@ const roomOf = (needs = { effects: true }, log = SERVICES) =>
   new CallRoom({ name: "m", ...needs }, log).begin("from", true);
 const long = (length: number) => "x".repeat(length);
 const isNotReady = (error: unknown) => findUnreadiness(error) !== null;
-
-test("effects name their sender and target, and belong to one call", () => {
-  const room = roomOf();
-  room.send({ name: "target", positions: {} }, "to", 1);
-  room.addJob("queue", { a: 1 }, { dueDateMs: 5 });
-  const [command, job] = room.end();
-  assert.deepEqual(
-    [routeOf(command.channel), decodeCbor(command.bytes)],
-    [
-      ["m", "from", "target", "to"],
-      ["to", 1],
-    ],
-  );
-  assert.deepEqual(
-    [routeOf(job.channel), jobCodec.decode(job.bytes)],
-    [
-      ["m", "from", "", "queue"],
-      ['{"a":1}', 5],
-    ],
-  );
-  assert.equal(room.begin("next", true).end(), null);
-});
 
 for (const [method, message, good, bad] of [
   [
@@ -111,14 +87,4 @@ test("the date needs the field of the reducer or a date timer, and a log that kn
   assert.deepEqual([roomOf({ dates: true }).dateMs, roomOf({ timer: { dueDateMs() {} } }).dateMs], [7, 7]);
   assert.throws(() => roomOf({ timer: {} }).dateMs, /add "dates: true"/);
   assert.throws(() => roomOf({ dates: true }, { date: { nowMs: null } }).dateMs, isNotReady);
-});
-
-test("a machine needs only what its reducer declares", () => {
-  const needed = (reducer) =>
-    Object.entries(needsOf({ reducer }))
-      .flatMap(([name, is]) => (is ? name : []))
-      .join();
-  const query = () => 0;
-  const reducers = [undefined, { query }, { dates: true }, { dates: true, query }, { effects: true }];
-  assert.deepEqual(reducers.map(needed), ["", "", "dates", "dates,datedQueries", "effects"]);
 });

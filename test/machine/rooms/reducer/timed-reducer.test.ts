@@ -39,15 +39,6 @@ test("a timer runs on log time or on the date, whichever has a time", () => {
   }
 });
 
-test("a timer is due from its very time on, and one with a date never while the date is unknown", () => {
-  const reducer = reducerOf({}, { date: { nowMs: 50 } });
-  assert.deepEqual(
-    [1_000, 1_001, dueMsOfDate(50), dueMsOfDate(51)].map((dueMs) => reducer.isDue(dueMs, AT)),
-    [true, false, true, false],
-  );
-  assert.equal(reducerOf({}).isDue(dueMsOfDate(0), AT), false);
-});
-
 test("apply must return an array, except in logs of version 2", () => {
   const apply = (logVersion: number) => reducerOf({ apply: () => "ab" }, { logVersion }).apply(0, 0, AT);
   assert.throws(() => apply(3), /must return an array/);

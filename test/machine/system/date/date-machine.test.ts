@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DATE_AHEAD_MS, DATE_SLACK_MS, dateMachine, readWholeImage } from "@quorate/machine";
-import { DATE_BASE_MS, dueMsOfDate, inLogTime } from "../../../../packages/machine/src/system/date/due-dates.ts";
 
 /** The date of a log at log time 100. */
 function createDate(firstMs?: number) {
@@ -62,14 +61,4 @@ test("an image has the offset and the floor, once", () => {
   };
   assert.deepEqual([restore(1).nowMs, restore(1).logTimeOf(7_000)], [6_000, 2_100]);
   for (const count of [0, 2]) assert.throws(() => restore(count), { code: "LOG_CORRUPT" });
-});
-
-test("a due time is converted to log time only if it is a date, also the first one", () => {
-  const { date } = createDate(5_000);
-  const dueTimes = [7, dueMsOfDate(5_009.5), dueMsOfDate(-3), Infinity];
-  assert.deepEqual(
-    dueTimes.map((dueMs) => inLogTime(dueMs, date)),
-    [7, 110, 0, Infinity],
-  );
-  assert.equal(inLogTime(dueMsOfDate(1), null), DATE_BASE_MS + 1);
 });

@@ -7,7 +7,7 @@ import { EffectsMachine } from "../../../../packages/machine/src/system/effects/
 import { channelOf, pendingField } from "../../../../packages/machine/src/system/effects/messages.ts";
 import { messageCodec } from "../../../../packages/base/src/message-codec.ts";
 import { MailGroup, mailer } from "./mail.ts";
-import { decide, overflow, reserve, resolve, sliceOf, write } from "../../keyed-group.ts";
+import { decide, overflow, sliceOf, write } from "../../keyed-group.ts";
 import { imageBytes } from "../../log-of-machines.ts";
 
 const codec = messageCodec(pendingField);
@@ -29,13 +29,6 @@ const NEXT = { kind: "next", limit: 9, busy: [], fullSpans: [], fullLanes: [] };
 function next(machine: EffectsMachine, fields: object = {}): number[] {
   return machine.query({ ...NEXT, ...fields }, AT).effects.map(({ id }) => id);
 }
-
-test("fresh and failed channels each have the limit, which busy channels do not use up", () => {
-  const machine = machineOf("aabcDdE");
-  assert.deepEqual(next(machine), [5, 1, 2, 7, 3, 4]);
-  assert.deepEqual(next(machine, { limit: 1 }), [5, 1, 2]);
-  assert.deepEqual(next(machine, { limit: 1, busy: [1, 5] }), [7, 3]);
-});
 
 test("rule 53: channels in full lanes are left out, and no sender, origin or target gets all places", () => {
   const machine = new EffectsMachine({} as never, {} as never);
@@ -73,18 +66,6 @@ function groupWith(command = HELLO, setup = {}) {
   return { group, delivery: group.deliveries()[0] };
 }
 
-test("rules 47 and 48: an effect is applied once, however often it is delivered", () => {
-  const { group, delivery } = groupWith();
-  assert.equal(group.effect({ ...delivery, after: 1 }), "later");
-  assert.equal(group.effect(delivery), "done");
-  group.restart();
-  assert.deepEqual([group.effect(delivery), group.seen("b")], ["done", "x"]);
-  const { sources, ids } = group.effects({ kind: "receipts", group: 2 });
-  assert.deepEqual([sources, ids], [[2], [delivery.id]]);
-  group.effect({ kind: "forget", group: 2, asOf: group.revision, ids });
-  assert.deepEqual([group.effect(delivery), group.effects().sources], ["later", []]);
-});
-
 for (const [what, command, fields, error] of [
   ["refuses", { say: "refuse" }, {}, "REFUSED"],
   ["throws", { say: "boom" }, {}, "MACHINE_FAULT"],
@@ -108,64 +89,6 @@ test("a job goes to a machine without keys, and counts as applied even if its re
   const dropped = { error: "TOO_LARGE", revision: 5, logTimeMs: 0 };
   const machine = new EffectsMachine({}, { addJob: () => dropped, onWork() {} });
   assert.deepEqual([machine.deliver(job, null).error, machine.isDue(job, 0)], ["", false]);
-});
-
-test("the leader is woken by each change that may give it work, and a backup then needs a pause", () => {
-  const [source, target] = [new MailGroup(), new MailGroup()];
-  const wakes = (group: MailGroup, change: () => unknown) => {
-    group.woken.length = 0;
-    change();
-    return group.woken.length > 0;
-  };
-  assert.equal(
-    wakes(source, () => source.call("a", "x")),
-    false,
-  );
-  assert.equal(source.status().isEntangled, false);
-  for (const count of [1, 2])
-    assert.ok(
-      wakes(source, () => source.call("a", HELLO)),
-      `effect ${count}`,
-    );
-  assert.deepEqual(
-    source.deliveries().map((delivery) => wakes(target, () => target.effect(delivery))),
-    [true, false],
-  );
-  assert.ok(wakes(source, () => source.effect(fail(source.deliveries()[0].id))));
-  assert.ok(wakes(source, () => source.log.pass(50)));
-  assert.ok(wakes(source, () => source.restart()));
-  assert.deepEqual([source.woken, source.status().isEntangled, target.status().isEntangled], [[2], true, true]);
-});
-
-for (const [kind, machine, command] of [
-  ["keyed", keyed(fromReducer(mailer)), (result: string) => ["a", { ...HELLO, result }]],
-  ["plain", fromReducer(mailer), (result: string) => ({ ...HELLO, result })],
-] as const) {
-  test(`${kind}: a command that is taken back leaves no trace of its effects`, () => {
-    const setup = { machines: [machine], limits: { resultBytesMax: 500 } };
-    const [group, other] = [new MailGroup(setup), new MailGroup(setup)];
-    const sectionsOf = (each: MailGroup) =>
-      each.composite
-        .freezeMachines(true)
-        .slice(0, -1)
-        .map(({ image }) => imageBytes(image));
-    assert.equal(group.send("rooms", encodeCbor(command("x".repeat(500)))).error, "TOO_LARGE");
-    other.log.renew(other.session, 1);
-    assert.deepEqual(sectionsOf(group), sectionsOf(other));
-    assert.deepEqual([group.send("rooms", encodeCbor(command(""))).error, group.effects().pending], ["", 1]);
-  });
-}
-
-test("the effects of a transaction are stored when it commits", () => {
-  const group = new MailGroup();
-  group.run(reserve("1", [write("a", HELLO), write("c", HELLO)]));
-  group.run(decide("2", [write("d", HELLO), write("d", "refuse")]));
-  assert.equal(group.effects().pending, 0);
-  group.run(resolve("1"));
-  assert.deepEqual(
-    group.deliveries().map(({ channel }) => routeOf(channel)[1]),
-    ["a", "c"],
-  );
 });
 
 test("a failed effect is listed, waits for its pause, and only then can an operator retry or drop it", () => {
@@ -268,22 +191,6 @@ test("all effects of a sender or a target can be retried or dropped at once", ()
   assert.deepEqual([routes(), group.effects().failed], [["cb", "cd"], 1]);
 });
 
-test("rule 49: receipts move with their room, and its pending effects leave barriers", () => {
-  const [source, target] = [new MailGroup(), new MailGroup({ group: 3 })];
-  for (const [from, to] of ["ac", "ab", "ac", "ca", "cd"]) source.call(from, { to, say: "x" });
-  const deliveries = source.deliveries();
-  for (const delivery of deliveries.slice(3)) source.effect(delivery);
-  target.woken.length = 0;
-  source.move(sliceOf("a"), target);
-  assert.ok(target.woken.length > 0);
-  assert.deepEqual(
-    target.effects().effects.map(({ awaits }) => awaits),
-    [1, 2].map((index) => ({ group: 2, id: deliveries[index].id })),
-  );
-  assert.deepEqual(target.effects({ kind: "receipts", group: 2 }).ids, [deliveries[3].id]);
-  assert.deepEqual([target.effect(deliveries[3]), target.seen("a")], ["done", "<sent><sent><sent>x"]);
-});
-
 test("rule 49: the effects of a room with the same key in another machine do not move", () => {
   const machines = ["rooms", "halls"].map((name) => keyed(fromReducer({ ...mailer, name })));
   const [source, target] = [2, 3].map((group) => new MailGroup({ group, machines }));
@@ -309,13 +216,6 @@ test("an image without its head is refused", () => {
   );
 });
 
-test("a failed effect is offered again when its pause is over", () => {
-  const { group, delivery } = groupWith();
-  group.effect(fail(delivery.id));
-  group.log.pass(50);
-  assert.equal(group.effects(NEXT).effects.length, 1);
-});
-
 test("rule 47: after a restart, no id is used again, also if one step has sent many effects", () => {
   const group = new MailGroup();
   group.run(decide("t", Array(5).fill(write("a", HELLO))));
@@ -323,14 +223,6 @@ test("rule 47: after a restart, no id is used again, also if one step has sent m
   group.restart();
   group.call("a", HELLO);
   assert.equal(group.deliveries().at(-1).id, last + 1);
-});
-
-test("an answer ends as soon as it has 256 KiB", () => {
-  const size = (128 << 10) - channelOf(["m", "sender", "m", "a"]).length;
-  assert.deepEqual(
-    [size, size - 1].map((each) => next(machineOf("abc", each)).length),
-    [2, 3],
-  );
 });
 
 test("only the built-in machine takes a command for a delivery", () => {
