@@ -61,8 +61,17 @@ class EtcdModel {
   range = (caller, request, isGuest) => this.#ask(caller, { request_range: request }, isGuest);
   txn = (caller, request, isGuest) => this.#ask(caller, { request_txn: request }, isGuest);
   readTxn = this.txn;
-  compact = (caller, revision, isGuest) => caller.shield(() => this.#keys.compact(this.#resolve(revision), isGuest));
   pause = (caller: Caller, ms: number) => caller.sleep(ms);
+
+  /** Also reads and watches at the new end of the history. */
+  async compact(caller: Caller, drawn, isGuest: boolean): Promise<void> {
+    const revision = this.#resolve(drawn);
+    await caller.shield(() => this.#keys.compact(revision, isGuest));
+    await this.range(caller, { ...ALL_KEYS, revision }, false);
+    if (revision > this.#timeline.states[0]!.revision)
+      await this.range(caller, { key: "a", revision: revision - 1 }, false);
+    await this.watch(caller, { ...ALL_KEYS, start_revision: revision, prev_kv: true }, false);
+  }
 
   async #ask(caller: Caller, operation, isGuest: boolean): Promise<void> {
     await caller.shield(() => this.#keys.ask(this.#resolve(operation), isGuest));
@@ -247,6 +256,9 @@ class EtcdModel {
     await this.#patience.end();
     await this.listLeases();
     await this.range(caller, ALL_KEYS, false);
+    // No later change wakes a stream whose client has not read this one.
+    for (const each of this.#streamOf.keys()) this.stopReading(each, 100);
+    await this.deleteRange(caller, ALL_KEYS, false);
     const shown = () => this.#streams.flatMap(({ call }) => call.responses.map(({ header }) => header));
     const hasAll = () => timeline.latest.revision >= Math.max(this.#keys.acknowledged, ...shown());
     await this.#patience.until("the witness has all revisions", hasAll);
@@ -261,7 +273,8 @@ class EtcdModel {
 }
 
 testModel("etcd's API agrees with etcd's rules on a map", {
-  runs: 16,
+  runs: 12,
+  stepsMax: 300,
   commands: COMMANDS,
   start: (run) => EtcdModel.start(run),
   cluster: { etcdUrl: () => URL },

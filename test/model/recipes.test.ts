@@ -11,7 +11,15 @@ import { Scene, SESSION_TTL_MS, TAKEOVER_MS } from "./recipes/scene.ts";
 const flag = fc.boolean();
 /** One name is a prefix of the other. */
 const service = fc.constantFrom("web", "web", "web2");
-const plan = fc.constantFrom([], [], [], ["is slow"], ["throws"], ["throws", "throws", "throws"], ["hangs"]);
+const plan = fc.constantFrom(
+  [],
+  [],
+  ["is slow"],
+  ["throws"],
+  ["throws", "throws"],
+  ["throws", "throws", "throws"],
+  ["hangs"],
+);
 const fate = fc.constantFrom(
   "succeeds",
   "succeeds",

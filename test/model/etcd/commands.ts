@@ -43,7 +43,12 @@ const read = all(
 const ignoring = some({ value, lease, ignore_value: fc.constant(true), ignore_lease: fc.constant(true) });
 const put = all(
   fc.record({ key, prev_kv: flag }),
-  fc.oneof(fc.record({ value }), fc.record({ value }), fc.record({ value, lease }), ignoring),
+  fc.oneof(
+    { weight: 3, arbitrary: fc.record({ value }) },
+    { weight: 4, arbitrary: fc.record({ value, lease }) },
+    { weight: 2, arbitrary: fc.record({ value, ignore_lease: fc.constant(true) }) },
+    ignoring,
+  ),
 );
 const deletion = all(fc.oneof(fc.record({ key }), range), some({ prev_kv: flag }));
 /** `{ present }` stands for what the key has in that field just before the command. */
@@ -82,7 +87,7 @@ export const COMMANDS = {
   range: [8, read, isGuest],
   txn: [10, txnOf(rarely(fc.record({ request_txn: txnOf(simple) }), simple, 4)), isGuest],
   readTxn: [2, txnOf(reading), isGuest],
-  compact: [1, revision, isGuest],
+  compact: [2, revision, isGuest],
   watch: [4, watch, isGuest],
   cancelWatch: [1, fc.constantFrom("0", "1", "7")],
   askForProgress: [2],

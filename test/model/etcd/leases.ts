@@ -66,7 +66,7 @@ export class Leases {
 
   /** Returns the id of one of the latest. */
   idAt(back: number): string {
-    return this.all.at(-1 - back)?.id ?? NEVER_GRANTED;
+    return this.all.at(-1 - (back % (this.all.length + 1)))?.id ?? NEVER_GRANTED;
   }
 
   /** Notes which leases must have expired by now. */

@@ -82,7 +82,7 @@ export class Jobs {
     assert.ok(number <= OPTIONS.attemptsMax, `job ${id} is tried too often`);
     assert.ok(!job.attempts.some(goesOn), `job ${id} runs twice at a time`);
     const last = job.attempts.at(-1);
-    if (last === undefined || this.#scene.isShaken(last.client, last.beganMs)) return;
+    if (last === undefined || this.#scene.patience.wasTroubled(last.client, last.beganMs)) return;
     assert.ok(last.threwAtMs !== undefined || last.signal.aborted, `job ${id} runs again after its success`);
     if (number <= last.number) return assert.ok(this.#retryCount > 0, `job ${id} repeats attempt ${number}`);
     const pauseMs = OPTIONS.retryMs * 2 ** (last.number - 1);
