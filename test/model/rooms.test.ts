@@ -159,8 +159,7 @@ testModel("deployed rooms do what their calls, timers and effects say, once and 
   stepsMax: 110,
   nodes: [1, 1, 1, 1, 1, 3],
   commands: DEPLOYED_COMMANDS,
-  // In the last second before a failed timer runs again, its room refuses calls, as if the timer were postponed.
-  limits: { ...SESSION_LIMITS, "app.timerRetryMs": [60_000] },
+  limits: SESSION_LIMITS,
   async start(run) {
     const model = new DeployedModel(run, deployedKind(run));
     await model.deploy();

@@ -110,6 +110,17 @@ test("the next deploy cures a method, a timer and a call between rooms that loop
   assert.deepEqual(Object.fromEntries(await collect(rooms.entries())), { a: { n: 10 }, b: { n: 1 }, other: { n: 5 } });
 });
 
+test("a room takes calls just before its failed timer runs again", async (t) => {
+  const timer = () => assert.fail("on purpose");
+  const methods = { start: (c) => c.setTimer(c.dateMs + 100), add: (c) => (c.state.n += 1) };
+  const alarms = room({ name: "alarms", state: { n: 0 }, timer, methods });
+  const { q, world, faults } = await startApp(t, { alarms }, { nodes: 1, groups: 1 });
+  await q.room(alarms).at("a").start();
+  await world.until(() => faults.length > 0);
+  await world.sleep(59_500);
+  assert.equal(await q.room(alarms).at("a").add(), 1);
+});
+
 test("the heap does not grow with the number of deploys", async (t) => {
   // On Node 24, V8's cache keeps the source of unused code until that has aged, and forced collections age nothing.
   if (Number.parseInt(process.versions.node) >= 24) {

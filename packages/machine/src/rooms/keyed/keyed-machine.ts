@@ -22,6 +22,7 @@ import type {
 } from "./definition.ts";
 import { type KeyedHead, keyedImage, keyedImageWithoutRows, keyedParts } from "./image.ts";
 import { FIRED_MAX, type KeyStates } from "./key-states.ts";
+import { dueMsOfDate } from "../../system/date/due-dates.ts";
 import { listKeys, listOutdatedKeys } from "./key-lists.ts";
 import { readPage } from "./key-pages.ts";
 import { atInRoom, type EndedSession, logDueMs, NO_EXTRAS, sessionInRoom } from "./room-extras.ts";
@@ -46,6 +47,8 @@ import {
   type UpgradeProof,
   type Upgrader,
 } from "./upgrade-proofs.ts";
+
+const RETRIES_BY_DATE_SINCE = 6;
 
 /** The input of an upgrade: the new initial state, if the leader knows it, and the proofs of the steps. */
 const upgradeInputCodec = cbor(checkTuple(checkList(checkBytes(Infinity), 1), checkUpgradeProofs));
@@ -482,14 +485,21 @@ export class KeyedMachine<State, Command, Result, Query, Answer> implements Stat
     });
   }
 
+  /** A near log time would pass for a postponed timer, for which a room refuses calls. */
+  #retryDueMs({ logTimeMs }: At): number {
+    const { date, logVersion = RETRIES_BY_DATE_SINCE } = this.#context;
+    const retryMs = this.#hooks?.timerRetryMs ?? Infinity;
+    const dateMs = logVersion >= RETRIES_BY_DATE_SINCE ? (date?.nowMs ?? null) : null;
+    return dateMs === null ? logTimeMs + retryMs : dueMsOfDate(dateMs + retryMs);
+  }
+
   /** Fires the timer of `key`, which is due. */
   #fire(key: string, at: At, enter: EnterKey | undefined, postpone?: PostponeFailure): void {
     const before = this.#states.read(this.#states.get(key)!);
     // Turn the timer off first. If `upgrade` or `fire` throws, the timer then stays off until the
     // next command, the end of a session, or `timerRetryMs`.
     const roomAt = atInRoom(at, this.#group, before.extras);
-    const retryMs = roomAt.logTimeMs + (this.#hooks?.timerRetryMs ?? Infinity);
-    this.#set(key, this.#states.get(key), before, { ...before, dueMs: retryMs });
+    this.#set(key, this.#states.get(key), before, { ...before, dueMs: this.#retryDueMs(roomAt) });
     enter?.(key);
     postponing(postpone, () => {
       const stored = this.#states.get(key)!;
