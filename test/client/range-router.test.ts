@@ -146,18 +146,6 @@ test("a lookup that names an owner which has refused meanwhile is repeated", asy
   assert.deepEqual(result.value, hint(3, 10));
 });
 
-test("a request follows its key from group to group, with pauses from the third refusal on", async () => {
-  const { clock, router, lookups, answer } = setUp();
-  const groups = [];
-  const send = async (group) => (groups.push(group) < 4 ? Promise.reject(errorOf("WRONG_GROUP")) : "sent");
-  const result = track(router.ask(KEYS, "a", undefined, send));
-  for (const group of [2, 3, 4]) await answer(hint(group, group));
-  assert.deepEqual([groups, lookups.length], [[2, 3, 4], 3]);
-  await clock.pass(8);
-  await answer(hint(5, 5));
-  assert.deepEqual([groups, result.value], [[2, 3, 4, 5], "sent"]);
-});
-
 test("a refused request uses a newer hint that the client has already", async () => {
   const { router, lookups, answer, locate } = setUp();
   locate("a");

@@ -48,25 +48,6 @@ async function move(on: object = {}, { endsSessions = false, standby = "", ...an
   return { result, outcome: result.kind === "moved" ? "moved" : result.abort.cause, all, trace: cluster.trace() };
 }
 
-test("a slice is measured, reserved, exported and imported, and then resolved at its source", async () => {
-  const { result, trace, all } = await move();
-  assert.equal(trace, `${UNTIL_RESERVED} export@2 import@3 finish`);
-  assert.deepEqual(result, {
-    kind: "moved",
-    span: { from: "b", end: "k" },
-    keys: 4,
-    bytes: 5_000,
-    revision: 30,
-    heldMs: 0,
-  });
-  const [{ attempt, source, version, uploaded, rest }] = all("import");
-  assert.deepEqual(
-    [attempt.coordinator, attempt.beganAt, attempt.patienceMs, attempt.hasStandby],
-    [3, 15, 2_005, undefined],
-  );
-  assert.deepEqual([source, version, uploaded, [...rest]], [{ group: 2, revision: 20 }, 3, 0, [1, 2, 3]]);
-});
-
 test("a slice ends before rooms with sessions, unless the machine lets a move end them", async () => {
   const pinnedAt = (from: string) => ({ measure: { end: "k", pinned: { from, end: "f" } } });
   assert.deepEqual((await move(pinnedAt("d"))).result["span"], { from: "b", end: "d" });

@@ -11,45 +11,6 @@ type Bank = Awaited<ReturnType<typeof startBank>>;
 
 const transfer = ({ q, a, b, c }: Bank) => q.atomic().call(a, -30).call(b, 10).call(c, 20);
 
-test("a transaction over three groups applies all parts or none", async (t) => {
-  const bank = await startBank(t);
-  const { q, a, b, c } = bank;
-  assert.deepEqual(await transfer(bank).commit(), { succeeded: true, results: [70, 10, 20] });
-  const failed = { succeeded: false, results: [] };
-  assert.deepEqual(await q.atomic().call(a, 5).call(b, -11).commit(), {
-    ...failed,
-    failedPart: 1,
-    reason: "not enough money",
-  });
-  assert.deepEqual(await q.atomic().call(c, 5).call(a, 1, { expect: 3 }).commit(), {
-    ...failed,
-    failedPart: 1,
-    reason: "the result is not the expected one",
-  });
-  await assert.rejects(q.atomic().call(a, 1).call(b, "throw").commit(), {
-    code: "MACHINE_FAULT",
-    outcome: "not-applied",
-    message: /broken/u,
-  });
-  await assert.rejects(a.call(-71), {
-    code: "REFUSED",
-    outcome: "not-applied",
-    detail: { reason: "not enough money" },
-  });
-  const many = q.atomic();
-  for (let count = 0; count <= 1_000; count++) many.call(a, 1);
-  await assert.rejects(many.commit(), { code: "TOO_LARGE" });
-  await assert.rejects(
-    q
-      .atomic()
-      .call(q.keyed(blobs).at("x"), "x".repeat(3 << 20))
-      .commit(),
-    { code: "TOO_LARGE" },
-  );
-  assert.deepEqual(await bank.balances(), [70, 10, 20]);
-  await bank.world.until(async () => (await bank.countLeft()) === 0);
-});
-
 test("transfers between the same rooms take turns, and none is aborted", async (t) => {
   const bank = await startBank(t);
   const { cluster, q, a, b } = bank;

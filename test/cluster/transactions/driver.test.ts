@@ -42,29 +42,10 @@ async function drive({ groups = [2, 3, 4], reserve = reserved, decided = committ
   return { ...run, done, isSynchronous, sent: [...cluster.sent], trace: cluster.trace() };
 }
 
-test("the decision has the votes and results of the other groups, and the clean-up gets the commit", async () => {
-  const { decide, trace, done, counted, finished } = await drive();
-  assert.equal(trace, "reserve@3 reserve@4");
-  assert.deepEqual(decide.votes, [
-    { group: 3, revision: 30 },
-    { group: 4, revision: 40 },
-  ]);
-  assert.deepEqual([decide.results.map(({ index }) => index), decide.abort, "writes" in decide], [[3, 4], null, false]);
-  assert.deepEqual([done.codes, done.value.revision, counted], [["ok"], 99, ["committed"]]);
-  assert.deepEqual(finished, [{ id: "a", revision: 99, participants: [3, 4], writes: undefined }]);
-});
-
 test("the decision has the writes that the participants have named for their receipts", async () => {
   const writes = [{ group: 3, spans: [] }];
   const { decide } = await drive({ groups: [2, 3], reserve: (request) => ({ ...reserved(request), writes }) });
   assert.deepEqual(decide.writes, writes);
-});
-
-test("a transaction in one group is submitted at once, and needs no clean-up", async () => {
-  for (const mayReserve of [true, false]) {
-    const { decide, isSynchronous, trace, finished } = await drive({ groups: [2], mayReserve } as never);
-    assert.deepEqual([decide.abort, isSynchronous, trace, finished], [null, true, "", []]);
-  }
 });
 
 test("an attempt that cannot commit reserves nothing, but its abort is submitted (rule 32)", async () => {

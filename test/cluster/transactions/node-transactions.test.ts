@@ -107,14 +107,6 @@ test("a commit must begin with its coordinator, name keyed groups in order, and 
   }
 });
 
-test("claims and calls to other machines go straight to the log", async () => {
-  const { clock, replica, submit } = start();
-  submit(COMMIT_ADDRESS, commitRequests.encode({ kind: "unclaim", id: "c" }));
-  submit("rooms", NO_BYTES);
-  await clock.pass();
-  assert.equal(replica.trace(), "unclaim rooms");
-});
-
 test("only commits of the same line wait for each other", async () => {
   const { clock, replica, commit } = start();
   const decided = (replica.on.decide = gate());

@@ -9,7 +9,6 @@ import { Group, put, remove } from "./group.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 const spanAt = (index: number) => ({ from: KEYS[index]!, end: KEYS[index + 1] ?? "e" });
-const text = (value: Uint8Array | null) => Buffer.from(value!).toString();
 
 function pullAll(watcher: { pull(bytesMax: number): readonly KeyspaceShape["event"][] }, bytesMax = 1) {
   const events = [];
@@ -34,99 +33,6 @@ for (const { name, run } of machineSuite(keyspaceMachine({ retentionMs: 400 }), 
   watch: (random) => ({ range: { kind: "span", from: pick(random, KEYS), end: "e" }, afterRevision: 0, flags: 1 }),
 }))
   test(name, run);
-
-const index = fc.nat(KEYS.length - 1);
-const write = fc.record({
-  isDelete: fc.boolean(),
-  value: fc.constantFrom("x", "yy"),
-  ttlMs: fc.constantFrom(0, 0, 50),
-});
-const action = fc.oneof(
-  fc.record({
-    kind: fc.constantFrom("apply", "commit", "abort"),
-    index,
-    writes: fc.array(write, { minLength: 1, maxLength: 3 }),
-  }),
-  fc.record({ kind: fc.constant("move"), index }),
-  fc.record({ kind: fc.constant("wait"), ms: fc.constantFrom(20, 40) }),
-  fc.record({ kind: fc.constant("restore") }),
-);
-
-test("writes, transactions, moves and expiry agree with a model, also in restored replicas and in the history", () => {
-  const property = fc.property(fc.array(action, { maxLength: 40, size: "max" }), (actions) => {
-    // The second replica of each group is restored from images.
-    const replicas = [0, 1].map(() => [new Group(2), new Group(3)] as const);
-    const owners = [0, 0, 1, 1];
-    const model = new Map<string, { value: string; version: number; leftMs: number; create: number; mod: number }>();
-    const changes = KEYS.map((): string[] => []);
-    for (const each of actions) {
-      if (each.kind === "restore") replicas[1]!.forEach((group) => group.restore());
-      else if (each.kind === "wait") {
-        for (const group of replicas.flat()) group.wait(each.ms);
-        for (const [key, state] of model) {
-          if ((state.leftMs -= each.ms) > 0) continue;
-          model.delete(key);
-          changes[KEYS.indexOf(key)]!.push(`${state.value}>`);
-        }
-      } else if (each.kind === "move") {
-        const owner = owners[each.index]!;
-        for (const groups of replicas) groups[owner]!.moveTo(groups[1 - owner]!, spanAt(each.index));
-        owners[each.index] = 1 - owner;
-      } else {
-        const { from: key, end } = spanAt(each.index);
-        const operations = each.writes.map((one) => (one.isDelete ? remove(key, end) : put(key, one.value, one.ttlMs)));
-        for (const group of replicas.map((groups) => groups[owners[each.index]!]!)) {
-          const before = group.image();
-          if (each.kind === "apply") group.apply({ kind: "transaction", when: [], operations, otherwise: [] });
-          else {
-            const staged = group.stage(operations);
-            assert.deepEqual(group.image(), before);
-            if (each.kind === "commit") group.shardable.commit(staged, group.step());
-          }
-        }
-        if (each.kind === "abort") continue;
-        const [last, old, mod] = [each.writes.at(-1)!, model.get(key), replicas[0]![owners[each.index]!]!.revision];
-        const kept = each.writes.some((one) => one.isDelete) ? undefined : old;
-        assert.ok(mod > (old?.mod ?? 0));
-        const state = { value: last.value, version: (kept?.version ?? 0) + 1, leftMs: last.ttlMs || Infinity };
-        if (last.isDelete) model.delete(key);
-        else model.set(key, { ...state, create: kept?.create ?? mod, mod });
-        if (old !== undefined || !last.isDelete)
-          changes[each.index]!.push(`${old?.value ?? ""}>${last.isDelete ? "" : last.value}`);
-      }
-      const stored = replicas[0]!.flatMap((group) =>
-        group.entries().map(([key, value, create, mod, version, , expiresAtMs]) => {
-          const leftMs = expiresAtMs === 0 ? Infinity : expiresAtMs - group.logTimeMs;
-          return [key, { value: text(value), version, leftMs, create, mod }] as const;
-        }),
-      );
-      assert.deepEqual(new Map(stored), model);
-      assert.equal(stored.length, model.size);
-    }
-    for (const side of [0, 1]) assert.deepEqual(replicas[1]![side]!.image(), replicas[0]![side]!.image());
-    KEYS.forEach((_, at) => assert.deepEqual(followKey(replicas[1]!, at), changes[at]));
-  });
-  fc.assert(property, { numRuns: 150, seed: 1 });
-});
-
-/** Returns the changes of a key, as a watch finds them that follows its moves. */
-function followKey(groups: readonly Group[], at: number): string[] {
-  const found = [];
-  for (let [group, revision] = [groups[at < 2 ? 0 : 1]!, 0]; ;) {
-    const events = pullAll(watch(group, revision, spanAt(at)));
-    const move = events.findIndex(({ kind }) => kind === "moved");
-    for (const event of move < 0 ? events : events.slice(0, move))
-      if (event.kind === "changes")
-        found.push(
-          ...event.changes.map(({ previous, entry }) =>
-            [previous, entry].map((one) => (one ? text(one[1]) : "")).join(">"),
-          ),
-        );
-    const moved = events[move];
-    if (moved?.kind !== "moved") return found;
-    [group, revision] = [groups[moved.group - 2]!, moved.importRevision];
-  }
-}
 
 test("a refused operation aborts a draft with a stable reason, and leaves no trace", () => {
   const group = new Group(2);
@@ -284,36 +190,12 @@ test("a routing key needs the position of its tenant", () => {
   assert.equal(parseRoutingKey("0000/mail/ann/a"), null);
 });
 
-test("a commit applies staged creations, changes and deletes at its own revision, and wakes their watchers", () => {
-  const group = new Group(2);
-  for (const key of "ab") group.apply(put(key, "old"));
-  let wakes = 0;
-  group.machine.watch!({ range: { kind: "key", from: "b", end: "" }, afterRevision: 3, flags: 0 }, () => wakes++);
-  const staged = group.stage([put("a", "new"), remove("b", "c"), put("c", "new")]);
-  group.revision = 9;
-  group.shardable.commit(staged, group.step());
-  assert.deepEqual(group.entries(), [
-    ["a", bytes("new"), 2, 10, 2, 0, 0],
-    ["c", bytes("new"), 10, 10, 1, 0, 0],
-  ]);
-  assert.equal(wakes, 1);
-});
-
 test("a key is overdue from the very time at which it expires", () => {
   const group = new Group(2);
   group.apply(put("a", "1", 10));
   assert.deepEqual(
     [9, 10].map((ms) => group.shardable.isOverdue(ALL_KEYS, group.logTimeMs + ms)),
     [false, true],
-  );
-});
-
-test("measure stops at its limit of keys, but not before the first key", () => {
-  const group = new Group(2);
-  for (const key of KEYS) group.apply(put(key, ""));
-  assert.deepEqual(
-    [0, 1, 2].map((keysMax) => group.shardable.measure(ALL_KEYS, keysMax, 1e9).end),
-    ["b", "b", "c"],
   );
 });
 

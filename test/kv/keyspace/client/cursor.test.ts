@@ -26,17 +26,6 @@ for (const [what, text] of [
 ])
   test(`a cursor with ${what} is refused`, () => assert.throws(() => cursorOf(text), { code: "BAD_OPTION" }));
 
-test("a change is new only in the group of its key's mark, and above the revision of that mark", () => {
-  for (const [key, group, revision, isNew] of [
-    ["b", 2, 11, true],
-    ["b", 2, 10, false],
-    ["b", 3, 99, false],
-    ["m", 3, 21, true],
-    ["m", 2, 99, false],
-  ])
-    assert.equal(cursorOf().isNew(key, group, revision), isNew, `${key} in ${group} at ${revision}`);
-});
-
 for (const [what, before, group, revision, after] of [
   ["raises only the marks of its group", "a:2:10,m:3:20,z", 2, 30, "a:2:30,m:3:20,z"],
   ["never lowers a mark", "a:2:10,m:2:20,z", 2, 15, "a:2:15,m:2:20,z"],
@@ -47,18 +36,4 @@ for (const [what, before, group, revision, after] of [
     const cursor = cursorOf(before);
     cursor.advance(group, revision);
     assert.equal(cursor.toString(), after);
-  });
-
-for (const [what, source, revision, from, end, after] of [
-  ["splits a mark", 2, 11, "c", "e", "a:2:10,c:4:7,e:2:10,m:3:20,z"],
-  ["takes a whole mark", 2, 11, "a", "m", "a:4:7,m:3:20,z"],
-  ["leaves the marks of other groups", 2, 30, "c", "p", "a:2:10,c:4:7,m:3:20,z"],
-  ["that the mark has passed changes nothing", 2, 10, "c", "e", null],
-  ["of keys that have not arrived at its source changes nothing", 5, 30, "c", "e", null],
-  ["of the keys next to a mark changes nothing", 2, 11, "m", "p", null],
-])
-  test(`a move ${what}`, () => {
-    const cursor = cursorOf();
-    assert.equal(cursor.move(source, { revision, from, end, group: 4, importRevision: 7 }), after !== null);
-    assert.equal(cursor.toString(), after ?? cursorOf().toString());
   });

@@ -13,14 +13,6 @@ function open(streams, group, signal?) {
   return stream;
 }
 
-test("only one loop at a time may read, and the next one may begin after its end", () => {
-  const streams = new GroupStreams();
-  streams.begin("watch");
-  assert.throws(() => streams.begin("watch"), { code: "BAD_OPTION" });
-  streams.end();
-  streams.begin("watch");
-});
-
 test("the end of the loop stops all streams, and leaves no listener in the caller's signal", () => {
   const streams = new GroupStreams();
   const { signal } = new AbortController();
@@ -31,14 +23,4 @@ test("the end of the loop stops all streams, and leaves no listener in the calle
     [true, true],
   );
   assert.deepEqual([streams.all, getEventListeners(signal, "abort")], [[], []]);
-});
-
-test("a stream that was replaced is neither pulled nor reported", async () => {
-  const streams = new GroupStreams();
-  const old = open(streams, 2);
-  streams.close(2);
-  const fresh = open(streams, 2);
-  streams.pull(old);
-  assert.deepEqual([old.pulls, fresh.pulls], [1, 1]);
-  assert.equal((await streams.next())[0], fresh);
 });

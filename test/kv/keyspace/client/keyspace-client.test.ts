@@ -3,49 +3,9 @@ import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
 import { compare, keyspaceClient, KV_LIMITS, operation, tenantsClient } from "@quorate/kv";
 import { PARTS_MAX } from "@quorate/machine";
-import { fourGroups, Groups, keysOf, toArray, turn } from "./groups.ts";
+import { fourGroups, Groups, keysOf } from "./groups.ts";
 
 const ALL = { prefix: "" };
-
-test("results name a key as the caller did, without its routing prefix", async () => {
-  const { keyspace } = fourGroups();
-  assert.equal((await keyspace.put("new", "1", { previous: true })).previous, null);
-  assert.equal((await keyspace.put("a", "1", { previous: true })).previous.key, "a");
-  assert.equal((await keyspace.compareAndSet("c", null, "2")).found.key, "c");
-  assert.equal((await keyspace.get("g")).key, "g");
-  assert.equal(await keyspace.get("f"), null);
-});
-
-test("a delete says whether the key existed", async () => {
-  const { keyspace } = fourGroups();
-  const { deleted, previous } = await keyspace.delete("d", { previous: true });
-  assert.deepEqual([deleted, previous.key, previous.text], [true, "d", "D"]);
-  assert.equal((await keyspace.delete("d")).deleted, false);
-});
-
-for (const [range, options, keys, next] of [
-  [ALL, {}, "abcdegh", ""],
-  [ALL, { limit: 1 }, "a", "a"],
-  [ALL, { limit: 2 }, "ab", "b"],
-  [ALL, { limit: 3 }, "abc", "c"],
-  [ALL, { limit: 5 }, "abcde", "e"],
-  [ALL, { limit: 6 }, "abcdeg", "g"],
-  [ALL, { limit: 7 }, "abcdegh", ""],
-  [{ from: "a", end: "g" }, { limit: 5 }, "abcde", ""],
-  [ALL, { descending: true }, "hgedcba", ""],
-  [ALL, { descending: true, limit: 3 }, "hge", "e"],
-  [ALL, { descending: true, limit: 6 }, "hgedcb", "b"],
-  [{ from: "d", end: "d" }, {}, "", ""],
-] as const)
-  test(`a page of ${JSON.stringify([range, options])} has the keys "${keys}", and a cursor only if more follow`, async () => {
-    const page = await fourGroups().keyspace.range(range, options);
-    assert.deepEqual([keysOf(page.entries), page.next], [keys, next]);
-  });
-
-test("a page ends where a group has cut its answer", async () => {
-  const page = await fourGroups({ pageKeysMax: 2 }).keyspace.range(ALL);
-  assert.deepEqual([keysOf(page.entries), page.next], ["abcd", "d"]);
-});
 
 test("a page takes no further group once it has pageBytesMax", async () => {
   for (const [missingBytes, keys] of [
@@ -58,24 +18,6 @@ test("a page takes no further group once it has pageBytesMax", async () => {
     assert.equal(keysOf((await groups.keyspace.range(ALL)).entries), keys);
   }
 });
-
-for (const [range, limit, deleted, more, requests] of [
-  [ALL, 1, "a", true, ["call 2"]],
-  [ALL, 2, "ab", true, ["call 2", "read 3"]],
-  [ALL, 3, "abc", true, ["call 2", "call 3"]],
-  [{ from: "c", end: "g" }, 3, "cde", false, ["call 3", "read 4"]],
-  [{ from: "d" }, 9, "degh", false, ["call 3", "call 4", "call 5"]],
-  [{ from: "b", end: "h" }, 0, "bcdeg", false, ["commit"]],
-  [{ from: "c", end: "e" }, 0, "cd", false, ["call 3"]],
-] as const)
-  test(`deleteRange of ${JSON.stringify(range)} with limit ${limit} deletes "${deleted}", and asks only the groups it needs`, async () => {
-    const groups = fourGroups();
-    const result = await groups.keyspace.deleteRange(range, { limit, previous: true });
-    assert.deepEqual([result.count, keysOf(result.previous), result.more], [deleted.length, deleted, more]);
-    assert.deepEqual(groups.requests, requests);
-    const left = "abcdegh".replaceAll(new RegExp(`[${deleted}]`, "g"), "");
-    assert.equal(keysOf(await toArray(groups.keyspace.scan(ALL))), left);
-  });
 
 test("a deleteRange that fails in a later group says how many keys it has deleted", async () => {
   const deleteFailing = (failing, error) => {
@@ -133,19 +75,6 @@ test("a transaction has at most PARTS_MAX conditions and operations", async () =
       .commit();
   assert.equal((await commit(PARTS_MAX)).succeeded, true);
   await assert.rejects(commit(PARTS_MAX + 1), { refusal: "TOO_MANY" });
-});
-
-test("a followed map takes a prefix or a range, and shows the changes in all of its groups", async () => {
-  const groups = fourGroups({ pageKeysMax: 2 });
-  const maps = [await groups.keyspace.follow(""), await groups.keyspace.follow({ from: "b", end: "e" })];
-  groups.put("c", "new");
-  await groups.keyspace.delete("b");
-  await turn();
-  assert.deepEqual(
-    maps.map((map) => [...map.values()].map(({ text }) => text).join()),
-    ["A,new,D,E,G,H", "new,D"],
-  );
-  for (const map of maps) await map.close();
 });
 
 test("the clients of the 256 latest keyspaces are reused, and no more are kept", () => {

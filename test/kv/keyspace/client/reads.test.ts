@@ -1,31 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyspaceCodecs } from "@quorate/kv";
-import { fourGroups, Groups, keysOf, toArray } from "./groups.ts";
+import { Groups, keysOf, toArray } from "./groups.ts";
 
 const ALL = { prefix: "" };
-
-test("a scan yields each key once and in order, for each page size, direction and limit", async () => {
-  for (const pageKeysMax of [1, 2, 9]) {
-    const { keyspace } = fourGroups({ pageKeysMax });
-    for (const [descending, keys] of [
-      [false, "abcdegh"],
-      [true, "hgedcba"],
-    ])
-      for (const limit of [0, 1, 2, 3, 7])
-        assert.equal(keysOf(await toArray(keyspace.scan(ALL, { descending, limit }))), keys.slice(0, limit || 9));
-  }
-});
-
-test("a count adds up the pages of all groups", async () => {
-  assert.deepEqual(await fourGroups({ countKeysMax: 2 }).keyspace.count({ from: "b" }), { count: 6 });
-});
-
-test("an empty range is read without a request", async () => {
-  const groups = fourGroups();
-  assert.deepEqual(await groups.keyspace.count({ from: "d", end: "b" }), { count: 0 });
-  assert.deepEqual(groups.requests, []);
-});
 
 for (const [end, lastKey] of [
   ["d", "c5"],

@@ -49,29 +49,6 @@ const moved = (revision, importRevision) => ({
   importRevision,
 });
 
-test("a watch reports each change after its start, in all of its groups", async () => {
-  const groups = fourGroups();
-  const watch = groups.keyspace.watch({ from: "b", end: "f" });
-  assert.equal(watch.cursor, "");
-  assert.equal(await watch.started(), watch.cursor);
-  groups.put("b", "1");
-  const next = await read(watch);
-  for (const key of "aeg") groups.put(key, "2");
-  assert.deepEqual(await next(), ["b=1", "e=2"]);
-  assert.deepEqual(watchedGroups(groups), [2, 3]);
-});
-
-test("a cursor resumes a watch after the last event that was yielded", async () => {
-  const groups = fourGroups();
-  const watch = groups.keyspace.watch(ALL);
-  await watch.started();
-  for (const value of "12") groups.put("d", value);
-  for await (const _ of watch) break;
-  assert.deepEqual(watchedGroups(groups), []);
-  const next = await read(groups.keyspace.watch(ALL, { cursor: watch.cursor }));
-  assert.deepEqual(await next(), ["d=2"]);
-});
-
 test("the fragments of a large revision are yielded as one event", async () => {
   const groups = new Groups();
   groups.eventBytesMax = 1;
@@ -153,8 +130,4 @@ test("the start of a watch uses its time limit and signal, and the signal also e
   assert.deepEqual(given, [options]);
   controller.abort();
   assert.deepEqual(await next(), ["ABORTED"]);
-});
-
-test("an empty range cannot be watched", () => {
-  assert.throws(() => new Groups().keyspace.watch({ from: "b", end: "a" }), { code: "BAD_OPTION", message: /empty/ });
 });

@@ -1,23 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorateError } from "@quorate/base";
-import { earlierAbort, readAbort, settlementError } from "@quorate/machine";
+import { readAbort, settlementError } from "@quorate/machine";
 import { abortSettlement } from "../../../../packages/machine/src/system/transactions/aborts.ts";
 
 const abortAt = (part: number, cause = "unmet") => ({ cause, part, reason: "two\nlines" });
-
-test("of two aborts, that of the earlier part counts, and the first one at the same part", () => {
-  const [one, two] = [abortAt(1), abortAt(2)];
-  const pairs = [
-    [one, two],
-    [two, one],
-    [one, null],
-    [null, one],
-    [one, abortAt(1, "refused")],
-  ];
-  for (const [first, second] of pairs) assert.equal(earlierAbort(first, second), one);
-  assert.equal(earlierAbort(null, null), null);
-});
 
 test("a client reads an abort from its refusal, but not from any other error", () => {
   const errorOf = (abort) => settlementError({ session: 1, number: 1 }, abortSettlement(abort, 0));

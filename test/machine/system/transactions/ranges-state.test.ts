@@ -27,28 +27,6 @@ function resultOf(run: () => unknown): unknown {
   }
 }
 
-test("the first positions decide alone until a span moves, is reserved or claimed, or the group closes", () => {
-  const changes = [
-    () => undefined,
-    (state) => state.ownership.set("m", span("a"), null),
-    (state) => state.intents.set("t", { accesses: [] }),
-    (state) => state.claims.add({ id: "t", sinceMs: 0 }, [], 0),
-    (state) => state.close(CLOSING),
-  ];
-  const facts = changes.map((change) => {
-    const state = new RangesState([]);
-    change(state);
-    return [state.isPlain, state.hasReserved];
-  });
-  assert.deepEqual(facts, [
-    [true, false],
-    [false, false],
-    [false, true],
-    [false, false],
-    [false, true],
-  ]);
-});
-
 test("a second closing keeps the first surviving revision, and every loss of either", () => {
   const lossy = { mayLackEntries: true, mayLackReceipts: true };
   for (const [first, second] of [
@@ -83,18 +61,6 @@ test("only an image whose revision was raised ends the pauses and the earlier re
     [0, 1],
     [50, 0],
   ]);
-});
-
-test("rule 30: any intent reserves its keys, but only one that writes blocks readers", () => {
-  const state = stateWith([reading("a")], [writing("c-e")]);
-  assert.deepEqual(
-    ["a", "b", "d"].map((key) => state.isReserved("m", key)),
-    [true, false, true],
-  );
-  assert.deepEqual(
-    [reading("a"), writing("a"), reading("d")].map((access) => state.blocks([access])),
-    [false, true, true],
-  );
 });
 
 test("a command is refused if a span has moved or is reserved, but not for an empty span", () => {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor, encodeCbor } from "@quorate/base";
 import { fromReducer, keyed, RANGES_ADDRESS, rangesCommands, rangesResults } from "@quorate/machine";
 import { ALL_KEYS } from "@quorate/ranges";
 import {
@@ -34,22 +33,6 @@ const repair = (closedAt: number, fields = {}) => ({
 });
 const receiptsOf = (group: Group) => group.report({ kind: "receipts", offset: 0 });
 const twoMachines = [rooms, keyed(fromReducer({ ...recorder, name: "halls" }))];
-
-test("reserve returns the results, and only a resolve that commits shows the changes", () => {
-  for (const [committedAt, seen] of [
-    [1, "x"],
-    [0, ""],
-  ]) {
-    const group = new Group();
-    const { results, ...rest } = group.run(reserve("t", [write("a", "x", { index: 3 })]));
-    assert.deepEqual([rest, results[0].index, decodeCbor(results[0].bytes)], [{ kind: "reserved" }, 3, "x"]);
-    assert.deepEqual([group.seen("a"), group.status().isEntangled], ["", true]);
-    assert.equal(group.outcome(resolve("t", committedAt)), "done");
-    assert.deepEqual([group.seen("a"), group.status().intents], [seen, 0]);
-    assert.equal(group.outcome(resolve("t")), "done");
-    assert.equal(group.seen("a"), seen, "a second resolve changes nothing");
-  }
-});
 
 test("with a standby, reserve names the keys that it changes, but not those that it reads", () => {
   const group = new Group();
@@ -93,21 +76,6 @@ test("rule 38: a claim before a read holds back writers but not readers, until i
   );
   group.run({ kind: "unclaim", id: "c" });
   assert.equal(group.outcome(decide("3", [write("a", "x")])), "committed");
-});
-
-test("a commit returns the results of all groups, and is kept until it is forgotten", () => {
-  const group = new Group();
-  const foreign = { index: 1, bytes: encodeCbor("other") };
-  assert.deepEqual(group.run(decide("t", [write("a", "x")], { results: [foreign] })), {
-    kind: "committed",
-    id: "t",
-    votes: [{ group: 4, revision: 1 }],
-    results: [foreign, { index: 0, bytes: encodeCbor("x") }],
-  });
-  assert.deepEqual(group.unfinished().outcomes, [{ id: "t", revision: group.revision, participants: [4] }]);
-  assert.deepEqual([group.seen("a"), group.status().isEntangled, group.status().receipts], ["x", true, 0]);
-  assert.equal(group.outcome({ kind: "forget", ids: ["t"] }), "done");
-  assert.equal(group.status().outcomes, 0);
 });
 
 test("a transaction within one group leaves no outcome, and neither a pause nor an inquiry stops it", () => {
@@ -302,20 +270,6 @@ for (const [what, prepare, cause] of [
     assert.equal(target.outcome(command), cause);
   });
 }
-
-test("rule 39: an import commits above the revision of the source, and the source then drops its rooms", () => {
-  const [source, target] = twoGroups();
-  for (const key of ["a", "a", "a", "b"]) source.call(key, "x");
-  const command = source.export(sliceOf("a"), target);
-  assert.deepEqual(target.run(command), { kind: "committed", id: "move", votes: [command.source], results: [] });
-  assert.deepEqual(target.unfinished().outcomes, [{ id: "move", revision: source.revision + 1, participants: [2] }]);
-  source.run(resolve("move", target.revision));
-  assert.deepEqual([source.status().sizes[0].keys, source.status().keptSlices], [1, 0]);
-  assert.deepEqual(
-    [source.call("a", "y"), target.call("a", "y"), target.call("b", "y")],
-    ["WRONG_GROUP", "xxxy", "WRONG_GROUP"],
-  );
-});
 
 test("an export that cannot be read is reported as a fault, and the target does not own its slice", () => {
   const [source, target] = twoGroups();

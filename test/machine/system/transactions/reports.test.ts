@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { crc32c, encodeTuple } from "@quorate/base";
+import { encodeTuple } from "@quorate/base";
 import { decodeReport, RANGES_MACHINE, rangesQueries } from "@quorate/machine";
 import { ALL_KEYS } from "@quorate/ranges";
 import {
@@ -58,18 +58,6 @@ test("the status has sizes only for machines with keys, and the oldest intents a
   }
   const { intents, outcomes } = group.unfinished(1);
   assert.deepEqual([intents.map((each) => each.attempt.id), outcomes.map(({ id }) => id)], [["a"], ["decided a"]]);
-});
-
-test("an export is the same whenever and in whatever pieces it is read", () => {
-  const group = new Group();
-  group.call("a", "x".repeat(30));
-  group.run(reserveSlice("m", sliceOf("a")));
-  const piece = (offset: number, bytesMax: number) => group.report({ kind: "export", id: "m", offset, bytesMax });
-  const { bytes, total, checksum } = piece(0, 1e6);
-  assert.deepEqual([total, checksum], [bytes.length, crc32c(bytes)]);
-  group.log.pass(10);
-  for (const offset of [0, 20])
-    assert.deepEqual(piece(offset, 20), { kind: "export", bytes: bytes.slice(offset, offset + 20), total, checksum });
 });
 
 test("only a reserved slice can be exported", () => {

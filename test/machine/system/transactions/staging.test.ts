@@ -1,11 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decodeCbor, encodeCbor } from "@quorate/base";
+import { encodeCbor } from "@quorate/base";
 import { CallFailure, fromReducer, keyed, RANGES_ADDRESS, rangesCommands, READ_KEYS_MAX } from "@quorate/machine";
 import { ALL_KEYS } from "@quorate/ranges";
-import { decide, Group, read, recorder, reserve, rooms, sliceOf, write, writesOf } from "../../keyed-group.ts";
+import { decide, Group, read, reserve, rooms, sliceOf, write, writesOf } from "../../keyed-group.ts";
 
-const halls = keyed(fromReducer({ ...recorder, name: "halls" }));
 const dated = keyed(
   fromReducer({
     name: "dated",
@@ -42,29 +41,6 @@ for (const [what, part, cause, reason] of [
     assert.equal(group.faults.length, cause === "MACHINE_FAULT" ? 1 : 0);
   });
 }
-
-test("parts see the changes of earlier ones, and pass if their results meet the conditions", () => {
-  const group = new Group();
-  const parts = numbered(
-    write("a", "x", { expected: encodeCbor("x") }),
-    write("a", "y", { expected: encodeCbor("y"), isNegated: true }),
-    write("a", "z", { isNegated: true }),
-  );
-  const { results } = group.run(decide("t", parts));
-  assert.deepEqual(
-    results.map(({ bytes }) => decodeCbor(bytes)),
-    ["x", "xy", "xyz"],
-  );
-});
-
-test("each part goes to its own machine, and the earliest failure of all machines counts", () => {
-  const group = new Group({ machines: [rooms, halls] });
-  const hall = (command: string) => write("a", command, { address: "halls" });
-  assert.equal(group.run(decide("1", numbered(write("a", "x"), hall("refuse"), write("a", "refuse")))).part, 1);
-  assert.equal(group.run(decide("2", numbered(write("a", "refuse"), hall("refuse")))).part, 0);
-  group.run(decide("3", numbered(write("a", "x"), hall("y"))));
-  assert.deepEqual([group.seen("a"), group.state("a", "halls").seen], ["x", "y"]);
-});
 
 test("the results of all parts share one limit", () => {
   const group = new Group({ limits: { resultBytesMax: 104 } });

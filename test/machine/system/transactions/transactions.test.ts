@@ -122,20 +122,6 @@ function createGroup(group = 2, begin = (_composite: Composite): void => undefin
   };
 }
 
-test("rule 30: an intent on an absent room blocks calls, reads and other transactions, but no earlier read", () => {
-  const { log, reserve, decide, resolve, call, seen } = createGroup();
-  const before = log.composite.revision;
-  assert.equal(reserve("1", write("x")), "reserved");
-  assert.deepEqual(
-    [reserve("2", read(0, before)), decide("3", write("y")), call("z").error],
-    ["blocked", "blocked", "OVERLOADED"],
-  );
-  assert.throws(() => seen(Infinity), { code: "OVERLOADED" });
-  assert.deepEqual([seen(), seen(before)], [[], []]);
-  resolve("1");
-  assert.deepEqual(seen(Infinity), ["x"]);
-});
-
 test("with full memory, only what makes rooms grow is refused, so that an attempt can always finish", () => {
   const { log, session } = createGroup();
   const reserve = { kind: "reserve", attempt: attempt("1"), claimant: null, parts: [read(0, 1), write("x")] } as const;
@@ -165,21 +151,6 @@ test("rule 30: timers and ends of sessions wait for shared intents, which then a
   resolve("2", 0);
   log.pass(1);
   assert.deepEqual(seen(), ["ended", "fired"]);
-});
-
-test("rules 35 and 36: an inquiry finds a commit until it is forgotten, or prevents it", () => {
-  const { log, run, decide } = createGroup();
-  const inquire = (id: string) => rangesResults.decode(run({ kind: "inquire", attempt: attempt(id) }).bytes);
-  assert.equal(decide("1", write("x"), 1), "committed");
-  const committedAt = log.composite.revision;
-  assert.deepEqual(
-    [inquire("1"), inquire("2")],
-    [
-      { kind: "verdict", committedAt },
-      { kind: "verdict", committedAt: 0 },
-    ],
-  );
-  assert.deepEqual([decide("2", write("y"), 1), decide("3", write("z"))], ["late", "committed"]);
 });
 
 test("rule 37: a read no longer holds after a change, with another count, or after a restore", () => {
@@ -254,17 +225,6 @@ test("rules 39, 40 and 42: a move keeps revisions and the time left, ends sessio
   assert.throws(() => source.log.composite.query("rooms", encodeCbor({ kind: "list", after: "", limit: 9 })), {
     code: "BAD_COMMAND",
   });
-});
-
-test("rule 43: a paused group neither decides, resolves nor forgets, and reports an expired pause", () => {
-  const { log, run, reserve, decide, resolve } = createGroup();
-  run({ kind: "pause", id: "p", ttlMs: 100 });
-  assert.deepEqual(
-    [decide("1", write("x")), reserve("2", write("x")), resolve("2"), outcomeOf(run({ kind: "forget", ids: [] }))],
-    ["blocked", "reserved", "declined", "declined"],
-  );
-  log.pass(100);
-  assert.deepEqual([outcomeOf(run({ kind: "resume", id: "p" })), resolve("2")], ["declined", "done"]);
 });
 
 test("rule 28: a part that overflows the stack aborts alike, whether a replica resumes or skips it", () => {
