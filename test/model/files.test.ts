@@ -131,6 +131,7 @@ class FilesModel {
   replaceReplica = (_: Caller, ...rest) => this.#spawn(this.#faults.replaceReplica(...rest));
   fillDisk = (_: Caller, ...rest) => this.#spawn(this.#faults.fillDisk(...rest));
   spoilReads = (_: Caller, ...rest) => this.#spawn(this.#faults.spoilReads(...rest));
+  lackDescriptors = (_: Caller, ...rest) => this.#spawn(this.#faults.lackDescriptors(...rest));
   failSync = (_: Caller, index: number) => this.#spawn(this.#faults.failSync(index));
 
   fallBehind(_: Caller, index: number, interruption): void {

@@ -43,6 +43,16 @@ export const ROWS: readonly Removal[] = [
     "throw new UnreadableRows(this.rowFiles.failure, this.#count);",
     "void new UnreadableRows(this.rowFiles.failure, this.#count);",
   ]),
+  removal(57, "a shortage of descriptors counts as damage", COLD_GROUPS, [
+    "log/src/store/group-store.ts",
+    'if (error.code === "OVERLOADED") return this.#listener?.onLost(error);',
+    "",
+  ]),
+  removal(58, "no node looks for files that have vanished", COLD_GROUPS, [
+    "log/src/host/host.ts",
+    "this.#parts?.lostFiles.tick();",
+    "",
+  ]),
   removal(58, "a damaged replica never checks its files again", COLD_GROUPS, [
     "log/src/replica/repair/repair.ts",
     "if (!hasSource && !mayFindSource) this.#rebuild(nowMs);",

@@ -45,7 +45,14 @@ export interface AssembleNodeOptions extends Omit<GroupMachinesOptions, "onFault
   readonly trustedGroups?: readonly number[] | undefined;
   readonly hostLimits: Pick<
     HostOptions,
-    "limits" | "walLimits" | "snapshotLimits" | "protocol" | "isMemoryFull" | "dataBytesMax" | "blockReadsMax"
+    | "limits"
+    | "walLimits"
+    | "snapshotLimits"
+    | "protocol"
+    | "isMemoryFull"
+    | "dataBytesMax"
+    | "blockReadsMax"
+    | "openRowFilesMax"
   >;
   readonly portLimits: NonNullable<ClientPortOptions["limits"]>;
   readonly rangeLimits?: Partial<RangeLimits>;

@@ -144,6 +144,13 @@ export function snapshotGone(group: number, slot: number): QuorateError {
   );
 }
 
+/** Creates the error for a download that has found damage. Clients retry this code, and the repair has begun. */
+export function snapshotDamaged(group: number, slot: number, damage: QuorateError): QuorateError {
+  const { file = "a file", offset = 0 } = damage.detail;
+  const words = `the snapshot of group ${group} at slot ${slot} is damaged (${String(file)} at offset ${String(offset)}), and is being replaced: start the download again`;
+  return new QuorateError("COMPACTED", "not-applied", words, { group, slot }, null, damage);
+}
+
 /**
  * Creates the error for a read on a replica that is at `revision` and did not reach `wanted` in
  * time.

@@ -8,11 +8,18 @@ import type { NodeSettings } from "./node-settings.ts";
  * and files that the program has open.
  */
 const RESERVED_DESCRIPTORS = 256;
+/** The files of rows get this share of what the clients leave. They can be opened again, which the others cannot. */
+const ROW_FILES_SHARE = 1 / 4;
 
 /** Returns how many client connections this node accepts, within its limit of file descriptors. */
 function computeClientsMax(): number {
   const limit = descriptorLimit();
   return Math.min(NET_LIMITS.connectionsMax, Math.max(limit - RESERVED_DESCRIPTORS, Math.floor(limit / 2)));
+}
+
+/** Returns how many files of rows may stay open beside the clients. */
+export function computeRowFilesMax(): number {
+  return Math.ceil(ROW_FILES_SHARE * (descriptorLimit() - computeClientsMax()));
 }
 
 /** Returns a warning if the limit on open files lowers the number of clients; otherwise an empty text. */

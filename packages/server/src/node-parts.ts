@@ -14,7 +14,7 @@ import {
 import { ENGINE_DEFAULTS } from "@quorate/paxos";
 import { MAIN_GROUP } from "@quorate/ranges";
 import { parseHostAndPort } from "@quorate/sdk";
-import { connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
+import { computeRowFilesMax, connectionLimits, describeLowFileLimit } from "./connection-limits.ts";
 import { type EtcdListener, listenForEtcd } from "./etcd-listener.ts";
 import { guardCallback } from "./guard-callback.ts";
 import { createNodePages } from "./http/node-pages.ts";
@@ -216,7 +216,14 @@ export class NodeParts {
     const isMemoryFull = (): boolean => this.#memory?.level === "full";
     const dataBytesMax = (usedBytes: number): number => this.#memory?.dataBytesMax(usedBytes) ?? Infinity;
     const memory = { isMemoryFull, dataBytesMax, blockReadsMax: Math.max(1, this.#pool.threads - THREADS_OF_LOG) };
-    const hostLimits = { limits, walLimits: limits, snapshotLimits: limits, protocol, ...memory };
+    const hostLimits = {
+      limits,
+      walLimits: limits,
+      snapshotLimits: limits,
+      protocol,
+      ...memory,
+      openRowFilesMax: computeRowFilesMax(),
+    };
     return assembleNode({
       disk: this.#observation.disk,
       transport: this.#observation.observeTransport(this.#transport),

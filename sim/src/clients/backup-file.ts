@@ -58,7 +58,7 @@ export async function writeBackup(snapshots: readonly WriteSnapshot[]): Promise<
 }
 
 /**
- * `quorate snapshot save` reads its file back, and fails if it is damaged. A node sends a snapshot file without checking
+ * `quorate snapshot save` reads its file back, and fails if it is damaged. A node of an earlier release sends a snapshot file without checking
  * it, so this throws if a damaged part is the copy of a file that a fault has hit. Other damage is left for the restore
  * to find, as a violation.
  */

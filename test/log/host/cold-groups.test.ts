@@ -255,7 +255,7 @@ test("rule 58: a backup gets no damaged row, and the replica is repaired", () =>
     });
   copyFrom(0, 0);
   cluster.time.until("it is repaired", () => cluster.count(1, "repairs") === 1);
-  assert.equal(failure, "LOG_CORRUPT");
+  assert.equal(failure, "COMPACTED");
   cluster.assertIntact();
 });
 
@@ -272,6 +272,34 @@ test("rule 58: a single node halts while its rows are unreadable, and goes on wh
   cluster.put(8, "changed");
   cluster.assertIntact();
 });
+
+test("rule 57: a step whose read lacks a descriptor waits for one, and nothing is called damaged", () => {
+  const cluster = new ColdCluster({ nodes: 1 });
+  const { disk, host, problems } = cluster.node(1);
+  cluster.keyed.get(1)!["store"].prefetcher.prefetch = () => true;
+  disk.fault = () => ({ kind: "shortage", position: 0 });
+  cluster.time.after(3_000, () => (disk.fault = () => null));
+  cluster.put(7, "changed");
+  cluster.assertIntact();
+  assert.deepEqual([problems.map(({ code }) => code), host!.status().faults], [["OVERLOADED"], []]);
+});
+
+for (const { what, prefix, options = {} } of [
+  { what: "the snapshot of a cold replica", prefix: "snapshot/2-" },
+  { what: "the snapshot of a whole replica", prefix: "snapshot/2-", options: { nodes: 1, dataBytesMax: () => 1e9 } },
+  { what: "a segment of the log", prefix: "wal/0", options: { nodes: 1 } },
+]) {
+  test(`rule 58: a running node notices that ${what} has vanished`, () => {
+    const cluster = new ColdCluster(options);
+    const { disk, host } = cluster.node(1);
+    const path = disk.paths().find((each) => each.startsWith(prefix))!;
+    disk.deleteDurably(path);
+    cluster.time.run(12_000);
+    assert.deepEqual(host!.status().faults, [{ file: path, offset: 0, why: "the file has vanished" }]);
+    if (prefix.startsWith("snapshot")) cluster.restart(1);
+    cluster.assertIntact();
+  });
+}
 
 test("rule 55: a command that would read too much is refused with the limit, and one with a narrower range is not", () => {
   const cluster = new ColdCluster({ nodes: 1, limits: { commandBytesMax: 300_000 } }, 25_000);

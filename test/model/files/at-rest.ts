@@ -6,7 +6,7 @@ import type { VirtualClient, VirtualNode } from "../../cluster/virtual-cluster.t
 import type { Run } from "../harness/run.ts";
 import type { Copies } from "./copies.ts";
 import { GROUPS, LIMITS, type Nodes } from "./nodes.ts";
-import { NAMES, PATIENT, type Rows } from "./rows.ts";
+import { NAMES, PATIENT, type Rows, type StoreName } from "./rows.ts";
 import { isSnapshot } from "./watched-disk.ts";
 
 const HEALING_MS = 20_000;
@@ -40,8 +40,6 @@ export class AtRest {
     await this.#endAbandonedReads();
     if (rotting !== undefined) {
       await this.#untilWell();
-      // Nothing checks the snapshot of the main group, so its damage stays until the next checkpoint.
-      await this.#forceCheckpoints();
       await this.#checkRows(rotting);
     }
     await this.#untilWell();
@@ -176,17 +174,18 @@ export class AtRest {
     await this.#run.world.sleep(200);
     await this.#eventually(() => this.#checkMemory(node));
     await this.#checkScrubbing(node);
+    await this.#checkScrubbing(node, "kv");
   }
 
   /** A node must repair a row that nobody reads. */
-  async #checkScrubbing(node: VirtualNode): Promise<void> {
+  async #checkScrubbing(node: VirtualNode, store: StoreName = "rooms"): Promise<void> {
     const { memory } = node.disk;
     const textOf = (path: string) => Buffer.from(memory.bytes(path)).toString("latin1");
     const files = memory.paths().filter(isSnapshot);
     const possible = this.#rows.beginRead()();
     // A value that is in the files only once is in its row.
     const isUnique = (value) => value !== undefined && files.map(textOf).join().split(value).length === 2;
-    const value = NAMES.map((name) => possible("rooms", name)[0]).find(isUnique);
+    const value = NAMES.map((name) => possible(store, name)[0]).find(isUnique);
     if (value === undefined) return;
     const path = files.find((each) => textOf(each).includes(value))!;
     memory.flipBit(path, textOf(path).indexOf(value), 0);

@@ -51,6 +51,7 @@ export const COMMANDS = {
   replaceReplica: [2, node, fc.constantFrom(2, 3), flag],
   fillDisk: [1, fc.oneof(node, fc.constant("all")), fc.constantFrom(0, 1_000, 10_000), flag, faultMs],
   spoilReads: [1, node, readFault, faultMs],
+  lackDescriptors: [1, node, flag, faultMs],
   failSync: [1, node],
-  rot: [1, node, fc.nat(), fc.nat(), fc.constantFrom("flip", "flip", "unreadable")],
+  rot: [1, node, fc.nat(), fc.nat(), fc.constantFrom("flip", "flip", "unreadable", "vanish")],
 } as const;

@@ -38,7 +38,7 @@ export class Copies {
     this.#reader = run.connect();
   }
 
-  /** Does what `quorate snapshot save` does. Only a full or damaged disk may prevent that. */
+  /** Does what `quorate snapshot save` does. Only a full or failing disk may prevent that. */
   async backUp({ pauseMs, abandonsAfter }: Pace): Promise<void> {
     const { world, cluster } = this.#run;
     const [client, endRead, beganMs] = [this.#run.connect(), this.#rows.beginRead(), world.nowMs];
@@ -66,10 +66,8 @@ export class Copies {
       isSaved = true;
       await this.checkRestore("a backup", file, possible);
     } catch (error) {
-      // A node sends a snapshot of format 1 unchecked. The command finds the damage when it reads its file back.
-      const causes = isSaved ? ["rot"] : ["full", "unreadable", "failed sync"];
-      const isExplained = error instanceof QuorateError && (!isSaved || error.code === "LOG_CORRUPT");
-      if (error !== abandoned && !(isExplained && this.#nodes.wasHit(causes, beganMs - 1_000))) throw error;
+      const isSpoiled = !isSaved && this.#nodes.wasHit(["full", "unreadable", "failed sync"], beganMs - 1_000);
+      if (error !== abandoned && !(error instanceof QuorateError && isSpoiled)) throw error;
     }
     if (!isSaved || tries > 1 || restarts > 0)
       for (const node of this.#nodes.all) this.#noteKept(node.process, KEPT_MS.frozen);

@@ -1,6 +1,7 @@
 /** The faults of files and replicas. Each runs beside the later commands, and ends by itself. */
 import type { DiskOperation } from "@quorate/log";
 import { isRowFile } from "../../../sim/src/faults/rows.ts";
+import { undoAll } from "../../../sim/src/faults/strike.ts";
 import type { VirtualNode } from "../../cluster/virtual-cluster.ts";
 import type { Run } from "../harness/run.ts";
 import { ask, type FaultKind, type Nodes } from "./nodes.ts";
@@ -53,14 +54,21 @@ export class Faults {
     if (node.areAllServing) await this.#hit("unreadable", node, ms, node.disk.spoilReads(isRowFile, fault));
   }
 
+  /** Without its prefetch, a step reads at once, and cannot wait for a descriptor. */
+  lackDescriptors(index: number, omitsPrefetch: boolean, ms: number): Promise<void> {
+    const node = this.#nodes.at(index);
+    const undo = node.disk.spoilReads(isRowFile, { kind: "error", share: 0, omitsPrefetch });
+    return this.#hit("shortage", node, ms, undoAll(undo, node.disk.lackDescriptors()));
+  }
+
   failSync(index: number): Promise<void> {
     const node = this.#nodes.at(index);
     const isUnfinished = (path: string) => /\.snap\.(?:new|part)$/u.test(path);
     return this.#hit("failed sync", node, 300, node.disk.failSync(isUnfinished));
   }
 
-  /** Flips a bit in a snapshot, or makes one of its blocks unreadable. */
-  rot(index: number, fileIndex: number, place: number, how: "flip" | "unreadable"): void {
+  /** Flips a bit in a snapshot, makes one of its blocks unreadable, or deletes it. */
+  rot(index: number, fileIndex: number, place: number, how: "flip" | "unreadable" | "vanish"): void {
     if (this.#nodes.all.length === 1) return;
     const node = (this.rotting ??= this.#nodes.at(index));
     const { memory } = node.disk;
@@ -70,6 +78,7 @@ export class Faults {
     const position = place % memory.bytes(path).length;
     this.#nodes.noteFault("rot", node);
     if (how === "flip") node.disk.damage.flipBit(path, position, place % 8);
+    else if (how === "vanish") memory.deleteDurably(path);
     else memory.makeBlockUnreadable(path, position);
   }
 

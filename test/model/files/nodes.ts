@@ -35,7 +35,7 @@ const OTHER_METHODS = {
 const SURFACE = readFileSync(join(ROOT, "test/compat/surface.txt"), "utf8");
 const PUBLIC_METHODS = [...SURFACE.matchAll(/^type (Host|Replica)\.(\w+)\??\(\d+ required\)/gmu)];
 
-export type FaultKind = "cut" | "full" | "unreadable" | "rot" | "failed sync" | "removed";
+export type FaultKind = "cut" | "full" | "unreadable" | "rot" | "failed sync" | "removed" | "shortage";
 
 /** The errors that a fault explains. Any other fails the run. */
 const CAUSES: Partial<Record<Code, FaultKind[]>> = {
@@ -43,6 +43,7 @@ const CAUSES: Partial<Record<Code, FaultKind[]>> = {
   LOG_CORRUPT: ["unreadable", "rot"],
   // An old snapshot with an unreadable block may become the reserve, and fail the next write.
   LOG_FAILED: ["failed sync", "rot"],
+  OVERLOADED: ["shortage"],
 };
 /** A node may take this long to notice that a fault has ended. */
 const AFTERMATH_MS = 3_000;
@@ -79,7 +80,8 @@ export class Nodes {
     const fail = (what: string) => this.#run.spawn(Promise.reject(new Error(`node ${node.id} ${what}`)));
     return new WatchedDisk(node.disk.memory, {
       // The retry of a failed read may come when nobody needs the block any more.
-      missed: (path) => this.wasHit(["unreadable", "rot"], 0, node) || fail(`has removed ${path} before it was read`),
+      missed: (path) =>
+        this.wasHit(["unreadable", "rot", "shortage"], 0, node) || fail(`has removed ${path} before it was read`),
       usedClosed: (path) => fail(`uses ${path} after closing it`),
     });
   }

@@ -22,7 +22,7 @@ export interface DiskOperation {
  *   write or sync, the file refuses all changes, and no later sync makes the data of the failed
  *   sync durable.
  * - `shortage`: the process has no file descriptor left, and nothing changed. Affects only claim,
- *   list, remove, create, open and rename.
+ *   list, remove, create, open, rename and `readNow`.
  * - `full`: the disk has no space for a create or a write.
  * - `stall`: the operation never completes.
  * - `lost`: a write reports success, but nothing was written.

@@ -313,10 +313,10 @@ export class MemoryDisk implements Disk {
     });
   }
 
-  /** A fault of the kind `stall` has no effect here, because time cannot pass within a call. */
+  /** A fault of the kind `stall` has no effect here, because time cannot pass within a call. A shortage has: this opens the file. */
   readNow(path: string, position: number, bytes: number): Uint8Array {
     const operation: DiskOperation = { kind: "read", path, position, bytes };
-    const [file, fault] = [this.#files.get(path), this.#faultOf(operation)];
+    const [file, fault] = [this.#files.get(path), this.fault(operation)];
     if (fault !== null && fault.kind !== "stall") throw errorOf(fault, operation);
     if (file === undefined) throw diskFailed("open", path, 0, "there is no such file");
     const unreadablePosition = file.firstUnreadableIn(position, bytes);

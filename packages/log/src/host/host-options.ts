@@ -79,6 +79,8 @@ export interface HostOptions {
   readonly onHistoryTooLarge?: (group: number, history: MachineHistory, bytesMax: number) => void;
   /** How many blocks may be read at a time. The default is 2, which leaves two of Node's four threads to the log. */
   readonly blockReadsMax?: number;
+  /** How many files of rows stay open between reads. The default, and the most, is 256. */
+  readonly openRowFilesMax?: number;
   /**
    * The version of Node.js, such as `24.1.0`. With it, the node records its results and this version,
    * compares a replay with them, and tells the version to its peers. By default, it does none of this.

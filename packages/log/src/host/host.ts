@@ -27,6 +27,7 @@ import { Groups } from "./groups.ts";
 import { IdleTimes } from "./idle-times.ts";
 import { MessageRouter } from "./message-router.ts";
 import { NodeWatch } from "./node-watch.ts";
+import { LostFiles } from "./upkeep/lost-files.ts";
 import { Scrubber } from "./upkeep/scrubber.ts";
 import { createSnapshotTransfers, type SnapshotTransfers } from "./snapshot-transfers.ts";
 import type { Timelines } from "./timeline.ts";
@@ -247,6 +248,9 @@ class RunningHost implements Host {
     this.#checkSpace();
     this.#parts?.upkeep.tick();
     this.#parts?.scrubber.tick();
+    this.#parts?.lostFiles.tick();
+    // They may have taken the descriptors that are reserved for the log.
+    if (this.#disk.shortage !== null) this.#parts?.blocks.closeFiles();
     this.#parts?.waves.release();
     this.#checkMemory();
     this.#schedule.tick();
@@ -447,6 +451,7 @@ interface HostParts extends SnapshotTransfers {
   readonly nodeWatch: NodeWatch;
   readonly router: MessageRouter;
   readonly scrubber: Scrubber;
+  readonly lostFiles: LostFiles;
   readonly space: DiskSpace;
   readonly upkeep: Upkeep;
   readonly waves: Waves;
@@ -478,7 +483,7 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   const waves = new Waves(folder.log.wal, (group) => schedule.wakeForSlot(group));
   const replicas = (): Iterable<GroupReplica> => groups.replicas.values();
   const space: DiskSpace = new DiskSpace(options, folder.log.wal, replicas);
-  const blocks = new BlockReader(options.disk, options.clock, options.blockReadsMax ?? 2);
+  const blocks = new BlockReader(options.disk, options.clock, options.blockReadsMax ?? 2, options.openRowFilesMax);
   const shared = {
     waves,
     space,
@@ -535,7 +540,8 @@ function createHostParts(folder: OpenedFolder, context: HostPartsContext): HostP
   });
   const upkeep: Upkeep = new Upkeep({ ...shared, wal: folder.log.wal, replicas: groups.replicas });
   const scrubber = new Scrubber(options.clock, groups.replicas, random48Bits(options.seed, "scrubber"));
-  const resources = { folder, waves, space, blocks, upkeep, scrubber };
+  const lostFiles = new LostFiles(options, folder.log.wal, folder.snapshots, groups.replicas);
+  const resources = { folder, waves, space, blocks, upkeep, scrubber, lostFiles };
   return { ...resources, formation, fence, groups, idleTimes, nodeWatch, router, ...transfers };
 }
 

@@ -10,7 +10,8 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 /**
  * Converts a snapshot of format 2 into a file of format 1 while a client downloads it. The clients of all releases can
- * check that format, it has no replaced rows, and damage shows on the node that can repair it.
+ * check that format, it has no replaced rows, and damage shows on the node that can repair it. For that, a snapshot of
+ * format 1 passes through here too, and comes out as it is.
  */
 export class BackupReader {
   readonly bytesTotal: number;
@@ -23,8 +24,8 @@ export class BackupReader {
   #state: "idle" | "reading" | "failed" = "idle";
 
   constructor(snapshot: Snapshot, cluster: string, readFile: ReadFile) {
-    const newest = snapshot.files[0]!.parts[0]!;
-    this.bytesTotal = newest.imageEnd + countRowChunkBytes(newest);
+    const newest = snapshot.files[0]!.parts[0];
+    this.bytesTotal = newest === undefined ? snapshot.bytes : newest.imageEnd + countRowChunkBytes(newest);
     this.#snapshot = snapshot;
     this.#driver = new ReadDriver(this.#convert(cluster), readFile);
   }

@@ -5,7 +5,7 @@ import { BlockCache } from "./block-cache.ts";
 import { OpenFiles } from "./open-files.ts";
 import { type BlockPointer, checkBlock, type Part } from "../format/part.ts";
 
-/** A block that cannot be read counts as damaged after these pauses, in milliseconds. */
+/** A block that cannot be read counts as damaged after these pauses, in milliseconds. A shortage is awaited for good. */
 const RETRY_MS = [10, 100, 500];
 /** The operating system caches more of them. */
 const ROW_BLOCKS_BYTES_MAX = 32 << 20;
@@ -55,12 +55,12 @@ export class BlockReader {
   #isClosed = false;
 
   /** @param runningMax - how many reads may be in progress. */
-  constructor(disk: Disk, clock: Clock, runningMax: number) {
+  constructor(disk: Disk, clock: Clock, runningMax: number, openFilesMax?: number) {
     this.canReadNow = disk.readNow !== undefined;
     this.#disk = disk;
     this.#clock = clock;
     this.#runningMax = runningMax;
-    this.#files = new OpenFiles(disk);
+    this.#files = new OpenFiles(disk, openFilesMax);
     this.limitTo(Infinity);
   }
 
@@ -127,6 +127,11 @@ export class BlockReader {
     for (const cache of [this.indexBlocks, this.rowBlocks]) cache.drop(id, id + part.bytes);
   }
 
+  /** Frees descriptors for more urgent work. Later reads open their files again. */
+  closeFiles(): void {
+    this.#files.closeAll();
+  }
+
   /** No waiter is called afterwards. */
   close(): void {
     this.#isClosed = true;
@@ -164,7 +169,8 @@ export class BlockReader {
   #finish(load: Load, blocks: readonly Block[] | QuorateError): void {
     const { part, pointers, cache } = load;
     const mayRetry = blocks instanceof QuorateError && !this.#forgotten.has(part);
-    const pauseMs = mayRetry ? RETRY_MS[load.failures++] : undefined;
+    const isShortage = blocks instanceof QuorateError && blocks.code === "OVERLOADED";
+    const pauseMs = mayRetry ? RETRY_MS[isShortage ? 1 : load.failures++] : undefined;
     if (pauseMs !== undefined) return void this.#clock.after(pauseMs, () => this.#enqueue(load, true));
     for (const [index, { position }] of pointers.entries()) {
       const id = this.idOf(part) + position;

@@ -25,7 +25,7 @@ export interface NodeStore {
 
 /** Learns that files of the state are damaged (rule 58). Both may be called within a step. */
 export interface DamageListener {
-  /** Some of their rows are not in memory. */
+  /** Some of their rows are not in memory. With `OVERLOADED`, the files are intact, but a read could not wait. */
   onLost(error: QuorateError): void;
   /** Memory has all rows, so the next checkpoint can replace the files. */
   onDetached(): void;
@@ -155,7 +155,7 @@ export class GroupStore {
         composite = image.end();
       } catch (thrown) {
         // The machines read some rows as they end, and must not be blamed for the disk.
-        if (files?.failure) return fail("damaged", files.failure);
+        if (files?.failure) return fail(files.failure.code === "OVERLOADED" ? "failed" : "damaged", files.failure);
         return fail("refused", unreadableImage(this.#group, head.slot, thrown));
       }
       this.durableTo = Math.max(this.durableTo, head.slot);
@@ -280,10 +280,10 @@ export class GroupStore {
     this.#node.snapshots.check(this.#group, done);
   }
 
-  /** Checks the newest snapshot if it has rows, and handles the damage that it finds. `done` may run at once. */
+  /** Checks the newest snapshot, and handles the damage that it finds. `done` may run at once. */
   scrub(done: () => void): void {
     const snapshot = this.#node.snapshots.newest(this.#group);
-    if (snapshot?.hasRows !== true) return done();
+    if (snapshot === null) return done();
     this.check((error) => {
       done();
       if (error !== null && error.code !== "OVERLOADED" && this.#listener !== null) this.reportDamage(snapshot, error);
@@ -292,6 +292,7 @@ export class GroupStore {
 
   /** Handles damage in any file of `snapshot` (rule 58). */
   reportDamage(snapshot: Snapshot, error: QuorateError): void {
+    if (error.code === "OVERLOADED") return this.#listener?.onLost(error);
     const own = this.#files?.snapshot;
     const isOwn = own === snapshot || own?.hasFile(findDamage(error)?.file) === true;
     const isLost = isOwn && this.isCold;

@@ -14,10 +14,12 @@ interface OpenFile {
 /** Keeps the files open from which blocks were read last. */
 export class OpenFiles {
   readonly #disk: Disk;
+  readonly #countMax: number;
   /** By part, because a path may get another file. The one that was opened first is first. */
   readonly #files = new Map<Part, OpenFile>();
 
-  constructor(disk: Disk) {
+  constructor(disk: Disk, countMax: number = Infinity) {
+    this.#countMax = countMax;
     this.#disk = disk;
   }
 
@@ -49,7 +51,7 @@ export class OpenFiles {
 
   #open(part: Part): OpenFile {
     for (const oldest of this.#files.keys()) {
-      if (this.#files.size < OPEN_FILES_MAX.value) break;
+      if (this.#files.size < Math.min(this.#countMax, OPEN_FILES_MAX.value)) break;
       this.close(oldest);
     }
     const open: OpenFile = { file: null, waiting: [], readers: 0 };

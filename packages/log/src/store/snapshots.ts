@@ -326,11 +326,11 @@ export class Snapshots {
     });
   }
 
-  /** Returns null unless the snapshot of `slot` has format 2. It must be pinned between the reads. */
+  /** Returns null if the snapshot of `slot` is gone. It must be pinned between the reads. */
   openBackup(group: number, slot: number): BackupReader | null {
     const { disk, cluster } = this.#options;
     const snapshot = this.#find(group, slot);
-    return snapshot?.hasRows === true ? new BackupReader(snapshot, cluster, readerOf(disk)) : null;
+    return snapshot === undefined ? null : new BackupReader(snapshot, cluster, readerOf(disk));
   }
 
   /** Returns undefined if the snapshot of `slot` is gone. */

@@ -64,7 +64,7 @@ interface Transfer {
    * the file is being checked.
    */
   isBusy: boolean;
-  /** One for each client that downloads a snapshot of format 2. The one that was used last is last. */
+  /** One for each client that downloads the snapshot. The one that was used last is last. */
   backups: readonly BackupReader[];
 }
 
@@ -159,7 +159,7 @@ class ChunkSender implements SnapshotSender {
       done(error, chunk);
     });
     const backup = backups.find((each) => each.isAt(position)) ?? snapshots.openBackup(group, slot);
-    if (backup === null) return snapshots.readBytes(group, slot, position, chunkSize.bytes, answer);
+    if (backup === null) return void clock.after(0, () => answer(null, null));
     transfer.backups = [...backups.filter((each) => each !== backup), backup].slice(-BACKUPS_MAX);
     backup.read(position, chunkSize.bytes, (error, bytes) => answer(error, { bytes, bytesTotal: backup.bytesTotal }));
   }

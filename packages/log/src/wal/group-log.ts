@@ -91,6 +91,8 @@ export interface Wal {
   readonly isNearlyFull: boolean;
   /** Whether the log stores no new entry at all: it is nearly full, or even overwriting needs space. */
   readonly isExhausted: boolean;
+  /** The files of the segments in use. */
+  readonly paths: readonly string[];
   /** Whether more than `WalLimits.unwrittenBytesMax` bytes wait to be written, for all groups. */
   readonly hasWriteBacklog: boolean;
   /** Syncs all pending records, appends a seal that proves the sync, and closes the files. */

@@ -3,6 +3,7 @@ import type { DurableState } from "@quorate/paxos";
 import type { Done } from "../disk/disk.ts";
 import { runInOrder } from "../disk/in-turn.ts";
 import { EntryCache } from "./entry-cache.ts";
+import { segmentPath } from "./format.ts";
 import { GroupCommit } from "./group-commit.ts";
 import { GroupFacts } from "./group-facts.ts";
 import type { GroupLog, RecoveredGroup, Wal } from "./group-log.ts";
@@ -184,6 +185,10 @@ class SharedWal implements Wal {
 
   get bytesWritten(): number {
     return this.#segments.bytes - this.#commit.current.bytes + fileOffset(this.#commit.position);
+  }
+
+  get paths(): readonly string[] {
+    return Array.from(this.#segments.values(), ({ number }) => segmentPath(number));
   }
 
   get groups(): Iterable<GroupLog> {

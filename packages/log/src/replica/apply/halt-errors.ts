@@ -40,6 +40,12 @@ export function replacesRows({ group, node }: Where): QuorateError {
   return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
 }
 
+/** Creates the error for the callers of a replica that has lacked descriptors or memory for a read. */
+export function waitsForResources({ group, node }: Where, shortage: QuorateError): QuorateError {
+  const words = `node ${node} cannot read data of group ${group} at the moment: ${shortage.message}`;
+  return new QuorateError("NO_LEADER", "not-applied", words, { group, leader: 0 });
+}
+
 /** Creates the error for the callers of a replica whose peers have got ahead while it waits for its disk. */
 export function readsStalled({ group, node }: Where): QuorateError {
   const words = `node ${node} has been waiting for data of group ${group} from its disk for seconds: ask another node`;

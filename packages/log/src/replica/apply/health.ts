@@ -20,7 +20,9 @@ export type HealthState =
   /** The state differs from that of the peers (rule 29). */
   | { readonly kind: "diverged"; readonly search: Search }
   /** Rows that are not in memory cannot be read (rule 58). */
-  | { readonly kind: "damaged"; readonly error: QuorateError };
+  | { readonly kind: "damaged"; readonly error: QuorateError }
+  /** A read that could not wait has lacked descriptors or memory. The files are as good as before (rule 57). */
+  | { readonly kind: "starved"; readonly error: QuorateError };
 
 type Kind = HealthState["kind"];
 
@@ -31,10 +33,12 @@ const WELL: HealthState = { kind: "well" };
  * repairs one reason repairs the other too. It forgets a failed call, as a restart does. Its rulings are on disk.
  */
 const TRANSITIONS: Readonly<Record<Kind, readonly Kind[]>> = {
-  well: ["well", "failed", "diverged", "damaged"],
-  failed: ["well", "failed", "diverged", "damaged"],
+  well: ["well", "failed", "diverged", "damaged", "starved"],
+  failed: ["well", "failed", "diverged", "damaged", "starved"],
   diverged: ["well"],
   damaged: ["well"],
+  // Its rebuild may find damage.
+  starved: ["well", "damaged"],
 };
 
 /** Whether the state of a replica can be used. Other parts report events, and only this class draws the conclusion. */
@@ -53,7 +57,12 @@ export class Health {
 
   /** Whether only another state helps. The replica then applies nothing, and gives no peer a snapshot. */
   get isBroken(): boolean {
-    return this.#state.kind === "diverged" || this.#state.kind === "damaged";
+    return this.#state.kind === "diverged" || this.lacksRows;
+  }
+
+  /** Whether a read of rows has failed. The state was right until then. */
+  get lacksRows(): boolean {
+    return this.#state.kind === "damaged" || this.#state.kind === "starved";
   }
 
   /** Whether the state is that after the last applied entry, so that it may be read and saved. */
@@ -85,10 +94,14 @@ export class Health {
     this.#enter({ kind: "damaged", error });
   }
 
+  starved(error: QuorateError): void {
+    this.#enter({ kind: "starved", error });
+  }
+
   /** The same snapshot and log give the same state, so this ends neither a failure nor a divergence. */
   rebuilt(): void {
     this.#isTorn = false;
-    if (this.#state.kind === "damaged") this.#enter(WELL);
+    if (this.lacksRows) this.#enter(WELL);
   }
 
   snapshotInstalled(): void {

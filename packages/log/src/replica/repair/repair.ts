@@ -23,6 +23,7 @@ import {
   rowsLost,
   stuckAtCall,
   takesSnapshot,
+  waitsForResources,
 } from "../apply/halt-errors.ts";
 import { rebuildState } from "./rebuild-state.ts";
 import type { ReplayCheck } from "../audit/replay-check.ts";
@@ -125,8 +126,8 @@ export class Repair {
     return state.kind === "diverged" ? state.search : null;
   }
 
-  get #isDamaged(): boolean {
-    return this.#parts.health.state.kind === "damaged";
+  get #lacksRows(): boolean {
+    return this.#parts.health.lacksRows;
   }
 
   /** A halted replica leaves the leadership to a peer that can serve. */
@@ -190,16 +191,18 @@ export class Repair {
     context.wake();
   }
 
-  /** Halts this replica because it cannot read rows (rule 58). May be called within a step. */
+  /** Halts this replica because it cannot read rows (rules 57 and 58). May be called within a step. */
   rowsLost(error: QuorateError): void {
     const { context, health, watches, counters } = this.#parts;
-    if (health.isBroken) return;
-    const damage = rowsLost(context, error);
-    health.damaged(damage);
+    const isShortage = error.code === "OVERLOADED";
+    if (health.isBroken && (isShortage || health.state.kind !== "starved")) return;
+    const problem = isShortage ? error : rowsLost(context, error);
+    if (isShortage) health.starved(problem);
+    else health.damaged(problem);
     this.#wait = null;
     watches.closeAll();
-    counters.add("rows-lost");
-    context.report(damage);
+    counters.add(isShortage ? "reads-starved" : "rows-lost");
+    context.report(problem);
     context.wake();
   }
 
@@ -248,6 +251,7 @@ export class Repair {
     if (waitsForDisk) return;
     const { state } = this.#parts.health;
     if (state.kind === "damaged") this.#handleDamage(wait, state.error, nowMs);
+    else if (state.kind === "starved") this.#handleShortage(wait, state.error, nowMs);
     else if (state.kind === "diverged") this.#handleDivergence(wait, state.search, nowMs);
     else if (obstacle === "reading")
       this.halt = this.#canPeerLead(wait, nowMs) ? readsStalled(this.#parts.context) : null;
@@ -269,7 +273,7 @@ export class Repair {
     return voters.some(({ node }) => {
       const peer = wait.peers.get(node);
       if (peer === undefined || peer.progress.divergedAt > 0 || nowMs - peer.heardMs >= HEARD_MS_MAX) return false;
-      if (this.#isDamaged) return peer.progress.appliedTo >= wait.appliedTo;
+      if (this.#lacksRows) return peer.progress.appliedTo >= wait.appliedTo;
       if (divergedAt === 0) return peer.progress.appliedTo > wait.appliedTo;
       // A peer without a majority may be about to halt, too.
       return peer.progress.agreedTo >= divergedAt || peer.heardMs - wait.sinceMs >= 2 * PATIENCE_MS;
@@ -329,7 +333,7 @@ export class Repair {
       ranFrom: Math.max(checkpoints.restoredTo, this.#lastSkipSlot),
       failedIndex: agreement.failedIndexIn(appliedTo + 1),
       // Any later state repairs damage, so it claims the earliest slot.
-      divergedAt: this.#search?.difference.slotTo ?? (this.#isDamaged ? 1 : 0),
+      divergedAt: this.#search?.difference.slotTo ?? (this.#lacksRows ? 1 : 0),
       agreedTo: context.isTrusted ? appliedTo : audits.agreedTo,
       rulings: agreement.durableRulings,
     });
@@ -356,6 +360,15 @@ export class Repair {
     this.halt = hasSource || mayFindSource ? replacesRows(context) : damage;
     // The error may have passed.
     if (!hasSource && !mayFindSource) this.#rebuild(nowMs);
+  }
+
+  /** A snapshot from a peer would need more descriptors and memory than the own files. */
+  #handleShortage(wait: Wait, shortage: QuorateError, nowMs: number): void {
+    const { context, agreement, applier, queue } = this.#parts;
+    for (const { progress } of wait.peers.values()) agreement.hear(progress, applier.appliedTo, queue.isTracked);
+    this.halt = waitsForResources(context, shortage);
+    // The rebuild may succeed, and the step fail again.
+    if (nowMs - wait.sinceMs >= ASK_MS_MIN) this.#rebuild(nowMs);
   }
 
   #handleStuckEntry(wait: Wait, obstacle: Obstacle, nowMs: number): void {
@@ -430,7 +443,7 @@ export class Repair {
     const { context, inbox, applier, health, agreement } = this.#parts;
     const { composite, appliedTo: slotTo } = applier;
     const isWanted = (): boolean =>
-      !inbox.isClosed && (health.isTorn || this.#isDamaged) && applier.appliedTo === slotTo;
+      !inbox.isClosed && (health.isTorn || health.lacksRows) && applier.appliedTo === slotTo;
     const skippedIn = (slot: number): readonly number[] => agreement.skippedIn(slot);
     this.#isRebuilding = true;
     const finish = (error: QuorateError | null, rebuilt?: StoredState & Pin): void =>
@@ -444,7 +457,7 @@ export class Repair {
       else rebuildState(context, { composite, firstImage: this.#firstImage, slotTo, skippedIn, isWanted }, finish);
     };
     // A cold state restores without reading the damaged block, and would only fail at it again.
-    if (this.#isDamaged) context.store.check(begin);
+    if (health.state.kind === "damaged") context.store.check(begin);
     else begin(null);
   }
 
@@ -453,7 +466,7 @@ export class Repair {
     this.#rebuildError = error;
     this.#rebuildRetryMs = error === null ? ASK_MS_MIN : Math.min(2 * this.#rebuildRetryMs, REBUILD_RETRY_MS_MAX);
     this.#rebuildAtMs = error === null ? 0 : context.clock.nowMs() + this.#rebuildRetryMs;
-    if (error !== null) return;
+    if (error !== null) return health.state.kind === "starved" ? this.rowsLost(error) : undefined;
     watches.closeAll();
     applier.rewind(rebuilt.composite);
     context.store.use(rebuilt);

@@ -1,6 +1,6 @@
 import type { QuorateError } from "@quorate/base";
 import type { Done } from "../../disk/disk.ts";
-import { snapshotGone, tooStale } from "../../errors.ts";
+import { snapshotDamaged, snapshotGone, tooStale } from "../../errors.ts";
 import type { SnapshotChunk } from "../../transport/transport.ts";
 import type { ReplicaContext } from "../context/replica-context.ts";
 
@@ -41,6 +41,7 @@ export class SnapshotRequests {
     const { group, snapshotSender } = this.#context;
     snapshotSender.readPart(group, slot, position, (error, chunk) => {
       if (error === null && chunk !== null) done(null, chunk);
+      else if (error?.code === "LOG_CORRUPT") done(snapshotDamaged(group, slot, error), undefined as never);
       else done(error ?? snapshotGone(group, slot), undefined as never);
     });
   }

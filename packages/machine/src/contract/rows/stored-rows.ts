@@ -17,7 +17,8 @@ export class UnreadableRows extends QuorateError {
   readonly callIndex: number;
 
   constructor(failure: QuorateError, callIndex: number) {
-    super("LOG_CORRUPT", "unknown", failure.message, failure.detail, null, failure);
+    const code = failure.code === "OVERLOADED" ? failure.code : "LOG_CORRUPT";
+    super(code, "unknown", failure.message, failure.detail, null, failure);
     this.callIndex = callIndex;
   }
 }
