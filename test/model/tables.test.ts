@@ -4,7 +4,7 @@ import { keyTarget } from "../../sim/src/scenarios/workloads/workload.ts";
 import { History } from "./harness/history.ts";
 import type { Caller, Run } from "./harness/run.ts";
 import { testModel } from "./harness/test-model.ts";
-import { COMMANDS, FILLED_PLACES, IDS, PLACES, SIZE_INDEXES, TABLES } from "./tables/commands.ts";
+import { COMMANDS, FILLED_PLACES, IDS, PLACES, SIZE_INDEXES, SIZES, TABLES } from "./tables/commands.ts";
 import { apply, type Tenant } from "./tables/plain-tenant.ts";
 
 interface State {
@@ -134,6 +134,30 @@ class TablesModel {
     await this.#changeIndexes(caller, release, false, () => drop(0));
   }
 
+  /** Clients that do not know the index change records which the build has passed, or has yet to reach. */
+  async buildDuringWrites(caller: Caller, release: number, writes): Promise<void> {
+    const place = PLACES[0]!;
+    await this.#during(({ marks }) => {
+      marks.add("indexes");
+      return this.#tableOf(caller, 0, "items").dropIndex(SIZE_INDEXES[release]);
+    });
+    const building = this.readSeveral(caller, release, place, ["count", ["size", 0]], 0);
+    await Promise.all([building, this.#writeAll(caller, writes)]);
+    for (const size of SIZES) await this.readSeveral(caller, release, place, ["count", ["size", size]], 0);
+  }
+
+  /** A record may change between the reads of its index entry and of itself. */
+  async readDuringWrites(caller: Caller, release: number, operation, writes): Promise<void> {
+    const writer = { isDone: false };
+    this.#run.spawn(this.#writeAll(caller, writes).then(() => (writer.isDone = true)));
+    while (!writer.isDone)
+      await this.readSeveral(caller, release, PLACES[0]!, operation, 0).then(() => caller.sleep(1));
+  }
+
+  async #writeAll(caller: Caller, writes): Promise<void> {
+    for (const write of writes) await this.call(caller, 0, PLACES[0]!, write);
+  }
+
   #changeIndexes(caller: Caller, release: number, isBuilt: boolean, change: () => Promise<void>): Promise<void> {
     return this.#during(async (own) => {
       own.marks.add("indexes");
@@ -163,7 +187,7 @@ class TablesModel {
     const caller = this.#run.callers[0]!;
     for (const place of PLACES) await this.readSeveral(caller, 0, place, ["list", {}, Infinity], 0);
     for (const release of [1, 2])
-      for (const size of [0, -1])
+      for (const size of SIZES)
         await this.readSeveral(caller, release, PLACES[0]!, ["find", ["size", size], {}, Infinity], 0);
     await this.tenants(caller, "items");
     await this.#assertNothingLeft(caller);
@@ -264,7 +288,7 @@ async function collect(items) {
 }
 
 testModel("tables and their indexes agree with maps, in transactions and outside", {
-  runs: 10,
+  runs: 6,
   stepsMax: 110,
   // Three nodes cost thrice as much, and tables are code in the client.
   nodes: [1, 1, 1, 1, 1, 1, 1, 3],

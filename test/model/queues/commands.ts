@@ -23,15 +23,19 @@ export const senders = room({
   },
 });
 
-const name = fc.constantFrom(...QUEUES);
+const name = fc.constantFrom("mail", ...QUEUES);
 /** What a handler does at one start of a job. After the last of its plan, it completes the job. */
 const conduct = fc.constantFrom(
-  ...["throws", "throws", "throws", "throws", "returns", "is slow", "is late", "hangs"],
-  ...["completes and throws", "does not await", "fails unawaited", "completes slowly"],
+  ...["throws", "throws", "returns", "is slow", "is late", "hangs"],
+  ...["completes and throws", "completes and throws", "does not await", "fails unawaited", "completes slowly"],
 );
+/** A job's last attempt has rules of its own, so many plans begin with failures. */
+const plan = fc
+  .tuple(fc.constantFrom([], [], ["throws"], ["throws"], ["throws", "throws"]), fc.array(conduct, { maxLength: 2 }))
+  .map((parts) => parts.flat());
 const newJob = fc.record({
   name,
-  plan: fc.array(conduct, { maxLength: 3 }),
+  plan,
   content: fc.constantFrom(null, 'é\n"', [{ a: -1.5 }], "long".repeat(60)),
   waitMs: fc.constantFrom(null, null, null, null, -1_000, 60, 400, 1_200),
 });

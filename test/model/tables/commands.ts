@@ -15,6 +15,7 @@ export const FILLED_PLACES = ["items/a", "items/ab"];
 export const PLACES = [...FILLED_PLACES, "items/new", "parts/a"];
 /** In ascending order. Some are the start of others. */
 export const IDS = [-10, -1.5, 0, 2, 10, "", "a", "a\0", "a\u0001"];
+export const SIZES = [-1, 0, 2.5];
 
 const some = (fields) => fc.record(fields, { requiredKeys: [] });
 const named = (name: string, ...parameters: fc.Arbitrary<unknown>[]) => fc.tuple(fc.constant(name), ...parameters);
@@ -25,7 +26,7 @@ const tableName = fc.constantFrom("items", "items", "items", "parts");
 const id = fc.constantFrom(...IDS);
 const anyId = fc.constantFrom(...IDS, -0, "2");
 const color = fc.constantFrom("red", "red", "red", "re", "", false, true);
-const size = fc.constantFrom(0, 0, 0, -1, 2.5);
+const size = fc.constantFrom(0, 0, ...SIZES);
 const orNothing = (value: fc.Arbitrary<unknown>) => fc.oneof(value, value, value, fc.constantFrom(null, undefined));
 const extra = fc.constantFrom(1, new Map([[1, new Set(["a"])]]), new Date(5), 2n ** 70n, "long".repeat(60));
 const row = fc.record({ id, color: orNothing(color), size: orNothing(size), extra }, { noNullPrototype: true });
@@ -45,6 +46,7 @@ const several = fc.oneof(
   named("count", query),
 );
 const refused = named("putBad", badRow);
+const writes = fc.array(write, { minLength: 5, maxLength: 5 });
 const pauseMs = fc.constantFrom(0, 0, 0, 5, 40);
 /** Reads and writes are drawn apart, so most writes are blind, and most reads guard no write. */
 const part = fc.tuple(place, fc.oneof(write, write, write, write, single, several, several, several, refused), pauseMs);
@@ -60,11 +62,18 @@ const ending = fc.constantFrom(
 );
 
 export const COMMANDS = {
-  call: [12, release, place, fc.oneof(write, write, write, write, single, single, refused)],
-  readSeveral: [8, release, place, several, pauseMs],
+  call: [8, release, place, fc.oneof(write, write, write, write, single, single, refused)],
+  readSeveral: [6, release, place, several, pauseMs],
   transact: [12, release, fc.array(part, { minLength: 1, maxLength: 5, size: "max" }), ending],
   tenants: [1, tableName],
   buildIndexes: [1, fc.constantFrom(1, 2)],
-  dropIndex: [2, fc.constantFrom(1, 2)],
+  dropIndex: [1, fc.constantFrom(1, 2)],
+  buildDuringWrites: [1, fc.constantFrom(1, 2), writes],
+  readDuringWrites: [
+    1,
+    release,
+    fc.oneof(several, named("find", fc.constant(["color", "red"]), paging, wanted)),
+    writes,
+  ],
   giveUp: [1, place, fc.oneof(write, single, several)],
 } as const;
